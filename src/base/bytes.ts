@@ -59,9 +59,15 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
 /** Number of arguments that one call can have on the stack of every engine. */
 const APPLY_MAX = 4096;
 
-// `apply` is several times as fast as spread, which uses an iterator.
+/** An array for each length up to that of a long name. They are filled again for each use. */
+const CODES = Array.from({ length: 80 }, (_, length) => Array.from({ length }, () => 0));
+
+// Spread uses an iterator. `apply` takes a slow way through the runtime for all but plain arrays.
 function charactersOf(bytes: Uint8Array): string {
-  return String.fromCharCode.apply(undefined, bytes as unknown as number[]);
+  const codes = CODES[bytes.length];
+  if (codes === undefined) return String.fromCharCode.apply(undefined, bytes as unknown as number[]);
+  for (let i = 0; i < codes.length; i++) codes[i] = bytes[i]!;
+  return String.fromCharCode.apply(undefined, codes);
 }
 
 /**

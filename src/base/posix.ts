@@ -79,5 +79,7 @@ export function checkName(name: Uint8Array): void {
   if (name[0] === DOT && (name.length === 1 || (name.length === 2 && name[1] === DOT))) {
     throw new FsError('EINVAL', 'name is . or ..');
   }
-  if (name.includes(0) || name.includes(SLASH)) throw new FsError('EINVAL', 'slash or zero byte in name');
+  for (const byte of name) {
+    if (byte === 0 || byte === SLASH) throw new FsError('EINVAL', 'slash or zero byte in name');
+  }
 }

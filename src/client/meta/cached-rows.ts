@@ -1,6 +1,13 @@
-import { EMPTY_BYTES, fromBinary, toBinary } from '../../base/bytes.ts';
+import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { withBit } from '../../core/namespace/bitmap.ts';
-import { chunkIndexOfKey, nameOfKey, numberOfKey, TABLE } from '../../core/namespace/keys.ts';
+import {
+  chunkIndexOfKey,
+  nameOfKey,
+  numberOfKey,
+  type RowId,
+  rowId,
+  TABLE,
+} from '../../core/namespace/keys.ts';
 import { type RowCodec, RowNotLoaded, type Rows } from '../../core/namespace/types.ts';
 import type { Attr, Chunk, Dentry } from '../../gen/ringfs/v1/namespace.ts';
 import type { BitmapRow, LockRow, SessionGrantsRow } from '../../gen/ringfs/v1/rows.ts';
@@ -39,6 +46,12 @@ export interface RowChanges {
   readonly grants: SessionGrantsRow | undefined;
 }
 
+interface Write {
+  readonly id: RowId;
+  readonly key: Uint8Array;
+  readonly row: object | undefined;
+}
+
 const CHUNKS_PER_PAGE = 1024;
 
 /**
@@ -52,8 +65,9 @@ const CHUNKS_PER_PAGE = 1024;
 export class CachedRows implements Rows {
   readonly countsReferences = false;
   readonly #tree: KnownTree;
-  readonly #writes = new Map<string, object | undefined>();
-  readonly #savepoints: Map<string, object | undefined>[] = [];
+  /** In the order of the writes. A change has so few that a search is faster than a Map. */
+  readonly #writes: Write[] = [];
+  readonly #savepoints: number[] = [];
 
   constructor(tree: KnownTree) {
     this.#tree = tree;
@@ -68,19 +82,19 @@ export class CachedRows implements Rows {
   }
 
   read<T extends object>(key: Uint8Array, _codec: RowCodec<T>): T | undefined {
-    const id = toBinary(key);
-    if (this.#writes.has(id)) return this.#writes.get(id) as T | undefined;
+    const written = this.#writes.length === 0 ? undefined : this.#lastWrite(rowId(key));
+    if (written !== undefined) return written.row as T | undefined;
     const row = this.#known(key);
     if (row === undefined) throw new RowNotLoaded([key]);
     return (row ?? undefined) as T | undefined;
   }
 
   write<T extends object>(key: Uint8Array, _codec: RowCodec<T>, value: T): void {
-    this.#set(toBinary(key), value);
+    this.#writes.push({ id: rowId(key), key, row: value });
   }
 
   del(key: Uint8Array): void {
-    this.#set(toBinary(key), undefined);
+    this.#writes.push({ id: rowId(key), key, row: undefined });
   }
 
   require(): void {
@@ -88,12 +102,11 @@ export class CachedRows implements Rows {
   }
 
   knownAbsent(key: Uint8Array): void {
-    const id = toBinary(key);
-    if (!this.#writes.has(id)) this.#set(id, undefined);
+    if (this.#lastWrite(rowId(key)) === undefined) this.del(key);
   }
 
   begin(): void {
-    this.#savepoints.push(new Map(this.#writes));
+    this.#savepoints.push(this.#writes.length);
   }
 
   commit(): void {
@@ -101,9 +114,7 @@ export class CachedRows implements Rows {
   }
 
   rollback(): void {
-    const before = this.#savepoints.pop();
-    this.#writes.clear();
-    for (const [id, row] of before ?? []) this.#writes.set(id, row);
+    this.#writes.length = this.#savepoints.pop() ?? 0;
   }
 
   changes(): RowChanges {
@@ -112,13 +123,14 @@ export class CachedRows implements Rows {
     const chunks: RowChanges['chunks'][number][] = [];
     const locks: (LockRow | undefined)[] = [];
     let grants: SessionGrantsRow | undefined;
-    for (const [id, row] of this.#writes) {
-      const table = id.charCodeAt(0);
+    for (const write of this.#writes) {
+      const { id, key, row } = write;
+      if (this.#lastWrite(id) !== write) continue;
+      const table = key[0];
       if (table === TABLE.lock) locks.push(row as LockRow | undefined);
       if (table === TABLE.inode && row !== undefined) attrs.push(row as Attr);
       if (table === TABLE.sessionGrants) grants = row as SessionGrantsRow;
       if (table !== TABLE.dentry && table !== TABLE.chunk) continue;
-      const key = fromBinary(id);
       const ino = numberOfKey(key);
       if (table === TABLE.dentry) {
         entries.push({ parent: ino, name: nameOfKey(key), entry: row as Dentry | undefined });
@@ -129,9 +141,10 @@ export class CachedRows implements Rows {
     return { attrs, entries, chunks, locks, grants };
   }
 
-  #set(id: string, row: object | undefined): void {
-    this.#writes.delete(id);
-    this.#writes.set(id, row);
+  #lastWrite(id: RowId): Write | undefined {
+    const writes = this.#writes;
+    for (let at = writes.length - 1; at >= 0; at--) if (writes[at]!.id === id) return writes[at];
+    return undefined;
   }
 
   /** As in KnownTree. */

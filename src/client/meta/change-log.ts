@@ -311,7 +311,8 @@ function bytesOf(ops: readonly Op[]): number {
       for (const { inline } of body.value.extents) bytes += EXTENT_NUMBERS_BYTES + inline.length;
     } else if (body !== undefined) {
       // Names, targets of symbolic links, and values of extended attributes.
-      for (const field of Object.values(body.value)) if (field instanceof Uint8Array) bytes += field.length;
+      const fields: Record<string, unknown> = body.value as never;
+      for (const field in fields) if (fields[field] instanceof Uint8Array) bytes += fields[field].length;
     }
   }
   return bytes;

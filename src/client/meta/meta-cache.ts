@@ -336,10 +336,9 @@ export class MetaCache {
 
   /** Applies a change that this client has answered before the cluster has it. */
   advance({ touched }: CommitOk, { attrs, entries, chunks }: RowChanges): void {
-    const previous = new Map(touched.map((t) => [t.attr?.ino ?? 0, t.previousDataVersion]));
     for (const attr of attrs) {
       this.#attrs.set(attr.ino, attr);
-      const from = previous.get(attr.ino) ?? 0;
+      const from = touched.find((inode) => inode.attr?.ino === attr.ino)?.previousDataVersion ?? 0;
       if (!isDirectory(attr)) {
         if (from !== attr.dataVersion) {
           const changed = chunks.filter(({ ino }) => ino === attr.ino);
@@ -347,7 +346,7 @@ export class MetaCache {
         }
         continue;
       }
-      const changes = entries.flatMap((e) => (e.parent === attr.ino ? [entryChange(e.name, e.entry)] : []));
+      const changes = entries.filter((e) => e.parent === attr.ino).map((e) => entryChange(e.name, e.entry));
       if (attr.nlink === 0) this.#directories.drop(attr.ino);
       else if (from === 0) this.#directories.putCreated(attr.ino, attr.dataVersion, changes);
       else if (from !== attr.dataVersion) {

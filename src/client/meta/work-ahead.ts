@@ -104,10 +104,11 @@ export class WorkAhead {
     }
     this.#cache.advance(ok, changes);
     this.locks.moving(ok);
-    const inos = ok.touched.flatMap(({ attr }) => (attr === undefined ? [] : [attr.ino]));
-    const directories = ok.touched.flatMap(({ attr, previousDataVersion }) =>
-      attr !== undefined && isDirectory(attr) && attr.dataVersion !== previousDataVersion ? [attr.ino] : [],
-    );
+    const inos = ok.touched.map(({ attr }) => attr!.ino);
+    const directories = changes.entries.map(({ parent }) => parent);
+    for (const { attr, previousVersion } of ok.touched) {
+      if (previousVersion === 0 && isDirectory(attr!)) directories.push(attr!.ino);
+    }
     log.append({ time, ops: numbered, uploadedAt, blocks, inos, directories, reliesOn });
     return ok;
   }
@@ -236,12 +237,12 @@ export class WorkAhead {
   }
 
   #delegationsOf({ touched }: CommitOk): Delegation[] {
-    const found = new Map<number, Delegation>();
+    const found: Delegation[] = [];
     for (const { attr } of touched) {
       const delegation = attr && this.delegations.delegationOf(coveringDirectory(attr));
-      if (delegation !== undefined) found.set(delegation.ino, delegation);
+      if (delegation !== undefined) found.push(delegation);
     }
-    return [...found.values()];
+    return found;
   }
 
   /**
@@ -274,13 +275,12 @@ export class WorkAhead {
 function ownBytes(op: Op): Op {
   const { body } = op;
   if (body === undefined || body.$case === 'writeExtents' || body.$case === 'appendExtents') return op;
-  const value = Object.fromEntries(
-    Object.entries(body.value).map(([field, part]) => [
-      field,
-      part instanceof Uint8Array ? new Uint8Array(part) : part,
-    ]),
-  );
-  return { body: { $case: body.$case, value } } as Op;
+  const value: Record<string, unknown> = { ...body.value };
+  for (const field in value) {
+    const part = value[field];
+    if (part instanceof Uint8Array && part.length > 0) value[field] = new Uint8Array(part);
+  }
+  return { body: { $case: body.$case, value } } as unknown as Op;
 }
 
 function dentryOf(entry: CachedEntry | null | undefined): Dentry | null | undefined {

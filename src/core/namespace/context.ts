@@ -37,11 +37,11 @@ export class CommitContext {
   /** For each operation so far: the inode that it made, or 0. */
   readonly made: number[] = [];
   /** Directories already known not to be delegated to another session. 0 means "no directory". */
-  readonly #accessible = new Set([0]);
+  readonly #accessible = [0];
   /** Changed inodes in the order of their first change, with their versions before the commit. */
-  readonly #touched = new Map<number, { readonly version: number; readonly dataVersion: number }>();
+  readonly #touched = new Map<number, TouchedInode>();
   /** `since` of the entries that this commit has removed, by key. */
-  readonly #removedSince = new Map<string, number>();
+  #removedSince: Map<string, number> | undefined;
 
   constructor(rows: Rows, index: number, time: Time, session: number) {
     this.session = session;
@@ -67,15 +67,15 @@ export class CommitContext {
 
   /** Throws DelegatedElsewhere. */
   findInode(ino: number): Attr | undefined {
-    const attr = this.rows.read(inodeKey(ino), ATTR);
+    const attr = this.#touched.get(ino)?.attr ?? this.rows.read(inodeKey(ino), ATTR);
     if (attr !== undefined) this.#checkAccess(coveringDirectory(attr));
     return attr;
   }
 
   #checkAccess(directory: number): void {
-    if (this.#accessible.has(directory)) return;
+    if (this.#accessible.includes(directory)) return;
     checkNotDelegated(this.rows, this.session, directory);
-    this.#accessible.add(directory);
+    this.#accessible.push(directory);
   }
 
   directory(ino: number): Attr {
@@ -85,7 +85,7 @@ export class CommitContext {
 
   /** True if this commit made the inode. The store then has none of its rows. */
   isNew(ino: number): boolean {
-    return this.#touched.get(ino)?.version === 0;
+    return this.#touched.get(ino)?.previousVersion === 0;
   }
 
   dentry(parent: number, name: Uint8Array): Dentry | undefined {
@@ -100,7 +100,7 @@ export class CommitContext {
     const key = dentryKey(parent, name);
     // If one commit removes and restores a name, the name existed at every moment. So `since`
     // stays.
-    const earlier = this.dentry(parent, name)?.since ?? this.#removedSince.get(toBinary(key));
+    const earlier = this.dentry(parent, name)?.since ?? this.#removedSince?.get(toBinary(key));
     const since = earlier ?? this.#versionBefore(parent) + 1;
     this.rows.write(key, DENTRY, {
       ino: attr.ino,
@@ -111,12 +111,13 @@ export class CommitContext {
 
   /** The inode's version before this commit. */
   #versionBefore(ino: number): number {
-    return this.#touched.get(ino)?.version ?? this.inode(ino).version;
+    return this.#touched.get(ino)?.previousVersion ?? this.inode(ino).version;
   }
 
   deleteDentry(parent: number, name: Uint8Array): void {
     const key = dentryKey(parent, name);
     const removed = this.dentry(parent, name);
+    this.#removedSince ??= new Map();
     if (removed !== undefined) this.#removedSince.set(toBinary(key), removed.since);
     this.rows.del(key);
   }
@@ -124,8 +125,13 @@ export class CommitContext {
   /** Writes a new inode. */
   insert(attr: Attr): void {
     assert(!this.#touched.has(attr.ino), 'a new inode was not touched before');
-    this.#touched.set(attr.ino, { version: 0, dataVersion: 0 });
-    this.#accessible.add(coveringDirectory(attr));
+    this.#touched.set(attr.ino, {
+      attr,
+      previousVersion: 0,
+      previousDataVersion: 0,
+      removed: attr.nlink === 0,
+    });
+    if (isDirectory(attr)) this.#accessible.push(attr.ino);
     // Inode numbers are never reused, so the store has no row for this one.
     this.rows.knownAbsent(inodeKey(attr.ino));
     this.rows.write(inodeKey(attr.ino), ATTR, attr);
@@ -137,12 +143,14 @@ export class CommitContext {
    * change too.
    */
   update(attr: Attr, changes: Partial<Attr>, data: boolean): Attr {
-    if (!this.#touched.has(attr.ino)) {
-      this.#touched.set(attr.ino, { version: attr.version, dataVersion: attr.dataVersion });
-    }
-    const version = nextVersion(attr);
-    const next: Attr = { ...attr, ...changes, version };
-    if (data) next.dataVersion = version;
+    const next = changed(attr, changes, data);
+    const before = this.#touched.get(attr.ino);
+    this.#touched.set(attr.ino, {
+      attr: next,
+      previousVersion: before?.previousVersion ?? attr.version,
+      previousDataVersion: before?.previousDataVersion ?? attr.dataVersion,
+      removed: next.nlink === 0,
+    });
     this.rows.write(inodeKey(attr.ino), ATTR, next);
     return next;
   }
@@ -156,7 +164,9 @@ export class CommitContext {
     const nlink = attr.nlink + links;
     const size = attr.size + entries;
     assert(nlink >= 2 && size >= 0, 'a directory in the tree has two links and no negative size');
-    return this.update(attr, { nlink, size, ...this.mtime(), ...this.ctime() }, true);
+    const { sec, nsec } = this.time;
+    const changes = { nlink, size, mtimeSec: sec, mtimeNsec: nsec, ctimeSec: sec, ctimeNsec: nsec };
+    return this.update(attr, changes, true);
   }
 
   /**
@@ -212,16 +222,16 @@ export class CommitContext {
 
   /** All changed inodes with their current attributes. */
   touched(): TouchedInode[] {
-    const out: TouchedInode[] = [];
-    for (const [ino, previous] of this.#touched) {
-      const attr = this.inode(ino);
-      out.push({
-        attr,
-        previousVersion: previous.version,
-        previousDataVersion: previous.dataVersion,
-        removed: attr.nlink === 0,
-      });
-    }
-    return out;
+    const touched = [...this.#touched.values()];
+    for (const { attr } of touched) this.#checkAccess(coveringDirectory(attr!));
+    return touched;
   }
+}
+
+function changed(attr: Attr, changes: Partial<Attr>, data: boolean): Attr {
+  const next: Attr = { ...attr };
+  Object.assign(next, changes);
+  next.version = nextVersion(attr);
+  if (data) next.dataVersion = next.version;
+  return next;
 }

@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { toBinary } from '../../base/bytes.ts';
 
 /**
  * Keys of the state machine's rows (FORMAT.md, "Namespace rows"). A key is a table byte, then
@@ -181,11 +182,32 @@ function nextNumberKey(parent: number): Uint8Array {
   }
 }
 
-/** The name at the end of a dentry or xattr key. */
-export const nameOfKey = (key: Uint8Array): Uint8Array => key.subarray(9);
+/**
+ * The name at the end of a dentry or xattr key. It is a copy: for a view, V8 would first move the
+ * short key out of its heap.
+ */
+export function nameOfKey(key: Uint8Array): Uint8Array {
+  const name = new Uint8Array(key.length - 9);
+  for (let at = 0; at < name.length; at++) name[at] = key[9 + at]!;
+  return name;
+}
 /** The number that follows the table byte. */
 export const numberOfKey = (key: Uint8Array): number => readU64(key, 1);
 /** The chunk index at the end of a chunk key. */
 export const chunkIndexOfKey = (key: Uint8Array): number => readU32(key, 9);
 /** The id that follows the table byte of a block key. */
 export const blockIdOfKey = (key: Uint8Array): Uint8Array => key.subarray(1);
+
+/** Stands for the key of a row in a Map. Two keys have the same identifier only if they are equal. */
+export type RowId = number | string;
+
+/**
+ * A number for the most frequent keys: a table alone, a table and a number below 2^32, and the
+ * first chunk of such an inode. A Map finds a number much faster than a new string.
+ */
+export function rowId(key: Uint8Array): RowId {
+  const table = key[0]!;
+  if (key.length === 1) return -1 - table;
+  const isNumber = table === TABLE.chunk ? key.length === 13 && readU32(key, 9) === 0 : key.length === 9;
+  return isNumber && readU32(key, 1) === 0 ? readU32(key, 5) * 256 + table : toBinary(key);
+}

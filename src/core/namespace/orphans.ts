@@ -62,8 +62,9 @@ function dropContent(
 }
 
 function dropInode(rows: Rows, ino: number): void {
-  for (const name of rows.read(xattrNamesKey(ino), XATTR_NAMES)?.names ?? []) rows.del(xattrKey(ino, name));
-  rows.del(xattrNamesKey(ino));
+  const xattrs = rows.read(xattrNamesKey(ino), XATTR_NAMES);
+  for (const name of xattrs?.names ?? []) rows.del(xattrKey(ino, name));
+  if (xattrs !== undefined) rows.del(xattrNamesKey(ino));
   rows.del(inodeKey(ino));
   rows.del(orphanKey(ino));
 }

@@ -10,10 +10,12 @@ import {
   delegationKey,
   inodeKey,
   nonceKey,
+  numberOfKey,
   orphanKey,
   RECLAIM_KEY,
   sessionGrantsKey,
   sessionKey,
+  TABLE,
   xattrNamesKey,
 } from './keys.ts';
 import { operationOf } from './operations.ts';
@@ -76,7 +78,17 @@ function batchKeys(batch: Batch): Uint8Array[] {
   const { session, reliesOn, changes } = batch;
   const keys = [sessionKey(session), sessionGrantsKey(session), COUNTERS_KEY];
   for (const { ino } of reliesOn) keys.push(delegationKey(ino));
-  for (const { ops } of changes) for (const op of ops) keys.push(...opKeys(op, session));
+  // The store has no rows of the files that the batch makes.
+  const made = new Set<number | undefined>();
+  for (const { ops } of changes) {
+    for (const op of ops) {
+      if (op.body?.$case === 'makeNode') made.add(op.body.value.ino);
+      for (const key of opKeys(op, session)) {
+        const isOfInode = key[0] === TABLE.inode || key[0] === TABLE.chunk;
+        if (!isOfInode || !made.has(numberOfKey(key))) keys.push(key);
+      }
+    }
+  }
   return keys;
 }
 

@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts';
-import { fromBinary, plainBytes, toBinary } from '../../base/bytes.ts';
+import { plainBytes } from '../../base/bytes.ts';
+import { type RowId, rowId } from './keys.ts';
 import { addHash, hashChange, NO_ROWS_HASH, rowHash } from './row-hash.ts';
 import type { RowCodec, Rows, RowWrite } from './types.ts';
 import { RowNotLoaded } from './types.ts';
@@ -19,7 +20,8 @@ interface Entry {
   bytes: Uint8Array | undefined;
   decoded: object | undefined;
   codec: RowCodec<object> | undefined;
-  dirty: boolean;
+  /** The key of a dirty row, whose write is not taken yet. Undefined for all others. */
+  dirtyKey: Uint8Array | undefined;
   /**
    * Hash of the row in the store. For a dirty row this is the hash before the write. Undefined: not
    * read yet.
@@ -32,7 +34,7 @@ interface Entry {
 }
 
 interface Undo {
-  readonly id: string;
+  readonly id: RowId;
   readonly previous: Entry | undefined;
 }
 
@@ -52,11 +54,11 @@ interface Undo {
  */
 export class RowView implements Rows {
   readonly #bytesMax: number;
-  #young = new Map<string, Entry>();
-  #old = new Map<string, Entry>();
+  #young = new Map<RowId, Entry>();
+  #old = new Map<RowId, Entry>();
   #youngBytes = 0;
   /** Keys with writes not yet taken. */
-  readonly #dirty = new Map<string, Entry>();
+  readonly #dirty = new Map<RowId, Entry>();
   readonly #undo: Undo[] = [];
   readonly #savepoints: number[] = [];
 
@@ -69,27 +71,27 @@ export class RowView implements Rows {
    * keeps its value.
    */
   load(key: Uint8Array, value: Uint8Array | undefined): void {
-    const id = toBinary(key);
+    const id = rowId(key);
     if (this.#find(id) !== undefined) return;
     this.#setYoung(id, {
       present: value !== undefined,
       bytes: value === undefined ? undefined : plainBytes(value),
       decoded: undefined,
       codec: undefined,
-      dirty: false,
+      dirtyKey: undefined,
       stored: value === undefined ? NO_ROWS_HASH : rowHash(key, value),
       hash: undefined,
-      cost: costOf(id, value),
+      cost: costOf(key, value),
     });
   }
 
   /** The subset of `keys` that must be loaded, without duplicates. */
   missing(keys: readonly Uint8Array[]): Uint8Array[] {
     const out: Uint8Array[] = [];
-    const seen = new Set<string>();
+    const seen = new Set<RowId>();
     for (const key of keys) {
-      const id = toBinary(key);
-      if (seen.has(id) || this.#find(id) !== undefined) continue;
+      const id = rowId(key);
+      if (this.#find(id) !== undefined || seen.has(id)) continue;
       seen.add(id);
       out.push(key);
     }
@@ -107,7 +109,7 @@ export class RowView implements Rows {
       bytes: value,
       decoded: undefined,
       codec: undefined,
-      dirty: true,
+      dirtyKey: key,
       stored: undefined,
       hash: undefined,
       cost: 0,
@@ -120,7 +122,7 @@ export class RowView implements Rows {
       bytes: undefined,
       decoded: undefined,
       codec: undefined,
-      dirty: true,
+      dirtyKey: key,
       stored: undefined,
       hash: undefined,
       cost: 0,
@@ -133,7 +135,7 @@ export class RowView implements Rows {
     if (entry.decoded === undefined) {
       entry.decoded = codec.decode(bytesOf(entry));
       entry.codec = codec as RowCodec<object>;
-      if (!entry.dirty) entry.bytes = undefined;
+      if (entry.dirtyKey === undefined) entry.bytes = undefined;
     }
     return entry.decoded as T;
   }
@@ -145,7 +147,7 @@ export class RowView implements Rows {
       bytes: undefined,
       decoded: value,
       codec: codec as RowCodec<object>,
-      dirty: true,
+      dirtyKey: key,
       stored: undefined,
       hash: undefined,
       cost: 0,
@@ -153,8 +155,7 @@ export class RowView implements Rows {
   }
 
   require(keys: readonly Uint8Array[]): void {
-    const missing = this.missing(keys);
-    if (missing.length > 0) throw new RowNotLoaded(missing);
+    if (keys.some((key) => this.#find(rowId(key)) === undefined)) throw new RowNotLoaded(this.missing(keys));
   }
 
   knownAbsent(key: Uint8Array): void {
@@ -182,13 +183,13 @@ export class RowView implements Rows {
    */
   unread(): Uint8Array[] {
     const keys: Uint8Array[] = [];
-    for (const [id, entry] of this.#dirty) if (entry.stored === undefined) keys.push(fromBinary(id));
+    for (const entry of this.#dirty.values()) if (entry.stored === undefined) keys.push(entry.dirtyKey!);
     return keys;
   }
 
   /** Sets the stored value of a key that `unread` returned. */
   loadStored(key: Uint8Array, value: Uint8Array | undefined): void {
-    const entry = this.#dirty.get(toBinary(key));
+    const entry = this.#dirty.get(rowId(key));
     assert(entry !== undefined && entry.stored === undefined, 'only of rows that were not read');
     entry.stored = value === undefined ? NO_ROWS_HASH : rowHash(key, value);
   }
@@ -199,9 +200,9 @@ export class RowView implements Rows {
    */
   hashChange(): number {
     let sum = NO_ROWS_HASH;
-    for (const [id, entry] of this.#dirty) {
+    for (const entry of this.#dirty.values()) {
       assert(entry.stored !== undefined, 'it is known what the row was');
-      sum = addHash(sum, hashChange(entry.stored, hashOf(fromBinary(id), entry)));
+      sum = addHash(sum, hashChange(entry.stored, hashOf(entry.dirtyKey!, entry)));
     }
     return sum;
   }
@@ -213,16 +214,16 @@ export class RowView implements Rows {
   takeWrites(): RowWrite[] {
     assert(this.#savepoints.length === 0, 'writes are taken between commands');
     const writes: RowWrite[] = [];
-    for (const [id, entry] of this.#dirty) {
+    for (const entry of this.#dirty.values()) {
       const value = entry.present ? bytesOf(entry) : undefined;
-      const key = fromBinary(id);
+      const key = entry.dirtyKey!;
       entry.stored = hashOf(key, entry);
       writes.push(value === undefined ? { type: 'del', key } : { type: 'put', key, value });
-      entry.dirty = false;
+      entry.dirtyKey = undefined;
       if (entry.decoded !== undefined) entry.bytes = undefined;
       // The size is known only after the row is encoded.
       this.#youngBytes -= entry.cost;
-      entry.cost = costOf(id, value);
+      entry.cost = costOf(key, value);
       this.#youngBytes += entry.cost;
     }
     this.#dirty.clear();
@@ -250,12 +251,12 @@ export class RowView implements Rows {
   }
 
   #entry(key: Uint8Array): Entry {
-    const entry = this.#find(toBinary(key));
+    const entry = this.#find(rowId(key));
     if (entry === undefined) throw new RowNotLoaded([key]);
     return entry;
   }
 
-  #find(id: string): Entry | undefined {
+  #find(id: RowId): Entry | undefined {
     const young = this.#young.get(id);
     if (young !== undefined) return young;
     const old = this.#old.get(id);
@@ -265,17 +266,18 @@ export class RowView implements Rows {
     return old;
   }
 
-  #setYoung(id: string, entry: Entry): void {
+  #setYoung(id: RowId, entry: Entry): void {
     this.#youngBytes += entry.cost - (this.#young.get(id)?.cost ?? 0);
     this.#young.set(id, entry);
   }
 
   #change(key: Uint8Array, entry: Entry): void {
-    const id = toBinary(key);
+    const id = rowId(key);
     const previous = this.#find(id);
     entry.stored = previous?.stored;
     if (this.#savepoints.length > 0) this.#undo.push({ id, previous });
-    this.#setYoung(id, entry);
+    this.#youngBytes -= previous?.cost ?? 0;
+    this.#young.set(id, entry);
     this.#dirty.set(id, entry);
   }
 
@@ -287,7 +289,7 @@ export class RowView implements Rows {
     } else {
       this.#setYoung(id, previous);
     }
-    if (previous?.dirty === true) this.#dirty.set(id, previous);
+    if (previous?.dirtyKey !== undefined) this.#dirty.set(id, previous);
     else this.#dirty.delete(id);
   }
 }
@@ -302,6 +304,6 @@ function hashOf(key: Uint8Array, entry: Entry): number {
   return entry.hash;
 }
 
-function costOf(id: string, value: Uint8Array | undefined): number {
-  return id.length + (value?.length ?? 0) + ENTRY_OVERHEAD_BYTES;
+function costOf(key: Uint8Array, value: Uint8Array | undefined): number {
+  return key.length + (value?.length ?? 0) + ENTRY_OVERHEAD_BYTES;
 }

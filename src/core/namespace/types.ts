@@ -14,7 +14,11 @@ export class RowNotLoaded extends Error {
   override readonly name = 'RowNotLoaded';
   readonly keys: readonly Uint8Array[];
   constructor(keys: readonly Uint8Array[]) {
+    // It is an expected outcome, and a stack trace would cost more than the command.
+    const frames = Error.stackTraceLimit;
+    Error.stackTraceLimit = 0;
     super('row not loaded');
+    Error.stackTraceLimit = frames;
     this.keys = keys;
   }
 }
