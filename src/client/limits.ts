@@ -89,8 +89,11 @@ export const RING_HOPS_MAX = 64;
 export const SESSION_PING_INTERVAL_MS = 250;
 
 // Delegations -------------------------------------------------------------------------------------
-/** A client's changes wait this long for others to travel with them. */
-export const BATCH_DELAY_MS = 40;
+/**
+ * A client's changes wait this long for others to travel with them. A commit costs the servers as
+ * much as dozens of changes in it.
+ */
+export const BATCH_DELAY_MS = 200;
 /**
  * With this many delegated directories, a client gives back some that it has used least. The
  * cluster grants no more than DELEGATIONS_PER_SESSION_MAX.

@@ -162,9 +162,9 @@ export const STATE_AUDIT_INTERVAL_MS = 6 * 3_600_000;
 export const STATE_AUDIT_PAGE_ROWS = 2_000;
 export const STATE_AUDIT_PAUSE_MS = 500;
 /** Time for which a follower collects committed entries before it applies them. */
-export const APPLY_DELAY_MS = 50;
+export const APPLY_DELAY_MS = 200;
 /** A leader delays the write of its state by this time and this many entries, if nobody reads. */
-export const APPLY_WRITE_DELAY_MS = 20;
+export const APPLY_WRITE_DELAY_MS = 200;
 export const APPLY_WRITE_ENTRIES_MAX = 64;
 /**
  * A leader collects entries for this time, or up to this size, for a follower that no commit waits
