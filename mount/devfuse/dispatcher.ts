@@ -1,9 +1,9 @@
-import { asFsError, ERRNO, FsError } from '../../src/base/errno.ts';
+import { asFsError, ERRNO, type ErrnoName, FsError } from '../../src/base/errno.ts';
 import type { Ino } from '../../src/base/ids.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { Channel, ReplyOutcome } from './channel.ts';
-import type { HandlerContext, Reply } from './handlers/handler.ts';
+import type { Answer, HandlerContext } from './handlers/handler.ts';
 import { HANDLERS } from './handlers/table.ts';
 import { type InterruptPolicy, immediateInterrupts, type PendingRequest } from './interrupts.ts';
 import type { KernelNames } from './kernel-names.ts';
@@ -47,6 +47,8 @@ export class Dispatcher {
   readonly #validities: Validities;
   readonly #pending = new Map<number, PendingRequest>();
   readonly #idleWaiters: (() => void)[] = [];
+  /** Controllers of answered requests that were not interrupted. A new one costs as much as a lookup. */
+  readonly #controllers: AbortController[] = [];
   #context: HandlerContext | undefined;
   #resolveInitialized: (negotiated: Negotiated) => void = () => {};
   #rejectInitialized: (error: unknown) => void = () => {};
@@ -109,7 +111,7 @@ export class Dispatcher {
         done();
         return;
       default:
-        void this.#answer(header, body, done);
+        this.#answer(header, body, done);
     }
   }
 
@@ -172,23 +174,44 @@ export class Dispatcher {
     else this.#interrupts.interrupt(request, () => this.#pending.get(interrupted) === request);
   }
 
+  #answer(header: RequestHeader, body: RequestReader, done: () => void): void {
+    const controller = this.#controllers.pop() ?? new AbortController();
+    try {
+      const answer = this.#handle(header, body, controller.signal);
+      if (answer instanceof Promise) {
+        void this.#answerLater(header, answer, controller, done);
+        return;
+      }
+      this.#deliver(header.unique, answer);
+    } catch (error) {
+      this.#deliver(header.unique, this.#errnoOf(error, header));
+    }
+    this.#controllers.push(controller);
+    done();
+  }
+
   /** Never rejects. */
-  async #answer(header: RequestHeader, body: RequestReader, done: () => void): Promise<void> {
+  async #answerLater(
+    header: RequestHeader,
+    answer: Promise<Answer>,
+    controller: AbortController,
+    done: () => void,
+  ): Promise<void> {
     const { opcode, unique } = header;
-    const controller = new AbortController();
     this.#pending.set(unique, { pid: header.pid, controller, untilSignal: opcode === OPCODE.SETLKW });
     try {
-      this.#deliver(unique, await this.#handle(header, body, controller.signal));
+      this.#deliver(unique, await answer);
+      if (!controller.signal.aborted) this.#controllers.push(controller);
     } catch (error) {
-      this.#channel.reply([encodeError(unique, this.#errnoOf(error, header))]);
+      this.#deliver(unique, this.#errnoOf(error, header));
     } finally {
       this.#pending.delete(unique);
       done();
-      if (this.#pending.size === 0) for (const wake of this.#idleWaiters.splice(0)) wake();
+      while (this.#pending.size === 0 && this.#idleWaiters.length > 0) this.#idleWaiters.pop()?.();
     }
   }
 
-  async #handle(header: RequestHeader, body: RequestReader, signal: AbortSignal): Promise<Reply> {
+  #handle(header: RequestHeader, body: RequestReader, signal: AbortSignal): Answer | Promise<Answer> {
     const handler = HANDLERS.get(header.opcode);
     if (handler === undefined) throw new FsError('ENOSYS');
     const context = this.#context;
@@ -198,7 +221,11 @@ export class Dispatcher {
     return handler({ ino: header.nodeId as Ino, ctx, body }, context);
   }
 
-  #deliver(unique: number, reply: Reply): void {
+  #deliver(unique: number, reply: Answer): void {
+    if (typeof reply === 'string') {
+      this.#channel.reply([encodeError(unique, ERRNO[reply])]);
+      return;
+    }
     const { message, data } = reply;
     let outcome: ReplyOutcome;
     if (data === undefined || data.length === 0) {
@@ -213,15 +240,15 @@ export class Dispatcher {
     if (outcome === 'refused') this.#channel.reply([encodeError(unique, ERRNO.EIO)]);
   }
 
-  #errnoOf(thrown: unknown, { opcode, nodeId, pid }: RequestHeader): number {
+  #errnoOf(thrown: unknown, { opcode, nodeId, pid }: RequestHeader): ErrnoName {
     const fields = { operation: opcodeName(opcode), ino: nodeId, pid };
     if (thrown instanceof MalformedRequest) {
       this.#logger.error({ err: thrown, ...fields }, 'malformed request from the kernel');
-      return ERRNO.EINVAL;
+      return 'EINVAL';
     }
     const error = asFsError(thrown);
     if (error !== thrown) this.#logger.error({ err: thrown, ...fields }, 'a request failed unexpectedly');
     else if (error.code === 'EIO') this.#logger.warn({ err: error, ...fields }, 'a request failed');
-    return error.errno;
+    return error.code;
   }
 }

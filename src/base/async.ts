@@ -29,21 +29,18 @@ export function deferred<T = void>(): Deferred<T> {
  * Settles as `promise` does, or rejects with `reason()` once `signal` is aborted. The work behind
  * `promise` goes on then, and its outcome is ignored.
  */
-export async function raceAbort<T>(
+export function raceAbort<T>(
   promise: Promise<T>,
   signal: AbortSignalLike | undefined,
   reason: () => unknown = () => signal?.reason,
 ): Promise<T> {
-  if (signal === undefined) return await promise;
-  const aborted = deferred<never>();
-  const onAbort = (): void => aborted.reject(reason());
-  signal.addEventListener('abort', onAbort);
+  if (signal === undefined) return promise;
+  const first = deferred<T>();
+  const onAbort = (): void => first.reject(reason());
   if (signal.aborted) onAbort();
-  try {
-    return await Promise.race([aborted.promise, promise]);
-  } finally {
-    signal.removeEventListener('abort', onAbort);
-  }
+  else signal.addEventListener('abort', onAbort);
+  promise.then(first.resolve, first.reject);
+  return first.promise.finally(() => signal.removeEventListener('abort', onAbort));
 }
 
 /**
@@ -142,7 +139,7 @@ export class Semaphore {
 
   /** Runs `task` while it holds `units`. Throws QueueFullError. */
   async run<T>(task: () => Promise<T>, units = 1): Promise<T> {
-    await this.acquire(units);
+    if (!this.tryAcquire(units)) await this.acquire(units);
     try {
       return await task();
     } finally {

@@ -5,6 +5,7 @@ import { adapted } from './adapted.ts';
 /** Positions of the arguments that can be the number of the root directory. */
 const DIRECTORIES: { readonly [Name in keyof ConditionalFileSystem]: readonly number[] } = {
   lookup: [1],
+  tryLookup: [0],
   lookupInode: [1],
   forget: [0],
   getattr: [1],
@@ -37,6 +38,7 @@ const DIRECTORIES: { readonly [Name in keyof ConditionalFileSystem]: readonly nu
   fsyncdir: [1],
   statfs: [],
   getxattr: [1],
+  lacksXattr: [0],
   listxattr: [1],
   setxattr: [1],
   removexattr: [1],

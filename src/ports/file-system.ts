@@ -145,6 +145,11 @@ export interface CacheInvalidation {
 export interface FileSystem {
   lookup(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<Attr>;
   /**
+   * `lookup` without waiting. Null: there is no such name. Undefined: call `lookup`. A promise and
+   * an exception would cost more than this most frequent request itself.
+   */
+  tryLookup(parent: Ino, name: Uint8Array): Attr | null | undefined;
+  /**
    * Finds the inode that a file handle names (open_by_handle_at(2)). It need not have been looked
    * up before. Throws ESTALE if the inode has no name.
    */
@@ -284,6 +289,8 @@ export interface FileSystem {
 
   statfs(ctx: OpContext): Promise<StatFs>;
   getxattr(ctx: OpContext, ino: Ino, name: Uint8Array): Promise<Uint8Array>;
+  /** True if `getxattr` would throw ENODATA, and that is known without waiting. */
+  lacksXattr(ino: Ino, name: Uint8Array): boolean;
   listxattr(ctx: OpContext, ino: Ino): Promise<readonly Uint8Array[]>;
   /**
    * `system.posix_acl_access` also sets the mode. Only directories can have

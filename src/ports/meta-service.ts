@@ -30,11 +30,15 @@ export type LockEvent =
   /** The session has ended, and with it all its locks and tickets. */
   | { readonly type: 'lost' };
 
-/** The part of the tree that a client knew at one moment. Undefined: not known. */
-export interface KnownPast {
+/** Reads that never wait. Undefined: not known. */
+export interface CachedTree {
   attr(ino: number): Attr | undefined;
   /** Null: there is no such entry. */
   lookup(parent: number, name: Uint8Array): Attr | null | undefined;
+}
+
+/** The part of the tree that a client knew at one moment. */
+export interface KnownPast extends CachedTree {
   layout(
     ino: number,
     first: number,
@@ -56,6 +60,8 @@ export interface KnownPast {
 export interface MetaService {
   /** The directory at which the tree of this client begins. Default: the root of the cluster. */
   readonly root?: Ino;
+  /** The answers of `getattr` and `lookup` that need no request. Absent without a cache. */
+  readonly cached?: CachedTree;
   /** Undefined if there is no such entry. Throws ENOTDIR, ESTALE. */
   lookup(parent: Ino, name: Uint8Array, signal?: AbortSignal): Promise<Attr | undefined>;
   /** Throws ESTALE if the inode is gone. */
@@ -173,7 +179,7 @@ export interface CommitOptions {
   /** With it, `commit` may answer before the cluster has the change. */
   readonly blocks?: KeptBlocks;
   readonly preconditions?: readonly Precondition[];
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /**
    * For a commit that relies on a lock of the session. Throws EIO if the session ends before the
    * commit has taken effect.

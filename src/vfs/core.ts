@@ -1,10 +1,10 @@
 import { FsError } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
-import type { Attr, CommitOk, Op, Precondition } from '../gen/ringfs/v1/namespace.ts';
+import type { Attr, CommitOk, Op } from '../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../ports/block-service.ts';
 import type { Timers } from '../ports/clock.ts';
 import type { Logger } from '../ports/logger.ts';
-import type { KeptBlocks, MetaService } from '../ports/meta-service.ts';
+import type { CommitOptions, MetaService } from '../ports/meta-service.ts';
 import { PositionTable } from './directory-positions.ts';
 import { DirtyBudget } from './dirty-budget.ts';
 import { HandleTable } from './handle-table.ts';
@@ -24,15 +24,7 @@ export interface VfsComponents {
 
 export type Committed = CommitOk & { readonly index: number };
 
-export interface CommitRequest {
-  readonly preconditions?: readonly Precondition[];
-  readonly signal?: AbortSignal | undefined;
-  /** See CommitOptions. */
-  readonly sameSession?: boolean;
-  /** See CommitOptions. */
-  readonly uploadedAt?: number;
-  /** See CommitOptions. */
-  readonly blocks?: KeptBlocks;
+export interface CommitRequest extends CommitOptions {
   /**
    * Called when the answer arrives, in the same turn of the event loop, before its attributes are
    * adopted.
@@ -114,13 +106,7 @@ export class VfsCore {
 
   /** Commits `ops`, and adopts the attributes of all inodes that the commit has changed. */
   async commit(ops: readonly Op[], request: CommitRequest = {}): Promise<Committed> {
-    const ok = await this.meta.commit(ops, {
-      ...(request.preconditions ? { preconditions: request.preconditions } : {}),
-      ...(request.signal ? { signal: request.signal } : {}),
-      ...(request.sameSession ? { sameSession: true } : {}),
-      ...(request.uploadedAt === undefined ? {} : { uploadedAt: request.uploadedAt }),
-      ...(request.blocks ? { blocks: request.blocks } : {}),
-    });
+    const ok = await this.meta.commit(ops, request);
     request.applied?.(ok);
     this.changeCount++;
     for (const { attr } of ok.touched) {
@@ -173,6 +159,12 @@ export class VfsCore {
     if (!state) return attr;
     await this.adoptFetched(state, attr, signal);
     return state.view();
+  }
+
+  /** Like `view`. Undefined if `view` would wait. */
+  tryView(attr: Attr): Attr | undefined {
+    const state = this.inodes.get(attr.ino);
+    return state && isAmbiguous(state, attr) ? undefined : this.viewNow(attr);
   }
 
   /**

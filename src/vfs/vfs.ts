@@ -29,7 +29,7 @@ import { Locks } from './locks/locks.ts';
 import * as op from './op.ts';
 import { copyRange } from './ops/copy-range.ts';
 import { fallocate } from './ops/fallocate.ts';
-import { lookup, lookupInode } from './ops/lookup.ts';
+import { lookup, lookupInode, tryLookup } from './ops/lookup.ts';
 import { commitExpected, link, linkOver, makeNode, symlink } from './ops/make.ts';
 import { create, open, tmpfile } from './ops/open.ts';
 import { rename } from './ops/rename.ts';
@@ -38,7 +38,7 @@ import { setattr } from './ops/set-attr.ts';
 import { statfs } from './ops/statfs.ts';
 import { flush, fsync, letGo } from './ops/sync.ts';
 import { write } from './ops/write.ts';
-import { getxattr, listxattr, removexattr, setxattr } from './ops/xattr.ts';
+import { getxattr, lacksXattr, listxattr, removexattr, setxattr } from './ops/xattr.ts';
 import { DEFAULT_VFS_OPTIONS, type VfsOptions } from './options.ts';
 import { DirectoryStream } from './readdir.ts';
 import { readFile } from './reader.ts';
@@ -137,6 +137,12 @@ export class Vfs implements ConditionalFileSystem {
 
   lookup(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<Attr> {
     return this.#find(ctx, 'lookup', parent, (ctx) => lookup(ctx, parent, name));
+  }
+
+  tryLookup(parent: Ino, name: Uint8Array): Attr | null | undefined {
+    const found = this.#closing === undefined ? tryLookup(this.#core, parent, name) : undefined;
+    if (found !== undefined) this.#stats.note('lookup', 0, found === null ? 'ENOENT' : 'ok');
+    return found;
   }
 
   lookupInode(ctx: OpContext, ino: Ino): Promise<Attr> {
@@ -371,6 +377,12 @@ export class Vfs implements ConditionalFileSystem {
 
   getxattr(ctx: OpContext, ino: Ino, name: Uint8Array): Promise<Uint8Array> {
     return this.#run(ctx, 'getxattr', ino, (ctx) => getxattr(ctx, ino, name));
+  }
+
+  lacksXattr(ino: Ino, name: Uint8Array): boolean {
+    const lacks = this.#closing === undefined && lacksXattr(this.#core, ino, name);
+    if (lacks) this.#stats.note('getxattr', 0, 'ENODATA');
+    return lacks;
   }
 
   listxattr(ctx: OpContext, ino: Ino): Promise<readonly Uint8Array[]> {

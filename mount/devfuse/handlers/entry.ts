@@ -11,7 +11,15 @@ import {
   encodeAbsentEntry,
   encodeEntry,
 } from '../protocol/entries.ts';
-import { type Handler, type HandlerContext, type Reply, validitiesIn, withUmask } from './handler.ts';
+import {
+  type Answer,
+  type Handler,
+  type HandlerContext,
+  type Reply,
+  type Request,
+  validitiesIn,
+  withUmask,
+} from './handler.ts';
 
 /**
  * LOOKUP, and requests that create an entry. Each reply has an inode, which the kernel then
@@ -26,22 +34,33 @@ function entryReply(attr: Attr, ctx: OpContext, context: HandlerContext, parent?
   };
 }
 
-export const lookup: Handler = async ({ ctx, ino, body }, context) => {
-  const { fileSystem } = context;
-  const name = decodeLookup(body);
-  if (typeof name !== 'string') {
-    try {
-      return entryReply(await fileSystem.lookup(ctx, ino, name), ctx, context, ino);
-    } catch (error) {
-      if (!(error instanceof FsError) || error.code !== 'ENOENT') throw error;
-      const { entry } = validitiesIn(ino, ctx, context);
-      if (entry.sec === 0 && entry.nsec === 0) throw error;
-      return { message: encodeAbsentEntry(entry) };
-    }
+export const lookup: Handler = (request, context) => {
+  const name = decodeLookup(request.body);
+  if (typeof name === 'string') return lookupInode(request, context, name);
+  const found = context.fileSystem.tryLookup(request.ino, name);
+  return found === undefined ? lookupName(request, context, name) : lookupAnswer(request, context, found);
+};
+
+async function lookupName(request: Request, context: HandlerContext, name: Uint8Array): Promise<Answer> {
+  try {
+    return lookupAnswer(request, context, await context.fileSystem.lookup(request.ctx, request.ino, name));
+  } catch (error) {
+    if (!(error instanceof FsError) || error.code !== 'ENOENT') throw error;
+    return lookupAnswer(request, context, null);
   }
+}
+
+function lookupAnswer({ ctx, ino }: Request, context: HandlerContext, found: Attr | null): Answer {
+  if (found !== null) return entryReply(found, ctx, context, ino);
+  const { entry } = validitiesIn(ino, ctx, context);
+  return entry.sec === 0 && entry.nsec === 0 ? 'ENOENT' : { message: encodeAbsentEntry(entry) };
+}
+
+async function lookupInode({ ctx, ino }: Request, context: HandlerContext, name: string): Promise<Reply> {
+  const { fileSystem } = context;
   const wanted = name === 'self' ? ino : ((await fileSystem.getattr(ctx, ino)).parent as Ino);
   return entryReply(await fileSystem.lookupInode(ctx, wanted), ctx, context);
-};
+}
 
 export const mknod: Handler = async ({ ctx, ino, body }, context) => {
   const { name, mode, umask, rdev } = decodeMknod(body);

@@ -1,3 +1,4 @@
+import type { ErrnoName } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import type { FileHandle, FileSystem, OpContext } from '../../../src/ports/file-system.ts';
 import type { KernelNames } from '../kernel-names.ts';
@@ -7,7 +8,7 @@ import type { RequestReader } from '../protocol/wire.ts';
 /** One request to a handler. */
 export interface Request {
   readonly ino: Ino;
-  /** `ctx.signal` is aborted if the caller is interrupted. */
+  /** `ctx.signal` is aborted if the caller is interrupted. After the reply, it serves others. */
   readonly ctx: OpContext;
   /** The fields after the header. Valid until the handler's promise settles. */
   readonly body: RequestReader;
@@ -23,6 +24,9 @@ export interface Reply {
    */
   readonly undelivered?: () => void;
 }
+
+/** A reply, or an error that is too frequent for an exception. */
+export type Answer = Reply | ErrnoName;
 
 export interface HandlerContext {
   readonly fileSystem: FileSystem;
@@ -41,7 +45,7 @@ export interface HandlerContext {
 
 /** Only requests that create something contain a umask. */
 export function withUmask({ caller, signal }: OpContext, umask: number): OpContext {
-  return { caller: { ...caller, umask }, signal };
+  return { caller: { uid: caller.uid, gid: caller.gid, pid: caller.pid, umask }, signal };
 }
 
 /**
@@ -62,4 +66,4 @@ export function validitiesIn(
  * Decodes a request, calls the file system, and encodes the reply. Throws FsError, or
  * MalformedRequest for an invalid request.
  */
-export type Handler = (request: Request, context: HandlerContext) => Promise<Reply>;
+export type Handler = (request: Request, context: HandlerContext) => Answer | Promise<Answer>;

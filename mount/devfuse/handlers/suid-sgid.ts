@@ -12,6 +12,7 @@ const CAPABILITY = new TextEncoder().encode('security.capability');
  * asked.
  */
 export async function clearCapability({ ctx, ino }: Request, { fileSystem }: HandlerContext): Promise<void> {
+  if (fileSystem.lacksXattr(ino, CAPABILITY)) return;
   try {
     await fileSystem.getxattr(ctx, ino, CAPABILITY);
     await fileSystem.removexattr(ctx, ino, CAPABILITY);

@@ -10,10 +10,11 @@ import {
 } from '../protocol/xattrs.ts';
 import type { Handler } from './handler.ts';
 
-export const getxattr: Handler = async ({ ctx, ino, body }, { fileSystem, accessLists }) => {
+export const getxattr: Handler = ({ ctx, ino, body }, { fileSystem, accessLists }) => {
   const { size, name } = decodeGetxattr(body);
   checkSystemXattr(name, accessLists);
-  return { message: encodeXattr(await fileSystem.getxattr(ctx, ino, name), size) };
+  if (fileSystem.lacksXattr(ino, name)) return 'ENODATA';
+  return fileSystem.getxattr(ctx, ino, name).then((value) => ({ message: encodeXattr(value, size) }));
 };
 
 export const listxattr: Handler = async ({ ctx, ino, body }, { fileSystem, accessLists }) => {

@@ -38,13 +38,16 @@ export class RequestReader {
   }
 
   u32(): number {
-    return this.#bytes.readUInt32LE(this.#take(4));
+    const bytes = this.#bytes;
+    const at = this.#take(4);
+    return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
   }
 
   /** Exact up to 2^53 and rounded above. That is enough to see that an offset is out of range. */
   u64(): number {
-    const at = this.#take(8);
-    return this.#bytes.readUInt32LE(at) + this.#bytes.readUInt32LE(at + 4) * TWO_32;
+    const low = this.u32();
+    const high = this.u32();
+    return high === 0 ? low : low + high * TWO_32;
   }
 
   /** All 64 bits. */
@@ -79,8 +82,9 @@ export class RequestReader {
    * one.
    */
   cstring(): Buffer {
-    const end = this.#bytes.indexOf(0, this.#at);
-    if (end < 0) throw new MalformedRequest('string without an end');
+    let end = this.#at;
+    while (end < this.#bytes.length && this.#bytes[end] !== 0) end++;
+    if (end === this.#bytes.length) throw new MalformedRequest('string without an end');
     if (end === this.#at) throw new MalformedRequest('empty string');
     const out = this.#bytes.subarray(this.#at, end);
     this.#at = end + 1;
@@ -124,9 +128,7 @@ export class MessageWriter {
 
   /** A non-negative integer. */
   u64(value: number): this {
-    this.bytes.writeUInt32LE(value % TWO_32, this.#at);
-    this.#at = this.bytes.writeUInt32LE(Math.floor(value / TWO_32), this.#at + 4);
-    return this;
+    return value < TWO_32 ? this.u32(value).u32(0) : this.u32(value % TWO_32).u32(Math.floor(value / TWO_32));
   }
 
   big(value: bigint): this {

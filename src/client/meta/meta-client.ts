@@ -16,6 +16,7 @@ import type { Instant, Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import {
   BlocksMissing,
+  type CachedTree,
   type ChangeListener,
   type CommitOptions,
   type InodeChange,
@@ -227,6 +228,10 @@ export class MetaClient implements MetaService {
     return this.#reads.lookup(parent, name, signal);
   }
 
+  get cached(): CachedTree {
+    return this.#reads.cached;
+  }
+
   getattr(ino: Ino, signal?: AbortSignal): Promise<Attr> {
     return this.#reads.getattr(ino, signal);
   }
@@ -350,7 +355,7 @@ export class MetaClient implements MetaService {
     if (preparing !== undefined) await race(preparing);
     const alone = (options.preconditions ?? []).length === 0;
     const ok = lock === undefined ? alone && ahead.apply(ops, options) : ahead.locks.decide(lock);
-    if (ok) return { ...ok, index: this.#seenIndex };
+    if (ok) return { results: ok.results, touched: ok.touched, index: this.#seenIndex };
     await race(ahead.prepare(ops));
     if (lock === undefined && options.sameSession === true) await race(ahead.locks.confirmed(ops));
     return undefined;

@@ -4,6 +4,7 @@ import type { Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import type { MetaRequest, StatFsReply } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { CachedTree } from '../../ports/meta-service.ts';
 import type { ValuesOf } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
 import { FilesAhead } from './files-ahead.ts';
@@ -33,6 +34,11 @@ export class MetaReads {
   /** Reads that the cache could answer, and those that it could not. */
   hits = 0;
   misses = 0;
+  /** Counts only hits. After a miss, the caller makes the read that may wait. */
+  readonly cached: CachedTree = {
+    attr: (ino) => this.#countHit(this.#c.cache.attr(ino)),
+    lookup: (parent, name) => this.#countHit(this.#c.cache.lookup(parent, name)),
+  };
 
   constructor(components: MetaReadsComponents) {
     this.#c = components;
@@ -230,7 +236,11 @@ export class MetaReads {
 
   #count<T>(found: T): T {
     if (found === undefined) this.misses++;
-    else this.hits++;
+    return this.#countHit(found);
+  }
+
+  #countHit<T>(found: T): T {
+    if (found !== undefined) this.hits++;
     return found;
   }
 }

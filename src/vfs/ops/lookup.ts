@@ -3,6 +3,7 @@ import type { Ino } from '../../base/ids.ts';
 import { checkName } from '../../base/posix.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from '../context.ts';
+import type { VfsCore } from '../core.ts';
 
 export async function lookup({ core, signal }: VfsContext, parent: Ino, name: Uint8Array): Promise<Attr> {
   checkName(name);
@@ -10,6 +11,15 @@ export async function lookup({ core, signal }: VfsContext, parent: Ino, name: Ui
   if (!found) throw new FsError('ENOENT');
   const attr = await core.view(found, signal);
   core.kernel.lookedUp(attr.ino);
+  return attr;
+}
+
+/** See FileSystem.tryLookup. */
+export function tryLookup(core: VfsCore, parent: Ino, name: Uint8Array): Attr | null | undefined {
+  checkName(name);
+  const found = core.meta.cached?.lookup(parent, name);
+  const attr = found && core.tryView(found);
+  if (attr) core.kernel.lookedUp(attr.ino);
   return attr;
 }
 

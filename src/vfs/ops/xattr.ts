@@ -4,6 +4,7 @@ import { XATTR_NAME_BYTES_MAX, XATTR_VALUE_BYTES_MAX } from '../../base/limits.t
 import { aclKindOf, hasAcl } from '../../core/namespace/posix-acl.ts';
 import type { SetXattrOptions } from '../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
+import type { VfsCore } from '../core.ts';
 import * as op from '../op.ts';
 
 const NAMESPACES = ['user.', 'trusted.', 'security.'].map((prefix) => new TextEncoder().encode(prefix));
@@ -34,6 +35,12 @@ export async function getxattr(
   const acl = aclKindOf(name);
   if (acl !== undefined && !hasAcl(attr, acl)) throw new FsError('ENODATA');
   return await core.meta.getxattr(ino, name, signal);
+}
+
+/** See FileSystem.lacksXattr. */
+export function lacksXattr(core: VfsCore, ino: Ino, name: Uint8Array): boolean {
+  checkName(name);
+  return core.meta.cached?.attr(ino)?.hasXattrs === false;
 }
 
 export async function listxattr({ core, signal }: VfsContext, ino: Ino): Promise<readonly Uint8Array[]> {

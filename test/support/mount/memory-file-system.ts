@@ -290,6 +290,14 @@ export class MemoryFileSystem implements FileSystem {
     return this.#referenced(this.#child(parent, name));
   }
 
+  tryLookup(): undefined {
+    return undefined;
+  }
+
+  lacksXattr(): boolean {
+    return false;
+  }
+
   async lookupInode(_ctx: OpContext, ino: Ino): Promise<Attr> {
     const node = this.#node(ino);
     if (node.nlink === 0) throw new FsError('ESTALE');
