@@ -1,4 +1,4 @@
-import { forEachLimited } from '../../base/async.ts';
+import { deferred, forEachLimited } from '../../base/async.ts';
 import { count } from '../../base/counts.ts';
 import { asFsError, errnoName, FsError } from '../../base/errno.ts';
 import { CHANGES_PER_BATCH_MAX, COSTLY_OPS_PER_BATCH_MAX, OPS_PER_COMMIT_MAX } from '../../base/limits.ts';
@@ -40,8 +40,6 @@ interface OpenBatch {
   bytes: number;
   ops: number;
   costlyOps: number;
-  /** Called when the batch is answered or has failed. */
-  readonly onDone: (() => void)[];
 }
 
 export interface ChangeLogHooks {
@@ -62,7 +60,6 @@ const newBatch = (): OpenBatch => ({
   bytes: 0,
   ops: 0,
   costlyOps: 0,
-  onDone: [],
 });
 
 /**
@@ -75,8 +72,8 @@ export class ChangeLog {
   readonly #hooks: ChangeLogHooks;
   #open = newBatch();
   #timer: TimerHandle | undefined;
-  #inFlight = 0;
-  #idle: (() => void)[] = [];
+  /** Each resolves when its batch is answered or has failed. */
+  readonly #inFlight = new Set<Promise<void>>();
   /** Number of pending changes for each inode. */
   readonly #pendingByIno = new Map<number, number>();
   /** Number of pending changes of the entries of each directory. */
@@ -104,10 +101,9 @@ export class ChangeLog {
     return this.#losses;
   }
 
-  /** Too many changes are pending. Wait for `flush` before the next change. */
+  /** Too many changes are pending. Wait for `progress` before the next change. */
   get full(): boolean {
-    if (this.#keptBytes >= KEPT_BLOCK_BYTES_MAX) return true;
-    return this.#inFlight >= BATCHES_IN_FLIGHT_MAX && this.#isFull(this.#open);
+    return this.#keptBytes >= KEPT_BLOCK_BYTES_MAX || this.#inFlight.size >= BATCHES_IN_FLIGHT_MAX;
   }
 
   /** The inodes of the pending changes. */
@@ -164,18 +160,23 @@ export class ChangeLog {
   async giveBack(directories: readonly number[] | 'all'): Promise<void> {
     if (directories === 'all') {
       this.#seal();
-      await this.#send({ ...newBatch(), giveBack: [] }, true);
-      return;
+      void this.#send(newBatch(), true);
+    } else {
+      this.#open.giveBack.push(...directories);
     }
-    this.#open.giveBack.push(...directories);
-    await this.#sealAndWait();
+    await this.flush();
   }
 
   /** Resolves when no change made so far is pending. `check` reports the changes that were lost. */
   async flush(): Promise<void> {
-    if (this.#pending === 0 && this.#inFlight === 0) return;
     this.#seal();
-    if (this.#inFlight > 0) await new Promise<void>((resolve) => this.#idle.push(resolve));
+    await Promise.all(this.#inFlight);
+  }
+
+  /** Resolves when one more batch is answered or has failed. Some change must be pending. */
+  async progress(): Promise<void> {
+    if (this.#inFlight.size === 0) this.#seal();
+    await Promise.race(this.#inFlight);
   }
 
   /** Sends the collected changes, so that a commit that is submitted next comes after them. */
@@ -199,12 +200,6 @@ export class ChangeLog {
     });
   }
 
-  async #sealAndWait(): Promise<void> {
-    const done = new Promise<void>((resolve) => this.#open.onDone.push(resolve));
-    this.#seal();
-    await done;
-  }
-
   #seal(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -216,7 +211,8 @@ export class ChangeLog {
 
   /** Never rejects. */
   async #send(batch: OpenBatch, giveBackAll: boolean): Promise<void> {
-    this.#inFlight++;
+    const done = deferred();
+    this.#inFlight.add(done.promise);
     this.batches++;
     const body = (): BatchBody => ({
       reliesOn: [...batch.reliesOn.values()],
@@ -238,15 +234,14 @@ export class ChangeLog {
           : new FsError('EIO', 'sending a batch of changes failed', { cause: error }),
       );
     }
-    this.#inFlight--;
+    this.#inFlight.delete(done.promise);
     this.#pending -= batch.changes.length;
     for (const { inos, directories, blocks } of batch.changes) {
       for (const ino of inos) count(this.#pendingByIno, ino, -1);
       for (const ino of directories) count(this.#pendingEntries, ino, -1);
       this.#keptBytes -= blocks?.bytes ?? 0;
     }
-    for (const resolve of batch.onDone) resolve();
-    if (this.#inFlight === 0) for (const resolve of this.#idle.splice(0)) resolve();
+    done.resolve();
   }
 
   /** A change whose blocks cannot be stored is lost. The others of its batch are still applied. */

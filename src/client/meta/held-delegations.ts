@@ -1,6 +1,7 @@
 import { coveringDirectory } from '../../core/namespace/delegations.ts';
 import type { Attr, Delegation, InoRange } from '../../gen/ringfs/v1/namespace.ts';
 import type { SessionGrantsRow } from '../../gen/ringfs/v1/rows.ts';
+import { MOVED_IN_FILES_MAX } from '../limits.ts';
 
 /**
  * The delegation that covers a directory which this client has created. The cover ends with that
@@ -10,6 +11,8 @@ interface Cover {
   /** The delegated directory. */
   readonly root: number;
   readonly epoch: number;
+  /** Files that were moved into the directory. Other clients may have them open, and need no path. */
+  readonly movedIn: Set<number>;
 }
 
 interface Held {
@@ -60,6 +63,19 @@ export class HeldDelegations {
   delegationOf(directory: number): Delegation | undefined {
     const held = this.#delegated.get(directory);
     if (held !== undefined) return this.#use(directory, held);
+    return this.#coverOf(directory);
+  }
+
+  /**
+   * All delegations on which directories in this one may rely. A created directory can get a
+   * delegation of its own, while those below it keep their cover.
+   */
+  rootsOf(directory: number): number[] {
+    const cover = this.#coverOf(directory);
+    return [...(this.#delegated.has(directory) ? [directory] : []), ...(cover ? [cover.ino] : [])];
+  }
+
+  #coverOf(directory: number): Delegation | undefined {
     const cover = this.#created.get(directory);
     if (cover === undefined) return undefined;
     const root = this.#delegated.get(cover.root);
@@ -80,13 +96,24 @@ export class HeldDelegations {
   }
 
   covers(attr: Pick<Attr, 'ino' | 'mode' | 'parent'>): boolean {
-    return this.delegationOf(coveringDirectory(attr)) !== undefined;
+    const directory = coveringDirectory(attr);
+    if (this.delegationOf(directory) === undefined) return false;
+    const movedIn = this.#created.get(directory)?.movedIn;
+    if (movedIn === undefined || directory === attr.ino || this.#delegated.has(directory)) return true;
+    return movedIn.size < MOVED_IN_FILES_MAX && !movedIn.has(attr.ino);
+  }
+
+  /** A rename between two directories has changed this file. */
+  moved({ ino, parent }: Attr): void {
+    const cover = this.#created.get(parent);
+    if (cover !== undefined && cover.movedIn.size < MOVED_IN_FILES_MAX) cover.movedIn.add(ino);
   }
 
   /** This client has created `directory` in `parent`. */
   created(directory: number, parent: number): void {
     const root = this.delegationOf(parent);
-    if (root !== undefined) this.#created.set(directory, { root: root.ino, epoch: root.epoch });
+    if (root !== undefined)
+      this.#created.set(directory, { root: root.ino, epoch: root.epoch, movedIn: new Set() });
   }
 
   /** This also ends the cover of all directories that were created inside of these. */

@@ -349,7 +349,7 @@ export class MetaClient implements MetaService {
   ): Promise<(CommitOk & { readonly index: number }) | undefined> {
     if (this.#closed !== undefined) throw new FsError('EIO', 'the client is closed');
     const race = (work: Promise<void>): Promise<void> => this.#deadline('commit', options.signal).race(work);
-    if (ahead.log.full) await race(ahead.log.flush());
+    while (ahead.log.full) await race(ahead.log.progress());
     const lock = requestedLock(ops);
     const preparing = lock && ahead.locks.prepare(lock);
     if (preparing !== undefined) await race(preparing);
@@ -533,6 +533,7 @@ export class MetaClient implements MetaService {
     if (result.body?.$case !== 'ok') return;
     const ok = result.body.value;
     this.#cache.committed(token, ops, ok);
+    this.#ahead?.applied(ops, ok);
     this.#past?.changed(ok.touched.flatMap(({ attr }) => (attr === undefined ? [] : [attr.ino])));
     if (!abandoned) return;
     // The caller of an abandoned commit does not know its outcome. So listeners are notified as of

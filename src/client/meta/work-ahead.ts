@@ -104,6 +104,7 @@ export class WorkAhead {
     }
     this.#cache.advance(ok, changes);
     this.locks.moving(ok);
+    this.applied(ops, ok);
     const inos = ok.touched.map(({ attr }) => attr!.ino);
     const directories = changes.entries.map(({ parent }) => parent);
     for (const { attr, previousVersion } of ok.touched) {
@@ -111,6 +112,14 @@ export class WorkAhead {
     }
     log.append({ time, ops: numbered, uploadedAt, blocks, inos, directories, reliesOn });
     return ok;
+  }
+
+  /** Must be called for each commit that took effect, here or in the cluster. */
+  applied(ops: readonly Op[], { touched }: CommitOk): void {
+    if (!ops.some(({ body }) => body?.$case === 'rename' && body.value.parent !== body.value.newParent))
+      return;
+    for (const { attr } of touched)
+      if (attr !== undefined && !isDirectory(attr)) this.delegations.moved(attr);
   }
 
   /**
@@ -252,19 +261,16 @@ export class WorkAhead {
   #leavesDelegation({ body }: Op): boolean {
     if (body?.$case !== 'rename') return false;
     const { parent, name, newParent, newName } = body.value;
-    const [from, to] = [this.delegations.delegationOf(parent), this.delegations.delegationOf(newParent)];
-    if (from?.ino === to?.ino) return false;
+    const { delegations } = this;
+    if (parent === newParent || `${delegations.rootsOf(parent)}` === `${delegations.rootsOf(newParent)}`)
+      return false;
     const ends = [this.#cache.entry(parent, name), this.#cache.entry(newParent, newName)];
     return ends.some((entry) => entry === undefined || entry?.type === S_IFDIR);
   }
 
   #delegatedEnds({ body }: Op): number[] {
     if (body?.$case !== 'rename') return [];
-    const ends = [
-      this.delegations.delegationOf(body.value.parent),
-      this.delegations.delegationOf(body.value.newParent),
-    ];
-    return ends.flatMap((delegation) => (delegation === undefined ? [] : [delegation.ino]));
+    return [body.value.parent, body.value.newParent].flatMap((end) => this.delegations.rootsOf(end));
   }
 }
 

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { FsError } from '../../../src/base/errno.ts';
-import { ROOT_INO } from '../../../src/base/ids.ts';
+import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
+import { CHANGES_PER_BATCH_MAX } from '../../../src/base/limits.ts';
+import { BATCHES_IN_FLIGHT_MAX } from '../../../src/client/limits.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { RELATIVE_INO_MAX } from '../../../src/core/namespace/limits.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -22,8 +24,9 @@ import {
 } from '../../support/namespace/namespace-ops.ts';
 
 /** A cluster with a client that has been given the root directory. */
-async function ahead(): Promise<{ readonly cluster: MetaCluster; readonly client: MetaClient }> {
-  const cluster = new MetaCluster();
+async function ahead(
+  cluster = new MetaCluster(),
+): Promise<{ readonly cluster: MetaCluster; readonly client: MetaClient }> {
   const client = await cluster.leased('a', { worksAhead: true });
   await cluster.timers.resolve(client.commit([mkfile(ROOT_INO, 'first')]));
   await cluster.timers.until(() => client.stats().delegations === 1, 1000, 'a delegation');
@@ -185,4 +188,68 @@ test('changes with large names, targets, values or content are split into severa
   const other = await cluster.leased('b');
   const { entries } = await cluster.timers.resolve(other.readdir(ROOT_INO, bytes(''), 1024, false));
   assert.equal(entries.length, 1 + makers.length * 250);
+});
+
+/** Commits one operation, and returns the inode that it made or changed. */
+async function inoOf(cluster: MetaCluster, client: MetaClient, op: Op): Promise<Ino> {
+  return (await cluster.timers.resolve(client.commit([op]))).results[0]!.ino as Ino;
+}
+
+test('a program that is faster than the cluster waits, so pending changes are bounded', async () => {
+  const { cluster, client } = await ahead();
+  const bound = (BATCHES_IN_FLIGHT_MAX + 1) * CHANGES_PER_BATCH_MAX;
+  const work = async (): Promise<void> => {
+    for (let i = 0; i < 3 * bound; i++) {
+      await client.commit([mkfile(ROOT_INO, `f${i}`)]);
+      assert.ok(client.stats().changesPending <= bound);
+    }
+  };
+  await cluster.timers.resolve(work());
+  assert.equal(client.stats().changesAhead, 3 * bound);
+});
+
+test('fsync waits for the changes before it, and not for those of a program that goes on', async () => {
+  const { cluster, client } = await ahead();
+  let synced = 0;
+  for (let i = 0; i < 20; i++) {
+    await inoOf(cluster, client, mkfile(ROOT_INO, `f${i}`));
+    void client.durable().then(() => synced++);
+    await cluster.timers.advance(1);
+  }
+  assert.ok(synced >= 15, `${synced} calls have returned`);
+});
+
+for (const from of ['the delegated directory', 'another directory']) {
+  test(`another client sees changes of a file that moved from ${from} into a new one`, async () => {
+    const cluster = new MetaCluster();
+    const other = await cluster.leased('b');
+    const source =
+      from === 'another directory' ? await inoOf(cluster, other, mkdir(ROOT_INO, 's')) : ROOT_INO;
+    const file = await inoOf(cluster, other, mkfile(source, 'f'));
+    const { client } = await ahead(cluster);
+    const directory = await inoOf(cluster, client, mkdir(ROOT_INO, 'new'));
+    await inoOf(cluster, client, rename(source, 'f', directory, 'f'));
+    for (const mode of [0o600, 0o640, 0o660, 0o666]) {
+      await cluster.timers.resolve(client.durable());
+      await inoOf(cluster, client, setAttr(file, { mode }));
+      assert.equal((await cluster.timers.resolve(other.getattr(file))).mode & 0o777, mode);
+    }
+  });
+}
+
+test('another client sees changes in a new directory that moved out of two delegations', async () => {
+  const cluster = new MetaCluster();
+  const other = await cluster.leased('b');
+  const target = await inoOf(cluster, other, mkdir(ROOT_INO, 'target'));
+  await inoOf(cluster, other, mkfile(target, 'f'));
+  const { client } = await ahead(cluster);
+  const outer = await inoOf(cluster, client, mkdir(ROOT_INO, 'outer'));
+  const inner = await inoOf(cluster, client, mkdir(outer, 'inner'));
+  // The cluster decides this, and then delegates `outer` by itself.
+  await inoOf(cluster, client, rename(target, 'f', outer, 'f'));
+  await cluster.timers.advance(100);
+  await inoOf(cluster, client, rename(outer, 'inner', target, 'inner'));
+  assert.equal((await cluster.timers.resolve(other.lookup(target, bytes('inner'))))?.ino, inner);
+  const file = await inoOf(cluster, client, mkfile(inner, 'new'));
+  assert.equal((await cluster.timers.resolve(other.lookup(inner, bytes('new'))))?.ino, file);
 });
