@@ -28,6 +28,14 @@ export const BLOCK_SIZE_BYTES_MAX = 4 * MIB;
  * needs one round trip and no block. Each metadata server has a copy of it.
  */
 export const INLINE_BYTES_MAX = 32 * KIB;
+/**
+ * New files of these sizes share blocks, which are called packs. A smaller file costs less inline.
+ * A larger one pays for a block of its own, which equal files can share.
+ */
+export const PACKED_FILE_BYTES_MIN = 1 * KIB;
+export const PACKED_FILE_BYTES_MAX = 256 * KIB;
+/** Files that the row of a pack lists, and that one command moves to a new pack. */
+export const FILES_PER_PACK_MAX = 1024;
 /** Files whose content a client can get together with that of another one, and their bytes. */
 export const NEXT_FILES_MAX = 64;
 export const NEXT_FILES_BYTES_MAX = 256 * KIB;

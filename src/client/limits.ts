@@ -115,6 +115,12 @@ export const BATCHES_IN_FLIGHT_MAX = 4;
  * to be uploaded again. Beyond it, changes wait.
  */
 export const KEPT_BLOCK_BYTES_MAX = 64 * MIB;
+/**
+ * A batch waits this long for its pack, and then carries the content itself. All later changes and
+ * recalls wait behind it. No pack is made in the pause after that.
+ */
+export const PACK_WAIT_MS = 2_000;
+export const PACK_PAUSE_MS = 30_000;
 /** Changes of one batch whose blocks are uploaded again at the same time. */
 export const UPLOADS_AGAIN_MAX = 8;
 

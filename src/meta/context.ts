@@ -4,6 +4,7 @@ import type { MetaReply, MetaRequest } from '../gen/ringfs/v1/meta.ts';
 import type { ClientRights, Time } from '../gen/ringfs/v1/namespace.ts';
 import type { ClusterRow } from '../gen/ringfs/v1/rows.ts';
 import type { Audit } from '../ports/audit.ts';
+import type { BlockService } from '../ports/block-service.ts';
 import type { Timers } from '../ports/clock.ts';
 import type { Logger } from '../ports/logger.ts';
 import type { RpcConnector } from '../ports/rpc.ts';
@@ -22,6 +23,8 @@ export interface MetaServerComponents {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
+  /** Reads and stores packs. Its upload index is the applied index of `replica`. */
+  readonly blocks: BlockService;
   /** Undefined: blocks without references stay. */
   readonly garbage?: GarbageOptions;
   /** Asks the leader for a read point. Undefined: only the leader answers unleased reads. */
@@ -38,6 +41,7 @@ export interface MetaServerComponents {
 export interface ServerContext {
   readonly replica: Replica;
   readonly timers: Timers;
+  readonly blocks: BlockService;
   /** Undefined until the cluster has been initialised. */
   cluster(): Promise<ClusterRow | undefined>;
   /**

@@ -215,3 +215,13 @@ export const BOOTSTRAP_NOTICE_MS_MAX = 300_000;
  * Age of the list of clients at which a server reads it again. A revoked client may work as long.
  */
 export const CLIENTS_AGE_MS_MAX = 500;
+
+// Packs -------------------------------------------------------------------------------------------
+/** Sparse packs that one round of garbage collection looks at. This bounds its load on the ring. */
+export const REPACK_PAGE_PACKS = 32;
+/** Pause after a pack could not be read or stored, so that the log is not flooded. */
+export const REPACK_PAUSE_MS = 30_000;
+/** Nothing more is added to a new pack of this size. */
+export const REPACK_BYTES_MAX = MIB;
+/** Packs that the leader keeps in memory, for clients with a path. */
+export const PACK_CACHE_BYTES = 16 * MIB;

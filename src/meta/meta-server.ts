@@ -75,6 +75,7 @@ export class MetaServer {
     });
     this.unleased = unleased;
     this.#context = {
+      blocks: components.blocks,
       replica,
       timers,
       unleased,
@@ -206,11 +207,11 @@ export class MetaServer {
 
   #beginLeadership(term: number): void {
     if (this.#stopped) return;
-    const { replica, timers, logger } = this.#c;
+    const { logger } = this.#c;
     const { leasesPerSessionMax } = this.#options;
     logger.info({ term }, 'serving sessions as the leader');
     this.#leadership = new Leadership(
-      { replica, timers, logger, ...(this.#c.garbage && { garbage: this.#c.garbage }) },
+      this.#c,
       leasesPerSessionMax === undefined ? { term } : { term, leasesPerSessionMax },
     );
     this.#leadership.start();

@@ -2,6 +2,7 @@ import { FsError } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
 import type { DirEntry, StatFsReply } from '../gen/ringfs/v1/meta.ts';
 import type { Attr, Chunk, CommitOk, Op, Precondition, SetLock } from '../gen/ringfs/v1/namespace.ts';
+import type { BlockService } from './block-service.ts';
 import type { Instant } from './clock.ts';
 
 /** Another client has changed an inode, or may change it from now on. */
@@ -113,18 +114,15 @@ export interface MetaService {
    * went wrong if some of it was lost.
    */
   durable(signal?: AbortSignal): Promise<void>;
-  /** Whether no other client can look at this inode without `onYield` being called first. */
-  owns(attr: Attr): boolean;
+  /** From now on, inline extents that are `packable` may be stored in shared blocks. */
+  packInto(blocks: BlockService): void;
+  /** Whether that would probably happen to a commit of this file that is made now. */
+  packs(attr: Attr): boolean;
   /** See FileSystem. */
   mayKeepNames(directory: Ino): boolean;
   onNamesEnd(listener: () => Promise<void>): void;
   /** Called when changes were lost that `commit` had answered. */
   onLoss(listener: (inos: readonly Ino[], error: FsError) => void): void;
-  /**
-   * Called before other clients may look into these directories. What was written to closed files
-   * must be committed when the promise resolves.
-   */
-  onYield(listener: (directories: readonly Ino[]) => Promise<void>): void;
 
   /** A lock that conflicts with `wanted`. Throws EINVAL. */
   getLock(

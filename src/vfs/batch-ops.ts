@@ -1,5 +1,6 @@
 import { assert, defined } from '../base/assert.ts';
 import { concatBytes, fromHex } from '../base/bytes.ts';
+import { INLINE_BYTES_MAX } from '../base/limits.ts';
 import type { Extent, Op } from '../gen/ringfs/v1/namespace.ts';
 import type { Batch } from './batch.ts';
 import type { Piece } from './dirty-buffer.ts';
@@ -11,6 +12,7 @@ export function batchExtents(batch: Batch): Extent[] {
   const { storage } = batch;
   assert(storage.state !== 'waiting', 'the batch is not stored');
   if (storage.state === 'inline') return inlineExtents(batch);
+  if (storage.state === 'packable') return packableExtents(batch);
   const out: Extent[] = [];
   storage.planned.forEach((block, i) => {
     const id = fromHex(defined(storage.stored[i], 'a stored block'));
@@ -35,6 +37,18 @@ function inlineExtents(batch: Batch): Extent[] {
   return out;
 }
 
+function packableExtents(batch: Batch): Extent[] {
+  const out: Extent[] = [];
+  for (const { offset, length, data } of batch.buffer.runs()) {
+    for (let at = 0; at < length; at += INLINE_BYTES_MAX) {
+      const extent = inlineExtent(offset + at, data.subarray(at, Math.min(length, at + INLINE_BYTES_MAX)));
+      extent.packable = true;
+      out.push(extent);
+    }
+  }
+  return out;
+}
+
 export function batchOp(batch: Batch, ino: number): Op {
   const extents = batchExtents(batch);
   const { mtime, clearSuidSgid } = batch;
@@ -47,7 +61,9 @@ export function batchOp(batch: Batch, ino: number): Op {
  * and 0 for other writes.
  */
 export function mappedExtents(batch: Batch, base: number): MappedExtent[] {
-  return batchExtents(batch).map((extent) => mapExtent({ ...extent, offset: extent.offset + base }));
+  return batchExtents(batch).map((extent) =>
+    mapExtent(base === 0 ? extent : { ...extent, offset: extent.offset + base }),
+  );
 }
 
 /**

@@ -38,6 +38,8 @@ export type BatchStorage =
   | { readonly state: 'waiting' }
   /** The bytes go into the commit itself. */
   | { readonly state: 'inline' }
+  /** The same, but the metadata client may move them into a pack. */
+  | { readonly state: 'packable' }
   | {
       readonly state: 'blocks';
       /** The data of a block is released once it is stored. */
@@ -56,5 +58,5 @@ export type BatchStorage =
 
 /** Whether the batch can be committed now. */
 export function isStored(batch: Batch): boolean {
-  return batch.storage.state === 'inline' || (batch.storage.state === 'blocks' && batch.storage.done);
+  return batch.storage.state === 'blocks' ? batch.storage.done : batch.storage.state !== 'waiting';
 }

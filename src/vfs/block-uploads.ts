@@ -1,5 +1,6 @@
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { asFsError, type FsError } from '../base/errno.ts';
+import { PACKED_FILE_BYTES_MAX, PACKED_FILE_BYTES_MIN } from '../base/limits.ts';
 import type { Batch } from './batch.ts';
 import { cutIntoBlocks } from './block-cutter.ts';
 import type { VfsCore } from './core.ts';
@@ -40,6 +41,10 @@ export class BlockUploads {
   #store(state: InodeState, batch: Batch): void {
     const { options } = this.#core;
     if (batch.storage.state === 'waiting') {
+      if (isSmallNewContent(state, batch) && this.#core.meta.packs(state.attr)) {
+        batch.storage = { state: 'packable' };
+        return;
+      }
       if (batch.bytes <= options.inlineBytesMax) {
         batch.storage = { state: 'inline' };
         return;
@@ -82,6 +87,13 @@ export class BlockUploads {
     if (state.batches.includes(batch)) this.#onStored(state);
     return undefined;
   }
+}
+
+/** Whether the batch is the whole content of a small file that was empty. */
+function isSmallNewContent(state: InodeState, { kind, bytes, buffer }: Batch): boolean {
+  const isWhole =
+    kind === 'write' && state.attr.size === 0 && state.batches.length === 1 && buffer.end === bytes;
+  return isWhole && bytes >= PACKED_FILE_BYTES_MIN && bytes <= PACKED_FILE_BYTES_MAX;
 }
 
 /**

@@ -54,6 +54,7 @@ export class Compactor {
     const small = state.attr.size <= inlineBytesMax;
     const extentsMax = small ? VFS_INLINE_EXTENTS_MAX : extentsPerWindowMax;
     for (const batch of group) {
+      if (batch.storage.state === 'packable') continue;
       const base = batch.kind === 'append' ? Math.max(0, state.attr.size - batch.bytes) : 0;
       for (const { offset, length } of batch.buffer.runs()) {
         const at = base + offset;
@@ -126,7 +127,8 @@ export class Compactor {
       try {
         const state = this.#core.inodes.get(part.ino);
         const compact = () => this.#compact(part, 1);
-        const busy = (this.#failures.get(key) ?? 0) >= VFS_COMPACTION_TRIES_MAX;
+        // The next line of a log would always come in between, and its tail is stored quickly.
+        const busy = part.what === 'inline' || (this.#failures.get(key) ?? 0) >= VFS_COMPACTION_TRIES_MAX;
         if (state && busy) await state.commitLock.run(compact);
         else await compact();
         this.#failures.delete(key);

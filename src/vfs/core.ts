@@ -71,9 +71,10 @@ export class VfsCore {
         this.kernel.changedAll(isUnchanged);
         return;
       }
-      for (const { ino, dataChanged } of changes) {
+      // Even unchanged content may move to another pack.
+      for (const { ino } of changes) {
         const state = this.inodes.get(ino);
-        if (state && dataChanged) state.layout = undefined;
+        if (state) state.layout = undefined;
       }
       this.kernel.changed(changes, (ino) => this.inodes.isOpen(ino));
     });

@@ -47,11 +47,6 @@ export class InodeState {
   lastError: FsError | undefined;
   failedAttempts = 0;
   retryAtMs = 0;
-  /**
-   * The flush for which a close(2) did not wait. Resolves when the data is committed, or has
-   * failed.
-   */
-  closing: Promise<void> | undefined;
   /** A background flush is running. */
   flushing = false;
   /**
@@ -78,13 +73,6 @@ export class InodeState {
 
   get dirty(): boolean {
     return this.open !== undefined || this.batches.length > 0;
-  }
-
-  /** Bytes that were written here and are not committed. */
-  get dirtyBytes(): number {
-    let bytes = this.open?.buffer.bytes ?? 0;
-    for (const batch of this.batches) bytes += batch.bytes;
-    return bytes;
   }
 
   /** The inode has no name: it was unlinked, or created with O_TMPFILE. */

@@ -11,6 +11,7 @@ export interface MappedExtent {
   readonly block: BlockId | undefined;
   readonly blockOffset: number;
   readonly inline: Uint8Array;
+  readonly packable?: boolean | undefined;
 }
 
 export function mapExtent(extent: Extent): MappedExtent {
@@ -21,6 +22,7 @@ export function mapExtent(extent: Extent): MappedExtent {
     block: inline ? undefined : (toHex(extent.blockId) as BlockId),
     blockOffset: inline && extent.inline.length === extent.length ? 0 : extent.blockOffset,
     inline: extent.inline,
+    packable: extent.packable,
   };
 }
 

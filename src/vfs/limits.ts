@@ -34,19 +34,14 @@ export const VFS_STREAM_LOOKS_MAX = 10;
 export const VFS_PUTS_PER_INODE_MAX = 6;
 /** Files that the background write-back flushes at the same time. */
 export const VFS_FLUSHES_MAX = 16;
-/**
- * close(2) returns before this much is stored if no other mount sees the file. It bounds how long a
- * recall takes.
- */
-export const VFS_UNSTORED_AT_CLOSE_BYTES_MAX = 1 * MIB;
 /** Lost changes of closed files and of directories, to be told by their next fsync(2). */
 export const VFS_LOSSES_MAX = 4096;
 /** Stored blocks of a streaming writer are committed together once they have this many bytes. */
 export const VFS_COMMIT_BYTES_MIN = 16 * MIB;
 /** Extents in one commit of the write-back. At 70 bytes each, COMMAND_BYTES_MAX has room. */
 export const VFS_EXTENTS_PER_COMMIT_MAX = 4096;
-/** Write-back batches in one commit. With INLINE_BYTES_MAX each, COMMAND_BYTES_MAX has room. */
-export const VFS_BATCHES_PER_COMMIT_MAX = 24;
+/** Write-back batches in one commit. COMMAND_BYTES_MAX has room for a packable one and inline ones. */
+export const VFS_BATCHES_PER_COMMIT_MAX = 16;
 /** Closed batches of one file that wait for a flush. More of them start one. */
 export const VFS_BATCHES_MAX = 64;
 /** First and longest pause before a failed write-back is tried again. */

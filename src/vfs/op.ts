@@ -39,7 +39,15 @@ export const cancelLock = (value: CancelLock): Op => op({ $case: 'cancelLock', v
 const NO_BYTES = new Uint8Array(0);
 
 export function inlineExtent(offset: number, inline: Uint8Array): Extent {
-  return { offset, length: inline.length, blockId: NO_BYTES, blockOffset: 0, blockLength: 0, inline };
+  return {
+    offset,
+    length: inline.length,
+    blockId: NO_BYTES,
+    blockOffset: 0,
+    blockLength: 0,
+    inline,
+    packable: undefined,
+  };
 }
 
 export function blockExtent(
@@ -49,5 +57,5 @@ export function blockExtent(
   blockOffset: number,
   blockLength: number,
 ): Extent {
-  return { offset, length, blockId, blockOffset, blockLength, inline: NO_BYTES };
+  return { offset, length, blockId, blockOffset, blockLength, inline: NO_BYTES, packable: undefined };
 }

@@ -46,7 +46,10 @@ export async function readFile(
       const error = asFsError(thrown);
       if (error.code !== 'EIO' || attempt >= VFS_READ_ATTEMPTS_MAX) throw error;
       const attr = await core.freshAttr(file.state, signal);
-      if (attr.dataVersion === plan.dataVersion) throw error;
+      if (attr.dataVersion !== plan.dataVersion) continue;
+      // A file moves to another pack without a new version.
+      if (attempt > 1 || !plan.extents.some(({ packable }) => packable)) throw error;
+      file.state.layout = undefined;
     }
   }
 }

@@ -85,7 +85,7 @@ export class Vfs implements ConditionalFileSystem {
     this.#compactor = new Compactor(this.#core);
     this.#writeBack = new WriteBack(this.#core, this.#compactor);
     this.#locks = new Locks(this.#core, this.#writeBack);
-    components.meta.onYield(() => this.#writeBack.closesDone());
+    if (!encrypted) components.meta.packInto(components.blocks);
   }
 
   /** Runs an operation. Throws EIO once the VFS is closing. Handles can still be released then. */

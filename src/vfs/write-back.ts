@@ -18,8 +18,6 @@ export class WriteBack {
   readonly #core: VfsCore;
   readonly #flusher: Flusher;
   readonly #tasks = new Set<Promise<void>>();
-  /** Flushes for which close(2) did not wait. */
-  readonly #closing = new Set<Promise<void>>();
   #timer: TimerHandle | undefined;
   #freeing: Promise<void> | undefined;
   #closed = false;
@@ -70,31 +68,9 @@ export class WriteBack {
    * Throws the error of the commit or upload. Errors of the data are also recorded for the other
    * handles.
    */
-  async flush(state: InodeState, request: FlushRequest = {}): Promise<Committed | undefined> {
+  flush(state: InodeState, request: FlushRequest = {}): Promise<Committed | undefined> {
     state.freezeAll();
-    return await this.#flusher.flush(state, state.lastSequence, request);
-  }
-
-  /** Flushes the file in the background, after a close(2) that does not wait. */
-  flushLater(state: InodeState): void {
-    if (!state.dirty) return;
-    const earlier = state.closing;
-    const closing = Promise.all([earlier, this.#tryFlush(state)]).then(() => {
-      if (state.closing === closing) state.closing = undefined;
-      this.#closing.delete(closing);
-    });
-    state.closing = closing;
-    this.#closing.add(closing);
-    this.#spawn(closing);
-  }
-
-  get closesPending(): boolean {
-    return this.#closing.size > 0;
-  }
-
-  /** Waits for the flushes for which an earlier close(2) did not wait. */
-  async closesDone(): Promise<void> {
-    await Promise.all(this.#closing);
+    return this.#flusher.flush(state, state.lastSequence, request);
   }
 
   /** Tries to flush everything once. Errors are recorded on their inodes. */

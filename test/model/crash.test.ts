@@ -3,12 +3,13 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { concatBytes } from '../../src/base/bytes.ts';
 import { type Ino, ROOT_INO } from '../../src/base/ids.ts';
+import { PACKED_FILE_BYTES_MAX } from '../../src/base/limits.ts';
 import { O_RDWR } from '../../src/base/posix.ts';
 import type { MetaClient } from '../../src/client/meta/meta-client.ts';
 import { Vfs } from '../../src/vfs/vfs.ts';
 import { type BlockMap, MemoryBlockService } from '../support/blocks/memory-block-service.ts';
 import { MetaCluster } from '../support/meta/meta-cluster.ts';
-import { bytes, ROOT, SMALL, text } from '../support/mount/vfs-fixture.ts';
+import { bytes, ROOT, text } from '../support/mount/vfs-fixture.ts';
 import { newNode, type OracleNode, TreeOracle, writeAt } from '../support/oracles/tree-oracle.ts';
 
 /**
@@ -21,14 +22,16 @@ const path = fc.oneof(
   name,
   fc.tuple(name, name).map((names) => names.join('/')),
 );
+/** Inline, in a pack, and in a block of its own. */
+const size = fc.constantFrom(12, 40_000, PACKED_FILE_BYTES_MAX + 1);
 const step = fc.oneof(
-  { weight: 4, arbitrary: fc.record({ op: fc.constant('put' as const), path }) },
+  { weight: 4, arbitrary: fc.record({ op: fc.constant('put' as const), path, size }) },
   { weight: 2, arbitrary: fc.record({ op: fc.constant('mkdir' as const), path }) },
   { weight: 2, arbitrary: fc.record({ op: fc.constant('unlink' as const), path }) },
   { weight: 1, arbitrary: fc.record({ op: fc.constant('rmdir' as const), path }) },
   { weight: 3, arbitrary: fc.record({ op: fc.constant('rename' as const), path, to: path }) },
   { weight: 1, arbitrary: fc.record({ op: fc.constant('fsync' as const) }) },
-  { weight: 2, arbitrary: fc.record({ op: fc.constant('pause' as const), ms: fc.nat(60) }) },
+  { weight: 2, arbitrary: fc.record({ op: fc.constant('pause' as const), ms: fc.nat(300) }) },
 );
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
@@ -51,7 +54,12 @@ class CrashRun {
     const meta = this.cluster.client(clientName, { worksAhead });
     return {
       meta,
-      vfs: new Vfs({ meta, blocks: new MemoryBlockService(this.#blocks), timers, logger }, SMALL),
+      vfs: new Vfs({
+        meta,
+        blocks: new MemoryBlockService(this.#blocks, { beforePut: () => timers.sleep(30) }),
+        timers,
+        logger,
+      }),
     };
   }
 
@@ -83,7 +91,7 @@ class CrashRun {
         this.#moments = this.#moments.slice(-1);
         return undefined;
       case 'put':
-        return await this.#put(each.path);
+        return await this.#put(each.path, each.size);
       case 'mkdir':
         return await this.#both(
           each.path,
@@ -139,10 +147,10 @@ class CrashRun {
     return outcome;
   }
 
-  async #put(at: string): Promise<void> {
+  async #put(at: string, length: number): Promise<void> {
     const { vfs } = this.#mount;
     const node = newNode('file', 0o644);
-    const content = bytes(`content ${++this.#files}`);
+    const content = bytes(`content ${++this.#files}`.padEnd(length));
     let opened: Awaited<ReturnType<Vfs['create']>> | undefined;
     const made = await this.#both(
       at,
@@ -175,9 +183,9 @@ class CrashRun {
     const attr = await vfs.getattr(ROOT, ino);
     if ((attr.mode & 0o170000) !== 0o040000) {
       const { handle } = await vfs.open(ROOT, ino, 0);
-      const content = text(concatBytes(await vfs.read(ROOT, ino, handle, 0, 4096)));
+      const content = concatBytes(await vfs.read(ROOT, ino, handle, 0, attr.size));
       await vfs.release(ino, handle);
-      return `'${content}'`;
+      return showContent(content);
     }
     const entries = await vfs.readdir(ROOT, ino, await vfs.opendir(ROOT, ino), 0, 100, false);
     const shown: string[] = [];
@@ -191,8 +199,10 @@ class CrashRun {
   }
 }
 
+const showContent = (content: Uint8Array): string => `'${text(content).trimEnd()}' (${content.length})`;
+
 function show(node: OracleNode): string {
-  if (node.kind === 'file') return `'${text(node.content)}'`;
+  if (node.kind === 'file') return showContent(node.content);
   return `{${[...node.entries]
     .map(([at, child]) => `${at}: ${show(child)}`)
     .sort()
@@ -215,5 +225,16 @@ describe('after a mount has died', () => {
       },
     );
     assert.ok(ahead > 30 && lost > 30, `${ahead} changes were ahead, ${lost} moments were lost`);
+  });
+
+  it('a rename ahead of its data is noticed', async (t) => {
+    t.mock.method(Vfs.prototype, 'flush', async () => undefined);
+    t.mock.method(Vfs.prototype, 'release', async () => undefined);
+    const save: Step[] = [
+      { op: 'put', path: 'a', size: 12 },
+      { op: 'rename', path: 'a', to: 'b' },
+      { op: 'pause', ms: 300 },
+    ];
+    await assert.rejects(new CrashRun().run(save), /the tree was never like this/);
   });
 });

@@ -1,5 +1,15 @@
+import {
+  BlockClient,
+  type BlockClientComponents,
+  type BlockClientOptions,
+} from '../../client/blocks/block-client.ts';
+import { listBlockNodes } from '../../core/namespace/read.ts';
+import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
+import { blockConnector } from '../../io/grpc/connectors.ts';
 import type { DeleteCopies } from '../../meta/leader/garbage-collector.ts';
+import { PACK_CACHE_BYTES } from '../../meta/limits.ts';
 import type { HasCopies } from '../../meta/removal-cost.ts';
+import type { Replica } from '../../meta/replica.ts';
 import type { BlockNodePool } from '../../pool/block-node-pool.ts';
 
 /** Requests of the metadata leader to block nodes. */
@@ -25,4 +35,22 @@ export function asksBy(blockNodes: BlockNodePool): HasCopies {
     if (reply.$case !== 'has') throw new Error(`${address} answered with ${reply.$case}`);
     return reply.value.present;
   };
+}
+
+/** Reads and stores packs. It connects to no node before the first call. */
+export function packsClient(
+  {
+    replica,
+    ...components
+  }: Pick<BlockClientComponents, 'timers' | 'random' | 'logger'> & { readonly replica: Replica },
+  options: BlockClientOptions,
+): BlockClient {
+  const nodes = async (): Promise<string[]> =>
+    (await listBlockNodes(replica.state)).flatMap(({ node, mode }) =>
+      mode === BlockNodeMode.REMOVED ? [] : [node.address],
+    );
+  return new BlockClient(
+    { ...components, connector: blockConnector(), nodes, seenIndex: () => replica.appliedIndex() },
+    { ...options, cacheBytes: PACK_CACHE_BYTES },
+  );
 }

@@ -10,8 +10,9 @@ import { MetaServer } from '../../meta/meta-server.ts';
 import type { Failpoint } from '../../meta/raft/failpoint.ts';
 import { RaftReplica } from '../../meta/raft/raft-replica.ts';
 import { BlockNodePool } from '../../pool/block-node-pool.ts';
+import type { BlockService } from '../../ports/block-service.ts';
 import type { Logger } from '../../ports/logger.ts';
-import { asksBy, deletesBy } from './copies-by-rpc.ts';
+import { asksBy, deletesBy, packsClient } from './copies-by-rpc.ts';
 import { failpointOf } from './failpoint.ts';
 import type { FirstStart } from './first-start.ts';
 import type { RoleComponents } from './role-components.ts';
@@ -22,6 +23,7 @@ interface Parts {
   readonly server: MetaServer;
   readonly transport: GrpcRaftTransport;
   readonly blockNodes: BlockNodePool;
+  readonly blocks: BlockService;
   readonly readPoints: ReadPoints;
 }
 
@@ -90,7 +92,12 @@ export class MetaRole {
       { connector, timers, random, logger },
       { name: `reads at ${id}`, clusterId },
     );
+    const blocks = packsClient(
+      { replica, timers, random, logger },
+      { clientName: `packs at ${id}`, clusterId, replicas },
+    );
     const server = new MetaServer({
+      blocks,
       replica,
       askLeader: readPoints.ask,
       connector,
@@ -101,7 +108,7 @@ export class MetaRole {
       garbage: { graceMs: options.gcGraceMs, deleteCopies: deletesBy(blockNodes) },
       hasCopies: asksBy(blockNodes),
     });
-    return new MetaRole({ replica, server, transport, blockNodes, readPoints }, options);
+    return new MetaRole({ replica, server, transport, blockNodes, blocks, readPoints }, options);
   }
 
   async start(): Promise<void> {
@@ -125,6 +132,7 @@ export class MetaRole {
   quiesce(): void {
     this.server.stop();
     this.#parts.blockNodes.close();
+    void this.#parts.blocks.close();
     this.#parts.readPoints.close();
   }
 

@@ -14,6 +14,7 @@ import {
   KEPT_BLOCK_BYTES_MAX,
   UPLOADS_AGAIN_MAX,
 } from '../limits.ts';
+import type { Packer } from './packer.ts';
 
 /** Room for the fields of an operation, and of an extent, that are not byte strings. */
 const OP_NUMBERS_BYTES = 100;
@@ -48,7 +49,7 @@ export interface ChangeLogHooks {
    * outcome stays unknown. `uploadAgain` is called if blocks of the batch are missing. It returns
    * the batch to send in its place.
    */
-  send(batch: BatchBody, uploadAgain: () => Promise<BatchBody>): Promise<CommitResult>;
+  send(batch: BatchBody | Promise<BatchBody>, uploadAgain: () => Promise<BatchBody>): Promise<CommitResult>;
   /** Changes of these inodes were lost after they had been acknowledged to programs. */
   onLost(inos: readonly number[], error: FsError): void;
 }
@@ -83,6 +84,8 @@ export class ChangeLog {
   #keptBytes = 0;
   #losses = 0;
   #lastLoss: FsError | undefined;
+  /** Undefined: all inline content travels in the batches. */
+  packer: Packer | undefined;
   batches = 0;
   changes = 0;
 
@@ -220,12 +223,15 @@ export class ChangeLog {
       giveBack: batch.giveBack,
       ...(giveBackAll && { giveBackAll }),
     });
+    // After missing blocks, the batch carries the content of its pack itself.
     const uploadAgain = async (): Promise<BatchBody> => {
       await forEachLimited(batch.changes, UPLOADS_AGAIN_MAX, (change) => this.#uploadAgain(change));
       return body();
     };
     try {
-      this.#answered(batch, await this.#hooks.send(body(), uploadAgain));
+      const plain = body();
+      const packed = this.packer?.pack(plain.changes)?.then((changes) => ({ ...plain, changes }));
+      this.#answered(batch, await this.#hooks.send(packed ?? plain, uploadAgain));
     } catch (error) {
       this.#lost(
         batch.changes,

@@ -72,7 +72,9 @@ export interface CommitQueueComponents {
 }
 
 class Entry {
-  readonly body: CommitBody;
+  body: CommitBody;
+  /** False while the batch is not known yet. The entries behind it wait too. */
+  ready = true;
   readonly backoff: Backoff;
   readonly resolve: (result: CommitResult) => void;
   readonly reject: (error: Error) => void;
@@ -162,6 +164,7 @@ export class CommitQueue {
   async submit(body: CommitBody, deadline: Deadline): Promise<CommitResult> {
     deadline.check();
     const { entry, answer } = this.#enqueue(body);
+    this.#pump();
     try {
       return await deadline.race(answer);
     } catch (error) {
@@ -173,11 +176,23 @@ export class CommitQueue {
   /**
    * Sends the batch again until it is answered. Rejects if it will not be applied, or if that is
    * unknown. If blocks are missing, nothing of the batch was applied. Then `uploadAgain` is called,
-   * and the batch is sent again in its old place.
+   * and the batch is sent again in its old place. A promise of a batch keeps its place, and must
+   * not reject.
    */
-  async submitBatch(batch: BatchBody, uploadAgain: () => Promise<BatchBody>): Promise<CommitResult> {
-    const body: CommitBody = { ops: [], preconditions: [], sameSession: true, batch, uploadAgain };
-    return await this.#enqueue(body).answer;
+  async submitBatch(
+    batch: BatchBody | Promise<BatchBody>,
+    uploadAgain: () => Promise<BatchBody>,
+  ): Promise<CommitResult> {
+    const { entry, answer } = this.#enqueue({ ops: [], preconditions: [], sameSession: true, uploadAgain });
+    const send = (known: BatchBody): void => {
+      entry.body = { ...entry.body, batch: known };
+      entry.ready = true;
+      this.#pump();
+    };
+    entry.ready = false;
+    if (batch instanceof Promise) void batch.then(send);
+    else send(batch);
+    return await answer;
   }
 
   #enqueue(body: CommitBody): { readonly entry: Entry; readonly answer: Promise<CommitResult> } {
@@ -192,7 +207,6 @@ export class CommitQueue {
       entry = new Entry(body, backoff, { resolve, reject });
     });
     this.#waiting.push(entry);
-    this.#pump();
     return { entry, answer };
   }
 
@@ -287,7 +301,11 @@ export class CommitQueue {
 
   #pump(): void {
     if (this.#abandoned.size > 0) return;
-    while (this.#link !== undefined && this.#link.session === this.#session && this.#waiting.length > 0) {
+    while (
+      this.#link !== undefined &&
+      this.#link.session === this.#session &&
+      this.#waiting[0]?.ready === true
+    ) {
       const lowest = this.#lowestUnanswered();
       if (this.#nextSequence - lowest >= SESSION_WINDOW_MAX) return;
       const entry = this.#waiting.shift()!;

@@ -1,8 +1,8 @@
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import {
-  INLINE_BYTES_MAX,
   NEXT_FILES_BYTES_MAX,
   NEXT_FILES_MAX,
+  PACKED_FILE_BYTES_MAX,
   READDIR_ENTRIES_MAX,
 } from '../../base/limits.ts';
 import { S_IFREG } from '../../base/posix.ts';
@@ -74,7 +74,7 @@ export class FilesAhead {
       const next = place.files.pop();
       if (next === undefined) break;
       const attr = this.#cache.attr(next);
-      const isSmall = attr !== undefined && attr.size > 0 && attr.size <= INLINE_BYTES_MAX;
+      const isSmall = attr !== undefined && attr.size > 0 && attr.size <= PACKED_FILE_BYTES_MAX;
       if (!isSmall || next === ino || this.#cache.layout(next, 0, 1) !== undefined) continue;
       chosen.push(next);
       bytes += attr.size;

@@ -250,7 +250,8 @@ export class MetaCache {
 
   chunk(ino: number, index: number): Chunk | null | undefined {
     const layout = this.layout(ino, index, 1);
-    return layout === undefined ? undefined : (layout.chunks[0] ?? null);
+    if (layout !== undefined) return layout.chunks[0] ?? null;
+    return this.attr(ino)?.size === 0 ? null : undefined;
   }
 
   /** Indexes of the existing chunks of a file. Undefined if not all are known. */

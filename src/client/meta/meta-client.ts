@@ -12,6 +12,7 @@ import type {
   Op,
   SetLock,
 } from '../../gen/ringfs/v1/namespace.ts';
+import type { BlockService } from '../../ports/block-service.ts';
 import type { Instant, Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import {
@@ -38,6 +39,7 @@ import { Listeners } from './listeners.ts';
 import { type CacheToken, type DirectoryPage, type Layout, MetaCache } from './meta-cache.ts';
 import { MetaReads } from './meta-reads.ts';
 import { MetaRequests } from './meta-requests.ts';
+import { Packer } from './packer.ts';
 import { PastTree } from './past-tree.ts';
 import { Session } from './session.ts';
 import { WorkAhead } from './work-ahead.ts';
@@ -104,7 +106,6 @@ export class MetaClient implements MetaService {
   readonly #ahead: WorkAhead | undefined;
   readonly #reads: MetaReads;
   #onLoss: (inos: readonly Ino[], error: FsError) => void = () => undefined;
-  #yielding: (directories: readonly Ino[]) => Promise<void> = () => Promise.resolve();
   #namesEnd: () => Promise<void> = () => Promise.resolve();
   readonly #listeners: Listeners;
   #commitCount = 0;
@@ -198,7 +199,6 @@ export class MetaClient implements MetaService {
       {
         now: () => this.#time.now(),
         send: (batch, uploadAgain) => this.#commits.submitBatch(batch, uploadAgain),
-        yielding: (directories) => this.#yielding(directories as Ino[]),
         namesEnd: () => this.#namesEnd(),
         readLocks: async (wanted) => {
           const { value } = await this.#requests.ask(
@@ -369,8 +369,13 @@ export class MetaClient implements MetaService {
     log.check(losses);
   }
 
-  owns(attr: Attr): boolean {
-    return this.#ahead?.owns(attr) === true;
+  packInto(blocks: BlockService): void {
+    if (this.#ahead === undefined) return;
+    this.#ahead.log.packer = new Packer({ ...this.#c, blocks, seenIndex: () => this.#seenIndex });
+  }
+
+  packs(attr: Attr): boolean {
+    return this.#ahead?.log.packer?.ready === true && this.#lease.held && this.#ahead.owns(attr);
   }
 
   mayKeepNames(directory: Ino): boolean {
@@ -383,10 +388,6 @@ export class MetaClient implements MetaService {
 
   onLoss(listener: (inos: readonly Ino[], error: FsError) => void): void {
     this.#onLoss = listener;
-  }
-
-  onYield(listener: (directories: readonly Ino[]) => Promise<void>): void {
-    this.#yielding = listener;
   }
 
   // The rest of the port --------------------------------------------------------------------------

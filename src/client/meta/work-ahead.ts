@@ -1,34 +1,26 @@
-import type { FsError } from '../../base/errno.ts';
 import { isDirectory, S_IFDIR } from '../../base/posix.ts';
 import { executeOps } from '../../core/namespace/commit.ts';
 import { CommitContext } from '../../core/namespace/context.ts';
 import { coveringDirectory } from '../../core/namespace/delegations.ts';
 import { RowNotLoaded } from '../../core/namespace/types.ts';
 import type { Granted, RecallDelegations } from '../../gen/ringfs/v1/meta.ts';
-import type { Attr, CommitOk, CommitResult, Delegation, Dentry, Op } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, CommitOk, Delegation, Dentry, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { CommitOptions } from '../../ports/meta-service.ts';
 import { DELEGATIONS_GIVEN_BACK, DELEGATIONS_HELD_MAX } from '../limits.ts';
 import { CachedRows } from './cached-rows.ts';
-import { type BatchBody, ChangeLog } from './change-log.ts';
+import { ChangeLog, type ChangeLogHooks } from './change-log.ts';
 import type { CachedEntry } from './directory-cache.ts';
 import { HeldDelegations } from './held-delegations.ts';
 import { LocksAhead, type LocksAheadHooks } from './locks-ahead.ts';
 import type { MetaCache } from './meta-cache.ts';
 
-export interface WorkAheadHooks extends LocksAheadHooks {
-  send(batch: BatchBody, uploadAgain: () => Promise<BatchBody>): Promise<CommitResult>;
-  /**
-   * Another client needs these directories. The data of closed files in them must be committed when
-   * the promise resolves.
-   */
-  yielding(directories: readonly number[]): Promise<void>;
+export interface WorkAheadHooks extends LocksAheadHooks, ChangeLogHooks {
   /** Resolves when the kernel keeps no names of directories that are being given back. */
   namesEnd(): Promise<void>;
   /** The next change of these inodes by another client may not be told. */
   onForgotten(inos: readonly number[]): void;
-  onLost(inos: readonly number[], error: FsError): void;
 }
 
 /**
@@ -41,7 +33,6 @@ export class WorkAhead {
   readonly log: ChangeLog;
   readonly locks: LocksAhead;
   readonly #cache: MetaCache;
-  readonly #logger: Logger;
   readonly #hooks: WorkAheadHooks;
   recalls = 0;
   /** The session has had an earlier connection. */
@@ -57,7 +48,6 @@ export class WorkAhead {
     hooks: WorkAheadHooks,
   ) {
     this.#cache = components.cache;
-    this.#logger = components.logger;
     this.#hooks = hooks;
     this.log = new ChangeLog(components, hooks);
     const { delegations, log } = this;
@@ -213,14 +203,8 @@ export class WorkAhead {
   /** Never rejects. */
   async #giveBack(directories: readonly number[]): Promise<void> {
     this.#end(directories);
-    try {
-      await this.#hooks.yielding(directories);
-    } catch (error) {
-      this.#logger.error(
-        { err: error, directories },
-        'data was not written before a directory was given back',
-      );
-    }
+    // The changes travel while the names in the kernel expire.
+    this.log.seal();
     await this.#hooks.namesEnd();
     await this.log.giveBack(directories);
   }

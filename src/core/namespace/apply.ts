@@ -10,6 +10,7 @@ import { delegate, revokeDelegations } from './delegations.ts';
 import { reapOrphans } from './orphans.ts';
 import { done, refused } from './outcome.ts';
 import { condemnBlocks, dropBlocks, markBlocks } from './reclaim.ts';
+import { repack } from './repack.ts';
 import { expireSessions, openSession } from './sessions.ts';
 import type { ApplyOutcome, Rows } from './types.ts';
 
@@ -70,6 +71,8 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
       return markBlocks(rows, index, body.value);
     case 'dropBlocks':
       return dropBlocks(rows, index, body.value);
+    case 'repack':
+      return repack(rows, index, body.value);
     case 'checkState':
     case 'stateVerdict':
       // The driver handles these. It hashes or compares the rows as of this entry.

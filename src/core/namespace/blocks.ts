@@ -5,6 +5,7 @@ import type { Op } from '../../gen/ringfs/v1/namespace.ts';
 import { fail } from './context.ts';
 import type { ExtentDelta } from './extents.ts';
 import { blockKey, condemnedKey, RECLAIM_KEY } from './keys.ts';
+import { changePackUse } from './packs.ts';
 import { BLOCK, CONDEMNED, RECLAIM } from './rows.ts';
 import type { Rows } from './types.ts';
 
@@ -15,16 +16,19 @@ import type { Rows } from './types.ts';
  */
 
 /**
- * Changes the reference counts. Returns the change in the length of all blocks with references.
- * Throws EINVAL if an extent disagrees with the length of its block.
+ * Changes the reference counts after a change of the file `ino`. Returns the change in the length
+ * of all blocks with references. Throws EINVAL if an extent disagrees with the length of its block.
  */
-export function applyBlockDelta(rows: Rows, index: number, delta: ExtentDelta): number {
+export function applyBlockDelta(rows: Rows, index: number, ino: number, delta: ExtentDelta): number {
   if (delta.conflict) fail('EINVAL', 'one block with two lengths');
   if (rows.countsReferences === false) return 0;
   let bytes = 0;
-  const blocks = [...delta.blocks.values()].filter((block) => block.refs !== 0);
+  const blocks = [...delta.blocks.values()].filter(
+    (block) => block.refs !== 0 || block.packedBytes !== 0 || block.packedFar,
+  );
   rows.require(blocks.map((block) => blockKey(block.id)));
-  for (const { id, length, refs: change } of blocks) {
+  for (const block of blocks) {
+    const { id, length, refs: change } = block;
     const key = blockKey(id);
     const row = rows.read(key, BLOCK);
     const before = row?.refs ?? 0;
@@ -38,7 +42,8 @@ export function applyBlockDelta(rows: Rows, index: number, delta: ExtentDelta): 
       rows.knownAbsent(condemnedKey(index, id));
       rows.write(condemnedKey(index, id), CONDEMNED, { length });
     }
-    rows.write(key, BLOCK, { refs, length, condemnedAt, version: index });
+    const pack = changePackUse(rows, index, ino, row?.pack, block);
+    rows.write(key, BLOCK, { refs, length, condemnedAt, version: index, pack });
     bytes += (Number(refs > 0) - Number(before > 0)) * length;
   }
   return bytes;
@@ -59,8 +64,11 @@ export function staleUploads(rows: Rows, ops: readonly Op[], uploadedAt: number)
       if (blockId.length === BLOCK_ID_BYTES) named.set(toBinary(blockId), blockId);
     }
   }
-  if (named.size === 0) return [];
-  const ids = [...named.values()];
+  return named.size === 0 ? [] : staleBlocks(rows, [...named.values()], uploadedAt);
+}
+
+/** Like `staleUploads`, for valid identifiers. */
+export function staleBlocks(rows: Rows, ids: readonly Uint8Array[], uploadedAt: number): Uint8Array[] {
   rows.require([RECLAIM_KEY, ...ids.map(blockKey)]);
   const floor = rows.read(RECLAIM_KEY, RECLAIM)?.floor ?? 0;
   return ids.filter((id) => {

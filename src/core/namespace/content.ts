@@ -12,7 +12,16 @@ import { applyBlockDelta } from './blocks.ts';
 import { chunksBetween, forgetChunk, noteChunk } from './chunk-index.ts';
 import { fail, nextVersion } from './context.ts';
 import { addToCounters } from './counters.ts';
-import { chunkOf, ExtentDelta, endOf, overwrite, punch, sliceExtent, splitAtChunks } from './extents.ts';
+import {
+  chunkOf,
+  ExtentDelta,
+  endOf,
+  inlineLength,
+  overwrite,
+  punch,
+  sliceExtent,
+  splitAtChunks,
+} from './extents.ts';
 import { chunkKey } from './keys.ts';
 import { EXTENTS_PER_CHUNK_MAX, INLINE_BYTES_PER_CHUNK_MAX } from './limits.ts';
 import { CHUNK } from './rows.ts';
@@ -42,6 +51,7 @@ export function checkedExtents(extents: readonly Extent[], base: number): Extent
   for (const extent of extents) {
     if (extent.offset < end) fail('EINVAL', 'extents are sorted and disjoint');
     if (extent.length < 1) fail('EINVAL', 'empty extent');
+    if (inlineLength(extent) > INLINE_BYTES_MAX) fail('EINVAL', 'too long to be inline');
     end = endOf(extent);
     if (base + end > FILE_SIZE_BYTES_MAX) fail('EFBIG');
     out.push(extent.blockId.length === 0 ? checkedInline(extent, base) : checkedBlock(extent, base));
@@ -50,12 +60,19 @@ export function checkedExtents(extents: readonly Extent[], base: number): Extent
 }
 
 function checkedInline(extent: Extent, base: number): Extent {
-  const { offset, length, blockId, blockOffset, blockLength } = extent;
+  const { offset, length, blockId, blockOffset, blockLength, packable } = extent;
   if (extent.inline.length !== length) fail('EINVAL', 'inline bytes are as long as the extent');
-  if (length > INLINE_BYTES_MAX) fail('EINVAL', 'too long to be inline');
   if (blockOffset !== 0 || blockLength !== 0) fail('EINVAL', 'inline and in a block');
   // A copy, because a view would keep the memory of the whole command.
-  return { offset: base + offset, length, blockId, blockOffset, blockLength, inline: extent.inline.slice() };
+  return {
+    offset: base + offset,
+    length,
+    blockId,
+    blockOffset,
+    blockLength,
+    inline: extent.inline.slice(),
+    packable,
+  };
 }
 
 function checkedBlock(extent: Extent, base: number): Extent {
@@ -71,6 +88,7 @@ function checkedBlock(extent: Extent, base: number): Extent {
     blockOffset,
     blockLength,
     inline,
+    packable: extent.packable,
   };
 }
 
@@ -194,7 +212,7 @@ function editChunks(rows: Rows, index: number, file: Attr, edits: readonly Chunk
       rows.del(key);
     }
   }
-  const blockBytes = applyBlockDelta(rows, index, delta);
+  const blockBytes = applyBlockDelta(rows, index, ino, delta);
   addToCounters(rows, index, { allocatedBytes: delta.allocatedBytes, blockBytes });
   return delta.allocatedBytes;
 }
@@ -212,6 +230,6 @@ function checkChunkSize(after: readonly Extent[], before: readonly Extent[]): vo
 
 function inlineBytes(extents: readonly Extent[]): number {
   let sum = 0;
-  for (const extent of extents) sum += extent.inline.length;
+  for (const extent of extents) sum += inlineLength(extent);
   return sum;
 }

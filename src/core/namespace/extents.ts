@@ -7,12 +7,23 @@ import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
  * are shared between lists.
  */
 
+/** The effect of a change of extents on one block. */
+export interface BlockDelta {
+  readonly id: Uint8Array;
+  readonly length: number;
+  refs: number;
+  /** Bytes of packable extents. */
+  packedBytes: number;
+  /** A packable extent lies beyond the first chunk of the file. */
+  packedFar: boolean;
+}
+
 /** The effect of a change of extents on reference counts and on allocated bytes. */
 export class ExtentDelta {
   /**
    * In the order of first mention. This depends only on the lists, so it is equal on all replicas.
    */
-  readonly blocks = new Map<string, { readonly id: Uint8Array; readonly length: number; refs: number }>();
+  readonly blocks = new Map<string, BlockDelta>();
   allocatedBytes = 0;
   /** True if two extents disagree about the length of a block. */
   conflict = false;
@@ -29,15 +40,25 @@ export class ExtentDelta {
     this.allocatedBytes += sign * extent.length;
     if (extent.blockId.length === 0) return;
     const key = toBinary(extent.blockId);
-    const block = this.blocks.get(key);
+    let block = this.blocks.get(key);
     if (block === undefined) {
-      this.blocks.set(key, { id: extent.blockId, length: extent.blockLength, refs: sign });
-    } else {
-      block.refs += sign;
-      if (block.length !== extent.blockLength) this.conflict = true;
+      block = { id: extent.blockId, length: extent.blockLength, refs: 0, packedBytes: 0, packedFar: false };
+      this.blocks.set(key, block);
     }
+    block.refs += sign;
+    if (block.length !== extent.blockLength) this.conflict = true;
+    if (extent.packable !== true) return;
+    block.packedBytes += sign * extent.length;
+    block.packedFar ||= extent.offset >= CHUNK_SIZE_BYTES;
   }
 }
+
+/** Whether the bytes lie in a pack. */
+export const isPacked = (extent: Extent): boolean => extent.packable === true && extent.blockId.length > 0;
+
+/** Bytes that count against the limits of inline content. A packable extent counts in both forms. */
+export const inlineLength = (extent: Extent): number =>
+  extent.packable === true ? extent.length : extent.inline.length;
 
 export const endOf = (extent: Extent): number => extent.offset + extent.length;
 
@@ -59,10 +80,11 @@ export function sliceExtent(extent: Extent, from: number, to: number): Extent {
 
 /**
  * Merges two extents. Undefined if `b` does not continue `a` in the file and in the block. Inline
- * extents are merged only if the result is small enough to be inline.
+ * extents are merged only if the result is small enough to be inline, and packable ones never.
  */
 export function mergeExtents(a: Extent, b: Extent): Extent | undefined {
   if (endOf(a) !== b.offset || a.blockId.length !== b.blockId.length) return undefined;
+  if (a.packable === true || b.packable === true) return undefined;
   const length = a.length + b.length;
   if (a.blockId.length === 0) {
     if (length > INLINE_BYTES_MAX) return undefined;

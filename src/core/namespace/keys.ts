@@ -21,6 +21,7 @@ export const TABLE = {
   block: 0x20,
   condemned: 0x21,
   reclaim: 0x22,
+  sparsePack: 0x23,
   session: 0x30,
   answer: 0x31,
   nonce: 0x32,
@@ -111,6 +112,7 @@ export const chunkPageKey = (ino: number, page: number): Uint8Array =>
 /** Bitmap of the existing chunk pages, without the first page. */
 export const chunkPagesKey = (ino: number): Uint8Array => numberKey(TABLE.chunkPages, ino);
 export const blockKey = (id: Uint8Array): Uint8Array => bytesKey(TABLE.block, id);
+export const sparsePackKey = (id: Uint8Array): Uint8Array => bytesKey(TABLE.sparsePack, id);
 export const condemnedKey = (index: number, id: Uint8Array): Uint8Array =>
   numberNameKey(TABLE.condemned, index, id);
 /** The block id at the end of a key of table `condemned`. */

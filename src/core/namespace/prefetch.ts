@@ -20,6 +20,7 @@ import {
 } from './keys.ts';
 import { operationOf } from './operations.ts';
 import { preconditionKeys } from './preconditions.ts';
+import { repackKeys } from './repack.ts';
 
 /**
  * The keys of the rows that a command will read, as far as they follow from the command itself.
@@ -55,6 +56,8 @@ export function prefetchKeys(command: Command): Uint8Array[] {
       return body.value.blocks.map(({ blockId }) => blockKey(blockId));
     case 'dropBlocks':
       return [RECLAIM_KEY, ...body.value.blocks.map(({ blockId }) => blockKey(blockId))];
+    case 'repack':
+      return repackKeys(body.value);
     case 'setBlockNodeMode':
       return [blockNodeKey(body.value.id)];
     case 'setClient':

@@ -1,16 +1,20 @@
-import { concatBytes } from '../../base/bytes.ts';
+import { concatBytes, equalBytes } from '../../base/bytes.ts';
+import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { ReclaimRow } from '../../gen/ringfs/v1/rows.ts';
+import { isPacked } from './extents.ts';
 import {
   blockIdOfCondemnedKey,
   blockIdOfKey,
   blockKey,
+  chunkKey,
   condemnedKey,
   numberOfKey,
   RECLAIM_KEY,
+  sparsePackKey,
   TABLE,
   tableRange,
 } from './keys.ts';
-import { BLOCK, CONDEMNED, RECLAIM } from './rows.ts';
+import { BLOCK, CHUNK, CONDEMNED, RECLAIM, SPARSE_PACK } from './rows.ts';
 import type { RowSource } from './types.ts';
 
 /** Reads for garbage collection. */
@@ -94,4 +98,37 @@ export async function listLiveBlocks(
     if (refs > 0) live.push({ blockId: last, length });
   }
   return { live, last };
+}
+
+/** Sparse packs with identifiers above `after`, each with the index of the last change of its use. */
+export async function listSparsePacks(
+  source: RowSource,
+  after: Uint8Array,
+  limit: number,
+): Promise<{ readonly blockId: Uint8Array; readonly version: number }[]> {
+  const out = [];
+  const gte = concatBytes([sparsePackKey(after), Uint8Array.of(0)]);
+  for await (const [key, value] of source.scan({ ...tableRange(TABLE.sparsePack), gte, limit })) {
+    out.push({ blockId: blockIdOfKey(key).slice(), version: SPARSE_PACK.decode(value).version });
+  }
+  return out;
+}
+
+/** A file, and those of its extents that lie in one pack. */
+export interface PackedFile {
+  readonly ino: number;
+  readonly extents: readonly Extent[];
+}
+
+/** The files that use a pack, in the order in which they were written. */
+export async function filesOfPack(source: RowSource, blockId: Uint8Array): Promise<PackedFile[]> {
+  const row = await source.get(blockKey(blockId));
+  const inos = (row && BLOCK.decode(row).pack?.inos) ?? [];
+  const chunks = await source.getMany(inos.map((ino) => chunkKey(ino, 0)));
+  return chunks.flatMap((bytes) => {
+    if (bytes === undefined) return [];
+    const chunk = CHUNK.decode(bytes);
+    const extents = chunk.extents.filter((extent) => isPacked(extent) && equalBytes(extent.blockId, blockId));
+    return extents.length === 0 ? [] : [{ ino: chunk.ino, extents }];
+  });
 }

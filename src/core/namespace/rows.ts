@@ -23,6 +23,7 @@ import {
   ReclaimRow,
   SessionGrantsRow,
   SessionRow,
+  SparsePackRow,
   XattrNamesRow,
   XattrRow,
 } from '../../gen/ringfs/v1/rows.ts';
@@ -94,6 +95,7 @@ export const XATTR: RowCodec<XattrRow> = codec(XattrRow);
 export const BITMAP: RowCodec<BitmapRow> = codec(BitmapRow);
 export const BLOCK: RowCodec<BlockRow> = codec(BlockRow);
 export const CONDEMNED: RowCodec<CondemnedRow> = codec(CondemnedRow);
+export const SPARSE_PACK: RowCodec<SparsePackRow> = codec(SparsePackRow);
 export const RECLAIM: RowCodec<ReclaimRow> = codec(ReclaimRow);
 export const SESSION: RowCodec<SessionRow> = codec(SessionRow);
 export const NONCE: RowCodec<NonceRow> = codec(NonceRow);

@@ -123,6 +123,8 @@ export interface ApplyOutcome {
   readonly granted?: Granted;
   /** ReapOrphans: the inodes that were deleted. */
   readonly reaped?: readonly number[];
+  /** Repack: the files that refer to the new pack. */
+  readonly repacked?: readonly number[];
   /** Directories whose delegations the command ended. */
   readonly givenBack?: readonly number[];
 }

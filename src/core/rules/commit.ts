@@ -53,6 +53,7 @@ const extent: Rule<Extent> = message({
   blockOffset: judgedLater,
   blockLength: judgedLater,
   inline: judgedLater,
+  packable: free,
 });
 const extents = listOf(extent, EXTENTS_PER_COMMIT_MAX);
 

@@ -1,9 +1,15 @@
 import { FsError } from '../../base/errno.ts';
-import { CHUNK_SIZE_BYTES, CHUNKS_PER_REPLY_MAX, FILE_SIZE_BYTES_MAX } from '../../base/limits.ts';
+import {
+  CHUNK_SIZE_BYTES,
+  CHUNKS_PER_REPLY_MAX,
+  FILE_SIZE_BYTES_MAX,
+  NEXT_FILES_BYTES_MAX,
+} from '../../base/limits.ts';
 import { getFileStarts, nextChunks, getChunks as readChunks } from '../../core/namespace/read.ts';
 import type { GetChunksReply, GetChunksRequest } from '../../gen/ringfs/v1/meta.ts';
 import type { SessionContext } from '../context.ts';
 import { leasedRead } from '../leased-read.ts';
+import { withoutPacks } from '../packed-content.ts';
 
 const CHUNKS_PER_FILE_MAX = FILE_SIZE_BYTES_MAX / CHUNK_SIZE_BYTES;
 
@@ -22,6 +28,22 @@ export async function getChunks(ctx: SessionContext, request: GetChunksRequest):
       getFileStarts(state, nextFiles),
     ]);
     const attrs = [attr, ...starts.map((start) => start.attr!)];
-    return { reply: { chunks, attr, leased: false, nextFiles: starts }, attrs };
+    const reply = { chunks, attr, leased: false, nextFiles: starts };
+    return { reply: ctx.rights?.subtree === undefined ? reply : await hidePacks(ctx, reply), attrs };
   });
+}
+
+/** Throws FsError EIO. Next files that cannot be read, or do not fit, are left out. */
+async function hidePacks({ blocks, lead }: SessionContext, reply: GetChunksReply): Promise<GetChunksReply> {
+  const chunks = await Promise.all(reply.chunks.map((chunk) => withoutPacks(blocks, chunk, lead.signal)));
+  const nextFiles: GetChunksReply['nextFiles'] = [];
+  let bytes = 0;
+  for (const { attr, chunk } of reply.nextFiles) {
+    if (chunk === undefined || bytes >= NEXT_FILES_BYTES_MAX) continue;
+    const inlined = await withoutPacks(blocks, chunk, lead.signal).catch(() => undefined);
+    if (inlined === undefined) break;
+    nextFiles.push({ attr, chunk: inlined });
+    bytes += attr?.size ?? 0;
+  }
+  return { ...reply, chunks, nextFiles };
 }

@@ -43,6 +43,8 @@ export interface GarbageCollectorComponents {
   readonly logger: Logger;
   readonly nodes: () => Promise<readonly BlockNodeState[]>;
   readonly deleteCopies: DeleteCopies;
+  /** Called in each round, with the log index of a grace period ago. */
+  readonly onRound?: (due: number) => void;
 }
 
 export interface GarbageCollectorOptions {
@@ -193,6 +195,7 @@ export class GarbageCollector {
     signal.throwIfAborted();
     this.#history.note(timers.nowMs(), replica.appliedIndex());
     const due = this.#dueIndex(await this.#currentGraceMs());
+    this.#c.onRound?.(due);
     try {
       await this.#takeBatches(due);
     } catch (error) {

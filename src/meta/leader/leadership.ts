@@ -13,6 +13,7 @@ import {
 import type { ApplyOutcome } from '../../core/namespace/types.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode, type TouchedInode } from '../../gen/ringfs/v1/namespace.ts';
+import type { BlockService } from '../../ports/block-service.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { DELEGATION_CHECK_MS } from '../limits.ts';
@@ -24,12 +25,14 @@ import { type DeleteCopies, GarbageCollector } from './garbage-collector.ts';
 import { GracePeriod } from './grace-period.ts';
 import { LeaseTable, type SessionChange } from './leases.ts';
 import { OrphanReaper } from './orphan-reaper.ts';
+import { Repacker } from './repacker.ts';
 import { SessionTable } from './sessions.ts';
 
 export interface LeadershipComponents {
   readonly replica: Replica;
   readonly timers: Timers;
   readonly logger: Logger;
+  readonly blocks: BlockService;
   /** Undefined: blocks without references stay. */
   readonly garbage?: GarbageOptions;
 }
@@ -118,19 +121,24 @@ export class Leadership {
       listOrphans: async (after, limit) => (await listOrphans(state, after, limit)).map((row) => row.ino),
       onReaped: (ino) => this.leases.forget(ino),
     });
-    const registry = new BlockNodeRegistry({
+    this.registry = new BlockNodeRegistry({
       replica,
       timers,
       listBlockNodes: () => listBlockNodes(state),
     });
-    this.registry = registry;
-    const { garbage } = components;
-    this.garbage =
-      garbage &&
-      new GarbageCollector(
-        { replica, timers, logger, nodes: () => servingNodes(registry), deleteCopies: garbage.deleteCopies },
-        garbage,
-      );
+    this.garbage = components.garbage && this.#garbageCollector(components.garbage);
+  }
+
+  #garbageCollector(options: GarbageOptions): GarbageCollector {
+    const repacker = new Repacker({ ...this.#c, signal: this.signal });
+    const components = {
+      ...this.#c,
+      nodes: () => servingNodes(this.registry),
+      deleteCopies: options.deleteCopies,
+      // Deletions must not wait for it: it may need the space that they free.
+      onRound: (due: number) => void repacker.round(due),
+    };
+    return new GarbageCollector(components, options);
   }
 
   /** Aborted with NotLeaderError when the term ends. */
@@ -211,6 +219,7 @@ export class Leadership {
     if (changes.length > 0) this.leases.change(changes);
     // After the recalls: when a session is told of a grant, it has all recalls of earlier commits.
     for (const { outcome } of batch) {
+      if (outcome.repacked !== undefined) this.leases.recallUnchanged(outcome.repacked);
       if (outcome.givenBack !== undefined) this.delegations.ended(outcome.givenBack);
       if (outcome.granted !== undefined) this.delegations.granted(outcome.granted);
     }

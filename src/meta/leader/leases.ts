@@ -249,6 +249,12 @@ export class LeaseTable {
    */
   recallDirectories(directories: readonly number[], exceptSession: number): Promise<unknown> | undefined {
     const inos = directories.flatMap((directory) => [directory, ...this.#files.in(directory)]);
+    this.recallUnchanged(inos, exceptSession);
+    return this.settled(inos, exceptSession);
+  }
+
+  /** Makes clients drop inodes whose versions have not changed. */
+  recallUnchanged(inos: readonly number[], exceptSession?: number): void {
     const recalls = new Map<Holder, RecalledInode[]>();
     for (const ino of inos) {
       this.#reads.invalidate(ino);
@@ -262,7 +268,6 @@ export class LeaseTable {
       }
     }
     for (const [holder, inodes] of recalls) this.#recall(holder, inodes);
-    return this.settled(inos, exceptSession);
   }
 
   /**

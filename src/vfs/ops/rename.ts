@@ -4,7 +4,6 @@ import { checkName, RENAME_EXCHANGE, RENAME_NOREPLACE, RENAME_WHITEOUT, S_IFCHR 
 import type { Caller } from '../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
 import * as op from '../op.ts';
-import { interruptible } from '../wait.ts';
 
 /** A name in a directory. */
 export interface Entry {
@@ -14,7 +13,6 @@ export interface Entry {
 
 /** renameat2(2), in one commit. */
 export async function rename(ctx: VfsContext, from: Entry, to: Entry, flags: number): Promise<void> {
-  await waitForContent(ctx, from);
   const { core, caller, signal } = ctx;
   checkName(from.name);
   checkName(to.name);
@@ -39,20 +37,6 @@ export async function rename(ctx: VfsContext, from: Entry, to: Entry, flags: num
     const isOneFile = error instanceof FsError && error.code === 'EEXIST' && (flags & RENAME_NOREPLACE) === 0;
     if (!isOneFile) throw error;
   }
-}
-
-/**
- * Waits until the content of a renamed file is committed, if its close(2) did not wait for that.
- * After a crash, a file that replaced another one must not be empty.
- */
-async function waitForContent(
-  { core, writeBack, signal }: VfsContext,
-  { parent, name }: Entry,
-): Promise<void> {
-  if (!writeBack.closesPending) return;
-  const attr = await core.meta.lookup(parent, name, signal);
-  const closing = attr && core.inodes.get(attr.ino)?.closing;
-  if (closing !== undefined) await interruptible(closing, signal);
 }
 
 /**

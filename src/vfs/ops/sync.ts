@@ -1,7 +1,6 @@
 import type { VfsContext } from '../context.ts';
 import type { OpenFile } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
-import { VFS_UNSTORED_AT_CLOSE_BYTES_MAX } from '../limits.ts';
 import { interruptible } from '../wait.ts';
 import { reportError } from './write.ts';
 
@@ -27,24 +26,15 @@ async function commitWritten({ writeBack, signal }: VfsContext, file: OpenFile):
 }
 
 /**
- * close(2) of one descriptor. Waits until the data is committed, except in two cases:
- *
- * - The file is unnamed and has no other handle. It cannot be opened again, so its data is not
- *   needed.
- * - There is only a little data, and other mounts cannot read the file before this one is recalled.
- *   Then the data is committed in the background.
+ * close(2) of one descriptor. Waits until the data is committed, so no later change can overtake it.
+ * The data of an unnamed file without another handle is not needed: it cannot be opened again.
  */
 export async function flush(ctx: VfsContext, file: OpenFile): Promise<void> {
   if (!file.writable) return;
-  const { core, writeBack } = ctx;
   const { state } = file;
   if (state.unnamed && state.handles === 1) return;
-  if (state.dirtyBytes <= VFS_UNSTORED_AT_CLOSE_BYTES_MAX && core.meta.owns(state.attr)) {
-    writeBack.flushLater(state);
-    reportError(file);
-    return;
-  }
-  await commitWritten(ctx, file);
+  if (state.dirty) await commitWritten(ctx, file);
+  else reportError(file);
 }
 
 /**

@@ -8,6 +8,7 @@ import { MetaServer } from '../../../src/meta/meta-server.ts';
 import { DataDirectoryError } from '../../../src/meta/raft/errors.ts';
 import { RaftReplica } from '../../../src/meta/raft/raft-replica.ts';
 import type { Replica } from '../../../src/meta/replica.ts';
+import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
 import type { MemoryNetwork } from '../../support/net/memory-rpc.ts';
 import { SimLogger, SimProcess, Violation } from '../harness/world.ts';
 import type { ClusterChecks } from './checks.ts';
@@ -97,6 +98,7 @@ export class SimServer {
       { name: `reads at ${this.id}`, clusterId: this.#options.clusterId },
     );
     const server = new MetaServer({
+      blocks: new MemoryBlockService(),
       askLeader: points.ask,
       connector: network.connector(this.address),
       replica: this.#c.wrapReplica(replica, process),

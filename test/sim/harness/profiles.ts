@@ -3,6 +3,7 @@ import { BOOTSTRAP } from '../bootstrap/simulator.ts';
 import { RING } from '../chord/simulator.ts';
 import { METADATA } from '../cluster/simulator.ts';
 import { HOSTILE_COMMITS, HOSTILE_MESSAGES } from '../hostile/simulator.ts';
+import { PACKS } from '../packs/simulation.ts';
 import { SYNC } from '../sync/simulator.ts';
 import type { Options, Simulator } from './simulator.ts';
 
@@ -10,6 +11,7 @@ const SIMULATORS: readonly Simulator[] = [
   METADATA,
   RING,
   BLOCKS,
+  PACKS,
   BOOTSTRAP,
   HOSTILE_COMMITS,
   HOSTILE_MESSAGES,

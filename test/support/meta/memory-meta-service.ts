@@ -359,7 +359,7 @@ export class MemoryMetaService implements MetaService {
     // The kernel keeps no names.
   }
 
-  owns(): boolean {
+  packs(): boolean {
     return false;
   }
 
@@ -372,8 +372,8 @@ export class MemoryMetaService implements MetaService {
     // Nothing is answered that could be lost.
   }
 
-  onYield(): void {
-    // Every commit is durable when it is answered, so nothing is held back from others.
+  packInto(): void {
+    // Each commit is applied at once, so there are no batches.
   }
 
   setOpenInodesProbe(probe: (inos: readonly Ino[]) => Promise<readonly Ino[]>): void {

@@ -3,12 +3,17 @@ import { seededRandom } from '../../../src/base/random.ts';
 import { MetaClient, type MetaClientOptions } from '../../../src/client/meta/meta-client.ts';
 import { ReadPoints } from '../../../src/client/meta/read-points.ts';
 import { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
+import type { MetaServerComponents } from '../../../src/meta/context.ts';
 import { MetaServer } from '../../../src/meta/meta-server.ts';
+import { MemoryBlockService } from '../blocks/memory-block-service.ts';
 import { VirtualTimers } from '../clock/virtual-timers.ts';
 import { NamespaceMachine } from '../namespace/namespace-machine.ts';
 import { MemoryNetwork } from '../net/memory-rpc.ts';
 import { RecordingLogger } from '../output/recording-logger.ts';
 import { MemoryReplica } from './memory-replica.ts';
+
+/** How a server reaches the blocks. */
+type RingOfServer = (replica: MemoryReplica) => Pick<MetaServerComponents, 'blocks' | 'garbage'>;
 
 interface Member {
   readonly address: string;
@@ -29,6 +34,7 @@ export class MetaCluster {
   #seed: number;
 
   readonly #relays: boolean;
+  readonly #ring: RingOfServer;
 
   /** `relays`: followers carry the streams of clients to the leader. Default true. */
   constructor(
@@ -37,9 +43,11 @@ export class MetaCluster {
       readonly seed?: number;
       readonly latencyMs?: () => number;
       readonly relays?: boolean;
+      readonly ring?: RingOfServer;
     } = {},
   ) {
     this.#relays = options.relays ?? true;
+    this.#ring = options.ring ?? (() => ({ blocks: new MemoryBlockService() }));
     this.#seed = options.seed ?? 1;
     this.network = new MemoryNetwork<MetaRequest, MetaReply>(
       { timers: this.timers },
@@ -130,6 +138,7 @@ export class MetaCluster {
       { name: id, clusterId: '' },
     );
     const server = new MetaServer({
+      ...this.#ring(replica),
       replica,
       askLeader: points.ask,
       ...(this.#relays && { connector: this.network.connector(`${id}:1`) }),

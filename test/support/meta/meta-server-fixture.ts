@@ -7,6 +7,7 @@ import { MetaServer, type MetaServerOptions } from '../../../src/meta/meta-serve
 import type { HasCopies } from '../../../src/meta/removal-cost.ts';
 import type { AuditEvent } from '../../../src/ports/audit.ts';
 import type { Instant, TimerHandle, Timers } from '../../../src/ports/clock.ts';
+import { MemoryBlockService } from '../blocks/memory-block-service.ts';
 import { VirtualTimers } from '../clock/virtual-timers.ts';
 import type { NamespaceMachine } from '../namespace/namespace-machine.ts';
 import { RecordingLogger } from '../output/recording-logger.ts';
@@ -52,6 +53,7 @@ export class MetaServerFixture {
   readonly audited: AuditEvent[] = [];
   readonly replica: MemoryReplica;
   readonly server: MetaServer;
+  readonly blocks = new MemoryBlockService();
   #keys = 0;
 
   constructor(
@@ -69,6 +71,7 @@ export class MetaServerFixture {
     if (shared.machine === undefined) this.replica.init();
     this.server = new MetaServer(
       {
+        blocks: this.blocks,
         replica: this.replica,
         timers: this.clock,
         random: seededRandom(1),

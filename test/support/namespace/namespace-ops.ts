@@ -116,6 +116,7 @@ export function inline(offset: number, data: Uint8Array | string): Extent {
     blockOffset: 0,
     blockLength: 0,
     inline: content,
+    packable: undefined,
   };
 }
 
@@ -127,8 +128,22 @@ export function block(
   blockOffset = 0,
   blockLength = blockOffset + length,
 ): Extent {
-  return { offset, length, blockId: blockId(label), blockOffset, blockLength, inline: EMPTY_BYTES };
+  return {
+    offset,
+    length,
+    blockId: blockId(label),
+    blockOffset,
+    blockLength,
+    inline: EMPTY_BYTES,
+    packable: undefined,
+  };
 }
+
+/** An extent over a part of the pack that `label` names. */
+export const packed = (...place: Parameters<typeof block>): Extent => ({
+  ...block(...place),
+  packable: true,
+});
 
 export function blockId(label: string | number): Uint8Array {
   return new Uint8Array(createHash('sha256').update(String(label)).digest());

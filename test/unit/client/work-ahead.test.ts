@@ -5,8 +5,11 @@ import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { CHANGES_PER_BATCH_MAX } from '../../../src/base/limits.ts';
 import { BATCHES_IN_FLIGHT_MAX } from '../../../src/client/limits.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { isPacked } from '../../../src/core/namespace/extents.ts';
 import { RELATIVE_INO_MAX } from '../../../src/core/namespace/limits.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { withoutPacks } from '../../../src/meta/packed-content.ts';
+import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { collectGarbage } from '../../support/namespace/collect-garbage.ts';
 import {
@@ -253,3 +256,32 @@ test('another client sees changes in a new directory that moved out of two deleg
   const file = await inoOf(cluster, client, mkfile(inner, 'new'));
   assert.equal((await cluster.timers.resolve(other.lookup(inner, bytes('new'))))?.ino, file);
 });
+
+const PUTS_OF_PACKS: Record<string, (cluster: MetaCluster) => Promise<void> | void> = {
+  'is stored': () => undefined,
+  'is refused': () => Promise.reject(new FsError('ENOSPC')),
+  'gets no answer': () => new Promise(() => undefined),
+  'may be deleted before its commit': ({ machine }) => void collectGarbage(machine),
+};
+for (const [outcome, beforePut] of Object.entries(PUTS_OF_PACKS)) {
+  test(`the small files of a batch arrive before later changes if their pack ${outcome}`, async () => {
+    const { cluster, client } = await ahead();
+    const blocks = new MemoryBlockService(new Map(), { beforePut: () => beforePut(cluster) });
+    client.packInto(blocks);
+    const extentOf = (ino: number) => ({ ...inline(0, new Uint8Array(4096).fill(ino)), packable: true });
+    const files: Ino[] = [];
+    for (let i = 0; i < 20; i++) files.push(await inoOf(cluster, client, mkfile(ROOT_INO, `f${i}`)));
+    for (const ino of files) await client.commit([write(ino, [extentOf(ino)])]);
+    // The cluster decides a commit with a precondition. This one holds only after the batch.
+    const written = { body: { $case: 'inode' as const, value: { ino: files[0]!, version: 2 } } };
+    await cluster.timers.resolve(client.commit([mkfile(ROOT_INO, 'later')], { preconditions: [written] }));
+    assert.ok(blocks.puts.length <= 1);
+    const other = await cluster.leased('b');
+    for (const ino of files) {
+      const [chunk] = (await cluster.timers.resolve(other.getChunks(ino, 0, 1))).chunks;
+      assert.equal(chunk?.extents.some(isPacked), outcome === 'is stored');
+      const { extents } = await withoutPacks(blocks, chunk!, new AbortController().signal);
+      assert.deepEqual(extents, [extentOf(ino)]);
+    }
+  });
+}

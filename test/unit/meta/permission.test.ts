@@ -1,17 +1,21 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ERRNO } from '../../../src/base/errno.ts';
+import { fromHex, toHex } from '../../../src/base/bytes.ts';
+import { ERRNO, FsError } from '../../../src/base/errno.ts';
+import { MetaReply } from '../../../src/gen/ringfs/v1/meta.ts';
 import { Command, type CommitResult, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { SESSIONS_PER_CLIENT_MAX } from '../../../src/meta/limits.ts';
 import { leaderFixture } from '../../support/meta/meta-server-fixture.ts';
 import { inoOf, type StubMetaClient } from '../../support/meta/stub-meta-client.ts';
 import {
   bytes,
+  copyRange,
   inline,
   link,
   makeNode,
   mkdir,
   mkfile,
+  packed,
   REG,
   rename,
   rmdir,
@@ -56,6 +60,29 @@ describe('a client with a path', () => {
     const ask = (ino: number) => alice.call({ $case: 'getAttr', value: { ino } });
     assert.deepEqual(await ask(secret), await ask(999_999));
     assert.match(String(fixture.audited.at(-1)?.reason), /outside \/projects/);
+  });
+
+  it('gets its part of a pack, and never the name by which it could read the rest', async () => {
+    const { fixture, admin, alice, dir, secret } = await setUp();
+    const blockId = fromHex(await fixture.blocks.put(bytes('secretpublic')));
+    const file = inoOf(await admin.commit([mkfile(dir, 'f')]));
+    const part = (at: number) => [{ ...packed(0, 6, '', at, 12), blockId }];
+    await admin.commit([write(secret, part(0)), write(file, part(6))]);
+    const copy = inoOf(await alice.commit([mkfile(dir, 'copy')]));
+    await alice.commit([copyRange(file, 0, copy, 0, 6)]);
+    const answer = async (): Promise<Buffer> => {
+      const body = await alice.call({
+        $case: 'getChunks',
+        value: { ino: file, first: 0, count: 1, nextFiles: [copy] },
+      });
+      const sent = Buffer.from(MetaReply.encode({ id: 0, body }).finish());
+      for (const hidden of [Buffer.from(blockId), toHex(blockId), 'secret'])
+        assert.ok(!sent.includes(hidden));
+      return sent;
+    };
+    assert.match(String(await answer()), /public.*public/s);
+    fixture.blocks.hooks.beforeGet = (id) => Promise.reject(new FsError('EIO', `no node has ${id}`));
+    assert.match(String(await answer()), /EIO/);
   });
 
   it('goes on using deleted files that it has open, and files made without a name', async () => {

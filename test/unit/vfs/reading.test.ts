@@ -134,14 +134,13 @@ describe('compaction', () => {
     // The servers join neighbours. So the first five, which are none, cause the compaction.
     for (const at of [0, 2, 4, 6, 8, 0, 1, 2, 3, 4]) {
       await put(40 + at, new Uint8Array([at + 1]));
-      await vfs.fsync(ROOT, ino, handle, false);
+      const before = await vfs.getattr(ROOT, ino);
+      await vfs.quiesce();
+      const after = await vfs.getattr(ROOT, ino);
+      assert.deepEqual([after.mtimeSec, after.mtimeNsec], [before.mtimeSec, before.mtimeNsec]);
     }
-    const before = await vfs.getattr(ROOT, ino);
-    await vfs.quiesce();
     assert.equal(vfs.stats().windowsCompacted, 1);
-    const after = await vfs.getattr(ROOT, ino);
-    assert.deepEqual([after.mtimeSec, after.mtimeNsec], [before.mtimeSec, before.mtimeNsec]);
-    assert.equal(after.size, 200);
+    assert.equal((await vfs.getattr(ROOT, ino)).size, 200);
     const { chunks } = await meta.getChunks(ino, 0, 1);
     const window = chunks[0]!.extents.filter((e) => e.offset < 64);
     assert.ok(window.length <= 8, `${window.length} extents`);

@@ -1,11 +1,13 @@
 import { toHex } from '../../../base/bytes.ts';
 import { BLOCK_ID_BYTES, CHUNK_SIZE_BYTES } from '../../../base/limits.ts';
 import type { Chunk, Extent } from '../../../gen/ringfs/v1/namespace.ts';
+import type { BlockRow } from '../../../gen/ringfs/v1/rows.ts';
 import { withBit } from '../bitmap.ts';
 import { endOf } from '../extents.ts';
 import { readU32, readU64, TABLE } from '../keys.ts';
 import { EXTENTS_PER_CHUNK_MAX } from '../limits.ts';
-import { BITMAP, BLOCK, CHUNK, CONDEMNED } from '../rows.ts';
+import { isSparse } from '../packs.ts';
+import { BITMAP, BLOCK, CHUNK, CONDEMNED, SPARSE_PACK } from '../rows.ts';
 import type { RowSource } from '../types.ts';
 import type { OnFinding } from './finding.ts';
 import { type Scratch, type ScratchWriter, scratchKey, TAG, tagRange, u32s } from './scratch.ts';
@@ -89,23 +91,30 @@ async function noteBlocks(
   extents: readonly Extent[],
   writer: ScratchWriter,
 ): Promise<void> {
-  const uses = new Map<string, { id: Uint8Array; refs: number; shortest: number; longest: number }>();
-  for (const { blockId, blockLength } of extents) {
+  const uses = new Map<string, BlockUse & { id: Uint8Array }>();
+  for (const { blockId, blockLength, length, packable } of extents) {
     if (blockId.length !== BLOCK_ID_BYTES) continue;
     const id = toHex(blockId);
-    const use = uses.get(id) ?? { id: blockId, refs: 0, shortest: blockLength, longest: blockLength };
+    const use = uses.get(id) ?? {
+      id: blockId,
+      refs: 0,
+      shortest: blockLength,
+      longest: blockLength,
+      packedBytes: 0,
+    };
     use.refs++;
+    if (packable === true) use.packedBytes += length;
     use.shortest = Math.min(use.shortest, blockLength);
     use.longest = Math.max(use.longest, blockLength);
     uses.set(id, use);
   }
-  for (const { id, refs, shortest, longest } of uses.values()) {
+  for (const { id, refs, shortest, longest, packedBytes } of uses.values()) {
     const place = scratchKey(0, [ino], u32s(chunk)).subarray(1);
     const key = new Uint8Array(1 + BLOCK_ID_BYTES + place.length);
     key[0] = TAG.blockUse;
     key.set(id, 1);
     key.set(place, 1 + BLOCK_ID_BYTES);
-    await writer.put(key, u32s(refs, shortest, longest));
+    await writer.put(key, u32s(refs, shortest, longest, packedBytes));
   }
 }
 
@@ -191,6 +200,7 @@ interface BlockUse {
   refs: number;
   shortest: number;
   longest: number;
+  packedBytes: number;
 }
 
 /**
@@ -206,18 +216,20 @@ export async function checkBlocks(
   const uses = fold(
     taggedRows(scratch, tagRange(TAG.blockUse)),
     BLOCK_ID_BYTES,
-    (): BlockUse => ({ refs: 0, shortest: Number.MAX_SAFE_INTEGER, longest: 0 }),
+    (): BlockUse => ({ refs: 0, shortest: Number.MAX_SAFE_INTEGER, longest: 0, packedBytes: 0 }),
     (sum, { value }) => {
       sum.refs += readU32(value, 0);
+      sum.packedBytes += readU32(value, 12);
       sum.shortest = Math.min(sum.shortest, readU32(value, 4));
       sum.longest = Math.max(sum.longest, readU32(value, 8));
     },
   );
   let blocks = 0;
   let blockBytes = 0;
-  for await (const { key, row, use } of join({
+  for await (const { key, row, use, sparse } of join({
     row: rowsOf(source, TABLE.block, BLOCK, onFinding),
     use: uses,
+    sparse: rowsOf(source, TABLE.sparsePack, SPARSE_PACK, onFinding),
   })) {
     const report = (check: string, detail: string): void => onFinding({ check, block: toHex(key), detail });
     const refs = use?.refs ?? 0;
@@ -238,6 +250,8 @@ export async function checkBlocks(
         `its length is ${use.shortest} to ${use.longest} in extents, but ${row.length} in its row`,
       );
     }
+    const problem = packProblem(row, use?.packedBytes ?? 0, sparse !== undefined);
+    if (problem !== undefined) report('pack-use', problem);
     if ((row.refs === 0) !== (row.condemnedAt !== 0)) {
       report('block-condemned', `${row.refs} references, condemned at ${row.condemnedAt}`);
     }
@@ -248,6 +262,14 @@ export async function checkBlocks(
   await writer.flush();
   await checkCondemned(source, scratch, onFinding);
   return { blocks, blockBytes };
+}
+
+function packProblem({ pack, length }: BlockRow, packedBytes: number, isListed: boolean): string | undefined {
+  const counted = pack?.usedBytes ?? 0;
+  if (counted !== packedBytes)
+    return `files use ${packedBytes} bytes of the pack, but its row counts ${counted}`;
+  if (isSparse(pack, length) === isListed) return undefined;
+  return `${counted} of ${length} bytes are used, and it is ${isListed ? '' : 'not '}listed as sparse`;
 }
 
 async function checkCondemned(source: RowSource, scratch: Scratch, onFinding: OnFinding): Promise<void> {

@@ -3,7 +3,7 @@ import { withoutSuidSgid } from '../../../base/posix.ts';
 import type { Attr, CopyRange, Extent, OpResult } from '../../../gen/ringfs/v1/namespace.ts';
 import { checkRegular, chunksHeld, extentsOf, replaceContent } from '../content.ts';
 import { type CommitContext, fail } from '../context.ts';
-import { chunkOf, chunkStart, endOf, sliceExtent } from '../extents.ts';
+import { chunkOf, chunkStart, endOf, inlineLength, sliceExtent } from '../extents.ts';
 import { chunkKey, inodeKey } from '../keys.ts';
 import {
   COPY_CHUNKS_PER_COMMIT_MAX,
@@ -66,7 +66,7 @@ function takeExtents(
   for (const extent of extentsOf(rows, source.ino, chunks.slice(0, COPY_CHUNKS_PER_COMMIT_MAX))) {
     if (endOf(extent) <= from) continue;
     if (extent.offset >= limit) break;
-    inlineBytes += extent.inline.length;
+    inlineBytes += inlineLength(extent);
     const full =
       taken.length >= COPY_EXTENTS_PER_COMMIT_MAX || inlineBytes > COPY_INLINE_BYTES_PER_COMMIT_MAX;
     if (full) return { extents: taken, to: extent.offset };

@@ -135,6 +135,11 @@ export interface Extent {
   blockLength: number;
   /** the bytes themselves, if block_id is empty */
   inline: Uint8Array;
+  /**
+   * The bytes may lie in a pack: a block that several files share. Such an extent has the limits of
+   * an inline one and is never merged. So either form can stand for the other.
+   */
+  packable?: boolean | undefined;
 }
 
 /** Extents of one 64 MiB chunk of a file, sorted by offset and without overlap. Also the chunk row. */
@@ -552,7 +557,30 @@ export interface Command {
     | { $case: "revokeDelegations"; value: RevokeDelegations }
     | { $case: "setClient"; value: SetClient }
     | { $case: "removeClient"; value: RemoveClient }
+    | { $case: "repack"; value: Repack }
     | undefined;
+}
+
+/** Makes files refer to a new pack, which has the used bytes of old ones. No version changes. */
+export interface Repack {
+  blockId: Uint8Array;
+  blockLength: number;
+  /** as in Commit */
+  uploadedAt: number;
+  files: MovedFile[];
+}
+
+export interface MovedFile {
+  ino: number;
+  ranges: MovedRange[];
+}
+
+/** Bytes of an old pack, and their place in the new one. */
+export interface MovedRange {
+  blockId: Uint8Array;
+  blockOffset: number;
+  length: number;
+  newOffset: number;
 }
 
 /** Each replica notes the hash of its rows when it applies this. Changes no row. */
@@ -1236,6 +1264,7 @@ function createBaseExtent(): Extent {
     blockOffset: 0,
     blockLength: 0,
     inline: new Uint8Array(0),
+    packable: undefined,
   };
 }
 
@@ -1258,6 +1287,9 @@ export const Extent: MessageFns<Extent> = {
     }
     if (message.inline.length !== 0) {
       writer.uint32(50).bytes(message.inline);
+    }
+    if (message.packable !== undefined) {
+      writer.uint32(56).bool(message.packable);
     }
     return writer;
   },
@@ -1321,6 +1353,14 @@ export const Extent: MessageFns<Extent> = {
             }
 
             message.inline = reader.bytes();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.packable = reader.bool();
             continue;
           }
         }
@@ -4559,6 +4599,9 @@ export const Command: MessageFns<Command> = {
       case "removeClient":
         RemoveClient.encode(message.body.value, writer.uint32(202).fork()).join();
         break;
+      case "repack":
+        Repack.encode(message.body.value, writer.uint32(210).fork()).join();
+        break;
     }
     return writer;
   },
@@ -4710,6 +4753,229 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "removeClient", value: RemoveClient.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 26: {
+            if (tag !== 210) {
+              break;
+            }
+
+            message.body = { $case: "repack", value: Repack.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRepack(): Repack {
+  return { blockId: new Uint8Array(0), blockLength: 0, uploadedAt: 0, files: [] };
+}
+
+export const Repack: MessageFns<Repack> = {
+  encode(message: Repack, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.blockId.length !== 0) {
+      writer.uint32(10).bytes(message.blockId);
+    }
+    if (message.blockLength !== 0) {
+      writer.uint32(16).uint32(message.blockLength);
+    }
+    if (message.uploadedAt !== 0) {
+      writer.uint32(24).uint64(message.uploadedAt);
+    }
+    for (const v of message.files) {
+      MovedFile.encode(v!, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Repack {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRepack();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.blockId = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.blockLength = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.uploadedAt = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.files.push(MovedFile.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMovedFile(): MovedFile {
+  return { ino: 0, ranges: [] };
+}
+
+export const MovedFile: MessageFns<MovedFile> = {
+  encode(message: MovedFile, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ino !== 0) {
+      writer.uint32(8).uint64(message.ino);
+    }
+    for (const v of message.ranges) {
+      MovedRange.encode(v!, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MovedFile {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMovedFile();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ino = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.ranges.push(MovedRange.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMovedRange(): MovedRange {
+  return { blockId: new Uint8Array(0), blockOffset: 0, length: 0, newOffset: 0 };
+}
+
+export const MovedRange: MessageFns<MovedRange> = {
+  encode(message: MovedRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.blockId.length !== 0) {
+      writer.uint32(10).bytes(message.blockId);
+    }
+    if (message.blockOffset !== 0) {
+      writer.uint32(16).uint32(message.blockOffset);
+    }
+    if (message.length !== 0) {
+      writer.uint32(24).uint32(message.length);
+    }
+    if (message.newOffset !== 0) {
+      writer.uint32(32).uint32(message.newOffset);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MovedRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMovedRange();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.blockId = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.blockOffset = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.length = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.newOffset = reader.uint32();
             continue;
           }
         }

@@ -66,7 +66,26 @@ export interface BlockRow {
   condemnedAt: number;
   version: number;
   /** While condemned: only an upload with at least this commit index brings the block back. */
-  fence?: number | undefined;
+  fence?:
+    | number
+    | undefined;
+  /** present while packable extents refer to the block */
+  pack?: PackUse | undefined;
+}
+
+export interface PackUse {
+  /** sum of the lengths of these extents */
+  usedBytes: number;
+  /** files whose first chunk has or had such an extent */
+  inos: number[];
+  /** `inos` does not lead to all extents, so the pack is never rewritten */
+  pinned: boolean;
+}
+
+/** Index of the packs of which less than half is used. */
+export interface SparsePackRow {
+  /** commit index of the last change of its use */
+  version: number;
 }
 
 /** Index of the condemned blocks, by the commit index at which they lost their last reference. */
@@ -542,7 +561,7 @@ export const BitmapRow: MessageFns<BitmapRow> = {
 };
 
 function createBaseBlockRow(): BlockRow {
-  return { refs: 0, length: 0, condemnedAt: 0, version: 0, fence: undefined };
+  return { refs: 0, length: 0, condemnedAt: 0, version: 0, fence: undefined, pack: undefined };
 }
 
 export const BlockRow: MessageFns<BlockRow> = {
@@ -561,6 +580,9 @@ export const BlockRow: MessageFns<BlockRow> = {
     }
     if (message.fence !== undefined) {
       writer.uint32(40).uint64(message.fence);
+    }
+    if (message.pack !== undefined) {
+      PackUse.encode(message.pack, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -616,6 +638,142 @@ export const BlockRow: MessageFns<BlockRow> = {
             }
 
             message.fence = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.pack = PackUse.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePackUse(): PackUse {
+  return { usedBytes: 0, inos: [], pinned: false };
+}
+
+export const PackUse: MessageFns<PackUse> = {
+  encode(message: PackUse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.usedBytes !== 0) {
+      writer.uint32(8).uint64(message.usedBytes);
+    }
+    if (message.inos.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.inos) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.pinned !== false) {
+      writer.uint32(24).bool(message.pinned);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PackUse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePackUse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.usedBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag === 16) {
+              message.inos.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.inos.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.pinned = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSparsePackRow(): SparsePackRow {
+  return { version: 0 };
+}
+
+export const SparsePackRow: MessageFns<SparsePackRow> = {
+  encode(message: SparsePackRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.version !== 0) {
+      writer.uint32(8).uint64(message.version);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SparsePackRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSparsePackRow();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.version = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -1,0 +1,80 @@
+import { equalBytes } from '../../base/bytes.ts';
+import { BLOCK_ID_BYTES, BLOCK_SIZE_BYTES_MAX } from '../../base/limits.ts';
+import type { Extent, MovedFile, MovedRange, Repack } from '../../gen/ringfs/v1/namespace.ts';
+import { applyBlockDelta, staleBlocks } from './blocks.ts';
+import { addToCounters } from './counters.ts';
+import { ExtentDelta, isPacked } from './extents.ts';
+import { blockKey, COUNTERS_KEY, chunkKey, RECLAIM_KEY } from './keys.ts';
+import { done, refused } from './outcome.ts';
+import { BLOCK, CHUNK } from './rows.ts';
+import type { ApplyOutcome, Rows } from './types.ts';
+
+/**
+ * Makes files refer to a new pack. The value is the number of these files.
+ *
+ * Blocks never change. So an extent within a moved range has the same bytes in the new pack, even
+ * if its file has changed since the leader read it. For the same reason no version changes, and no
+ * delegation is recalled.
+ */
+export function repack(rows: Rows, index: number, command: Repack): ApplyOutcome {
+  const { blockId, blockLength, uploadedAt, files } = command;
+  const fits = files.every(({ ranges }) =>
+    ranges.every((range) => range.newOffset + range.length <= blockLength),
+  );
+  if (blockId.length !== BLOCK_ID_BYTES || blockLength > BLOCK_SIZE_BYTES_MAX || !fits) {
+    return refused(index, 'EINVAL', 'not a pack of these ranges');
+  }
+  if ((rows.read(blockKey(blockId), BLOCK)?.length ?? blockLength) !== blockLength) {
+    return refused(index, 'EINVAL', 'wrong length of the block');
+  }
+  if (staleBlocks(rows, [blockId], uploadedAt).length > 0) {
+    return refused(index, 'EAGAIN', 'the pack may have been deleted since its upload');
+  }
+  // A copy, because a view would keep the memory of the whole command.
+  const pack = { blockId: blockId.slice(), blockLength };
+  const repacked = files.filter((file) => moveFile(rows, index, file, pack)).map(({ ino }) => ino);
+  return { ...done(index, repacked.length), repacked };
+}
+
+/** The keys of the rows that `repack` reads. */
+export function repackKeys({ blockId, files }: Repack): Uint8Array[] {
+  const ofFiles = files.flatMap(({ ino, ranges }) => [
+    chunkKey(ino, 0),
+    ...ranges.map((range) => blockKey(range.blockId)),
+  ]);
+  return [COUNTERS_KEY, RECLAIM_KEY, blockKey(blockId), ...ofFiles];
+}
+
+/** Returns false if the file has no extent in the ranges any more. */
+function moveFile(
+  rows: Rows,
+  index: number,
+  { ino, ranges }: MovedFile,
+  pack: Pick<Extent, 'blockId' | 'blockLength'>,
+): boolean {
+  const chunk = rows.read(chunkKey(ino, 0), CHUNK);
+  if (chunk === undefined) return false;
+  const delta = new ExtentDelta();
+  const extents = chunk.extents.map((extent) => {
+    const range = isPacked(extent) ? ranges.find((each) => contains(each, extent)) : undefined;
+    if (range === undefined) return extent;
+    const moved = {
+      ...extent,
+      ...pack,
+      blockOffset: range.newOffset + extent.blockOffset - range.blockOffset,
+    };
+    delta.remove(extent);
+    delta.add(moved);
+    return moved;
+  });
+  if (delta.blocks.size === 0) return false;
+  rows.write(chunkKey(ino, 0), CHUNK, { ...chunk, extents });
+  addToCounters(rows, index, { blockBytes: applyBlockDelta(rows, index, ino, delta) });
+  return true;
+}
+
+function contains(range: MovedRange, { blockId, blockOffset, length }: Extent): boolean {
+  const isWithin =
+    range.blockOffset <= blockOffset && blockOffset + length <= range.blockOffset + range.length;
+  return isWithin && equalBytes(range.blockId, blockId);
+}

@@ -1,0 +1,62 @@
+import { toHex } from '../../../src/base/bytes.ts';
+import { FsError } from '../../../src/base/errno.ts';
+import type { BlockId } from '../../../src/base/ids.ts';
+import type { Random } from '../../../src/base/random.ts';
+import type { DeleteCopies } from '../../../src/meta/leader/garbage-collector.ts';
+import type { BlockService } from '../../../src/ports/block-service.ts';
+import type { Timers } from '../../../src/ports/clock.ts';
+import { blockIdOf } from '../../support/blocks/test-blocks.ts';
+
+/** Longer than a mount waits for a pack, and than garbage collection needs to delete a block. */
+const SLOW_PUT_MS_MAX = 6_000;
+
+/**
+ * The ring as one store, with the upload index of each block. Clients have no cache, so each read
+ * of a deleted block fails. test/sim/block simulates the nodes.
+ */
+export class SimRing {
+  readonly blocks = new Map<BlockId, { readonly data: Uint8Array; readonly uploadedAt: number }>();
+  /** Shares of the puts that fail, and of those whose answer is late. */
+  faults = { failures: 0, delays: 0 };
+  /**
+   * A second put of these never fails. A mount would rightly report its change as lost, and the model
+   * of the files knows no losses.
+   */
+  readonly #stored = new Set<BlockId>();
+  readonly #random: Random;
+  readonly #timers: () => Timers;
+
+  constructor(random: Random, timers: () => Timers) {
+    this.#random = random;
+    this.#timers = timers;
+  }
+
+  readonly deleteCopies: DeleteCopies = async (_address, blockIds, before) => {
+    for (const id of blockIds.map(toHex) as BlockId[]) {
+      if ((this.blocks.get(id)?.uploadedAt ?? 0) < before) this.blocks.delete(id);
+    }
+  };
+
+  client(seenIndex: () => number): BlockService {
+    const random = this.#random;
+    return {
+      put: async (data) => {
+        const id = blockIdOf(data);
+        if (!this.#stored.has(id) && random.next() < this.faults.failures) throw new FsError('ENOSPC');
+        this.#stored.add(id);
+        const uploadedAt = Math.max(seenIndex(), this.blocks.get(id)?.uploadedAt ?? 0);
+        this.blocks.set(id, { data: data.slice(), uploadedAt });
+        await this.#timers().sleep(random.below(random.next() < this.faults.delays ? SLOW_PUT_MS_MAX : 20));
+        return id;
+      },
+      read: async (id, { offset, length }) => {
+        await this.#timers().sleep(random.below(5));
+        const block = this.blocks.get(id);
+        if (block === undefined) throw new FsError('EIO', `no node has block ${id}`);
+        return block.data.subarray(offset, offset + length);
+      },
+      prefetch: () => undefined,
+      close: async () => undefined,
+    };
+  }
+}

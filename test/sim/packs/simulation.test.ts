@@ -1,0 +1,67 @@
+import assert from 'node:assert/strict';
+import { describe, it, type TestContext } from 'node:test';
+import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { LeaseTable } from '../../../src/meta/leader/leases.ts';
+import { Repacker } from '../../../src/meta/leader/repacker.ts';
+import { MemoryReplica } from '../../support/meta/memory-replica.ts';
+import { addCounts, type Counts } from '../harness/simulator.ts';
+import { PACKS } from './simulation.ts';
+
+const SEEDS = 30;
+const run = (seed: number) => PACKS.run(seed, PACKS.defaults, {});
+
+/** Plants each mistake, by the check that has to find it. */
+const MISTAKES: readonly (readonly [name: string, check: string, plant: (t: TestContext) => void])[] = [
+  ['no pack is rewritten', 'space', (t) => t.mock.method(Repacker.prototype, 'round', async () => undefined)],
+  [
+    'clients are not told that files have moved',
+    'error',
+    (t) => {
+      const { recallUnchanged } = LeaseTable.prototype;
+      t.mock.method(
+        LeaseTable.prototype,
+        'recallUnchanged',
+        function (this: LeaseTable, inos: number[], except?: number) {
+          if (except !== undefined) recallUnchanged.call(this, inos, except);
+        },
+      );
+    },
+  ],
+  [
+    'a file gets the place of another one',
+    'content',
+    (t) => {
+      const { propose } = MemoryReplica.prototype;
+      t.mock.method(MemoryReplica.prototype, 'propose', function (this: MemoryReplica, bytes: Uint8Array) {
+        const { body } = Command.decode(bytes);
+        if (body?.$case === 'repack') body.value.files.at(-1)!.ranges[0]!.newOffset = 0;
+        return propose.call(this, Command.encode({ body }).finish());
+      });
+    },
+  ],
+];
+
+describe('small files in a simulated cluster', () => {
+  it('keep their content while their packs are rewritten and deleted', async () => {
+    const total: Counts = {};
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const { violation, counts } = await run(seed);
+      assert.equal(violation, undefined, `seed ${seed}: ${violation?.message}`);
+      addCounts(total, counts);
+    }
+    for (const name of ['repacks', 'deletions', 'elections'])
+      assert.ok((total[name] ?? 0) > SEEDS / 3, `${name}: ${total[name]}`);
+  });
+
+  it('meet the same events for the same seed', async () => {
+    assert.deepEqual(await run(7), await run(7));
+  });
+
+  for (const [name, check, plant] of MISTAKES) {
+    it(`are checked so that it is noticed if ${name}`, async (t) => {
+      plant(t);
+      for (let seed = 1; seed <= SEEDS; seed++) if ((await run(seed)).violation?.check === check) return;
+      assert.fail('unnoticed');
+    });
+  }
+});

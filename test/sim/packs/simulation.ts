@@ -1,0 +1,198 @@
+import { EMPTY_BYTES, toHex } from '../../../src/base/bytes.ts';
+import { ROOT_INO } from '../../../src/base/ids.ts';
+import type { Random } from '../../../src/base/random.ts';
+import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { isPacked } from '../../../src/core/namespace/extents.ts';
+import { getChunks } from '../../../src/core/namespace/read.ts';
+import { Vfs } from '../../../src/vfs/vfs.ts';
+import { MetaCluster } from '../../support/meta/meta-cluster.ts';
+import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
+import type { RunResult, Simulator } from '../harness/simulator.ts';
+import { Violation, World } from '../harness/world.ts';
+import { SimRing } from './ring.ts';
+import { type ModelFile, User } from './user.ts';
+
+const DEFAULTS = {
+  mounts: 2,
+  events: 40,
+  /** Shares of the puts that fail, and of those that take seconds. */
+  putFailures: 0.02,
+  putDelays: 0.15,
+  /** Probability of a new leader after each event. */
+  elections: 0.03,
+};
+type PacksOptions = Readonly<typeof DEFAULTS>;
+
+const GRACE_MS = 1_000;
+/** After the last fault, sparse packs must be gone within this time. */
+const SETTLE_MS = 60_000;
+const NODE = { id: 'ring', address: 'ring:1', capacityBytes: 2 ** 40, usedBytes: 0, virtualNodes: 1 };
+
+/**
+ * Mounts write, change and delete small files, while the leader rewrites packs and deletes blocks.
+ * Each read must give the bytes of a model. In the end the rows must agree with each other, and
+ * half of each pack must be used.
+ */
+class PacksRun {
+  readonly cluster: MetaCluster;
+  readonly #world: World;
+  readonly #options: PacksOptions;
+  readonly #random: Random;
+  readonly #ring: SimRing;
+  readonly #users: User[] = [];
+  readonly #clients: MetaClient[] = [];
+  #files: ModelFile[] = [];
+  readonly counts = { files: 0, reads: 0, elections: 0 };
+
+  constructor(world: World, options: PacksOptions) {
+    this.#world = world;
+    this.#options = options;
+    this.#random = world.random('events');
+    const ring = new SimRing(world.random('ring'), () => this.cluster.timers);
+    const garbage = { graceMs: GRACE_MS, deleteCopies: ring.deleteCopies };
+    this.#ring = ring;
+    this.cluster = new MetaCluster({
+      seed: world.seed,
+      ring: (replica) => ({ blocks: ring.client(() => replica.appliedIndex()), garbage }),
+    });
+  }
+
+  async run(): Promise<void> {
+    const { mounts, events, putFailures, putDelays, elections } = this.#options;
+    void this.#reportRing();
+    for (let i = 0; i < mounts; i++) this.#mount(`m${i}`);
+    this.#ring.faults = { failures: putFailures, delays: putDelays };
+    for (let i = 0; i < events; i++) {
+      await this.#event(this.#pick(this.#users));
+      if (this.#random.next() >= elections) continue;
+      this.counts.elections++;
+      this.cluster.elect(this.#random.below(this.cluster.members.length));
+    }
+    this.#ring.faults = { failures: 0, delays: 0 };
+    await this.#finish();
+  }
+
+  #mount(name: string): void {
+    const { timers, logger } = this.cluster;
+    const meta = this.cluster.client(name, { worksAhead: true });
+    const vfs = new Vfs({ meta, blocks: this.#ring.client(() => meta.seenIndex()), timers, logger });
+    this.#clients.push(meta);
+    this.#users.push(new User(vfs, this.#world.random(name)));
+  }
+
+  /** The leader deletes copies only on nodes that report to it. */
+  async #reportRing(): Promise<void> {
+    const { network, timers } = this.cluster;
+    const hello = { session: 0, nonce: EMPTY_BYTES, client: NODE.id, clusterId: '', observer: true };
+    for (;;) {
+      try {
+        const connection = await network.connector(NODE.id).connect(this.cluster.leader!.address);
+        await connection.call({ $case: 'hello', value: hello });
+        await connection.call({ $case: 'blockNodeReport', value: { node: NODE } });
+        connection.close();
+      } catch {
+        // The leader has changed.
+      }
+      await timers.sleep(2_000);
+    }
+  }
+
+  async #event(user: User): Promise<void> {
+    const kinds = ['make', 'change', 'remove', 'remove', 'read', 'pause', 'pause'] as const;
+    const kind = this.#files.length === 0 ? 'make' : this.#pick(kinds);
+    this.#world.trace(`at ${this.cluster.timers.nowMs()} ms: m${this.#users.indexOf(user)} ${kind}`);
+    if (kind === 'pause') return await this.cluster.timers.sleep(this.#random.below(4_000));
+    if (kind === 'make') await user.enter(`d${this.counts.files}`);
+    // A program finds files by their paths, which all begin at the root.
+    else await this.#clients[this.#users.indexOf(user)]?.getattr(ROOT_INO);
+    for (let left = this.#random.below(kind === 'make' ? 24 : 12); left >= 0; left--) {
+      if (kind === 'make') {
+        this.#files.push(await user.make());
+        this.counts.files++;
+      } else if (this.#files.length > 0) {
+        await this.#use(user, kind, this.#pick(this.#files));
+      }
+    }
+  }
+
+  async #use(user: User, kind: 'change' | 'remove' | 'read', file: ModelFile): Promise<void> {
+    if (kind === 'change') return await user.change(file, this.#pick(this.#files));
+    if (kind === 'read') {
+      this.counts.reads++;
+      return await user.check(file);
+    }
+    for (const each of this.#users) await each.letGo(file);
+    await user.remove(file);
+    this.#files = this.#files.filter((each) => each !== file);
+  }
+
+  async #finish(): Promise<void> {
+    const { timers, machine } = this.cluster;
+    for (const meta of this.#clients) await meta.durable();
+    const endMs = timers.nowMs() + SETTLE_MS;
+    while (await this.#hasSparsePack()) {
+      if (timers.nowMs() > endMs) throw new Violation('space', 'a sparse pack is never rewritten');
+      await timers.sleep(GRACE_MS);
+    }
+    await timers.sleep(3 * GRACE_MS);
+    for (const file of this.#files) for (const user of this.#users) await this.#use(user, 'read', file);
+    if (this.#clients.some((meta) => meta.stats().changesLost > 0))
+      throw new Violation('lost', 'a change was lost');
+    const [finding] = (await namespaceFindings(machine.store)).findings;
+    if (finding !== undefined) throw new Violation('rows', `${finding.check}: ${finding.detail}`);
+  }
+
+  /** By the extents of the files, and not by what the state machine counts. */
+  async #hasSparsePack(): Promise<boolean> {
+    const unused = new Map<string, number>();
+    for (const { ino } of this.#files) {
+      const { chunks } = await getChunks(this.cluster.machine.store, ino, 0, 1);
+      for (const { blockId, blockLength, length } of chunks[0]?.extents.filter(isPacked) ?? []) {
+        unused.set(toHex(blockId), (unused.get(toHex(blockId)) ?? blockLength / 2) - length);
+      }
+    }
+    return [...unused.values()].some((belowHalf) => belowHalf > 0);
+  }
+
+  #pick<T>(items: readonly T[]): T {
+    return items[this.#random.below(items.length)]!;
+  }
+}
+
+async function runPacks(world: World, options: PacksOptions): Promise<RunResult> {
+  const run = new PacksRun(world, options);
+  const { timers, members } = run.cluster;
+  try {
+    await timers.resolve(run.run());
+  } catch (cause) {
+    world.fail(cause instanceof Violation ? cause : new Violation('error', String(cause), { cause }));
+  }
+  const commands = members.flatMap(({ replica }) => replica.proposed.map(({ body }) => body?.$case));
+  const count = (kind: string): number => commands.filter((each) => each === kind).length;
+  const counts = {
+    ...run.counts,
+    repacks: count('repack'),
+    deletions: count('dropBlocks'),
+    simulatedMs: timers.nowMs(),
+  };
+  return { seed: world.seed, violation: world.violation, counts, digest: world.digest() };
+}
+
+export const PACKS: Simulator = {
+  description: 'small files in packs, which the leader rewrites',
+  defaults: DEFAULTS,
+  profiles: { packs: {} },
+  faults: ['putFailures', 'putDelays', 'elections'],
+  sizes: [
+    ['mounts', [1]],
+    ['events', [2, 4, 8, 16]],
+  ],
+  totals: [
+    ['files', 'files'],
+    ['reads', 'reads'],
+    ['elections', 'elections'],
+    ['packs written by the leader', 'repacks'],
+    ['rounds of deletion', 'deletions'],
+  ],
+  run: (seed, options, more) => runPacks(new World(seed, more), options as PacksOptions),
+};
