@@ -81,6 +81,15 @@ const CASES: readonly Case[] = [
   { mistake: 'append-twice', checks: ['linearizability'], profile: 'calm', from: 1, finds: /files/ },
   { mistake: 'lock-twice', checks: ['linearizability'], profile: 'calm', from: 1, finds: /lock/ },
   { mistake: 'withhold-locks', checks: ['linearizability'], profile: 'ahead', from: 1, finds: /lock/ },
+  { mistake: 'give-back-early', checks: ['linearizability'], profile: 'ahead', from: 1 },
+  {
+    mistake: 'no-epoch-check',
+    checks: ['linearizability'],
+    profile: 'ahead',
+    from: 14,
+    options: { clientCuts: 0.2, clientCrashes: 0, seconds: 40 },
+  },
+  { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 1 },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];
 
@@ -88,6 +97,7 @@ describe('the checkers of the simulated cluster notice', () => {
   for (const { mistake, checks, profile, from, options, finds } of CASES) {
     it(`${mistake}, by ${checks.join(' or ')}`, async (t) => {
       const mutation: Mutation = MUTATIONS[mistake];
+      mutation.methods?.(t.mock);
       for (let seed = from; seed < from + SEEDS_MAX; seed++) {
         const run = { mutation, only: checks };
         const { violation } = await runSimulation(seed, profileOptions(profile, options), run);

@@ -1,13 +1,15 @@
+import type { TestContext } from 'node:test';
 import { F_UNLCK } from '../../../src/base/posix.ts';
 import { TABLE } from '../../../src/core/namespace/keys.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
-import { Command, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { type Batch, Command, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import {
   type RaftEntry,
   type RaftMessage,
   RaftMessageType,
   type SnapshotPart,
 } from '../../../src/gen/ringfs/v1/raft.ts';
+import { DelegationTable } from '../../../src/meta/leader/delegation-table.ts';
 import { encodeSnapshot, type Row, readHeader, readRows } from '../../../src/meta/raft/snapshot-stream.ts';
 import { type Applied, NotLeaderError, type Replica } from '../../../src/meta/replica.ts';
 import type { KvWrite } from '../../../src/ports/kv-store.ts';
@@ -31,6 +33,8 @@ export interface Mutation {
   disk?(disk: SimDisk, server: string): void;
   replica?(replica: Replica, world: SimWorld): Replica;
   connector?(connector: Connector): Connector;
+  /** Replaces methods of the product for one test, where no interface lies in between. */
+  methods?(mock: TestContext['mock']): void;
 }
 
 /** `replica` with some methods replaced. */
@@ -185,17 +189,26 @@ const accept = (message: RaftMessage): RaftMessage =>
     ? { ...message, reject: false }
     : message;
 
-type CommitBody = Extract<NonNullable<MetaRequest['body']>, { $case: 'commit' }>;
+/** The leader puts another batch into the log than the client has sent. */
+function withBatches(replica: Replica, change: (batch: Batch) => Batch): Replica {
+  return changed(replica, {
+    decide: (bytes) => {
+      const { body } = Command.decode(bytes);
+      if (body?.$case !== 'batch') return replica.decide(bytes);
+      return replica.decide(Command.encode({ body: { $case: 'batch', value: change(body.value) } }).finish());
+    },
+  });
+}
 
-function withoutLocks(body: CommitBody): CommitBody {
-  const command = Command.decode(body.value.command).body;
-  if (command?.$case !== 'batch') return body;
-  const changes = command.value.changes.filter(({ ops }) => ops[0]?.body?.$case !== 'setLock');
-  const value = { ...command.value, changes };
-  return {
-    $case: 'commit',
-    value: { ...body.value, command: Command.encode({ body: { $case: 'batch', value } }).finish() },
-  };
+/** The changes of each batch are applied only with the next one that has changes. */
+function delayChanges(replica: Replica): Replica {
+  const held = new Map<number, Batch['changes']>();
+  return withBatches(replica, (batch) => {
+    if (batch.changes.length === 0) return batch;
+    const changes = held.get(batch.session) ?? [];
+    held.set(batch.session, batch.changes);
+    return { ...batch, changes };
+  });
 }
 
 export const MUTATIONS = {
@@ -258,19 +271,19 @@ export const MUTATIONS = {
   },
   /** A client gives directories back, and keeps the locks there to itself. */
   'withhold-locks': {
-    connector: (connector) => ({
-      async connect(address, options) {
-        const connection = await connector.connect(address, options);
-        const call: typeof connection.call = (body, callOptions) =>
-          connection.call(body.$case === 'commit' ? withoutLocks(body) : body, callOptions);
-        return new Proxy(connection, {
-          get(target, name) {
-            const value: unknown = name === 'call' ? call : Reflect.get(target, name, target);
-            return typeof value === 'function' ? value.bind(target) : value;
-          },
-        });
-      },
-    }),
+    replica: (replica) =>
+      withBatches(replica, (batch) => ({
+        ...batch,
+        changes: batch.changes.filter(({ ops }) => ops[0]?.body?.$case !== 'setLock'),
+      })),
+  },
+  /** A recall ends before the last changes of the directory are committed. */
+  'give-back-early': { replica: delayChanges },
+  /** A batch is applied although its delegations have ended. */
+  'no-epoch-check': { replica: (replica) => withBatches(replica, (batch) => ({ ...batch, reliesOn: [] })) },
+  /** The leader answers reads without a recall of delegations. */
+  'read-past-delegations': {
+    methods: (mock) => mock.method(DelegationTable.prototype, 'heldByOthers', () => []),
   },
   /** The client acknowledges recalls but keeps its cache. */
   'ignore-recalls': {
