@@ -8,6 +8,7 @@ import type {
   ServerStatus,
 } from '../gen/ringfs/v1/admin.ts';
 import type { NodeInfo, ScrubStatus } from '../gen/ringfs/v1/block.ts';
+import type { ClientCounts } from '../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../gen/ringfs/v1/namespace.ts';
 import { fetchServerStatus, requestBlockNodes } from '../io/grpc/admin-client.ts';
 import { modeName } from './node-mode.ts';
@@ -40,6 +41,8 @@ export interface ServerReport {
   readonly ring: RingReport | null;
   /** Totals of the tree, as this server has applied it. Absent without metadata. */
   readonly content?: ContentTotals | undefined;
+  /** Only of the leader. */
+  readonly clients?: ClientCounts | undefined;
   /** null: everybody who reaches the port may do everything. Absent if the server is down. */
   readonly keys?: KeyReport | null;
 }
@@ -147,6 +150,7 @@ function reportOf(status: ServerStatus): ServerReport {
     keys: status.keys === undefined ? null : keysOf(status.keys),
     ring: block === undefined ? null : ringReport(block),
     content: status.content,
+    clients: status.clients,
   };
 }
 

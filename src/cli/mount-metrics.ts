@@ -71,6 +71,17 @@ function metaMetrics(meta: MetaClientStats): MetricFamily[] {
       'Commits sent again with the same sequence number',
       meta.commitResends,
     ),
+    counter(
+      'ringfs_mount_changes_ahead_total',
+      'Changes answered before the cluster had them',
+      meta.changesAhead,
+    ),
+    counter('ringfs_mount_batches_total', 'Batches in which these were sent', meta.batches),
+    counter(
+      'ringfs_mount_lost_changes_total',
+      'Answered changes that the cluster never got',
+      meta.changesLost,
+    ),
     gauge('ringfs_mount_commits_pending', 'Commits without an answer yet', meta.commitsPending),
     counter(
       'ringfs_mount_commits_unknown_total',

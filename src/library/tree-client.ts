@@ -4,7 +4,7 @@ import { addressesOf, livingOf } from '../client/blocks/block-addresses.ts';
 import { BlockClient } from '../client/blocks/block-client.ts';
 import { ContentCipher } from '../client/blocks/content-cipher.ts';
 import { MetaClient } from '../client/meta/meta-client.ts';
-import type { Topology } from '../gen/ringfs/v1/meta.ts';
+import type { ClientCounts, Topology } from '../gen/ringfs/v1/meta.ts';
 import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
 import { DiskCache, type DiskCacheOptions } from '../io/disk-cache/disk-cache.ts';
 import { blockConnector, metaConnector } from '../io/grpc/connectors.ts';
@@ -83,6 +83,14 @@ export class TreeClient {
     this.meta = meta;
     this.blocks = blocks;
     this.vfs = vfs;
+    meta.counts = () => this.#counts();
+  }
+
+  #counts(): ClientCounts {
+    const { gets, cacheHits, disk } = this.blocks.stats();
+    const { changesLost } = this.meta.stats();
+    const { bytesLost } = this.vfs.stats().writeBack;
+    return { changesLost, bytesLost, blockReads: gets, memoryHits: cacheHits, diskHits: disk.hits };
   }
 
   /**

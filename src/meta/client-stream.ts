@@ -221,7 +221,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
       case 'ping':
         return {
           $case: 'ping',
-          value: this.#observer ? pingObserver(this.#c.server) : pingSession(this.#session()),
+          value: this.#observer ? pingObserver(this.#c.server) : pingSession(this.#session(), body.value),
         };
       case 'recallAck':
         return void recallAck(this.#session(), body.value);

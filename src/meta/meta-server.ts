@@ -7,7 +7,7 @@ import type {
   ClientsRequest,
   GarbageOfCluster,
 } from '../gen/ringfs/v1/admin.ts';
-import type { MetaReply, MetaRequest } from '../gen/ringfs/v1/meta.ts';
+import type { ClientCounts, MetaReply, MetaRequest } from '../gen/ringfs/v1/meta.ts';
 import type { ClusterRow } from '../gen/ringfs/v1/rows.ts';
 import type { RpcAcceptor, RpcPeer, RpcStreamHandler } from '../ports/rpc.ts';
 import { ClientRegistry } from './client-registry.ts';
@@ -132,6 +132,11 @@ export class MetaServer {
     this.#streams.add(stream);
     return stream;
   };
+
+  /** Sums of what the clients have counted. Undefined: this server does not lead. */
+  clientCounts(): ClientCounts | undefined {
+    return this.#leadership?.sessions.counts();
+  }
 
   stats(): MetaServerStats {
     const lead = this.#leadership;

@@ -43,6 +43,23 @@ function contentNotes(servers: readonly ServerReport[]): string[] {
   ];
 }
 
+/** Cache hits and losses of the present clients, since each of them has started. */
+export function clientNotes({ clients }: Pick<ServerReport, 'clients'>): string[] {
+  if (clients === undefined) return [];
+  const { blockReads, memoryHits, diskHits, changesLost, bytesLost } = clients;
+  const notes: string[] = [];
+  if (blockReads > 0)
+    notes.push(
+      `clients have read blocks ${blockReads} times; cache hits: ${memoryHits} in memory, ${diskHits} on disk`,
+    );
+  if (changesLost + bytesLost > 0) {
+    notes.push(
+      `clients have lost ${changesLost} changes and ${formatBytes(bytesLost)} that were not synced; the log of the leader names them`,
+    );
+  }
+  return notes;
+}
+
 /** Facts that have no column in the table, one line each. */
 function notesOn(servers: readonly ServerReport[]): string[] {
   const notes: string[] = [];
@@ -56,6 +73,7 @@ function notesOn(servers: readonly ServerReport[]): string[] {
   }
   return [
     ...contentNotes(servers),
+    ...servers.flatMap(clientNotes),
     ...notes,
     ...(shared === undefined ? [] : [shared]),
     ...keyNotes(servers),

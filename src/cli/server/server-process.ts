@@ -210,6 +210,7 @@ export class ServerProcess implements MetricsSource {
         ...requestCounts('block', this.#block?.server.requests()),
       ],
       content: await this.#content(),
+      clients: this.#meta?.server.clientCounts(),
     };
   }
 

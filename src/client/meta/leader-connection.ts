@@ -1,5 +1,5 @@
 import { FsError } from '../../base/errno.ts';
-import type { HelloReply, NotLeader, PingReply, Topology } from '../../gen/ringfs/v1/meta.ts';
+import type { ClientCounts, HelloReply, NotLeader, PingReply, Topology } from '../../gen/ringfs/v1/meta.ts';
 import type { TimerHandle } from '../../ports/clock.ts';
 import type { RpcError } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
@@ -38,6 +38,8 @@ export interface LeaderHooks {
   onSessionLost(id: number): void;
   /** Size of the commits that wait for an answer. */
   unansweredBytes(): number;
+  /** Sent with each ping. */
+  counts(): ClientCounts | undefined;
 }
 
 interface Waiter {
@@ -224,6 +226,7 @@ export class LeaderConnection {
         this.#hooks.onSessionLost(link.session);
         this.lost(link, 'session unknown');
       },
+      counts: () => this.#hooks.counts(),
       onSilent: () => void this.#silent(link),
     });
     this.#pinger.start();

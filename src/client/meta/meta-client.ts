@@ -3,7 +3,13 @@ import { errnoName, FsError } from '../../base/errno.ts';
 import { type Ino, ROOT_INO } from '../../base/ids.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
-import type { MetaReply, MetaRequest, StatFsReply, Topology } from '../../gen/ringfs/v1/meta.ts';
+import type {
+  ClientCounts,
+  MetaReply,
+  MetaRequest,
+  StatFsReply,
+  Topology,
+} from '../../gen/ringfs/v1/meta.ts';
 import type {
   Attr,
   CommitOk,
@@ -108,6 +114,8 @@ export class MetaClient implements MetaService {
   #onLoss: (inos: readonly Ino[], error: FsError) => void = () => undefined;
   #namesEnd: () => Promise<void> = () => Promise.resolve();
   readonly #listeners: Listeners;
+  /** The leader gets them with each ping, for `ringfs status`. */
+  counts: (() => ClientCounts) | undefined;
   #commitCount = 0;
   #closed: Promise<void> | undefined;
 
@@ -148,6 +156,7 @@ export class MetaClient implements MetaService {
         },
         onPush: (connection, body) => this.#pushed(connection, body),
         onSessionLost: (id) => this.#sessionLost(id),
+        counts: () => this.counts?.(),
         unansweredBytes: () => this.#commits.bytesInFlight,
       },
       { addresses, relays: followers },

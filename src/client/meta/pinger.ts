@@ -1,5 +1,5 @@
 import { ERRNO } from '../../base/errno.ts';
-import type { NotLeader, PingReply } from '../../gen/ringfs/v1/meta.ts';
+import type { ClientCounts, NotLeader, PingReply } from '../../gen/ringfs/v1/meta.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import { LEADER_SILENCE_MS, SESSION_PING_INTERVAL_MS } from '../limits.ts';
 import type { MetaConnection } from './leader-search.ts';
@@ -9,6 +9,7 @@ export interface PingHooks {
   onNotLeader(hint: NotLeader): void;
   onSessionLost(): void;
   onSilent(): void;
+  counts(): ClientCounts | undefined;
 }
 
 /**
@@ -68,7 +69,10 @@ export class Pinger {
     };
     this.#unanswered.add(ping);
     this.#connection
-      .call({ $case: 'ping', value: {} }, { silenceMs: 2 * LEADER_SILENCE_MS, onProgress })
+      .call(
+        { $case: 'ping', value: { counts: this.#hooks.counts() } },
+        { silenceMs: 2 * LEADER_SILENCE_MS, onProgress },
+      )
       .then(
         (reply) => {
           this.#unanswered.delete(ping);

@@ -49,7 +49,11 @@ const hello: Rule<Hello> = message({
 
 export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
   hello,
-  ping: nothing,
+  ping: message({
+    counts: optional(
+      message({ changesLost: free, bytesLost: free, blockReads: free, memoryHits: free, diskHits: free }),
+    ),
+  }),
   commit: message({ command: bytesUpTo(COMMAND_BYTES_MAX) }),
   lookup: message({ parent: judgedLater, name }),
   getAttr: message({ ino: judgedLater }),

@@ -1,12 +1,13 @@
-import type { PingReply } from '../../gen/ringfs/v1/meta.ts';
+import type { Ping, PingReply } from '../../gen/ringfs/v1/meta.ts';
 import { clusterTime, type ServerContext, type SessionContext } from '../context.ts';
 
 /**
  * Keeps the session alive. While no other leader can exist, it also extends the lease time by
  * LEASE_TTL_MS.
  */
-export function pingSession(ctx: SessionContext): PingReply {
+export function pingSession(ctx: SessionContext, { counts }: Ping): PingReply {
   const { lead, session, replica, timers } = ctx;
+  lead.sessions.counted(session, counts);
   const leaseValid =
     lead.active &&
     replica.isLeader() &&

@@ -1,7 +1,9 @@
 import { FsError } from '../../base/errno.ts';
 import { SESSION_SILENCE_TOLD_MS, SESSION_TTL_MS, SESSIONS_SILENT_TOLD_MAX } from '../../base/limits.ts';
+import { addSaturating } from '../../base/saturate.ts';
 import type { Principal } from '../../core/rules/access.ts';
 import type {
+  ClientCounts,
   Granted,
   LockGranted,
   OpenInodesQuery,
@@ -46,6 +48,9 @@ export interface Session {
   holder: LeaseHolder | undefined;
   /** The client accepts delegations. */
   worksAhead: boolean;
+  /** Of the last ping. */
+  counts?: ClientCounts;
+  hasLost?: true;
   /** The expiry was proposed. The session gets no more leases. */
   expiring: boolean;
   expired: boolean;
@@ -144,6 +149,27 @@ export class SessionTable {
     if (!this.#closed) for (const id of ids) this.#ensure(id);
     this.#loaded = true;
     return ids;
+  }
+
+  /** Keeps the counts of a ping. Logs the first loss of a client, so that an operator finds it. */
+  counted(session: Session, counts: ClientCounts | undefined): void {
+    if (counts === undefined) return;
+    session.counts = counts;
+    const { changesLost, bytesLost } = counts;
+    if (session.hasLost || changesLost + bytesLost === 0) return;
+    session.hasLost = true;
+    const fields = { session: session.id, remote: session.link?.remote, changesLost, bytesLost };
+    this.#c.logger.warn(fields, 'a client has lost changes; its own log has the inodes and the cause');
+  }
+
+  /** Sums of all sessions. */
+  counts(): ClientCounts {
+    const sums = { changesLost: 0, bytesLost: 0, blockReads: 0, memoryHits: 0, diskHits: 0 };
+    for (const { counts } of this.values()) {
+      for (const name of Object.keys(sums) as (keyof ClientCounts)[])
+        sums[name] = addSaturating(sums[name], counts?.[name] ?? 0);
+    }
+    return sums;
   }
 
   /** Connects a session to the stream of its hello. An older stream of the session is closed. */

@@ -122,7 +122,7 @@ describe('hello', () => {
   it('must be the first request', async () => {
     const fixture = await leaderFixture();
     for (const body of [
-      { $case: 'ping', value: {} },
+      { $case: 'ping', value: { counts: undefined } },
       { $case: 'getAttr', value: { ino: ROOT } },
     ] as const) {
       assert.equal((await fixture.stub().ask(body, 'error')).errno, ERRNO.EPROTO);

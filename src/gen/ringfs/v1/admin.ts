@@ -7,7 +7,7 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { NodeInfo } from "./block.ts";
-import { BlockNodeState } from "./meta.ts";
+import { BlockNodeState, ClientCounts } from "./meta.ts";
 import { BlockNodeMode, ClientRights } from "./namespace.ts";
 
 export const protobufPackage = "ringfs.v1";
@@ -161,7 +161,11 @@ export interface ServerStatus {
   /** Requests of clients and other servers since the start of the process. */
   requests: RequestCount[];
   /** role meta */
-  content?: ContentTotals | undefined;
+  content?:
+    | ContentTotals
+    | undefined;
+  /** on the leader: sums of all present sessions */
+  clients?: ClientCounts | undefined;
 }
 
 /** Totals of the tree, as this server has applied it. */
@@ -1152,6 +1156,7 @@ function createBaseServerStatus(): ServerStatus {
     keys: undefined,
     requests: [],
     content: undefined,
+    clients: undefined,
   };
 }
 
@@ -1210,6 +1215,9 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     if (message.content !== undefined) {
       ContentTotals.encode(message.content, writer.uint32(146).fork()).join();
+    }
+    if (message.clients !== undefined) {
+      ClientCounts.encode(message.clients, writer.uint32(154).fork()).join();
     }
     return writer;
   },
@@ -1369,6 +1377,14 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.content = ContentTotals.decode(reader, reader.uint32());
+            continue;
+          }
+          case 19: {
+            if (tag !== 154) {
+              break;
+            }
+
+            message.clients = ClientCounts.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -157,6 +157,18 @@ export interface HelloReply {
 }
 
 export interface Ping {
+  counts?: ClientCounts | undefined;
+}
+
+/** Counts of a client since its start, for `ringfs status`. */
+export interface ClientCounts {
+  /** answered to programs, and never applied */
+  changesLost: number;
+  /** written by programs, and given up */
+  bytesLost: number;
+  blockReads: number;
+  memoryHits: number;
+  diskHits: number;
 }
 
 export interface PingReply {
@@ -1484,11 +1496,14 @@ export const HelloReply: MessageFns<HelloReply> = {
 };
 
 function createBasePing(): Ping {
-  return {};
+  return { counts: undefined };
 }
 
 export const Ping: MessageFns<Ping> = {
-  encode(_: Ping, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: Ping, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.counts !== undefined) {
+      ClientCounts.encode(message.counts, writer.uint32(10).fork()).join();
+    }
     return writer;
   },
 
@@ -1505,6 +1520,104 @@ export const Ping: MessageFns<Ping> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.counts = ClientCounts.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseClientCounts(): ClientCounts {
+  return { changesLost: 0, bytesLost: 0, blockReads: 0, memoryHits: 0, diskHits: 0 };
+}
+
+export const ClientCounts: MessageFns<ClientCounts> = {
+  encode(message: ClientCounts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.changesLost !== 0) {
+      writer.uint32(8).uint64(message.changesLost);
+    }
+    if (message.bytesLost !== 0) {
+      writer.uint32(16).uint64(message.bytesLost);
+    }
+    if (message.blockReads !== 0) {
+      writer.uint32(24).uint64(message.blockReads);
+    }
+    if (message.memoryHits !== 0) {
+      writer.uint32(32).uint64(message.memoryHits);
+    }
+    if (message.diskHits !== 0) {
+      writer.uint32(40).uint64(message.diskHits);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ClientCounts {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseClientCounts();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.changesLost = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.bytesLost = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.blockReads = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.memoryHits = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.diskHits = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
