@@ -18,6 +18,7 @@ import type { MetricsSource } from '../ports/metrics.ts';
 import { growHeapSlowly } from './heap-growth.ts';
 import { chooseDriver, type Driver } from './mount-driver.ts';
 import { mountMetrics } from './mount-metrics.ts';
+import { raisePriority } from './mount-priority.ts';
 import { stopMount } from './stop-mount.ts';
 import type { DriverChoice } from './values.ts';
 
@@ -108,6 +109,7 @@ async function serveMount(
   const readOnly = options.readOnly === true || client.rights?.readOnly === true;
   const frontEnd = makeFrontEnd(driver, client.files, { ...options, readOnly }, logger, timers);
   await frontEnd.start();
+  raisePriority(logger);
   const flush = (): Promise<void> => vfs.quiesce();
   const close = (): Promise<void> => client.close();
   const { mountPoint } = options;
