@@ -68,6 +68,12 @@ export const DIRECTORY_PARENTS_MAX = 100_000;
 export const ORPHAN_QUEUE_MAX = 100_000;
 /** Pause between two rounds of the orphan reaper. Unlinks of this time share a query. */
 export const ORPHAN_ROUND_INTERVAL_MS = 500;
+/**
+ * After a pause with so many unlinks, a program is removing a tree. The round is left out, so that
+ * it does not compete with that program, but only so many times in a row.
+ */
+export const ORPHAN_BURST_MIN = 256;
+export const ORPHAN_ROUNDS_SKIPPED_MAX = 20;
 /** Longest pause before the leader asks again about an inode that a client holds open. */
 export const ORPHAN_RETRY_MS_MAX = 8_000;
 /** A round fails if a client does not answer its OpenInodesQuery for this long. */
@@ -173,7 +179,7 @@ export const APPLY_WRITE_ENTRIES_MAX = 64;
 export const PACE_MS = 20;
 export const PACE_BYTES_MAX = 128 * 1024;
 /** Frequently used rows of the namespace that are kept in memory. */
-export const ROW_CACHE_BYTES_MAX = 16 * MIB;
+export const ROW_CACHE_BYTES_MAX = 32 * MIB;
 /** Bytes of the rows in one part of a snapshot stream. */
 export const SNAPSHOT_PART_BYTES_MAX = 256 * KIB;
 /** Bytes of one part of a dump. Its last row may be as large as a row can be. */

@@ -157,8 +157,8 @@ const fields: Rule<Commit> = message({
 
 /**
  * The bytes of a commit bound the cost of most operations. They do not bound these: a copy or a
- * hole may change 64 chunk rows, a rename walks up the tree, and a lock is compared with all others
- * of its inode.
+ * hole may change 64 chunk rows, a rename to another directory walks up the tree, and a lock is
+ * compared with all others of its inode.
  */
 const COSTLY: Readonly<Record<OpBody['$case'], boolean>> = {
   makeNode: false,
@@ -180,6 +180,7 @@ const COSTLY: Readonly<Record<OpBody['$case'], boolean>> = {
 /** Whether an operation may change or read many rows. */
 export function isCostly({ body }: Op): boolean {
   if (body === undefined) return false;
+  if (body.$case === 'rename' && body.value.parent === body.value.newParent) return false;
   // A shorter file may lose any number of chunk rows.
   return COSTLY[body.$case] || (body.$case === 'setAttr' && body.value.size !== undefined);
 }

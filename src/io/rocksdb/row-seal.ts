@@ -8,9 +8,10 @@ import { crc32 } from '../../base/checksum.ts';
 const SEAL_BYTES = 4;
 
 export function sealRow(key: Uint8Array, content: Uint8Array): Uint8Array {
-  const out = new Uint8Array(content.length + SEAL_BYTES);
+  // From the pool of Node.js. Memory of its own would cost more than the checksum.
+  const out = Buffer.allocUnsafe(content.length + SEAL_BYTES);
   out.set(content);
-  new DataView(out.buffer).setUint32(content.length, crc32(key, content), true);
+  out.writeUInt32LE(crc32(key, content), content.length);
   return out;
 }
 

@@ -2,10 +2,12 @@ import { ORPHAN_BATCH_MAX } from '../../base/limits.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import {
+  ORPHAN_BURST_MIN,
   ORPHAN_CHUNKS_PER_REAP_MAX,
   ORPHAN_QUERY_TIMEOUT_MS,
   ORPHAN_REAPS_IN_FLIGHT_MAX,
   ORPHAN_ROUND_INTERVAL_MS,
+  ORPHAN_ROUNDS_SKIPPED_MAX,
   ORPHANS_PER_REAP_MAX,
 } from '../limits.ts';
 import { proposeCommand } from '../propose.ts';
@@ -98,9 +100,14 @@ export class OrphanReaper {
     this.#query?.answered.resolve(false);
   }
 
-  #schedule(): void {
+  #schedule(skipped = 0): void {
     if (this.#closed) return;
+    const before = this.#queue.size;
     this.#timer = this.#c.timers.after(ORPHAN_ROUND_INTERVAL_MS, () => {
+      if (this.#queue.size - before >= ORPHAN_BURST_MIN && skipped < ORPHAN_ROUNDS_SKIPPED_MAX) {
+        this.#schedule(skipped + 1);
+        return;
+      }
       this.#rounds().then(
         () => this.#schedule(),
         (error: unknown) => {

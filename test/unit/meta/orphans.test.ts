@@ -4,9 +4,11 @@ import { SESSION_TTL_MS } from '../../../src/base/limits.ts';
 import { listOrphans } from '../../../src/core/namespace/read.ts';
 import { OrphanQueue } from '../../../src/meta/leader/orphan-queue.ts';
 import {
+  ORPHAN_BURST_MIN,
   ORPHAN_QUERY_TIMEOUT_MS,
   ORPHAN_RETRY_MS_MAX,
   ORPHAN_ROUND_INTERVAL_MS,
+  ORPHAN_ROUNDS_SKIPPED_MAX,
   SESSION_SWEEP_INTERVAL_MS,
 } from '../../../src/meta/limits.ts';
 import { leaderFixture, type MetaServerFixture, turn } from '../../support/meta/meta-server-fixture.ts';
@@ -29,6 +31,21 @@ const round = async (fixture: MetaServerFixture, rounds = 1): Promise<void> =>
   fixture.timers.advance(rounds * ORPHAN_ROUND_INTERVAL_MS);
 
 describe('unlinked inodes', () => {
+  it('wait while a program removes many more, but not for ever', async () => {
+    const fixture = await leaderFixture();
+    const a = await fixture.client();
+    const burst = Array.from({ length: ORPHAN_BURST_MIN }, () => [
+      mkfile(ROOT, 'f'),
+      unlink(ROOT, 'f'),
+    ]).flat();
+    for (let i = 0; i <= ORPHAN_ROUNDS_SKIPPED_MAX; i++) {
+      assert.equal(a.queries.length, 0);
+      await a.commit(burst);
+      await round(fixture);
+    }
+    assert.notEqual(a.queries.length, 0);
+  });
+
   it('are deleted when no client has them open', async () => {
     const fixture = await leaderFixture();
     const a = await fixture.client();

@@ -46,7 +46,7 @@ describe('the rules of a commit', () => {
     ['no time', { time: undefined }, /^time is missing/],
     ['an empty op', { ops: [{ body: undefined }] }, /^ops\[0\]\.body is missing/],
     ['many copies', { ops: times(full + 1, ops.copyRange(2, 0, 3, 0, 1)) }, /kind copyRange/],
-    ['many renames', { ops: times(full + 1, ops.rename(1, 'a', 1, 'b')) }, /kind rename/],
+    ['many renames', { ops: times(full + 1, ops.rename(1, 'a', 2, 'b')) }, /kind rename/],
     ['many holes', { ops: times(full + 1, ops.punch(2, 0, 2 ** 50)) }, /kind fallocate/],
     ['many sizes', { ops: times(full + 1, ops.truncate(2, 0)) }, /kind setAttr/],
     [
