@@ -52,7 +52,9 @@ export class HeldDelegations {
 
   granted(delegations: readonly Delegation[], inos: InoRange | undefined): void {
     for (const { ino, epoch } of delegations) this.#delegated.set(ino, { epoch, usedAt: ++this.#uses });
-    if (inos !== undefined) this.#inos = [...this.#inos.filter(({ next, end }) => next < end), inos];
+    // Ranges ascend, and the last one stays here when it is used up.
+    if (inos === undefined || inos.end <= (this.#inos.at(-1)?.end ?? 0)) return;
+    this.#inos = [...this.#inos.filter(({ next, end }) => next < end), inos];
   }
 
   used(grants: SessionGrantsRow): void {

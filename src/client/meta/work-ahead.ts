@@ -145,8 +145,8 @@ export class WorkAhead {
     this.log.seal();
   }
 
-  granted({ delegations, inos }: Granted): void {
-    this.delegations.granted(this.#givingAllBack > 0 ? [] : delegations, inos);
+  granted({ delegations, inos, lastInos }: Granted): void {
+    this.delegations.granted(this.#givingAllBack > 0 ? [] : delegations, lastInos ?? inos);
     if (this.delegations.size >= DELEGATIONS_HELD_MAX) {
       void this.#giveBack(this.delegations.leastUsed(DELEGATIONS_GIVEN_BACK));
     }

@@ -1,5 +1,6 @@
 import { DELEGATIONS_PER_SESSION_MAX, RESERVED_INO_RANGES_MAX } from '../../base/limits.ts';
 import { LruMap } from '../../base/lru-map.ts';
+import { RESERVED_INOS_MIN } from '../../core/namespace/limits.ts';
 import type { SessionGrants } from '../../core/namespace/read.ts';
 import type { Granted } from '../../core/namespace/types.ts';
 import type { Attr, InoRange } from '../../gen/ringfs/v1/namespace.ts';
@@ -247,6 +248,12 @@ export class DelegationTable {
     void this.#propose(session, ino, { siblingsOf, withBelow: isWalking });
   }
 
+  /** A batch of the session has made the inode `ino`. Reserves more numbers if few are left. */
+  made(session: number, ino: number): void {
+    const last = this.#reserved.peek(session)?.at(-1);
+    if (last !== undefined && last.end - ino <= RESERVED_INOS_MIN) void this.#proposeAll(session, []);
+  }
+
   /** Whether the session changes many directories, one soon after another. */
   #isWalking(session: number): boolean {
     const { directories, lastMs } = this.#strides.peek(session) ?? NO_STRIDE;
@@ -346,7 +353,8 @@ export class DelegationTable {
       // A recall may have begun meanwhile. The session then gives back a delegation that it never
       // used, and must not begin to use it.
       const held = delegations.filter(({ ino }) => !this.#recalls.has(ino) && !this.endedSince(mark, [ino]));
-      this.#c.sessions.get(session)?.link?.granted({ delegations: held, inos });
+      const lastInos = this.#reserved.peek(session)?.at(-1);
+      this.#c.sessions.get(session)?.link?.granted({ delegations: held, inos, lastInos });
     };
     const settled = this.#c.leases.recallDirectories(
       delegations.map(({ ino }) => ino),

@@ -222,6 +222,8 @@ export class Leadership {
       if (outcome.repacked !== undefined) this.leases.recallUnchanged(outcome.repacked);
       if (outcome.givenBack !== undefined) this.delegations.ended(outcome.givenBack);
       if (outcome.granted !== undefined) this.delegations.granted(outcome.granted);
+      const made = outcome.touched?.findLast(({ previousVersion }) => previousVersion === 0)?.attr;
+      if (made !== undefined) this.delegations.made(outcome.session, made.ino);
     }
     for (const { session, touched } of answered) this.#proposeGrants(session, touched);
   }

@@ -26,6 +26,7 @@ const inline = (content: string): Extent => ({
   blockId: EMPTY,
   blockOffset: 0,
   blockLength: 0,
+  packable: undefined,
   inline: bytes(content),
 });
 

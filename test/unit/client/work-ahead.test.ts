@@ -6,7 +6,7 @@ import { CHANGES_PER_BATCH_MAX } from '../../../src/base/limits.ts';
 import { BATCHES_IN_FLIGHT_MAX } from '../../../src/client/limits.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { isPacked } from '../../../src/core/namespace/extents.ts';
-import { RELATIVE_INO_MAX } from '../../../src/core/namespace/limits.ts';
+import { RELATIVE_INO_MAX, RESERVED_INOS } from '../../../src/core/namespace/limits.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { withoutPacks } from '../../../src/meta/packed-content.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
@@ -285,3 +285,31 @@ for (const [outcome, beforePut] of Object.entries(PUTS_OF_PACKS)) {
     }
   });
 }
+
+test('a client gets more inode numbers before it has used all of them in one directory', async () => {
+  const { cluster, client } = await ahead();
+  const files = RESERVED_INOS + 10;
+  const work = async (): Promise<void> => {
+    for (let i = 0; i < files; i++) await client.commit([mkfile(ROOT_INO, `${i}`.padStart(6))]);
+    await client.durable();
+  };
+  await cluster.timers.resolve(work());
+  assert.equal(client.stats().changesAhead, files);
+});
+
+test('a client that has missed its inode numbers gets them with the next delegation', async () => {
+  const cluster = new MetaCluster();
+  const client = await cluster.leased('a', { worksAhead: true });
+  // The command passes the leader by, so the client hears nothing of it.
+  cluster.machine.apply({
+    body: { $case: 'delegate', value: { session: client.stats().session, inos: [] } },
+  });
+  cluster.elect(1);
+  await cluster.timers.advance(2_000);
+  for (let i = 0; i < 5; i++) {
+    await inoOf(cluster, client, mkfile(ROOT_INO, `f${i}`));
+    await cluster.timers.resolve(client.readdir(ROOT_INO, bytes(''), 100, true));
+  }
+  await cluster.timers.resolve(client.durable());
+  assert.ok(client.stats().changesAhead > 0);
+});

@@ -421,7 +421,11 @@ export interface RecalledInode {
 export interface Granted {
   delegations: Delegation[];
   /** more numbers for new inodes */
-  inos?: InoRange | undefined;
+  inos?:
+    | InoRange
+    | undefined;
+  /** The newest range of the session, for a client that has missed it. It may be partly used. */
+  lastInos?: InoRange | undefined;
 }
 
 /** Somebody else needs these directories. They are given back by a batch, behind all changes made there. */
@@ -3599,7 +3603,7 @@ export const RecalledInode: MessageFns<RecalledInode> = {
 };
 
 function createBaseGranted(): Granted {
-  return { delegations: [], inos: undefined };
+  return { delegations: [], inos: undefined, lastInos: undefined };
 }
 
 export const Granted: MessageFns<Granted> = {
@@ -3609,6 +3613,9 @@ export const Granted: MessageFns<Granted> = {
     }
     if (message.inos !== undefined) {
       InoRange.encode(message.inos, writer.uint32(18).fork()).join();
+    }
+    if (message.lastInos !== undefined) {
+      InoRange.encode(message.lastInos, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -3640,6 +3647,14 @@ export const Granted: MessageFns<Granted> = {
             }
 
             message.inos = InoRange.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.lastInos = InoRange.decode(reader, reader.uint32());
             continue;
           }
         }
