@@ -7,6 +7,7 @@ import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { CachedTree } from '../../ports/meta-service.ts';
 import type { ValuesOf } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
+import { CACHED_ATTRS_MAX } from '../limits.ts';
 import { FilesAhead } from './files-ahead.ts';
 import { ListingChoice } from './listing-choice.ts';
 import type { DirectoryPage, Layout, MetaCache } from './meta-cache.ts';
@@ -49,10 +50,11 @@ export class MetaReads {
     // Checked before a request is built, because the cache answers nearly every call.
     const known = this.#count(this.#c.cache.lookup(parent, name));
     if (known !== undefined) return known ?? undefined;
-    if (this.#listing.shouldList(this.#c.cache.attr(parent))) {
-      await this.#list(parent, signal);
-      const listed = this.#c.cache.lookup(parent, name);
-      if (listed !== undefined) return listed ?? undefined;
+    const loading = this.#load(parent, name, signal);
+    if (loading !== undefined) {
+      await loading;
+      const loaded = this.#c.cache.lookup(parent, name);
+      if (loaded !== undefined) return loaded ?? undefined;
     }
     const attr = await this.#shared<Attr | null>(
       `l${parent}/${toBinary(name)}`,
@@ -65,6 +67,21 @@ export class MetaReads {
       this.#c.deadline('lookup', signal),
     );
     return attr ?? undefined;
+  }
+
+  /** Brings an entry into the cache. Undefined if a lookup at the leader is the cheapest way. */
+  #load(parent: Ino, name: Uint8Array, signal: AbortSignal | undefined): Promise<unknown> | undefined {
+    const { cache, ahead } = this.#c;
+    const directory = cache.attr(parent);
+    const entry = cache.entry(parent, name);
+    // A listing would displace its own attributes.
+    const isInVain = entry !== undefined && (directory?.size ?? 0) > CACHED_ATTRS_MAX;
+    if (!isInVain && this.#listing.shouldList(directory)) return this.#list(parent, signal);
+    if (!entry || ahead?.log.touchesEntriesOf(parent) !== true) return undefined;
+    // A lookup would first wait for the pending changes of the directory.
+    return this.getattr(entry.ino as Ino, signal).catch((error: unknown) => {
+      if (!(error instanceof FsError) || error.code !== 'ESTALE') throw error;
+    });
   }
 
   /** Brings the entries of a directory into the cache, with their attributes. */

@@ -286,7 +286,7 @@ for (const [outcome, beforePut] of Object.entries(PUTS_OF_PACKS)) {
   });
 }
 
-test('a client gets more inode numbers before it has used all of them in one directory', async () => {
+test('a client stays ahead in a directory with more files than it has numbers, or cached inodes', async () => {
   const { cluster, client } = await ahead();
   const files = RESERVED_INOS + 10;
   const work = async (): Promise<void> => {
@@ -295,6 +295,13 @@ test('a client gets more inode numbers before it has used all of them in one dir
   };
   await cluster.timers.resolve(work());
   assert.equal(client.stats().changesAhead, files);
+  const sent = cluster.count('commit');
+  for (let i = 0; i < 20; i++) {
+    const name = `${i}`.padStart(6);
+    assert.ok(await cluster.timers.resolve(client.lookup(ROOT_INO, bytes(name))));
+    await inoOf(cluster, client, unlink(ROOT_INO, name));
+  }
+  assert.equal(sent(), 0);
 });
 
 test('a client that has missed its inode numbers gets them with the next delegation', async () => {
