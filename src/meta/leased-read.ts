@@ -38,11 +38,10 @@ export async function leasedRead<T extends LeasedReply>(
   try {
     for (let tries = 1; reply === undefined; tries++) {
       let changes = leases.changes;
-      const result = await readUndelegated(ctx, inos, () => {
+      const result = await readUndelegated(ctx, inos, read, () => {
         ticket.invalidated = false;
         leases.lease(ticket);
         changes = leases.changes;
-        return read();
       });
       const found = result.attrs.map(({ ino }) => ino);
       const unseen = leases.extend(ticket, found) && leases.changes !== changes;
@@ -81,19 +80,23 @@ export async function plainRead<T>(
  * that the cluster does not have yet. So if another session has a delegation for the inodes, it is
  * recalled first. If a delegation ended while the rows were read, they may lack its last changes,
  * and are read again.
+ *
+ * A leader announces a change before its rows have it. The barrier waits only for the changes that
+ * were committed when it began. So later changes count from that moment, at which `onBegin` runs.
  */
 async function readUndelegated<T>(
   { lead, session, replica }: SessionContext,
   inos: readonly number[],
   read: () => Promise<ReadResult<T>>,
+  onBegin?: () => void,
 ): Promise<ReadResult<T>> {
   const { delegations } = lead;
   await recallCreators({ lead, session, replica }, inos);
   for (;;) {
-    await replica.readBarrier();
-    await delegations.ready();
-    lead.check();
+    onBegin?.();
     const mark = delegations.ends;
+    await replica.readBarrier();
+    lead.check();
     const named = delegations.mayAffect(session.id, mark)
       ? (await findAttrs(replica.state, inos)).map(coveringDirectory)
       : [];

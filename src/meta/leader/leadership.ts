@@ -103,7 +103,7 @@ export class Leadership {
       logger,
       leases: this.leases,
       sessions: this.sessions,
-      listGrants: () => listGrants(state),
+      listGrants: () => replica.waitApplied(this.#noticed).then(() => listGrants(state)),
       listSubdirectories: async (ino) => {
         const { entries } = await readdir(state, ino, EMPTY_BYTES, READDIR_ENTRIES_MAX, false);
         return entries.filter(({ type }) => type === S_IFDIR).map((entry) => entry.ino);

@@ -1,7 +1,7 @@
 import { toBinary } from '../../../src/base/bytes.ts';
 import { decodeCommand } from '../../../src/core/namespace/apply.ts';
 import { addHash, hashChange, NO_ROWS_HASH, rowHash } from '../../../src/core/namespace/row-hash.ts';
-import { CommitResult } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { type Attr, CommitResult, type TouchedInode } from '../../../src/gen/ringfs/v1/namespace.ts';
 import {
   type RaftEntry,
   type RaftMessage,
@@ -94,6 +94,8 @@ export class ClusterChecks {
   readonly #effective = new Map<string, number>();
   /** The state at each index, and the replica that reached it first. */
   readonly #states = new Map<number, { readonly sum: string; readonly by: string }>();
+  /** The highest version of each inode in the answers to commits. */
+  readonly #versions = new Map<number, number>();
 
   constructor(world: SimWorld) {
     this.#world = world;
@@ -220,6 +222,22 @@ export class ClusterChecks {
       const message = `${client} received an answer for entry ${index}, but only ${this.#oracle.committedIndex} are committed`;
       this.#world.fail(new Violation('durability', message));
     }
+  }
+
+  /** Called when a client has the answer of the cluster to a commit. */
+  changed(touched: readonly TouchedInode[]): void {
+    for (const { attr } of touched) {
+      if (attr === undefined) continue;
+      this.#versions.set(attr.ino, Math.max(attr.version, this.#versions.get(attr.ino) ?? 0));
+    }
+  }
+
+  /** A cache must not be older than an answered commit, even if no operation reads it. */
+  cached(client: string, attr: Attr | undefined): void {
+    const answered = (attr && this.#versions.get(attr.ino)) ?? 0;
+    if (attr === undefined || attr.version >= answered) return;
+    const message = `${client} caches version ${attr.version} of inode ${attr.ino}, which has ${answered}`;
+    this.#world.fail(new Violation('stale-cache', message));
   }
 
   /**

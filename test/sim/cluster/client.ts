@@ -223,7 +223,9 @@ export class SimClient {
   #learn(group: number, output: Extract<FileOutput, { ok: true }>): void {
     const files = this.#playground.files[group]!;
     for (const file of [output.file, ...(output.entries ?? []).map(([, entry]) => entry)]) {
-      if (file === undefined || files.includes(file)) continue;
+      if (file === undefined) continue;
+      this.#c.checks.cached(this.name, this.client.cached.attr(Number(file) as Ino));
+      if (files.includes(file)) continue;
       files.push(file);
       if (files.length > FILES_KNOWN) files.shift();
     }
@@ -263,6 +265,7 @@ export class SimClient {
   async commit(ops: readonly Op[]): Promise<CommitOk & { readonly index: number }> {
     const ok = await this.client.commit(ops);
     this.#c.checks.acknowledged(this.name, ok.index);
+    if (this.client.stats().changesPending === 0) this.#c.checks.changed(ok.touched);
     return ok;
   }
 

@@ -14,6 +14,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['membership', 3],
   ['sessions', 2],
   ['ahead', 3],
+  ['shared', 2],
   ['calm', 1],
 ];
 
@@ -36,6 +37,7 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   ],
   [984107829, 'mixed', 'the checker expected a start on a full disk that needed a write'],
   [174, 'mixed', 'the checker treated a rename without effect as one that can never have an effect'],
+  [1991314859, 'shared', 'a leased reply lacked a change that was applied during its read barrier'],
   [116, 'mixed', 'timers that fired early were set again without end'],
 ];
 

@@ -7,6 +7,8 @@ import type { SimProcess } from '../harness/world.ts';
 
 type Pair = readonly [key: Uint8Array, value: Uint8Array];
 
+const SLOW_READ_MS_MAX = 30;
+
 /** Observes the content of a store from now on. */
 export interface DiskObserver {
   /** A snapshot has replaced the state. */
@@ -18,8 +20,8 @@ export interface DiskObserver {
 
 /**
  * The disk of a server, which outlives its processes. A process uses it through `storage`, where
- * writes take time. A write in progress when the process dies takes effect completely or not at
- * all.
+ * reads and writes take time. A write in progress when the process dies takes effect completely or
+ * not at all.
  */
 export class SimDisk {
   readonly memory = new MemoryMetaStorage();
@@ -29,6 +31,8 @@ export class SimDisk {
   readonly #pending = new Set<() => Promise<void>>();
   /** Writes wait until this time. */
   stalledUntilMs = 0;
+  /** Share of the reads of a state that take time. */
+  slowReads = 0;
   /** Makes the next read of a state fail. */
   nextReadFails = false;
   /** Changes the rows written to a state, for planted mistakes. */
@@ -97,7 +101,8 @@ export class SimDisk {
     };
     const read = <T>(work: () => Promise<T>): Promise<T> => {
       if (!process.alive) return never();
-      if (state === undefined || !this.nextReadFails) return work();
+      if (state === undefined) return work();
+      if (!this.nextReadFails) return this.#read(process, work);
       this.nextReadFails = false;
       return Promise.reject(new FsError('EIO', `${state}: Corruption: block checksum mismatch`));
     };
@@ -116,6 +121,13 @@ export class SimDisk {
       },
       close: () => kv.close(),
     };
+  }
+
+  /** Entries can be applied while a slow read is under way. */
+  #read<T>(process: SimProcess, work: () => Promise<T>): Promise<T> {
+    if (this.slowReads === 0 || this.#random.next() >= this.slowReads) return work();
+    const delayMs = this.#random.next() * SLOW_READ_MS_MAX;
+    return work().finally(() => process.sleep(delayMs));
   }
 
   #write(

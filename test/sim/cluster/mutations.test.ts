@@ -90,6 +90,7 @@ const CASES: readonly Case[] = [
     options: { clientCuts: 0.2, clientCrashes: 0, seconds: 40 },
   },
   { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 1 },
+  { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 1 },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];
 

@@ -10,6 +10,7 @@ import {
   type SnapshotPart,
 } from '../../../src/gen/ringfs/v1/raft.ts';
 import { DelegationTable } from '../../../src/meta/leader/delegation-table.ts';
+import { LeaseTable } from '../../../src/meta/leader/leases.ts';
 import { encodeSnapshot, type Row, readHeader, readRows } from '../../../src/meta/raft/snapshot-stream.ts';
 import { type Applied, NotLeaderError, type Replica } from '../../../src/meta/replica.ts';
 import type { KvWrite } from '../../../src/ports/kv-store.ts';
@@ -253,6 +254,8 @@ export const MUTATIONS = {
     },
     replica: (replica) => changed(replica, { readBarrier: async () => undefined, leaseValid: () => true }),
   },
+  /** A read ignores changes of the inodes that it finds, if they came before it found them. */
+  'lease-unseen-inodes': { methods: (mock) => void mock.getter(LeaseTable.prototype, 'changes', () => 0) },
   /** A deposed leader answers reads without asking the other servers. */
   'deposed-leader-reads': { replica: overstay },
   /** A retried append takes effect twice. */

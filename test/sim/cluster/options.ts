@@ -66,6 +66,8 @@ export const DEFAULTS = {
 
   // Disks.
   diskMs: 1.5,
+  /** Share of the reads of the state that take as long as a commit. */
+  slowReads: 0,
   /** A sync takes up to a second. */
   diskStalls: 0.1,
   diskFull: 0.05,
@@ -106,6 +108,7 @@ export const FAULTS = [
   'pauses',
   'drift',
   'clockJumps',
+  'slowReads',
   'diskStalls',
   'diskFull',
   'readErrors',
@@ -167,6 +170,7 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     transfers: 0.03,
     pauses: 0.05,
     drift: 0.015,
+    slowReads: 0.05,
     groups: 3,
     straying: 0.03,
     workingAhead: 1,
@@ -177,6 +181,8 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     clientCutMs: 25_000,
     clientCrashes: 0.1,
   },
+  /** Two clients share their directories, beside two that work ahead. Reads race with commits. */
+  shared: { ...NO_FAULTS, clients: 4, groups: 3, straying: 0.001, thinkMs: 30, slowReads: 0.3 },
   calm: NO_FAULTS,
 };
 

@@ -67,6 +67,7 @@ export class SimServer {
     this.#random = world.random(`server ${options.id}`);
     this.#clockRate = 1 + (this.#random.next() * 2 - 1) * world.options.drift;
     this.disk = new SimDisk(world.random(`disk ${options.id}`), world.options.diskMs);
+    this.disk.slowReads = world.options.slowReads;
   }
 
   get process(): SimProcess | undefined {

@@ -2,9 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ERRNO } from '../../../src/base/errno.ts';
 import { CHUNK_SIZE_BYTES } from '../../../src/base/limits.ts';
+import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { LEASE_MARGIN_MS, LEASE_TTL_MS } from '../../../src/meta/limits.ts';
 import { isSettled, leaderFixture, turn } from '../../support/meta/meta-server-fixture.ts';
 import { inoOf, type StubMetaClient, versionIn } from '../../support/meta/stub-meta-client.ts';
+import { MemoryKvStore } from '../../support/namespace/memory-kv-store.ts';
 import {
   blockId,
   bytes,
@@ -165,6 +167,31 @@ describe('reads', () => {
       b.recalls.some((r) => r.inodes.some((i) => i.ino === ino && i.version > (reply.attr?.version ?? 0))),
     );
   });
+
+  const modeReaders: Record<string, (client: StubMetaClient, ino: number) => Promise<Attr | undefined>> = {
+    getattr: async (client, ino) => (await getAttr(client, ino)).attr,
+    lookup: async (client) => (await lookup(client, 'f')).attr,
+    readdir: async (client) => {
+      const value = { ino: ROOT, after: bytes(''), limit: 0, withAttrs: true };
+      return (await client.ask({ $case: 'readDir', value }, 'readDir')).entries[0]?.attr;
+    },
+  };
+  for (const [name, read] of Object.entries(modeReaders)) {
+    it(`${name} is repeated if the rows lack a change that was announced during the barrier`, async (t) => {
+      const { a, b, replica } = await setUp();
+      const ino = inoOf(await a.commit([mkfile(ROOT, 'f')]));
+      const before = new MemoryKvStore();
+      before.writeSync(replica.state.dumpSync().map(([key, value]) => ({ type: 'put', key, value })));
+      replica.barrier = async () => {
+        await a.commit([setAttr(ino, { mode: 0o600 })]);
+        // A leader writes its state late. Only the next barrier waits for this change.
+        t.mock.method(replica.state, 'get', (key: Uint8Array) => before.get(key));
+        t.mock.method(replica.state, 'getMany', (keys: Uint8Array[]) => before.getMany(keys));
+        replica.barrier = async () => t.mock.restoreAll();
+      };
+      assert.equal(((await read(b, ino))?.mode ?? 0) & 0o777, 0o600);
+    });
+  }
 
   it('a change during a read repeats the read', async () => {
     const { a, b, replica } = await setUp();
