@@ -47,7 +47,7 @@ export class Dispatcher {
   readonly #validities: Validities;
   readonly #pending = new Map<number, PendingRequest>();
   readonly #idleWaiters: (() => void)[] = [];
-  /** Controllers of answered requests that were not interrupted. A new one costs as much as a lookup. */
+  /** Controllers of requests that were not interrupted. A new one costs as much as a lookup. */
   readonly #controllers: AbortController[] = [];
   #context: HandlerContext | undefined;
   #resolveInitialized: (negotiated: Negotiated) => void = () => {};

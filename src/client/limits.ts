@@ -104,7 +104,7 @@ export const DELEGATIONS_HELD_MAX = (DELEGATIONS_PER_SESSION_MAX * 7) / 8;
  * those that were just given back.
  */
 export const DELEGATIONS_GIVEN_BACK = DELEGATIONS_PER_SESSION_MAX / 8;
-/** If so many files were moved into a created directory, the cluster decides about all its files. */
+/** If so many files move into a created directory, the cluster decides about all its files. */
 export const MOVED_IN_FILES_MAX = 4096;
 /** Encoded changes in one batch: half of COMMAND_BYTES_MAX, since the size is estimated. */
 export const BATCH_BYTES_MAX = 512 * KIB;

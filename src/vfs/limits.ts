@@ -40,7 +40,7 @@ export const VFS_LOSSES_MAX = 4096;
 export const VFS_COMMIT_BYTES_MIN = 16 * MIB;
 /** Extents in one commit of the write-back. At 70 bytes each, COMMAND_BYTES_MAX has room. */
 export const VFS_EXTENTS_PER_COMMIT_MAX = 4096;
-/** Write-back batches in one commit. COMMAND_BYTES_MAX has room for a packable one and inline ones. */
+/** Write-back batches in one commit. COMMAND_BYTES_MAX fits a packable one and inline ones. */
 export const VFS_BATCHES_PER_COMMIT_MAX = 16;
 /** Closed batches of one file that wait for a flush. More of them start one. */
 export const VFS_BATCHES_MAX = 64;

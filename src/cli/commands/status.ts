@@ -48,10 +48,11 @@ export function clientNotes({ clients }: Pick<ServerReport, 'clients'>): string[
   if (clients === undefined) return [];
   const { blockReads, memoryHits, diskHits, changesLost, bytesLost } = clients;
   const notes: string[] = [];
-  if (blockReads > 0)
+  if (blockReads > 0) {
     notes.push(
       `clients have read blocks ${blockReads} times; cache hits: ${memoryHits} in memory, ${diskHits} on disk`,
     );
+  }
   if (changesLost + bytesLost > 0) {
     notes.push(
       `clients have lost ${changesLost} changes and ${formatBytes(bytesLost)} that were not synced; the log of the leader names them`,

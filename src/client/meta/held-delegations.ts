@@ -11,7 +11,7 @@ interface Cover {
   /** The delegated directory. */
   readonly root: number;
   readonly epoch: number;
-  /** Files that were moved into the directory. Other clients may have them open, and need no path. */
+  /** Files that were moved into the directory. Other clients may reach them without a path. */
   readonly movedIn: Set<number>;
 }
 
@@ -114,8 +114,9 @@ export class HeldDelegations {
   /** This client has created `directory` in `parent`. */
   created(directory: number, parent: number): void {
     const root = this.delegationOf(parent);
-    if (root !== undefined)
+    if (root !== undefined) {
       this.#created.set(directory, { root: root.ino, epoch: root.epoch, movedIn: new Set() });
+    }
   }
 
   /** This also ends the cover of all directories that were created inside of these. */

@@ -106,10 +106,12 @@ export class WorkAhead {
 
   /** Must be called for each commit that took effect, here or in the cluster. */
   applied(ops: readonly Op[], { touched }: CommitOk): void {
-    if (!ops.some(({ body }) => body?.$case === 'rename' && body.value.parent !== body.value.newParent))
+    if (!ops.some(({ body }) => body?.$case === 'rename' && body.value.parent !== body.value.newParent)) {
       return;
-    for (const { attr } of touched)
+    }
+    for (const { attr } of touched) {
       if (attr !== undefined && !isDirectory(attr)) this.delegations.moved(attr);
+    }
   }
 
   /**
@@ -246,8 +248,9 @@ export class WorkAhead {
     if (body?.$case !== 'rename') return false;
     const { parent, name, newParent, newName } = body.value;
     const { delegations } = this;
-    if (parent === newParent || `${delegations.rootsOf(parent)}` === `${delegations.rootsOf(newParent)}`)
+    if (parent === newParent || `${delegations.rootsOf(parent)}` === `${delegations.rootsOf(newParent)}`) {
       return false;
+    }
     const ends = [this.#cache.entry(parent, name), this.#cache.entry(newParent, newName)];
     return ends.some((entry) => entry === undefined || entry?.type === S_IFDIR);
   }

@@ -56,7 +56,7 @@ export class ExtentDelta {
 /** Whether the bytes lie in a pack. */
 export const isPacked = (extent: Extent): boolean => extent.packable === true && extent.blockId.length > 0;
 
-/** Bytes that count against the limits of inline content. A packable extent counts in both forms. */
+/** Bytes that count against the limits of inline content. Packable extents count in both forms. */
 export const inlineLength = (extent: Extent): number =>
   extent.packable === true ? extent.length : extent.inline.length;
 

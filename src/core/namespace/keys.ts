@@ -200,7 +200,7 @@ export const chunkIndexOfKey = (key: Uint8Array): number => readU32(key, 9);
 /** The id that follows the table byte of a block key. */
 export const blockIdOfKey = (key: Uint8Array): Uint8Array => key.subarray(1);
 
-/** Stands for the key of a row in a Map. Two keys have the same identifier only if they are equal. */
+/** Stands for the key of a row in a Map. Only equal keys have the same identifier. */
 export type RowId = number | string;
 
 /**

@@ -100,7 +100,7 @@ export async function listLiveBlocks(
   return { live, last };
 }
 
-/** Sparse packs with identifiers above `after`, each with the index of the last change of its use. */
+/** Sparse packs with identifiers above `after`, each with the index at which its use changed. */
 export async function listSparsePacks(
   source: RowSource,
   after: Uint8Array,

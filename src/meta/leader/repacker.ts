@@ -98,8 +98,9 @@ export class Repacker {
     const parts = [];
     try {
       for (const { ino, extents } of files) {
-        for (const extent of extents)
+        for (const extent of extents) {
           parts.push({ ino, extent, data: await readPacked(blocks, extent, signal) });
+        }
       }
       return parts;
     } catch (error) {

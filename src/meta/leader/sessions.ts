@@ -166,8 +166,9 @@ export class SessionTable {
   counts(): ClientCounts {
     const sums = { changesLost: 0, bytesLost: 0, blockReads: 0, memoryHits: 0, diskHits: 0 };
     for (const { counts } of this.values()) {
-      for (const name of Object.keys(sums) as (keyof ClientCounts)[])
+      for (const name of Object.keys(sums) as (keyof ClientCounts)[]) {
         sums[name] = addSaturating(sums[name], counts?.[name] ?? 0);
+      }
     }
     return sums;
   }

@@ -26,7 +26,7 @@ async function commitWritten({ writeBack, signal }: VfsContext, file: OpenFile):
 }
 
 /**
- * close(2) of one descriptor. Waits until the data is committed, so no later change can overtake it.
+ * close(2) of one descriptor. Waits until the data is committed, so no later change overtakes it.
  * The data of an unnamed file without another handle is not needed: it cannot be opened again.
  */
 export async function flush(ctx: VfsContext, file: OpenFile): Promise<void> {

@@ -19,7 +19,7 @@ export class SimRing {
   /** Shares of the puts that fail, and of those whose answer is late. */
   faults = { failures: 0, delays: 0 };
   /**
-   * A second put of these never fails. A mount would rightly report its change as lost, and the model
+   * A second put of these never fails. A mount would report its change as lost, and the model
    * of the files knows no losses.
    */
   readonly #stored = new Set<BlockId>();

@@ -49,8 +49,9 @@ describe('small files in a simulated cluster', () => {
       assert.equal(violation, undefined, `seed ${seed}: ${violation?.message}`);
       addCounts(total, counts);
     }
-    for (const name of ['repacks', 'deletions', 'elections'])
+    for (const name of ['repacks', 'deletions', 'elections']) {
       assert.ok((total[name] ?? 0) > SEEDS / 3, `${name}: ${total[name]}`);
+    }
   });
 
   it('meet the same events for the same seed', async () => {

@@ -136,8 +136,9 @@ class PacksRun {
     }
     await timers.sleep(3 * GRACE_MS);
     for (const file of this.#files) for (const user of this.#users) await this.#use(user, 'read', file);
-    if (this.#clients.some((meta) => meta.stats().changesLost > 0))
+    if (this.#clients.some((meta) => meta.stats().changesLost > 0)) {
       throw new Violation('lost', 'a change was lost');
+    }
     const [finding] = (await namespaceFindings(machine.store)).findings;
     if (finding !== undefined) throw new Violation('rows', `${finding.check}: ${finding.detail}`);
   }

@@ -80,8 +80,9 @@ export class User {
     const handle = this.#kept.get(ino) ?? (await this.#vfs.open(ROOT, ino, 0)).handle;
     this.#kept.set(ino, handle);
     const found = concatBytes(await this.#vfs.read(ROOT, ino, handle, 0, node.content.length + 1));
-    if (Buffer.compare(found, node.content) !== 0)
+    if (Buffer.compare(found, node.content) !== 0) {
       throw new Violation('content', `inode ${ino} has wrong bytes`);
+    }
     if (this.#random.below(2) === 0) await this.letGo(file);
   }
 

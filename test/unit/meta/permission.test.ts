@@ -76,8 +76,9 @@ describe('a client with a path', () => {
         value: { ino: file, first: 0, count: 1, nextFiles: [copy] },
       });
       const sent = Buffer.from(MetaReply.encode({ id: 0, body }).finish());
-      for (const hidden of [Buffer.from(blockId), toHex(blockId), 'secret'])
+      for (const hidden of [Buffer.from(blockId), toHex(blockId), 'secret']) {
         assert.ok(!sent.includes(hidden));
+      }
       return sent;
     };
     assert.match(String(await answer()), /public.*public/s);

@@ -266,8 +266,9 @@ export async function checkBlocks(
 
 function packProblem({ pack, length }: BlockRow, packedBytes: number, isListed: boolean): string | undefined {
   const counted = pack?.usedBytes ?? 0;
-  if (counted !== packedBytes)
+  if (counted !== packedBytes) {
     return `files use ${packedBytes} bytes of the pack, but its row counts ${counted}`;
+  }
   if (isSparse(pack, length) === isListed) return undefined;
   return `${counted} of ${length} bytes are used, and it is ${isListed ? '' : 'not '}listed as sparse`;
 }

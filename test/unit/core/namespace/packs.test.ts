@@ -87,10 +87,12 @@ test('a pack stays as it is if its row cannot lead to all its extents', async ()
   const far = setUp();
   far.fs.ok(copyRange(far.ino, 0, far.ino, CHUNK_SIZE_BYTES, 1));
   const many = setUp();
-  for (let i = 0; i < FILES_PER_PACK_MAX; i++)
+  for (let i = 0; i < FILES_PER_PACK_MAX; i++) {
     many.fs.ok(copyRange(many.ino, 0, many.fs.ino(mkfile(1, `c${i}`)), 0, 1));
-  for (const { sparse, findings } of [far, many])
+  }
+  for (const { sparse, findings } of [far, many]) {
     assert.deepEqual([await sparse(), await findings()], [0, []]);
+  }
 });
 
 test('extents in packs have the limits of inline ones, because the leader may have to send their bytes', () => {
