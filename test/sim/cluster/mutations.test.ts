@@ -87,7 +87,7 @@ const CASES: readonly Case[] = [
     checks: ['linearizability'],
     profile: 'ahead',
     from: 14,
-    options: { clientCuts: 0.2, clientCrashes: 0, seconds: 40 },
+    options: { clientCuts: 0.2, clientCrashes: 0, seconds: 40, slowReads: 0 },
   },
   { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 1 },
   { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 1 },
