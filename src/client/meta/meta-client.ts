@@ -358,11 +358,13 @@ export class MetaClient implements MetaService {
   ): Promise<(CommitOk & { readonly index: number }) | undefined> {
     if (this.#closed !== undefined) throw new FsError('EIO', 'the client is closed');
     const race = (work: Promise<void>): Promise<void> => this.#deadline('commit', options.signal).race(work);
+    const alone = (options.preconditions ?? []).length === 0;
+    const tail = alone && options.uploadedAt === undefined ? ahead.missingTail(ops) : undefined;
+    if (tail !== undefined) await this.getChunks(tail.ino, tail.index, 1, options.signal);
     while (ahead.log.full) await race(ahead.log.progress());
     const lock = requestedLock(ops);
     const preparing = lock && ahead.locks.prepare(lock);
     if (preparing !== undefined) await race(preparing);
-    const alone = (options.preconditions ?? []).length === 0;
     const ok = lock === undefined ? alone && ahead.apply(ops, options) : ahead.locks.decide(lock);
     if (ok) return { results: ok.results, touched: ok.touched, index: this.#seenIndex };
     await race(ahead.prepare(ops));

@@ -1,7 +1,9 @@
+import type { Ino } from '../../base/ids.ts';
 import { isDirectory, S_IFDIR } from '../../base/posix.ts';
 import { executeOps } from '../../core/namespace/commit.ts';
 import { CommitContext } from '../../core/namespace/context.ts';
 import { coveringDirectory } from '../../core/namespace/delegations.ts';
+import { chunkOf } from '../../core/namespace/extents.ts';
 import { RowNotLoaded } from '../../core/namespace/types.ts';
 import type { Granted, RecallDelegations } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr, CommitOk, Delegation, Dentry, Op } from '../../gen/ringfs/v1/namespace.ts';
@@ -102,6 +104,17 @@ export class WorkAhead {
     }
     log.append({ time, ops: numbered, uploadedAt, blocks, inos, directories, reliesOn });
     return ok;
+  }
+
+  /**
+   * The chunk that an append to a delegated file needs, if it is not cached. The answer to a commit
+   * does not bring it. So without one read, every line of a log would wait for the cluster.
+   */
+  missingTail([op]: readonly Op[]): { readonly ino: Ino; readonly index: number } | undefined {
+    const attr = op?.body?.$case === 'appendExtents' ? this.#ownAttr(op.body.value.ino) : undefined;
+    if (attr === undefined) return undefined;
+    const index = chunkOf(attr.size);
+    return this.#cache.chunk(attr.ino, index) === undefined ? { ino: attr.ino as Ino, index } : undefined;
   }
 
   /** Must be called for each commit that took effect, here or in the cluster. */

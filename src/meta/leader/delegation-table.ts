@@ -269,7 +269,7 @@ export class DelegationTable {
   async used(session: number, ino: number): Promise<void> {
     const again = this.#users.peek(ino) === session || this.#isWalking(session);
     remember(this.#users, ino, session);
-    if (!again) return;
+    if (!again || this.#holders.has(ino) || this.#c.sessions.get(session)?.worksAhead !== true) return;
     try {
       const directory = await this.#c.readCovering(ino);
       if (directory !== undefined) this.proposeGrant(session, directory);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { FsError } from '../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
-import { CHANGES_PER_BATCH_MAX } from '../../../src/base/limits.ts';
+import { CHANGES_PER_BATCH_MAX, CHUNK_SIZE_BYTES } from '../../../src/base/limits.ts';
 import { BATCHES_IN_FLIGHT_MAX } from '../../../src/client/limits.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { isPacked } from '../../../src/core/namespace/extents.ts';
@@ -13,6 +13,7 @@ import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { collectGarbage } from '../../support/namespace/collect-garbage.ts';
 import {
+  append,
   block,
   bytes,
   inline,
@@ -320,3 +321,18 @@ test('a client that has missed its inode numbers gets them with the next delegat
   await cluster.timers.resolve(client.durable());
   assert.ok(client.stats().changesAhead > 0);
 });
+
+for (const size of [4, CHUNK_SIZE_BYTES + 4]) {
+  test(`appends to a file of ${size} bytes that another client wrote need one read, and no commit`, async () => {
+    const cluster = new MetaCluster();
+    const { timers } = cluster;
+    const other = await cluster.leased('b');
+    const ino = (await timers.resolve(other.commit([mkfile(ROOT_INO, 'log')]))).results[0]!.ino as Ino;
+    await timers.resolve(other.commit([write(ino, [inline(size - 4, 'text')])]));
+    const { client } = await ahead(cluster);
+    const [commits, reads] = [cluster.count('commit'), cluster.count('getChunks')];
+    for (let i = 0; i < 10; i++) await timers.resolve(client.commit([append(ino, [inline(0, 'x')])]));
+    assert.deepEqual([commits(), reads()], [0, 1]);
+    assert.equal((await timers.resolve(other.getattr(ino))).size, size + 10);
+  });
+}
