@@ -11,7 +11,7 @@ import { HandleTable } from './handle-table.ts';
 import type { InodeState } from './inode-state.ts';
 import { InodeTable } from './inode-table.ts';
 import { KernelCache } from './kernel-cache.ts';
-import { VFS_LOSSES_MAX } from './limits.ts';
+import { VFS_FREE_SPACE_MS, VFS_LOSSES_MAX } from './limits.ts';
 import type { VfsOptions } from './options.ts';
 import { interruptible } from './wait.ts';
 
@@ -50,6 +50,7 @@ export class VfsCore {
    * Changes that were acknowledged to programs and then lost before the cluster had them, by inode.
    */
   readonly #losses = new Map<Ino, FsError>();
+  #freeSpace = { bytes: 0, untilMs: 0 };
   /** Number of metadata changes that this mount has made or learned of. */
   changeCount = 0;
 
@@ -128,6 +129,15 @@ export class VfsCore {
     if (loss === undefined) return;
     this.#losses.delete(ino);
     throw new FsError('EIO', 'an earlier change was lost', { cause: loss });
+  }
+
+  /** Whether the cluster has had room for `bytes` within the last VFS_FREE_SPACE_MS. */
+  async hasRoom(bytes: number, signal?: AbortSignal): Promise<boolean> {
+    if (bytes > this.#freeSpace.bytes || this.timers.nowMs() >= this.#freeSpace.untilMs) {
+      const { availableBytes } = await this.meta.statfs(signal);
+      this.#freeSpace = { bytes: availableBytes, untilMs: this.timers.nowMs() + VFS_FREE_SPACE_MS };
+    }
+    return bytes <= this.#freeSpace.bytes;
   }
 
   #lost(inos: readonly Ino[], error: FsError): void {

@@ -99,3 +99,6 @@ export const VFS_APPEND_ATTEMPTS_MAX = 16;
 export const VFS_COMPACTIONS_MAX = 256;
 /** Unmounting gives up the last flush if no data was stored for this long. */
 export const VFS_CLOSE_TIMEOUT_MS = 30_000;
+
+/** fallocate(2) trusts the free space for so long. Asking for it waits for all pending changes. */
+export const VFS_FREE_SPACE_MS = 1_000;

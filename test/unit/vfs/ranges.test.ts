@@ -136,6 +136,14 @@ describe('fallocate', () => {
     assert.equal(text(await readAll(a.vfs, f.ino, f.handle)), 'longer than that');
   });
 
+  it('asks for the free space once for many small ranges', async (t) => {
+    const { vfs, meta } = new Cluster().mount();
+    const f = await createFile(vfs, 'f');
+    const statfs = t.mock.method(meta, 'statfs');
+    for (let i = 0; i < 10; i++) await vfs.fallocate(ROOT, f.ino, f.handle, 0, i, 1);
+    assert.equal(statfs.mock.callCount(), 1);
+  });
+
   it('is refused if the cluster is too small, and gives EBADF, EINVAL, EFBIG and EOPNOTSUPP', async () => {
     const cluster = new Cluster(sharedMemoryMeta({ capacityBytes: 1000 }));
     const { vfs } = cluster.mount();
