@@ -86,10 +86,10 @@ export class FilesAhead {
   #list(place: Place): void {
     while (place.listedTo !== undefined && place.files.length === 0) {
       const page = this.#cache.page(place.directory, place.listedTo, READDIR_ENTRIES_MAX, false);
-      place.listedTo = page?.end === false ? page.entries.at(-1)?.name : undefined;
-      place.files = (page?.entries ?? [])
-        .flatMap(({ ino, type }) => (type === S_IFREG ? [ino] : []))
-        .reverse();
+      // Lookups may still bring the directory into the cache.
+      if (page === undefined) return;
+      place.listedTo = page.end ? undefined : page.entries.at(-1)?.name;
+      place.files = page.entries.flatMap(({ ino, type }) => (type === S_IFREG ? [ino] : [])).reverse();
     }
   }
 }

@@ -53,6 +53,15 @@ describe('the choice of files that come with another one', () => {
     assert.ok(ahead.next(FIRST + 7).length > 0);
   });
 
+  it('begins late if the directory is listed after its first files were read', (t) => {
+    const cache = known();
+    const ahead = new FilesAhead(cache);
+    const page = t.mock.method(cache, 'page', () => undefined);
+    for (const ino of [FIRST, FIRST + 1]) assert.deepEqual(ahead.next(ino), []);
+    page.mock.restore();
+    assert.ok(ahead.next(FIRST + 2).length > 0);
+  });
+
   it('ends while too many chosen files are not read', () => {
     const ahead = new FilesAhead(known());
     const chosen: number[] = [];
