@@ -104,6 +104,8 @@ export const DELEGATIONS_HELD_MAX = (DELEGATIONS_PER_SESSION_MAX * 7) / 8;
  * those that were just given back.
  */
 export const DELEGATIONS_GIVEN_BACK = DELEGATIONS_PER_SESSION_MAX / 8;
+/** Directories that a client remembers because a new directory has moved out of them. */
+export const STAGING_DIRECTORIES_MAX = 16;
 /** If so many files move into a created directory, the cluster decides about all its files. */
 export const MOVED_IN_FILES_MAX = 4096;
 /** Encoded changes in one batch: half of COMMAND_BYTES_MAX, since the size is estimated. */

@@ -77,6 +77,11 @@ export class HeldDelegations {
     return [...(this.#delegated.has(directory) ? [directory] : []), ...(cover ? [cover.ino] : [])];
   }
 
+  /** Whether this client has created the directory under a delegation that it still holds. */
+  hasCover(directory: number): boolean {
+    return this.#coverOf(directory) !== undefined;
+  }
+
   #coverOf(directory: number): Delegation | undefined {
     const cover = this.#created.get(directory);
     if (cover === undefined) return undefined;

@@ -359,8 +359,8 @@ export class MetaClient implements MetaService {
     if (this.#closed !== undefined) throw new FsError('EIO', 'the client is closed');
     const race = (work: Promise<void>): Promise<void> => this.#deadline('commit', options.signal).race(work);
     const alone = (options.preconditions ?? []).length === 0;
-    const tail = alone && options.uploadedAt === undefined ? ahead.missingTail(ops) : undefined;
-    if (tail !== undefined) await this.getChunks(tail.ino, tail.index, 1, options.signal);
+    const chunk = alone ? ahead.neededChunk(ops, options) : undefined;
+    if (chunk !== undefined) await this.getChunks(chunk.ino, chunk.index, 1, options.signal);
     while (ahead.log.full) await race(ahead.log.progress());
     const lock = requestedLock(ops);
     const preparing = lock && ahead.locks.prepare(lock);

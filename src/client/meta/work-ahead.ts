@@ -1,4 +1,5 @@
 import type { Ino } from '../../base/ids.ts';
+import { LruMap } from '../../base/lru-map.ts';
 import { isDirectory, S_IFDIR } from '../../base/posix.ts';
 import { executeOps } from '../../core/namespace/commit.ts';
 import { CommitContext } from '../../core/namespace/context.ts';
@@ -10,7 +11,7 @@ import type { Attr, CommitOk, Delegation, Dentry, Op } from '../../gen/ringfs/v1
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { CommitOptions } from '../../ports/meta-service.ts';
-import { DELEGATIONS_GIVEN_BACK, DELEGATIONS_HELD_MAX } from '../limits.ts';
+import { DELEGATIONS_GIVEN_BACK, DELEGATIONS_HELD_MAX, STAGING_DIRECTORIES_MAX } from '../limits.ts';
 import { CachedRows } from './cached-rows.ts';
 import { ChangeLog, type ChangeLogHooks } from './change-log.ts';
 import type { CachedEntry } from './directory-cache.ts';
@@ -24,6 +25,12 @@ export interface WorkAheadHooks extends LocksAheadHooks, ChangeLogHooks {
   /** The next change of these inodes by another client may not be told. */
   onForgotten(inos: readonly number[]): void;
 }
+
+type Uploads = Pick<CommitOptions, 'uploadedAt' | 'blocks'>;
+
+/** Without the blocks in memory, a change whose blocks are missing would be lost. */
+const lacksBlocks = ({ uploadedAt, blocks }: Uploads): boolean =>
+  uploadedAt !== undefined && blocks === undefined;
 
 /**
  * Answers changes before the cluster has them, in directories that are delegated to this client. It
@@ -44,6 +51,11 @@ export class WorkAhead {
    * is not used.
    */
   #givingAllBack = 0;
+  /**
+   * Directories whose delegation ended because a directory moved out of them. Installers do this
+   * for each package. A commit for each mkdir(2) is faster than the wait for the kernel's names.
+   */
+  readonly #staging = new LruMap<number, true>(STAGING_DIRECTORIES_MAX);
 
   constructor(
     components: { readonly timers: Timers; readonly logger: Logger; readonly cache: MetaCache },
@@ -63,12 +75,11 @@ export class WorkAhead {
    * Applies `ops` here and adds them to the change log. Returns undefined if the cluster has to
    * decide. Throws the same FsError as the cluster would.
    */
-  apply(ops: readonly Op[], options: Pick<CommitOptions, 'uploadedAt' | 'blocks'>): CommitOk | undefined {
+  apply(ops: readonly Op[], options: Uploads): CommitOk | undefined {
     const { delegations, log } = this;
     const { uploadedAt, blocks } = options;
-    // Without the blocks, a change whose blocks are missing would be lost.
-    if (uploadedAt !== undefined && blocks === undefined) return undefined;
-    if (delegations.size === 0 || log.full || ops.some((op) => this.#leavesDelegation(op))) return undefined;
+    if (lacksBlocks(options) || delegations.size === 0 || log.full) return undefined;
+    if (ops.some((op) => this.#leavesDelegation(op) || this.#isStaged(op))) return undefined;
     const rows = new CachedRows({
       attr: (ino) => this.#ownAttr(ino),
       entry: (parent, name) => dentryOf(this.#cache.entry(parent, name)),
@@ -107,14 +118,19 @@ export class WorkAhead {
   }
 
   /**
-   * The chunk that an append to a delegated file needs, if it is not cached. The answer to a commit
-   * does not bring it. So without one read, every line of a log would wait for the cluster.
+   * The chunk that `apply` needs in the cache to change the content of a delegated file. The answer
+   * to a commit does not bring it. So without one read, each change would wait for the cluster.
+   * Undefined if no chunk is needed, or perhaps several.
    */
-  missingTail([op]: readonly Op[]): { readonly ino: Ino; readonly index: number } | undefined {
-    const attr = op?.body?.$case === 'appendExtents' ? this.#ownAttr(op.body.value.ino) : undefined;
-    if (attr === undefined) return undefined;
-    const index = chunkOf(attr.size);
-    return this.#cache.chunk(attr.ino, index) === undefined ? { ino: attr.ino as Ino, index } : undefined;
+  neededChunk(
+    [op]: readonly Op[],
+    options: Uploads,
+  ): { readonly ino: Ino; readonly index: number } | undefined {
+    const ino = op && changesContentOf(op);
+    const size = ino === undefined || lacksBlocks(options) ? 0 : (this.#ownAttr(ino)?.size ?? 0);
+    const index = chunkOf(size);
+    if (size === 0 || (index > 0 && op?.body?.$case !== 'appendExtents')) return undefined;
+    return { ino: ino as Ino, index };
   }
 
   /** Must be called for each commit that took effect, here or in the cluster. */
@@ -154,7 +170,13 @@ export class WorkAhead {
    * sent, so that the commit comes after them.
    */
   async prepare(ops: readonly Op[]): Promise<void> {
-    const directories = ops.flatMap((op) => (this.#leavesDelegation(op) ? this.#delegatedEnds(op) : []));
+    const directories: number[] = [];
+    for (const op of ops) {
+      if (op.body?.$case !== 'rename' || !this.#leavesDelegation(op)) continue;
+      const { parent, newParent } = op.body.value;
+      directories.push(...this.delegations.rootsOf(parent), ...this.delegations.rootsOf(newParent));
+      this.#staging.set(parent, true);
+    }
     if (directories.length > 0) await this.#giveBack(directories);
     this.locks.asking(ops);
     this.log.seal();
@@ -265,12 +287,15 @@ export class WorkAhead {
       return false;
     }
     const ends = [this.#cache.entry(parent, name), this.#cache.entry(newParent, newName)];
-    return ends.some((entry) => entry === undefined || entry?.type === S_IFDIR);
+    if (ends.includes(undefined)) return true;
+    const moved = ends.flatMap((entry) => (entry?.type === S_IFDIR ? [entry.ino] : []));
+    // A delegation moves with its directory. Only a cover depends on the path.
+    return moved.length > 0 && [...moved, parent, newParent].some((ino) => delegations.hasCover(ino));
   }
 
-  #delegatedEnds({ body }: Op): number[] {
-    if (body?.$case !== 'rename') return [];
-    return [body.value.parent, body.value.newParent].flatMap((end) => this.delegations.rootsOf(end));
+  /** Whether the operation makes a directory that will probably move away. It gets no cover. */
+  #isStaged({ body }: Op): boolean {
+    return body?.$case === 'makeNode' && isDirectory(body.value) && this.#staging.has(body.value.parent);
   }
 }
 
@@ -287,6 +312,11 @@ function ownBytes(op: Op): Op {
     if (part instanceof Uint8Array && part.length > 0) value[field] = new Uint8Array(part);
   }
   return { body: { $case: body.$case, value } } as unknown as Op;
+}
+
+function changesContentOf({ body }: Op): number | undefined {
+  if (body?.$case === 'writeExtents' || body?.$case === 'appendExtents') return body.value.ino;
+  return body?.$case === 'setAttr' && body.value.size !== undefined ? body.value.ino : undefined;
 }
 
 function dentryOf(entry: CachedEntry | null | undefined): Dentry | null | undefined {

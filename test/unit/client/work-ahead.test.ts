@@ -322,17 +322,37 @@ test('a client that has missed its inode numbers gets them with the next delegat
   assert.ok(client.stats().changesAhead > 0);
 });
 
-for (const size of [4, CHUNK_SIZE_BYTES + 4]) {
-  test(`appends to a file of ${size} bytes that another client wrote need one read, and no commit`, async () => {
+const ONE_BYTE_MORE: [what: string, size: number, op: (ino: Ino, end: number) => Op][] = [
+  ['appends to a small file', 4, (ino) => append(ino, [inline(0, 'x')])],
+  ['appends to a large file', CHUNK_SIZE_BYTES + 4, (ino) => append(ino, [inline(0, 'x')])],
+  ['writes to a small file', 4, (ino, end) => write(ino, [inline(end, 'x')])],
+  ['new sizes of a small file', 4, (ino, end) => setAttr(ino, { size: end + 1 })],
+];
+for (const [what, size, op] of ONE_BYTE_MORE) {
+  test(`${what} that another client wrote need one read, and no commit`, async () => {
     const cluster = new MetaCluster();
-    const { timers } = cluster;
     const other = await cluster.leased('b');
-    const ino = (await timers.resolve(other.commit([mkfile(ROOT_INO, 'log')]))).results[0]!.ino as Ino;
-    await timers.resolve(other.commit([write(ino, [inline(size - 4, 'text')])]));
+    const ino = await inoOf(cluster, other, mkfile(ROOT_INO, 'file'));
+    await inoOf(cluster, other, write(ino, [inline(size - 4, 'text')]));
     const { client } = await ahead(cluster);
     const [commits, reads] = [cluster.count('commit'), cluster.count('getChunks')];
-    for (let i = 0; i < 10; i++) await timers.resolve(client.commit([append(ino, [inline(0, 'x')])]));
+    for (let i = 0; i < 10; i++) await inoOf(cluster, client, op(ino, size + i));
     assert.deepEqual([commits(), reads()], [0, 1]);
-    assert.equal((await timers.resolve(other.getattr(ino))).size, size + 10);
+    assert.equal((await cluster.timers.resolve(other.getattr(ino))).size, size + 10);
   });
 }
+
+test('directories that are built in one place and moved to another end delegations only once', async () => {
+  const cluster = new MetaCluster();
+  const target = await inoOf(cluster, await cluster.leased('b'), mkdir(ROOT_INO, 'target'));
+  const { client } = await ahead(cluster);
+  let ends = 0;
+  client.onNamesEnd(async () => void ends++);
+  for (let i = 0; i < 10; i++) {
+    await inoOf(cluster, client, mkfile(await inoOf(cluster, client, mkdir(ROOT_INO, 'new')), 'file'));
+    await cluster.timers.resolve(client.lookup(target, bytes(`d${i}`)));
+    await inoOf(cluster, client, rename(ROOT_INO, 'new', target, `d${i}`));
+    await cluster.timers.advance(10);
+  }
+  assert.equal(ends, 1);
+});
