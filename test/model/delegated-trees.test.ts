@@ -101,15 +101,18 @@ class Run {
       );
       return ino as Ino;
     };
-    for (const used of [directory, inode])
+    for (const used of [directory, inode]) {
       this.#inodes.push(...this.#inodes.splice(this.#inodes.indexOf(used), 1));
+    }
     const dice = this.#random.below(10);
     const { parent } = inode;
     if (dice < 3 && parent !== undefined && among.includes(parent) && !isWithin(directory, inode)) {
       if (dice > 0 || inode.isDirectory) await commit(rename(parent.ino, inode.name, directory.ino, name));
-      else
-        for (const op of [link(inode.ino, directory.ino, name), unlink(parent.ino, inode.name)])
+      else {
+        for (const op of [link(inode.ino, directory.ino, name), unlink(parent.ino, inode.name)]) {
           await commit(op);
+        }
+      }
       parent.size--;
       directory.size++;
       Object.assign(inode, { parent: directory, name });

@@ -41,8 +41,9 @@ export async function fallocate(
   const { state } = file;
   const punch = (mode & (FALLOC_PUNCH_HOLE | FALLOC_ZERO_RANGE)) !== 0;
   // The range may be allocated already. Only what exceeds the allocated bytes certainly needs room.
-  if (!punch && !(await core.hasRoom(length - state.view().allocatedBytes, signal)))
+  if (!punch && !(await core.hasRoom(length - state.view().allocatedBytes, signal))) {
     throw new FsError('ENOSPC');
+  }
   const keepSize = (mode & FALLOC_KEEP_SIZE) !== 0;
   const clearSuidSgid = caller.uid !== 0;
   const change = op.fallocate({ ino: state.ino, offset, length, punch, keepSize, clearSuidSgid });
