@@ -1,4 +1,5 @@
 import { toBinary } from '../../../src/base/bytes.ts';
+import { isDirectory } from '../../../src/base/posix.ts';
 import { decodeCommand } from '../../../src/core/namespace/apply.ts';
 import { addHash, hashChange, NO_ROWS_HASH, rowHash } from '../../../src/core/namespace/row-hash.ts';
 import { type Attr, CommitResult, type TouchedInode } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -94,6 +95,8 @@ export class ClusterChecks {
   readonly #effective = new Map<string, number>();
   /** The state at each index, and the replica that reached it first. */
   readonly #states = new Map<number, { readonly sum: string; readonly by: string }>();
+  /** The session that holds each directory. Undefined: its delegation has ended. */
+  readonly #holders = new Map<number, number | undefined>();
   /** The highest version of each inode in the answers to commits. */
   readonly #versions = new Map<number, number>();
 
@@ -195,10 +198,25 @@ export class ClusterChecks {
       if (known === undefined) {
         this.#outcomes.set(index, what);
         this.#onFirstOutcome(id, index, outcome, log);
+        this.#checkDelegations(index, outcome);
       } else if (known !== what) {
         this.#world.fail(new Violation('outcome', `${id} got another outcome from entry ${index}`));
       }
     }
+  }
+
+  /** Once a directory has been delegated, only batches of its present holder may change it. */
+  #checkDelegations(index: number, outcome: Applied['outcome']): void {
+    const { session, duplicate, touched = [], givenBack = [], granted } = outcome;
+    if (duplicate) return;
+    for (const { attr } of touched) {
+      if (attr === undefined || !isDirectory(attr) || this.#holders.get(attr.ino) === session) continue;
+      if (!this.#holders.has(attr.ino)) continue;
+      const message = `batch ${index} of session ${session} changed directory ${attr.ino} without a delegation`;
+      this.#world.fail(new Violation('delegation', message));
+    }
+    for (const ino of givenBack) this.#holders.set(ino, undefined);
+    for (const { ino } of granted?.delegations ?? []) this.#holders.set(ino, granted?.session);
   }
 
   #onFirstOutcome(id: string, index: number, outcome: Applied['outcome'], log: MemoryKvStore): void {

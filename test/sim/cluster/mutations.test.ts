@@ -84,10 +84,10 @@ const CASES: readonly Case[] = [
   { mistake: 'give-back-early', checks: ['linearizability'], profile: 'ahead', from: 1 },
   {
     mistake: 'no-epoch-check',
-    checks: ['linearizability'],
+    checks: ['delegation'],
     profile: 'ahead',
-    from: 14,
-    options: { clientCuts: 0.2, clientCrashes: 0, seconds: 40, slowReads: 0 },
+    from: 23,
+    options: { clientCuts: 0.2, clientCrashes: 0, seconds: 40 },
   },
   { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 1 },
   { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 1 },
