@@ -34,7 +34,10 @@ it('a cluster grows from one server to three, and keeps its files', async () => 
   up('--mode', 'basic', '--base-port', String(await freePorts(3)));
   writeFileSync(file, content);
   // A new server tells the cluster its name within a second. Until then, its address is shown.
-  await until('the only copy is on s1', () => isDeepStrictEqual(new Set(copies().flat()), new Set(['s1'])));
+  await until('the only copy is on s1', () => {
+    const extents = copies();
+    return extents.length > 0 && extents.every((nodes) => isDeepStrictEqual(nodes, ['s1']));
+  });
   ringfs('down', '--data', data);
   up('--mode', 'raft');
   assert.deepEqual(readFileSync(file), content);
