@@ -100,8 +100,8 @@ export const BATCH_DELAY_MS = 200;
  */
 export const DELEGATIONS_HELD_MAX = (DELEGATIONS_PER_SESSION_MAX * 7) / 8;
 /**
- * So many at once. With more, a program that goes through a tree again and again would always need
- * those that were just given back.
+ * Delegations that a client gives back at once. With more, a program that goes through a tree again
+ * and again would always need those that were just given back.
  */
 export const DELEGATIONS_GIVEN_BACK = DELEGATIONS_PER_SESSION_MAX / 8;
 /** Directories that a client remembers because a new directory has moved out of them. */

@@ -91,6 +91,7 @@ async function readUndelegated<T>(
   onBegin?: () => void,
 ): Promise<ReadResult<T>> {
   const { delegations } = lead;
+  // `recallCreators` also waits until the delegations of former leaders are loaded.
   await recallCreators({ lead, session, replica }, inos);
   for (;;) {
     onBegin?.();

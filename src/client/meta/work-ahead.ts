@@ -127,7 +127,8 @@ export class WorkAhead {
     options: Uploads,
   ): { readonly ino: Ino; readonly index: number } | undefined {
     const ino = op && changesContentOf(op);
-    const size = ino === undefined || lacksBlocks(options) ? 0 : (this.#ownAttr(ino)?.size ?? 0);
+    if (ino === undefined || lacksBlocks(options)) return undefined;
+    const size = this.#ownAttr(ino)?.size ?? 0;
     const index = chunkOf(size);
     if (size === 0 || (index > 0 && op?.body?.$case !== 'appendExtents')) return undefined;
     return { ino: ino as Ino, index };
