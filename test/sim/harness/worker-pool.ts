@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import type { Timers } from '../../../src/ports/clock.ts';
 import type { SimReport, SimTask } from './worker.ts';
 
-/** A run takes less than a second of processor time. The limit allows for a busy machine. */
+/** A run takes about a second of processor time. The limit allows for a busy machine. */
 const ANSWER_MS_MAX = 600_000;
 
 const WORKER = fileURLToPath(new URL('./worker.js', import.meta.url));
@@ -56,9 +56,9 @@ export class WorkerPool {
   }
 
   #fork(): ChildProcess {
-    // Each run uses one processor. V8's helper threads would only slow down the other runs.
+    // Runs leave much garbage. With --single-threaded-gc, V8 would also drop their optimized code.
     const child = fork(WORKER, [], {
-      execArgv: ['--enable-source-maps', '--single-threaded-gc', '--min-semi-space-size=32'],
+      execArgv: ['--enable-source-maps', '--heap-growing-percent=300', '--min-semi-space-size=32'],
     });
     this.#all.add(child);
     return child;
