@@ -60,15 +60,20 @@ export class CopyChecks {
     return undefined;
   }
 
-  /** Finds a referenced block that has too few good copies, owners or failure domains. */
-  lacking(): string | undefined {
+  /**
+   * Finds a referenced block that has too few good copies, owners or failure domains. A copy is
+   * excused if it has gone since `excusedSinceMs`, other than by a drop.
+   */
+  lacking(excusedSinceMs = Number.POSITIVE_INFINITY): string | undefined {
     const replicas = this.#replicas;
     const places = this.#places();
     const { taking } = places;
     const domains = new Set(taking.map((node) => places.domainOf(node))).size;
     for (const id of this.#c.metadata.referenced()) {
       const owners = places.ownersOf(id);
-      const without = owners.find((node) => !this.#c.hasGood(node, id));
+      const without = owners.find(
+        (node) => !this.#c.hasGood(node, id) && node.disk.goneAtMs(id) < excusedSinceMs,
+      );
       if (without !== undefined) return `${without.name} lacks a good copy of ${id.slice(0, 6)}`;
       if (owners.length < Math.min(replicas, taking.length)) return `${id.slice(0, 6)} has too few owners`;
       const apart = new Set(owners.map((node) => places.domainOf(node))).size;

@@ -36,6 +36,10 @@ describe('the simulated block nodes', () => {
     assert.ok(total['putsFailed']! < total['puts']! / 20 && total['getsExcused']! < total['gets']! / 20);
   });
 
+  it('replace an old copy that a late delete takes from an owner', async () => {
+    await run(931392594);
+  });
+
   it('repeat a run exactly for the same seed, and differ for another one', async () => {
     const short = { ...DEFAULTS, seconds: 10 };
     const first = await runBlocks(1, short);

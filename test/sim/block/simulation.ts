@@ -212,23 +212,17 @@ class BlocksSimulation {
       () => 'a drain does not end',
       WATCH_MS,
     );
-    await this.#passage.until(
-      () => this.#copies.lacking() === undefined,
-      HEAL_MS_MAX,
-      () => String(this.#copies.lacking()),
-      WATCH_MS,
-    );
-    this.counts.healMs = Math.round(this.world.nowMs - startMs);
+    await this.#untilNone(() => this.#copies.lacking());
+    const healedMs = this.world.nowMs;
+    this.counts.healMs = Math.round(healedMs - startMs);
     this.world.trace('every block is on all its owners');
-    await this.#passage.until(
-      () => this.#copies.excess() === undefined,
-      HEAL_MS_MAX,
-      () => String(this.#copies.excess()),
-      WATCH_MS,
-    );
+    await this.#untilNone(() => this.#copies.excess());
     this.world.trace('no other node has an excess copy');
-    const lacking = this.#copies.lacking();
+    // An owner may have missed both the delete of a block and its next upload. The late delete then
+    // takes its old copy, and repair has to bring a new one.
+    const lacking = this.#copies.lacking(healedMs);
     if (lacking !== undefined) this.world.fail(new Violation('excess', `after all drops, ${lacking}`));
+    await this.#untilNone(() => this.#copies.lacking());
     const [user] = this.#users;
     if (user === undefined) return;
     const referenced = this.#metadata.referenced();
@@ -237,6 +231,15 @@ class BlocksSimulation {
     }
     const stored = await this.#resolve(user.put(testBlock(this.world.seed ^ 0x5a5a5a5a, 100)));
     if (!stored) this.world.fail(new Violation('liveness', 'a put failed after all faults were repaired'));
+  }
+
+  #untilNone(problem: () => string | undefined): Promise<void> {
+    return this.#passage.until(
+      () => problem() === undefined,
+      HEAL_MS_MAX,
+      () => String(problem()),
+      WATCH_MS,
+    );
   }
 
   async #resolve<T>(promise: Promise<T>): Promise<T> {
