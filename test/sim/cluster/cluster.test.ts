@@ -14,6 +14,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['membership', 3],
   ['sessions', 2],
   ['ahead', 3],
+  ['revoked', 3],
   ['shared', 2],
   ['calm', 1],
 ];

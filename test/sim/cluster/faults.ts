@@ -1,4 +1,5 @@
 import type { Random } from '../../../src/base/random.ts';
+import { DELEGATION_PATIENCE_MS } from '../../../src/meta/limits.ts';
 import type { MemberChange } from '../../../src/meta/raft/membership.ts';
 import type { OptionName } from './options.ts';
 import type { SimServer } from './server.ts';
@@ -19,6 +20,7 @@ export interface Breakable {
   /** Creates a new, empty server with an unused number. Undefined: the maximum is reached. */
   addServer(): SimServer | undefined;
   clientNames(): readonly string[];
+  hasPendingChanges(client: string): boolean;
   /** Kills a client and starts another one in its place. */
   crashClient(name: string): void;
   cutRaft(from: string, to: string): void;
@@ -41,6 +43,7 @@ export class Faults {
     readonly random: Random;
     readonly strike: (random: Random) => void;
   }[];
+  #isHolderCut = false;
 
   constructor(target: Breakable) {
     const { world } = target;
@@ -49,6 +52,7 @@ export class Faults {
       streamBreaks: (random) => this.#breakStream(random),
       clientCuts: (random) => this.#cutClient(random),
       leaderCuts: (random) => this.#cutFromLeader(random),
+      holderCuts: (random) => this.#cutHolder(random),
       clientCrashes: (random) => this.#crashClient(random),
       partitions: (random) => this.#partition(random),
       oneWayCuts: (random) => this.#cutOneWay(random),
@@ -200,6 +204,20 @@ export class Faults {
     this.#target.world.trace(`${name} is cut off`);
     const { clientCutMs } = this.#target.world.options;
     this.#later(200 + random.below(clientCutMs), () => this.#target.healRpc());
+  }
+
+  /** Only one client at a time, because another one has to need its directories. */
+  #cutHolder(random: Random): void {
+    const holders = this.#target.clientNames().filter((name) => this.#target.hasPendingChanges(name));
+    if (this.#isHolderCut || holders.length === 0) return;
+    const name = holders[random.below(holders.length)]!;
+    for (const { address } of this.#target.servers()) this.#target.cutRpc(name, address, true);
+    this.#isHolderCut = true;
+    this.#target.world.trace(`${name} is cut off with pending changes`);
+    this.#later(DELEGATION_PATIENCE_MS + random.below(4_000), () => {
+      this.#isHolderCut = false;
+      this.#target.healRpc();
+    });
   }
 
   #crashClient(random: Random): void {

@@ -40,6 +40,8 @@ export const DEFAULTS = {
   clientCutMs: 5_000,
   /** Cuts between a client and the leader, for up to `clientCutMs`. */
   leaderCuts: 0.1,
+  /** Cuts of a client with pending changes, long enough for it to lose its delegations. */
+  holderCuts: 0,
   clientCrashes: 0.02,
   /** Partitions into two groups of servers. Clients reach either. */
   partitions: 0.12,
@@ -97,6 +99,7 @@ export const FAULTS = [
   'streamBreaks',
   'clientCuts',
   'leaderCuts',
+  'holderCuts',
   'clientCrashes',
   'partitions',
   'oneWayCuts',
@@ -180,6 +183,18 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     locking: 0.15,
     clientCutMs: 25_000,
     clientCrashes: 0.1,
+  },
+  /** Batches arrive after other clients have taken their directories. */
+  revoked: {
+    ...NO_FAULTS,
+    holderCuts: 2,
+    kills: 0.03,
+    transfers: 0.03,
+    drift: 0.015,
+    groups: 3,
+    straying: 0.05,
+    workingAhead: 1,
+    seconds: 18,
   },
   /** Two clients share their directories, beside two that work ahead. Reads race with commits. */
   shared: { ...NO_FAULTS, clients: 4, groups: 3, straying: 0.001, thinkMs: 30, slowReads: 0.3 },

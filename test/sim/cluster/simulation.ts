@@ -276,6 +276,10 @@ class Simulation implements Breakable {
     return [...this.#clients.keys()];
   }
 
+  hasPendingChanges(client: string): boolean {
+    return (this.#clients.get(client)?.client.stats().changesPending ?? 0) > 0;
+  }
+
   crashClient(name: string): void {
     const client = this.#clients.get(name);
     if (client === undefined) return;
