@@ -1,5 +1,6 @@
 import { asFsError, FsError } from '../base/errno.ts';
 import { CHUNKS_PER_REPLY_MAX } from '../base/limits.ts';
+import { chunkOf } from '../core/namespace/extents.ts';
 import type { Op } from '../gen/ringfs/v1/namespace.ts';
 import { type CommitOptions, PreconditionFailed } from '../ports/meta-service.ts';
 import type { Batch } from './batch.ts';
@@ -7,7 +8,6 @@ import { batchExtents, batchOp, findAppended, mappedExtents } from './batch-ops.
 import { cutIntoBlocks } from './block-cutter.ts';
 import type { Committed, VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
-import { chunkOf } from './layout.ts';
 import { VFS_APPEND_ATTEMPTS_MAX } from './limits.ts';
 
 export interface BatchCommit {

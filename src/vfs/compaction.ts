@@ -1,11 +1,11 @@
 import { asFsError } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
 import { LruMap } from '../base/lru-map.ts';
+import { chunkOf } from '../core/namespace/extents.ts';
 import { PreconditionFailed } from '../ports/meta-service.ts';
 import type { Batch } from './batch.ts';
 import type { VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
-import { chunkOf } from './layout.ts';
 import {
   VFS_COMPACTION_COUNTERS_MAX,
   VFS_COMPACTION_TRIES_MAX,

@@ -1,9 +1,10 @@
 import type { BlockId } from '../base/ids.ts';
 import { CHUNKS_PER_REPLY_MAX } from '../base/limits.ts';
+import { chunkOf } from '../core/namespace/extents.ts';
 import type { VfsCore } from './core.ts';
 import type { Piece } from './dirty-buffer.ts';
 import type { InodeState } from './inode-state.ts';
-import { chunkOf, Layout, type MappedExtent, mapExtent } from './layout.ts';
+import { Layout, type MappedExtent, mapExtent } from './layout.ts';
 import type { Range } from './overlay.ts';
 
 /** The bytes of the extents, as views into their blocks. The blocks are read in parallel. */

@@ -1,6 +1,7 @@
 import { toHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
 import { CHUNK_SIZE_BYTES } from '../base/limits.ts';
+import { chunkOf } from '../core/namespace/extents.ts';
 import type { Extent } from '../gen/ringfs/v1/namespace.ts';
 import { VFS_LAYOUT_CHUNKS_MAX } from './limits.ts';
 
@@ -37,8 +38,6 @@ export function clipExtent(extent: MappedExtent, from: number, to: number): Mapp
     blockOffset: extent.blockOffset + start - extent.offset,
   };
 }
-
-export const chunkOf = (offset: number): number => Math.floor(offset / CHUNK_SIZE_BYTES);
 
 /**
  * The committed content of a file at one data version, as far as it is loaded. Commits of this

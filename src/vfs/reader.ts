@@ -1,10 +1,11 @@
 import { asFsError, FsError } from '../base/errno.ts';
+import { chunkOf } from '../core/namespace/extents.ts';
 import type { VfsContext } from './context.ts';
 import type { VfsCore } from './core.ts';
 import type { Piece } from './dirty-buffer.ts';
 import { fetchExtents, loadLayout } from './fetch.ts';
 import type { OpenFile } from './handle-table.ts';
-import { chunkOf, type MappedExtent } from './layout.ts';
+import type { MappedExtent } from './layout.ts';
 import { VFS_READ_ATTEMPTS_MAX } from './limits.ts';
 import type { Range } from './overlay.ts';
 

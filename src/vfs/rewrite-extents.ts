@@ -1,11 +1,12 @@
 import { concatBytes, fromHex } from '../base/bytes.ts';
 import type { Ino } from '../base/ids.ts';
+import { chunkOf } from '../core/namespace/extents.ts';
 import type { Chunk, Extent } from '../gen/ringfs/v1/namespace.ts';
 import { cutIntoBlocks } from './block-cutter.ts';
 import type { VfsCore } from './core.ts';
 import type { Piece } from './dirty-buffer.ts';
 import { fetchExtents } from './fetch.ts';
-import { chunkOf, clipExtent, mapExtent } from './layout.ts';
+import { clipExtent, mapExtent } from './layout.ts';
 import { VFS_INLINE_EXTENTS_MAX } from './limits.ts';
 import { blockExtent, inlineExtent, writeExtents } from './op.ts';
 

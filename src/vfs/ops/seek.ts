@@ -1,10 +1,11 @@
 import { FsError } from '../../base/errno.ts';
 import { CHUNK_SIZE_BYTES, CHUNKS_PER_REPLY_MAX } from '../../base/limits.ts';
+import { chunkOf } from '../../core/namespace/extents.ts';
 import type { VfsContext } from '../context.ts';
 import { loadLayout } from '../fetch.ts';
 import type { OpenFile } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
-import { chunkOf, type Layout } from '../layout.ts';
+import type { Layout } from '../layout.ts';
 import { VFS_READ_ATTEMPTS_MAX } from '../limits.ts';
 
 /** Offset of the first byte of a chunk. */
