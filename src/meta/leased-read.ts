@@ -62,17 +62,20 @@ export async function leasedRead<T extends LeasedReply>(
 
 /**
  * A linearizable read without a lease. Like `leasedRead`, it waits for the recalls of the commits
- * that it may reveal.
+ * that it may reveal. An error can reveal a commit too.
  */
 export async function plainRead<T>(
   ctx: SessionContext,
   inos: readonly number[],
   read: () => Promise<T>,
 ): Promise<T> {
-  const { reply } = await readUndelegated(ctx, inos, async () => ({ reply: await read(), attrs: [] }));
+  const { reply } = await readUndelegated(ctx, inos, async () => ({
+    reply: await outcomeOf(read()),
+    attrs: [],
+  }));
   await ctx.lead.leases.settled(inos, ctx.session.id);
   ctx.lead.check();
-  return reply;
+  return unwrap(reply);
 }
 
 /**
@@ -93,6 +96,9 @@ async function readUndelegated<T>(
   const { delegations } = lead;
   // `recallCreators` also waits until the delegations of former leaders are loaded.
   await recallCreators({ lead, session, replica }, inos);
+  if (delegations.mayAffect(session.id, delegations.ends)) {
+    await recallCovers({ lead, session, replica }, inos);
+  }
   for (;;) {
     onBegin?.();
     const mark = delegations.ends;
@@ -132,5 +138,38 @@ export async function recallCreators(
   const known = new Set((await findAttrs(replica.state, suspects)).map(({ ino }) => ino));
   const missing = suspects.filter((ino) => !known.has(ino));
   await delegations.recall(missing.flatMap((ino) => delegations.possibleParents(session.id, ino)));
+  lead.check();
+}
+
+/**
+ * A delegation also covers the directories that its holder has made below it. A path to them passes
+ * the delegated directory, but a file handle does not. So this recalls the delegations that may
+ * cover `inos` in this way. A cover begins only with its directory, so none can come back.
+ */
+async function recallCovers(
+  { lead, session, replica }: Pick<SessionContext, 'lead' | 'session' | 'replica'>,
+  inos: readonly number[],
+): Promise<void> {
+  const { delegations } = lead;
+  const covers: number[] = [];
+  for (const directory of new Set((await findAttrs(replica.state, inos)).map(coveringDirectory))) {
+    const passed = new Set([0]);
+    // Each directory on the way up to the delegated one has the same cover.
+    let roots = delegations.possibleCovers(session.id, directory);
+    for (let at = directory; roots.length > 0 && !passed.has(at); ) {
+      passed.add(at);
+      const [attr] = await findAttrs(replica.state, [at]);
+      // If the holder has removed a directory meanwhile, the way is not known.
+      if (attr === undefined || attr.nlink === 0) {
+        covers.push(...roots);
+        break;
+      }
+      at = attr.parent;
+      if (roots.includes(at)) covers.push(at);
+      const above = new Set(delegations.possibleCovers(session.id, at));
+      roots = roots.filter((root) => above.has(root));
+    }
+  }
+  await delegations.recall(covers);
   lead.check();
 }

@@ -5,6 +5,7 @@ import { type Random, seededRandom } from '../../src/base/random.ts';
 import { HeldDelegations } from '../../src/client/meta/held-delegations.ts';
 import type { MetaClient } from '../../src/client/meta/meta-client.ts';
 import type { Op } from '../../src/gen/ringfs/v1/namespace.ts';
+import { DelegationTable } from '../../src/meta/leader/delegation-table.ts';
 import { MetaCluster } from '../support/meta/meta-cluster.ts';
 import {
   append,
@@ -21,7 +22,8 @@ import {
 /**
  * One client builds and moves trees, mostly ahead of the cluster. Another one uses inodes that it
  * has found before, as a program with open files and directories does. It needs no path to them, so
- * it passes no delegated directory on the way. It must still see every change.
+ * it passes no delegated directory on the way. Now and then it gets the file handle of any inode.
+ * It must still see every change.
  */
 
 const STEPS = 120;
@@ -65,7 +67,8 @@ class Run {
       const found = this.#inodes.filter((inode) => this.#found.has(inode));
       if (dice < 76) await timers.resolve(this.#change(owner, this.#inodes, `n${step}`));
       else if (dice < 78) await timers.resolve(this.#change(visitor, found, `n${step}`));
-      else if (dice < 96) await timers.resolve(this.#visit(visitor, this.#pick(found)));
+      else if (dice < 93) await timers.resolve(this.#visit(visitor, this.#pick(found)));
+      else if (dice < 96) await timers.resolve(this.#visit(visitor, this.#pick(this.#inodes)));
       else await timers.advance(this.#random.below(8000));
     }
     for (const inode of this.#inodes) await timers.resolve(this.#check(owner, inode));
@@ -130,6 +133,7 @@ class Run {
   async #visit(visitor: MetaClient, inode: Inode): Promise<void> {
     this.#trace.push(`visit ${inode.ino}`);
     await this.#check(visitor, inode);
+    this.#found.add(inode);
     for (const child of this.#inodes.filter(({ parent }) => parent === inode).slice(-1)) {
       const attr = await visitor.lookup(inode.ino, bytes(child.name));
       assert.deepEqual([attr?.ino, attr?.size], [child.ino, child.size], this.#trace.join('\n'));
@@ -150,5 +154,10 @@ it('a client with open inodes sees all changes of one that moves trees ahead of 
 
 it('finds a planted mistake: a new directory keeps its cover when it moves away', async (t) => {
   t.mock.method(HeldDelegations.prototype, 'hasCover', () => false);
+  await assert.rejects(search(), { name: 'AssertionError', message: /^seed / });
+});
+
+it('finds a planted mistake: a file handle leads past the cover of a new directory', async (t) => {
+  t.mock.method(DelegationTable.prototype, 'possibleCovers', () => []);
   await assert.rejects(search(), { name: 'AssertionError', message: /^seed / });
 });

@@ -101,6 +101,10 @@ export class DelegationTable {
    * Reserved inode numbers by session. An inode that the cluster does not have yet may have one.
    */
   readonly #reserved = new LruMap<number, readonly InoRange[]>();
+  /** The lowest number that the next new inode of each session can have. */
+  readonly #nextInos = new LruMap<number, number>();
+  /** That number at the grant of each delegation. Unknown for the grants of former leaders. */
+  readonly #firstInos = new Map<number, number>();
   /** Recalls under way, by directory. */
   readonly #recalls = new Map<number, PendingRecall>();
   /** Directories that were recalled lately, and are not delegated again before a pause is over. */
@@ -191,6 +195,23 @@ export class DelegationTable {
     return out;
   }
 
+  /**
+   * Delegations of other sessions under which `directory` may have been made, as far as its number
+   * tells. Such a delegation covers it too.
+   */
+  possibleCovers(session: number, directory: number): number[] {
+    const out: number[] = [];
+    for (const [root, holder] of this.#holders) {
+      if (holder === session || directory < (this.#firstInos.get(root) ?? 0)) continue;
+      const ranges = this.#reserved.peek(holder) ?? [];
+      // Numbers before the first range may have been reserved too.
+      if (ranges.some(({ next, end }, at) => (at === 0 || next <= directory) && directory < end)) {
+        out.push(root);
+      }
+    }
+    return out;
+  }
+
   /** Whether a delegation of one of `directories` may have ended since `ends` was `mark`. */
   endedSince(mark: number, directories: Iterable<number>): boolean {
     if (this.#ends === mark) return false;
@@ -250,6 +271,7 @@ export class DelegationTable {
 
   /** A batch of the session has made the inode `ino`. Reserves more numbers if few are left. */
   made(session: number, ino: number): void {
+    remember(this.#nextInos, session, ino + 1);
     const last = this.#reserved.peek(session)?.at(-1);
     if (last !== undefined && last.end - ino <= RESERVED_INOS_MIN) void this.#proposeAll(session, []);
   }
@@ -345,8 +367,14 @@ export class DelegationTable {
    * cover.
    */
   granted({ session, delegations, inos }: Granted): void {
-    for (const { ino } of delegations) this.#hold(ino, session);
     if (inos !== undefined) this.#reserve(session, inos);
+    // Before `load` is done, the session may have lower numbers than the known ones.
+    const firstReserved = this.#isLoaded ? this.#reserved.peek(session)?.[0]?.next : undefined;
+    const firstIno = this.#nextInos.peek(session) ?? firstReserved ?? 0;
+    for (const { ino } of delegations) {
+      this.#hold(ino, session);
+      this.#firstInos.set(ino, firstIno);
+    }
     const mark = this.#ends;
     const tell = (): void => {
       if (this.#closed) return;
@@ -401,6 +429,7 @@ export class DelegationTable {
     const session = this.#holders.get(directory);
     if (session === undefined) return false;
     this.#holders.delete(directory);
+    this.#firstInos.delete(directory);
     const left = (this.#held.get(session) ?? 0) - 1;
     if (left > 0) this.#held.set(session, left);
     else this.#held.delete(session);
@@ -408,7 +437,7 @@ export class DelegationTable {
   }
 
   #reserve(session: number, range: InoRange): void {
-    const ranges = [...(this.#reserved.peek(session) ?? []), range];
+    const ranges = [...(this.#reserved.peek(session) ?? []), range].sort((a, b) => a.next - b.next);
     remember(this.#reserved, session, ranges.slice(-RESERVED_INO_RANGES_MAX));
   }
 
