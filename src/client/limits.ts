@@ -40,6 +40,8 @@ export const CACHED_DENTRIES_MAX = 200_000;
 export const CACHED_DIRECTORIES_MAX = 20_000;
 /** Cached extents of all files, at about 200 bytes each. */
 export const CACHED_EXTENTS_MAX = 400_000;
+/** Memory for the extended attributes of all inodes. */
+export const CACHED_XATTR_BYTES_MAX = 32 * MIB;
 /** Inodes whose last recall is remembered, so that no reply from before it is cached. */
 export const CACHED_RECALLS_MAX = 10_000;
 /**
@@ -106,6 +108,8 @@ export const DELEGATIONS_HELD_MAX = (DELEGATIONS_PER_SESSION_MAX * 7) / 8;
 export const DELEGATIONS_GIVEN_BACK = DELEGATIONS_PER_SESSION_MAX / 8;
 /** Directories that a client remembers because a new directory has moved out of them. */
 export const STAGING_DIRECTORIES_MAX = 16;
+/** It forgets such a directory this long after the last move. */
+export const STAGING_MS = 10_000;
 /** If so many files move into a created directory, the cluster decides about all its files. */
 export const MOVED_IN_FILES_MAX = 4096;
 /** Encoded changes in one batch: half of COMMAND_BYTES_MAX, since the size is estimated. */

@@ -29,7 +29,8 @@ export class Xattrs {
     const ino = await this.#ino(path, signal);
     const ctx = { caller: this.#caller, signal };
     try {
-      return await this.#tree.files.getxattr(ctx, ino, encoder.encode(name));
+      // A copy, because the caller may change it.
+      return new Uint8Array(await this.#tree.files.getxattr(ctx, ino, encoder.encode(name)));
     } catch (thrown) {
       if (thrown instanceof FsError && thrown.code === 'ENODATA') return undefined;
       return failedAt(path, signal)(thrown);

@@ -86,7 +86,7 @@ export interface MetaService {
   ): Promise<{ chunks: readonly Chunk[]; attr: Attr }>;
   /** Index of the first existing chunk row from `first` on, or undefined. Throws ESTALE. */
   nextChunk(ino: Ino, first: number, signal?: AbortSignal): Promise<number | undefined>;
-  /** Throws ENODATA. */
+  /** The value is shared with the cache: do not change it. Throws ENODATA. */
   getxattr(ino: Ino, name: Uint8Array, signal?: AbortSignal): Promise<Uint8Array>;
   /**
    * One attribute of up to READDIR_ENTRIES_MAX inodes, in their order. Empty if it is absent, or

@@ -10,7 +10,14 @@ import {
 } from '../../core/namespace/keys.ts';
 import { type RowCodec, RowNotLoaded, type Rows } from '../../core/namespace/types.ts';
 import type { Attr, Chunk, Dentry } from '../../gen/ringfs/v1/namespace.ts';
-import type { BitmapRow, LockRow, SessionGrantsRow } from '../../gen/ringfs/v1/rows.ts';
+import type {
+  BitmapRow,
+  LockRow,
+  SessionGrantsRow,
+  XattrNamesRow,
+  XattrRow,
+} from '../../gen/ringfs/v1/rows.ts';
+import type { XattrChange, Xattrs } from './xattr-cache.ts';
 
 /**
  * The cached part of the tree. Undefined: not known. Null: there is no such row. Nothing is known
@@ -23,6 +30,7 @@ export interface KnownTree {
   chunk?(ino: number, index: number): Chunk | null | undefined;
   /** Indexes of all chunks of a file. Undefined if not all are known. */
   chunks?(ino: number): readonly number[] | undefined;
+  xattrs?(ino: number): Xattrs | undefined;
   locks?(ino: number): LockRow | undefined;
   /** Inode numbers that the session has reserved. */
   readonly grants?: SessionGrantsRow;
@@ -41,6 +49,7 @@ export interface RowChanges {
     readonly index: number;
     readonly chunk: Chunk | undefined;
   }[];
+  readonly xattrs: readonly (XattrChange & { readonly ino: number })[];
   /** Undefined: no lock is left. */
   readonly locks: readonly (LockRow | undefined)[];
   readonly grants: SessionGrantsRow | undefined;
@@ -121,24 +130,44 @@ export class CachedRows implements Rows {
     const attrs: Attr[] = [];
     const entries: RowChanges['entries'][number][] = [];
     const chunks: RowChanges['chunks'][number][] = [];
+    const xattrs: RowChanges['xattrs'][number][] = [];
     const locks: (LockRow | undefined)[] = [];
     let grants: SessionGrantsRow | undefined;
     for (const write of this.#writes) {
       const { id, key, row } = write;
       if (this.#lastWrite(id) !== write) continue;
-      const table = key[0];
-      if (table === TABLE.lock) locks.push(row as LockRow | undefined);
-      if (table === TABLE.inode && row !== undefined) attrs.push(row as Attr);
-      if (table === TABLE.sessionGrants) grants = row as SessionGrantsRow;
-      if (table !== TABLE.dentry && table !== TABLE.chunk) continue;
-      const ino = numberOfKey(key);
-      if (table === TABLE.dentry) {
-        entries.push({ parent: ino, name: nameOfKey(key), entry: row as Dentry | undefined });
-      } else {
-        chunks.push({ ino, index: chunkIndexOfKey(key), chunk: row as Chunk | undefined });
+      switch (key[0]) {
+        case TABLE.inode:
+          if (row !== undefined) attrs.push(row as Attr);
+          break;
+        case TABLE.dentry:
+          entries.push({ parent: numberOfKey(key), name: nameOfKey(key), entry: row as Dentry | undefined });
+          break;
+        case TABLE.chunk:
+          chunks.push({
+            ino: numberOfKey(key),
+            index: chunkIndexOfKey(key),
+            chunk: row as Chunk | undefined,
+          });
+          break;
+        case TABLE.xattr:
+          xattrs.push({
+            ino: numberOfKey(key),
+            name: nameOfKey(key),
+            value: (row as XattrRow | undefined)?.value,
+          });
+          break;
+        case TABLE.lock:
+          locks.push(row as LockRow | undefined);
+          break;
+        case TABLE.sessionGrants:
+          grants = row as SessionGrantsRow;
+          break;
+        default:
+          break;
       }
     }
-    return { attrs, entries, chunks, locks, grants };
+    return { attrs, entries, chunks, xattrs, locks, grants };
   }
 
   #lastWrite(id: RowId): Write | undefined {
@@ -161,7 +190,8 @@ export class CachedRows implements Rows {
       case TABLE.chunkPages:
         return this.#pages(key);
       case TABLE.xattrNames:
-        return tree.attr(numberOfKey(key))?.hasXattrs === false ? null : undefined;
+      case TABLE.xattr:
+        return this.#xattrRow(key);
       case TABLE.sessionGrants:
         return tree.grants;
       case TABLE.lock:
@@ -177,6 +207,13 @@ export class CachedRows implements Rows {
       default:
         return undefined;
     }
+  }
+
+  #xattrRow(key: Uint8Array): XattrNamesRow | XattrRow | null | undefined {
+    const xattrs = this.#tree.xattrs?.(numberOfKey(key));
+    if (key[0] === TABLE.xattrNames) return xattrs && { names: xattrs.names, version: 0 };
+    const value = xattrs?.value(nameOfKey(key));
+    return value && { value, version: 0 };
   }
 
   /** Builds the bitmaps of core/namespace/chunk-index.ts from the indexes of the chunks. */

@@ -6,6 +6,7 @@ import type {
   DirEntry,
   GetAttrReply,
   GetChunksReply,
+  ListXattrReply,
   LookupReply,
   ReadDirReply,
   RecalledInode,
@@ -16,6 +17,7 @@ import type { RowChanges } from './cached-rows.ts';
 import { ChunkCache } from './chunk-cache.ts';
 import { changedBy, commitEffects, entriesIn } from './commit-effects.ts';
 import { type CachedEntry, DirectoryCache, type EntryChange } from './directory-cache.ts';
+import { XattrCache, Xattrs } from './xattr-cache.ts';
 
 /**
  * The state of the cache when a request was sent. It decides whether the reply may be cached when
@@ -47,7 +49,7 @@ export interface MetaCacheOptions {
 }
 
 /**
- * Attributes, directory entries and layouts that the leader leases to this client. While the lease
+ * The inodes, directory entries and layouts that the leader leases to this client. While the lease
  * holds, an answer from this cache equals the answer of the leader. These rules ensure it:
  *
  * - When the lease ends, everything is dropped that another client can change without a recall.
@@ -61,6 +63,7 @@ export class MetaCache {
   #attrs: LruMap<number, Attr>;
   #directories: DirectoryCache;
   #chunks: ChunkCache;
+  #xattrs = new XattrCache();
   /** The value of `#recalls` at the last recall of each inode. Oldest first. */
   readonly #recalledAt = new LruMap<number, number>();
   /** Recalls up to this count may be missing from `#recalledAt`. */
@@ -112,6 +115,7 @@ export class MetaCache {
     [moved.#attrs, this.#attrs] = [this.#attrs, moved.#attrs];
     [moved.#directories, this.#directories] = [this.#directories, moved.#directories];
     [moved.#chunks, this.#chunks] = [this.#chunks, moved.#chunks];
+    [moved.#xattrs, this.#xattrs] = [this.#xattrs, moved.#xattrs];
     this.#epoch++;
     return moved;
   }
@@ -136,6 +140,7 @@ export class MetaCache {
     this.#attrs.retain(kept);
     this.#directories.retain(kept);
     this.#chunks.retain(kept);
+    this.#xattrs.retain(kept);
     this.#recalledAt.clear();
     this.#outlived = kept;
   }
@@ -154,6 +159,7 @@ export class MetaCache {
     this.#attrs.delete(ino);
     this.#directories.drop(ino);
     this.#chunks.drop(ino);
+    this.#xattrs.drop(ino);
   }
 
   recall(inodes: readonly RecalledInode[]): void {
@@ -272,6 +278,11 @@ export class MetaCache {
     return chunks === undefined ? undefined : { chunks, attr };
   }
 
+  xattrs(ino: number): Xattrs | undefined {
+    const attr = this.attr(ino);
+    return attr && this.#xattrs.get(attr);
+  }
+
   // Keeping replies -------------------------------------------------------------------------------
 
   putAttr(token: CacheToken, reply: GetAttrReply): void {
@@ -300,6 +311,12 @@ export class MetaCache {
     for (const { attr, chunk } of reply.nextFiles) {
       this.#putChunks(token, attr, 0, 1, chunk === undefined ? [] : [chunk]);
     }
+  }
+
+  putXattrs(token: CacheToken, reply: ListXattrReply): void {
+    if (!reply.leased || reply.attr === undefined || !this.#accepts(token, reply.attr.ino)) return;
+    this.#putNewer(reply.attr);
+    this.#xattrs.put(reply.attr, Xattrs.of(reply));
   }
 
   #putChunks(
@@ -336,7 +353,13 @@ export class MetaCache {
   // Changes ahead of the cluster ------------------------------------------------------------------
 
   /** Applies a change that this client has answered before the cluster has it. */
-  advance({ touched }: CommitOk, { attrs, entries, chunks }: RowChanges): void {
+  advance({ touched }: CommitOk, { attrs, entries, chunks, xattrs }: RowChanges): void {
+    // This comes first, because new attributes may displace the old ones of another inode.
+    for (const attr of attrs) {
+      if (!attr.hasXattrs) continue;
+      const changed = xattrs.filter(({ ino }) => ino === attr.ino);
+      this.#xattrs.advance(this.#attrs.peek(attr.ino), attr, changed);
+    }
     for (const attr of attrs) {
       this.#attrs.set(attr.ino, attr);
       const from = touched.find((inode) => inode.attr?.ino === attr.ino)?.previousDataVersion ?? 0;

@@ -361,6 +361,8 @@ export class MetaClient implements MetaService {
     const alone = (options.preconditions ?? []).length === 0;
     const chunk = alone ? ahead.neededChunk(ops, options) : undefined;
     if (chunk !== undefined) await this.getChunks(chunk.ino, chunk.index, 1, options.signal);
+    const withXattrs = alone ? ahead.neededXattrs(ops) : undefined;
+    if (withXattrs !== undefined) await this.listxattr(withXattrs, options.signal);
     while (ahead.log.full) await race(ahead.log.progress());
     const lock = requestedLock(ops);
     const preparing = lock && ahead.locks.prepare(lock);

@@ -13,6 +13,7 @@ import { ListingChoice } from './listing-choice.ts';
 import type { DirectoryPage, Layout, MetaCache } from './meta-cache.ts';
 import type { MetaAnswer, MetaQuestion, MetaRequests } from './meta-requests.ts';
 import type { WorkAhead } from './work-ahead.ts';
+import { Xattrs } from './xattr-cache.ts';
 
 export interface MetaReadsComponents {
   readonly cache: MetaCache;
@@ -165,8 +166,9 @@ export class MetaReads {
   }
 
   async getxattr(ino: Ino, name: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
-    // The kernel asks for security.capability before every write.
-    if (this.#c.cache.attr(ino)?.hasXattrs === false) throw new FsError('ENODATA');
+    const known = (await this.#xattrs(ino, signal)).value(name);
+    if (known === null) throw new FsError('ENODATA');
+    if (known !== undefined) return known;
     const deadline = this.#c.deadline('getxattr', signal);
     const reply = await this.#ask(ino, 'getXattr', { ino, name }, deadline);
     return reply.value.value;
@@ -184,10 +186,22 @@ export class MetaReads {
   }
 
   async listxattr(ino: Ino, signal?: AbortSignal): Promise<readonly Uint8Array[]> {
-    if (this.#c.cache.attr(ino)?.hasXattrs === false) return [];
-    const deadline = this.#c.deadline('listxattr', signal);
-    const reply = await this.#ask(ino, 'listXattr', { ino }, deadline);
-    return reply.value.names;
+    return (await this.#xattrs(ino, signal)).names;
+  }
+
+  async #xattrs(ino: Ino, signal: AbortSignal | undefined): Promise<Xattrs> {
+    const known = this.#count(this.#c.cache.xattrs(ino));
+    if (known !== undefined) return known;
+    return await this.#shared(
+      `x${ino}`,
+      () => this.#c.cache.xattrs(ino),
+      async (deadline) => {
+        const { value, token } = await this.#ask(ino, 'listXattr', { ino }, deadline);
+        this.#c.cache.putXattrs(token, value);
+        return Xattrs.of(value);
+      },
+      this.#c.deadline('listxattr', signal),
+    );
   }
 
   async statfs(signal?: AbortSignal): Promise<StatFsReply> {

@@ -11,7 +11,12 @@ import type { Attr, CommitOk, Delegation, Dentry, Op } from '../../gen/ringfs/v1
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { CommitOptions } from '../../ports/meta-service.ts';
-import { DELEGATIONS_GIVEN_BACK, DELEGATIONS_HELD_MAX, STAGING_DIRECTORIES_MAX } from '../limits.ts';
+import {
+  DELEGATIONS_GIVEN_BACK,
+  DELEGATIONS_HELD_MAX,
+  STAGING_DIRECTORIES_MAX,
+  STAGING_MS,
+} from '../limits.ts';
 import { CachedRows } from './cached-rows.ts';
 import { ChangeLog, type ChangeLogHooks } from './change-log.ts';
 import type { CachedEntry } from './directory-cache.ts';
@@ -42,6 +47,7 @@ export class WorkAhead {
   readonly log: ChangeLog;
   readonly locks: LocksAhead;
   readonly #cache: MetaCache;
+  readonly #timers: Timers;
   readonly #hooks: WorkAheadHooks;
   recalls = 0;
   /** The session has had an earlier connection. */
@@ -54,14 +60,16 @@ export class WorkAhead {
   /**
    * Directories whose delegation ended because a directory moved out of them. Installers do this
    * for each package. A commit for each mkdir(2) is faster than the wait for the kernel's names.
+   * The value is the time at which the directory stops counting as one.
    */
-  readonly #staging = new LruMap<number, true>(STAGING_DIRECTORIES_MAX);
+  readonly #staging = new LruMap<number, number>(STAGING_DIRECTORIES_MAX);
 
   constructor(
     components: { readonly timers: Timers; readonly logger: Logger; readonly cache: MetaCache },
     hooks: WorkAheadHooks,
   ) {
     this.#cache = components.cache;
+    this.#timers = components.timers;
     this.#hooks = hooks;
     this.log = new ChangeLog(components, hooks);
     const { delegations, log } = this;
@@ -85,6 +93,7 @@ export class WorkAhead {
       entry: (parent, name) => dentryOf(this.#cache.entry(parent, name)),
       chunk: (ino, index) => this.#cache.chunk(ino, index),
       chunks: (ino) => this.#cache.chunkIndexes(ino),
+      xattrs: (ino) => this.#cache.xattrs(ino),
       grants: delegations.grants,
     });
     const numbered = this.#numbered(ops);
@@ -134,13 +143,23 @@ export class WorkAhead {
     return { ino: ino as Ino, index };
   }
 
+  /** Like `neededChunk`: the delegated inode whose extended attributes are missing in the cache. */
+  neededXattrs([op]: readonly Op[]): Ino | undefined {
+    const read = op && readsXattrsOf(op);
+    if (read === undefined || this.#ownAttr(read.ino)?.[read.flag] !== true) return undefined;
+    return this.#cache.xattrs(read.ino) === undefined ? (read.ino as Ino) : undefined;
+  }
+
   /** Must be called for each commit that took effect, here or in the cluster. */
   applied(ops: readonly Op[], { touched }: CommitOk): void {
-    if (!ops.some(({ body }) => body?.$case === 'rename' && body.value.parent !== body.value.newParent)) {
-      return;
-    }
-    for (const { attr } of touched) {
-      if (attr !== undefined && !isDirectory(attr)) this.delegations.moved(attr);
+    for (const { body } of ops) {
+      if (body?.$case !== 'rename' || body.value.parent === body.value.newParent) continue;
+      const { parent, newParent } = body.value;
+      for (const { attr } of touched) {
+        if (attr === undefined || attr.ino === parent || attr.ino === newParent) continue;
+        if (!isDirectory(attr)) this.delegations.moved(attr);
+        else if (this.#isStaging(parent)) this.#stage(parent);
+      }
     }
   }
 
@@ -175,8 +194,8 @@ export class WorkAhead {
     for (const op of ops) {
       if (op.body?.$case !== 'rename' || !this.#leavesDelegation(op)) continue;
       const { parent, newParent } = op.body.value;
+      this.#stage(parent);
       directories.push(...this.delegations.rootsOf(parent), ...this.delegations.rootsOf(newParent));
-      this.#staging.set(parent, true);
     }
     if (directories.length > 0) await this.#giveBack(directories);
     this.locks.asking(ops);
@@ -296,7 +315,15 @@ export class WorkAhead {
 
   /** Whether the operation makes a directory that will probably move away. It gets no cover. */
   #isStaged({ body }: Op): boolean {
-    return body?.$case === 'makeNode' && isDirectory(body.value) && this.#staging.has(body.value.parent);
+    return body?.$case === 'makeNode' && isDirectory(body.value) && this.#isStaging(body.value.parent);
+  }
+
+  #stage(directory: number): void {
+    this.#staging.set(directory, this.#timers.nowMs() + STAGING_MS);
+  }
+
+  #isStaging(directory: number): boolean {
+    return this.#timers.nowMs() < (this.#staging.peek(directory) ?? 0);
   }
 }
 
@@ -318,6 +345,16 @@ function ownBytes(op: Op): Op {
 function changesContentOf({ body }: Op): number | undefined {
   if (body?.$case === 'writeExtents' || body?.$case === 'appendExtents') return body.value.ino;
   return body?.$case === 'setAttr' && body.value.size !== undefined ? body.value.ino : undefined;
+}
+
+/** The operation reads extended attributes of this inode, if the inode has this flag. */
+function readsXattrsOf({ body }: Op): { readonly ino: number; readonly flag: keyof Attr } | undefined {
+  if (body?.$case === 'makeNode') return { ino: body.value.parent, flag: 'hasDefaultAcl' };
+  if (body?.$case === 'setXattr' || body?.$case === 'removeXattr') {
+    return { ino: body.value.ino, flag: 'hasXattrs' };
+  }
+  const isChmod = body?.$case === 'setAttr' && body.value.mode !== undefined;
+  return isChmod ? { ino: body.value.ino, flag: 'hasAccessAcl' } : undefined;
 }
 
 function dentryOf(entry: CachedEntry | null | undefined): Dentry | null | undefined {

@@ -233,11 +233,26 @@ export async function getxattrs(
   });
 }
 
-/** In byte order. Throws ESTALE. */
-export async function listxattr(source: RowSource, ino: number): Promise<Uint8Array[]> {
+/** The values come with the names if an inode has no more attributes, and no more bytes in them. */
+const LISTED_XATTRS_MAX = 32;
+const LISTED_XATTR_BYTES_MAX = 8192;
+
+/** The names in byte order, with all their values or with none. Throws ESTALE. */
+export async function listxattr(
+  source: RowSource,
+  ino: number,
+): Promise<{ attr: Attr; names: Uint8Array[]; values: Uint8Array[] }> {
   const [inode, row] = await source.getMany([inodeKey(ino), xattrNamesKey(ino)]);
   if (inode === undefined) throw new FsError('ESTALE', 'no such inode');
-  return row === undefined ? [] : XATTR_NAMES.decode(row).names;
+  const attr = ATTR.decode(inode);
+  const names = row === undefined ? [] : XATTR_NAMES.decode(row).names;
+  if (names.length > LISTED_XATTRS_MAX) return { attr, names, values: [] };
+  const rows = await source.getMany(names.map((name) => xattrKey(ino, name)));
+  // An attribute may have been removed since the names were read.
+  const values = rows.flatMap((found) => (found === undefined ? [] : [XATTR.decode(found).value]));
+  const bytes = values.reduce((sum, value) => sum + value.length, 0);
+  const isComplete = values.length === names.length && bytes <= LISTED_XATTR_BYTES_MAX;
+  return { attr, names, values: isComplete ? values : [] };
 }
 
 /** Number of inodes and of allocated bytes in the whole tree, for statfs. */

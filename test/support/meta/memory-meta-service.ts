@@ -269,7 +269,7 @@ export class MemoryMetaService implements MetaService {
 
   async listxattr(ino: Ino, signal?: AbortSignal): Promise<readonly Uint8Array[]> {
     await this.#beforeRead('listxattr', signal);
-    return read.listxattr(this.#shared.machine.store, ino);
+    return (await read.listxattr(this.#shared.machine.store, ino)).names;
   }
 
   async statfs(signal?: AbortSignal): Promise<StatFsReply> {

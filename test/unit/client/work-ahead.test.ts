@@ -3,14 +3,16 @@ import { test } from 'node:test';
 import { FsError } from '../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { CHANGES_PER_BATCH_MAX, CHUNK_SIZE_BYTES } from '../../../src/base/limits.ts';
-import { BATCHES_IN_FLIGHT_MAX } from '../../../src/client/limits.ts';
+import { BATCHES_IN_FLIGHT_MAX, STAGING_MS } from '../../../src/client/limits.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { isPacked } from '../../../src/core/namespace/extents.ts';
 import { RELATIVE_INO_MAX, RESERVED_INOS } from '../../../src/core/namespace/limits.ts';
+import { formatAcl } from '../../../src/core/namespace/posix-acl.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { withoutPacks } from '../../../src/meta/packed-content.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
+import { acl } from '../../support/namespace/acls.ts';
 import { collectGarbage } from '../../support/namespace/collect-garbage.ts';
 import {
   append,
@@ -352,7 +354,47 @@ test('directories that are built in one place and moved to another end delegatio
     await inoOf(cluster, client, mkfile(await inoOf(cluster, client, mkdir(ROOT_INO, 'new')), 'file'));
     await cluster.timers.resolve(client.lookup(target, bytes(`d${i}`)));
     await inoOf(cluster, client, rename(ROOT_INO, 'new', target, `d${i}`));
-    await cluster.timers.advance(10);
+    await cluster.timers.advance(STAGING_MS / 4);
   }
   assert.equal(ends, 1);
+  await cluster.timers.advance(STAGING_MS);
+  const { changesAhead } = client.stats();
+  await inoOf(cluster, client, mkdir(ROOT_INO, 'stays'));
+  assert.equal(client.stats().changesAhead, changesAhead + 1);
+});
+
+test('a client stays ahead below a directory with a default access list, after one read', async () => {
+  const cluster = new MetaCluster();
+  const list = formatAcl(acl('u::rwx,u:7:rwx,g::r-x,m::rwx,o::---'));
+  await inoOf(cluster, await cluster.leased('b'), setXattr(ROOT_INO, 'system.posix_acl_default', list));
+  const { client } = await ahead(cluster);
+  const counts = ['commit', 'listXattr', 'getXattr'].map((kind) => cluster.count(kind));
+  for (let i = 0; i < 10; i++) {
+    const file = await inoOf(
+      cluster,
+      client,
+      mkfile(await inoOf(cluster, client, mkdir(ROOT_INO, `d${i}`)), 'f'),
+    );
+    await inoOf(cluster, client, setAttr(file, { mode: 0o600 }));
+    await inoOf(cluster, client, setXattr(file, 'user.a', bytes('1')));
+    await cluster.timers.resolve(client.getxattr(file, bytes('system.posix_acl_access')));
+  }
+  assert.deepEqual(
+    counts.map((count) => count()),
+    [0, 1, 0],
+  );
+});
+
+test('a reader in a new directory recalls the delegation above it only while that covers it', async () => {
+  const { cluster, client } = await ahead();
+  const other = await cluster.leased('b');
+  const inner = await inoOf(cluster, client, mkdir(await inoOf(cluster, client, mkdir(ROOT_INO, 'd')), 'e'));
+  await cluster.timers.resolve(client.durable());
+  const file = await inoOf(cluster, client, mkfile(inner, 'f'));
+  assert.equal((await cluster.timers.resolve(other.lookup(inner, bytes('f'))))?.ino, file);
+  await cluster.timers.advance(2000);
+  await inoOf(cluster, client, mkfile(ROOT_INO, 'again'));
+  await cluster.timers.until(() => client.stats().delegations === 1, 1000, 'a new delegation');
+  await cluster.timers.resolve(other.getChunks(file, 0, 1));
+  assert.equal(client.stats().delegationsRecalled, 1);
 });

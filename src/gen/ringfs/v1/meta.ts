@@ -316,6 +316,10 @@ export interface ListXattrRequest {
 
 export interface ListXattrReply {
   names: Uint8Array[];
+  /** one for each name, or none if they are too many or too long */
+  values: Uint8Array[];
+  attr: Attr | undefined;
+  leased: boolean;
 }
 
 export interface StatFsRequest {
@@ -2813,13 +2817,22 @@ export const ListXattrRequest: MessageFns<ListXattrRequest> = {
 };
 
 function createBaseListXattrReply(): ListXattrReply {
-  return { names: [] };
+  return { names: [], values: [], attr: undefined, leased: false };
 }
 
 export const ListXattrReply: MessageFns<ListXattrReply> = {
   encode(message: ListXattrReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.names) {
       writer.uint32(10).bytes(v!);
+    }
+    for (const v of message.values) {
+      writer.uint32(18).bytes(v!);
+    }
+    if (message.attr !== undefined) {
+      Attr.encode(message.attr, writer.uint32(26).fork()).join();
+    }
+    if (message.leased !== false) {
+      writer.uint32(32).bool(message.leased);
     }
     return writer;
   },
@@ -2843,6 +2856,30 @@ export const ListXattrReply: MessageFns<ListXattrReply> = {
             }
 
             message.names.push(reader.bytes());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.values.push(reader.bytes());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.attr = Attr.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.leased = reader.bool();
             continue;
           }
         }

@@ -50,7 +50,7 @@ test('an access list sets the mode, chmod changes the list, and removing the lis
   assert.equal(fs.attr(f).mode, REG | 0o4660);
   assert.equal(fs.attr(f).ctimeSec, 2000);
   assert.deepEqual(flags(fs, f), [true, true, false]);
-  assert.deepEqual((await listxattr(fs.machine.store, f)).map(text), [ACCESS]);
+  assert.deepEqual((await listxattr(fs.machine.store, f)).names.map(text), [ACCESS]);
   fs.ok(setAttr(f, { mode: 0o751 }));
   assert.equal(fs.attr(f).mode, REG | 0o751);
   assert.deepEqual(await aclOf(fs, f, ACCESS), acl('u::rwx,u:7:rw-,g::r--,m::r-x,o::--x'));

@@ -26,7 +26,7 @@ test('attributes are set, replaced, listed in order and removed', async () => {
     setXattr(f, 'user.a', bytes('2')),
     setXattr(f, 'user.c', bytes('')),
   );
-  assert.deepEqual((await listxattr(store, f)).map(text), ['user.a', 'user.b', 'user.c']);
+  assert.deepEqual((await listxattr(store, f)).names.map(text), ['user.a', 'user.b', 'user.c']);
   assert.deepEqual([fs.attr(f).hasXattrs, fs.attr(f).ctimeSec, fs.attr(f).mtimeSec], [true, 2000, 1000]);
   fs.ok(setXattr(f, 'user.b', bytes('new'), REPLACE));
   assert.equal(text(await getxattr(store, f, bytes('user.b'))), 'new');
@@ -35,9 +35,9 @@ test('attributes are set, replaced, listed in order and removed', async () => {
   assert.deepEqual(listed.map(text), ['', 'new']);
   fs.ok(removeXattr(f, 'user.b'), removeXattr(f, 'user.a'));
   await assert.rejects(getxattr(store, f, bytes('user.b')), { code: 'ENODATA' });
-  assert.deepEqual((await listxattr(store, f)).map(text), ['user.c']);
+  assert.deepEqual((await listxattr(store, f)).names.map(text), ['user.c']);
   fs.ok(removeXattr(f, 'user.c'));
-  assert.deepEqual([await listxattr(store, f), fs.attr(f).hasXattrs], [[], false]);
+  assert.deepEqual([(await listxattr(store, f)).names, fs.attr(f).hasXattrs], [[], false]);
   await assert.rejects(listxattr(store, 99), { code: 'ESTALE' });
   await assert.rejects(getxattr(store, 99, bytes('x')), { code: 'ESTALE' });
 });
