@@ -137,6 +137,9 @@ export class BlockGet {
   /**
    * Living nodes come before dead ones, then nodes on this machine, then idle nodes before busy
    * ones. The hash of the block orders the rest, which spreads the load.
+   *
+   * Nodes on this machine keep one order. The kernel reads ahead in their files, which is in vain
+   * if the next block is read from another node.
    */
   #ordered(addresses: readonly string[], key: Uint8Array): readonly string[] {
     const turn = (key[0] ?? 0) + (key[1] ?? 0) * 256;
@@ -147,7 +150,11 @@ export class BlockGet {
       busy: this.#c.pool.outstanding(address),
       turn: (i + turn) % addresses.length,
     }));
-    ranked.sort((a, b) => a.down - b.down || a.far - b.far || a.busy - b.busy || a.turn - b.turn);
+    ranked.sort((a, b) => {
+      if (a.down !== b.down || a.far !== b.far) return a.down - b.down || a.far - b.far;
+      if (a.far === 0) return a.address < b.address ? -1 : 1;
+      return a.busy - b.busy || a.turn - b.turn;
+    });
     return ranked.map((r) => r.address);
   }
 

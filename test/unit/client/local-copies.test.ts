@@ -23,6 +23,7 @@ class Rig {
   readonly #asked: string[] = [];
   opened = 0;
   closed = 0;
+  here = [HERE];
 
   constructor() {
     const { timers, network, nodes } = this.cluster;
@@ -35,9 +36,9 @@ class Rig {
         nodes: async () => NAMES.map((name) => `${name}:1`),
         seenIndex: () => 5,
         openStoreFiles: async ({ directory }) => {
-          if (directory !== HERE) return undefined;
+          if (!this.here.includes(directory)) return undefined;
           this.opened++;
-          const reader = nodes.get(HERE)!.store.reader();
+          const reader = nodes.get(directory)!.store.reader();
           const close = async (): Promise<void> => {
             this.closed++;
           };
@@ -102,6 +103,20 @@ class Rig {
 describe('copies in the files of a node on the same machine', () => {
   const plain = testBlock(1, BLOCK_SIZE_BYTES_MAX);
   const compressed = compressibleBlock(2, 5 * BLOCK_LEAF_BYTES);
+
+  it('are read at one node if there are several, so that the kernel reads ahead in its files', async () => {
+    const blocks = Array.from({ length: 40 }, (_, seed) => testBlock(seed));
+    const rig = await Rig.make(...blocks);
+    rig.here = NAMES;
+    // Concurrent reads reach all nodes.
+    await rig.cluster.timers.resolve(Promise.all(blocks.slice(0, 20).map(({ id }) => rig.client.get(id))));
+    await rig.read(blocks[20]!);
+    assert.equal(rig.opened, NAMES.length);
+    rig.asked();
+    for (const block of blocks.slice(21)) await rig.read(block);
+    assert.deepEqual(new Set(rig.asked()), new Set(['place a']));
+    await rig.close();
+  });
 
   it('are read there, after the node has told once where they are', async () => {
     const rig = await Rig.make(plain, compressed);
