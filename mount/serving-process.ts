@@ -26,11 +26,15 @@ export interface ServedFileSystem {
 export interface ServedCache {
   /** host:port of meta servers. */
   readonly addresses: readonly string[];
+  /** The key file of the mount. Undefined if the cluster has no keys. */
+  readonly key?: string | undefined;
   readonly directory: string;
   readonly bytesMax: number;
 }
 
-export interface ServedRecord extends ServedFileSystem {
+export interface ServedRecord {
+  /** Undefined if no other mount may share the file system. */
+  readonly shared?: ServedFileSystem | undefined;
   /** The cache on disk, if the mount has one. */
   readonly cache?: ServedCache | undefined;
 }
@@ -38,24 +42,23 @@ export interface ServedRecord extends ServedFileSystem {
 const fileOf = (device: string, folder: string): string => join(folder, device.replace(':', '-'));
 
 /**
- * `device` is the device number of the mount, as `major:minor`. With `shared`, further mounts may
- * share the file system. Rejects if the record cannot be written, as on a read-only root file
- * system.
+ * `device` is the device number of the mount, as `major:minor`. Rejects if the record cannot be
+ * written, as on a read-only root file system.
  */
-export async function recordServing(device: string, shared?: ServedRecord, folder = FOLDER): Promise<void> {
+export async function recordServing(
+  device: string,
+  { shared, cache }: ServedRecord = {},
+  folder = FOLDER,
+): Promise<void> {
   await mkdir(folder, { recursive: true });
-  const server = `${process.pid} ${processState(process.pid)?.startTicks}\n`;
-  await writeFile(
-    fileOf(device, folder),
-    shared === undefined ? server : `${server}${JSON.stringify(shared)}\n`,
-  );
+  const server = `${process.pid} ${processState(process.pid)?.startTicks}`;
+  const lines = [server, ...[shared, cache].map((part) => (part === undefined ? '' : JSON.stringify(part)))];
+  await writeFile(fileOf(device, folder), `${lines.join('\n')}\n`);
 }
 
-export interface ServedMount {
+export interface ServedMount extends ServedRecord {
   readonly device: string;
   readonly pid: number;
-  /** Undefined if no other mount may share the file system. */
-  readonly shared: ServedRecord | undefined;
 }
 
 /** The mounts of this machine whose processes are alive. */
@@ -63,12 +66,13 @@ export async function servedMounts(folder = FOLDER): Promise<ServedMount[]> {
   const found: ServedMount[] = [];
   for (const name of await readdir(folder).catch(() => [])) {
     const device = name.replace('-', ':');
-    const [server = '', shared = ''] = (await readRecord(device, folder)).split('\n');
+    const [server = '', shared = '', cache = ''] = (await readRecord(device, folder)).split('\n');
     if (!(await isServed(device, folder))) continue;
     found.push({
       device,
       pid: Number.parseInt(server, 10),
-      shared: shared === '' ? undefined : (JSON.parse(shared) as ServedRecord),
+      shared: shared === '' ? undefined : (JSON.parse(shared) as ServedFileSystem),
+      ...(cache !== '' && { cache: JSON.parse(cache) as ServedCache }),
     });
   }
   return found;

@@ -54,8 +54,8 @@ export interface DevfuseOptions extends MountFlags {
    * false.
    */
   readonly remoteLocks?: boolean;
-  /** Let further mounts share the file system, see shared-mount.ts. */
-  readonly shared?: ServedRecord | undefined;
+  /** For other processes of this machine: further mounts, and `ringfs warmup`. */
+  readonly served?: ServedRecord;
 }
 
 /**
@@ -120,7 +120,7 @@ export class DevfuseFrontEnd implements FrontEnd {
   async #record(directory: string): Promise<void> {
     try {
       this.#deviceNumber = (await findMount(directory))?.device;
-      if (this.#deviceNumber !== undefined) await recordServing(this.#deviceNumber, this.#options.shared);
+      if (this.#deviceNumber !== undefined) await recordServing(this.#deviceNumber, this.#options.served);
     } catch (error) {
       this.#components.logger.debug(
         { err: error, directory },

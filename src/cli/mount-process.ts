@@ -1,8 +1,9 @@
 import { hostname } from 'node:os';
+import path from 'node:path';
 import { DevfuseFrontEnd } from '../../mount/devfuse/front-end.ts';
 import type { FrontEnd, MountFlags } from '../../mount/front-end.ts';
 import { FuseNativeFrontEnd } from '../../mount/fuse-native/front-end.ts';
-import type { ServedCache, ServedRecord } from '../../mount/serving-process.ts';
+import type { ServedCache, ServedFileSystem, ServedRecord } from '../../mount/serving-process.ts';
 import {
   oneAtATime,
   type SharedMount,
@@ -25,6 +26,8 @@ import type { DriverChoice } from './values.ts';
 export interface MountOptions extends MountFlags {
   /** host:port of meta servers. */
   readonly addresses: readonly string[];
+  /** The file with the keys of this process. */
+  readonly key?: string | undefined;
   readonly mountPoint: string;
   readonly driver: DriverChoice;
   readonly cacheBytes: number;
@@ -77,13 +80,18 @@ export async function startMount(
   const client = await connect(options, clientName, { timers, logger }, signal);
   const { clusterId } = client;
   const { allowOther, durable, locks, mountPoint, shareCache } = options;
-  const own = (served?: ServedRecord): Promise<RunningMount> =>
-    serveMount(client, driver, { ...options, served }, { logger, timers });
+  const own = (shared?: ServedFileSystem): Promise<RunningMount> =>
+    serveMount(
+      client,
+      driver,
+      { ...options, served: { shared, cache: cacheOf(options) } },
+      { logger, timers },
+    );
   try {
     // Another mount may have the rights of another client.
     const mayShare = shareCache && client.rights === undefined;
     if (driver === 'fuse-native' || !mayShare) return await own();
-    const served = { clusterId, allowOther, locks, durable, cache: cacheOf(options) };
+    const served = { clusterId, allowOther, locks, durable };
     return await oneAtATime(async () => {
       const shared = await shareMount(served, mountPoint, options);
       if (shared === undefined) return await own(served);
@@ -102,7 +110,7 @@ export async function startMount(
 async function serveMount(
   client: TreeClient,
   driver: Driver,
-  options: MountOptions & { readonly served: ServedRecord | undefined },
+  options: MountOptions & { readonly served: ServedRecord },
   { logger, timers }: { readonly logger: Logger; readonly timers: SystemTimers },
 ): Promise<RunningMount> {
   const { meta, blocks, vfs } = client;
@@ -162,17 +170,23 @@ async function connect(
 
 function cacheOf({
   addresses,
+  key,
   cacheDirectory,
   cacheDirectoryBytes = 0,
 }: MountOptions): ServedCache | undefined {
   if (cacheDirectory === undefined) return undefined;
-  return { addresses, directory: cacheDirectory, bytesMax: cacheDirectoryBytes };
+  return {
+    addresses,
+    key: key && path.resolve(key),
+    directory: cacheDirectory,
+    bytesMax: cacheDirectoryBytes,
+  };
 }
 
 function makeFrontEnd(
   driver: Driver,
   fileSystem: FileSystem,
-  options: MountOptions & { readonly served: ServedRecord | undefined },
+  options: MountOptions & { readonly served: ServedRecord },
   logger: Logger,
   timers: SystemTimers,
 ): FrontEnd {
@@ -182,7 +196,7 @@ function makeFrontEnd(
   if (driver === 'devfuse') {
     return new DevfuseFrontEnd(
       { fileSystem, logger, timers },
-      { directory, allowOther, fsName, remoteLocks: options.locks === 'cluster', shared: served, ...flags },
+      { directory, allowOther, fsName, remoteLocks: options.locks === 'cluster', served, ...flags },
     );
   }
   const isRoot = process.getuid?.() === 0;

@@ -42,7 +42,6 @@ describe('a corrupted block on one replica', () => {
 
   it('is read from another replica, repaired, counted and logged', async () => {
     const names = Array.from({ length: 12 }, (_, i) => `f${i}`);
-    // Without fsync(2), close(2) does not wait for the blocks.
     for (const name of names) writeFileSync(cluster.path(name), randomBytes(1_500_000), { flush: true });
     const hashes = names.map((name) => sha256(cluster.path(name)));
     await until(

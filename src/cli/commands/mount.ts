@@ -44,6 +44,7 @@ export async function runMount(
   const { addresses } = source;
   const options = parseMountOptions(flags.options ?? '');
   options.metricsListen = flags.metricsListen ?? options.metricsListen;
+  options.key ??= process.env[KEY_VARIABLE];
   const mountPoint = path.resolve(dir);
   if (options.remount) {
     await remount(mountPoint, options);
@@ -113,7 +114,7 @@ function openLog(file: string): number {
 }
 
 async function runForeground(
-  options: MountOptions & Pick<ParsedOptions, 'key'>,
+  options: MountOptions,
   log: Pick<ParsedOptions, 'log' | 'logLevel' | 'logFormat' | 'metricsListen'>,
   print: (ready: Record<string, unknown>) => void,
   stopSignal: Promise<string>,
@@ -124,7 +125,7 @@ async function runForeground(
     base: { mount: options.mountPoint, pid: process.pid },
     ...(log.log === undefined ? {} : { fd: openLog(log.log) }),
   });
-  const keys = useKeys(options.key ?? process.env[KEY_VARIABLE], 'admin', administratorName());
+  const keys = useKeys(options.key, 'admin', administratorName());
   keys?.watch(new SystemTimers(), logger);
   const stopping = new AbortController();
   const stopped = stopSignal.then((signal) => {

@@ -1,14 +1,16 @@
-import { lstat, readdir, stat } from 'node:fs/promises';
+import { lstat, readdir, realpath, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import path from 'node:path';
 import { type ServedCache, servedMounts } from '../../../mount/serving-process.ts';
 import { toHex } from '../../base/bytes.ts';
+import { FsError } from '../../base/errno.ts';
 import type { BlockId, Ino } from '../../base/ids.ts';
 import { CHUNK_SIZE_BYTES, CHUNKS_PER_REPLY_MAX } from '../../base/limits.ts';
+import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
-import { TreeClient } from '../../library/tree-client.ts';
+import { NoServersError, TreeClient } from '../../library/tree-client.ts';
 import { CliError } from '../cli-error.ts';
+import { administratorName, useKeys } from '../keys.ts';
 import { formatBytes } from '../output.ts';
 import { ProgressBar } from '../progress-bar.ts';
 
@@ -35,7 +37,10 @@ interface FoundFile {
 export async function runWarmup(paths: readonly string[], flags: WarmupFlags): Promise<void> {
   const cache = await cacheOf(paths);
   const files: FoundFile[] = [];
-  for (const each of paths) await collect(path.resolve(each), files);
+  useKeys(cache.key, 'admin', administratorName());
+  for (const each of paths) {
+    await collect(await realpath(each, 'buffer'), (await stat(each)).dev, files);
+  }
   const total = files.reduce((sum, { size }) => sum + size, 0);
   const bar = new ProgressBar({ quiet: flags.quiet === true, lines: false });
   const { addresses } = cache;
@@ -50,13 +55,12 @@ export async function runWarmup(paths: readonly string[], flags: WarmupFlags): P
       worksAhead: false,
       diskCache: cache,
     },
-  );
+  ).catch((error: unknown) => {
+    if (!(error instanceof NoServersError)) throw error;
+    throw new CliError(error.message, 'check the servers with: ringfs status HOST:PORT');
+  });
   try {
-    let done = 0;
-    for (const file of files) {
-      await warm(client, file, (bytes) => bar.show(done + bytes, total, formatBytes(total)));
-      done += file.size;
-    }
+    await warm(client, files, (bytes) => bar.show(bytes, total, formatBytes(total)));
   } finally {
     bar.end();
     await client.close();
@@ -84,14 +88,14 @@ async function cacheOf(paths: readonly string[]): Promise<ServedCache> {
         'name a file or directory of a mounted RingFS',
       );
     });
-    found.add(mounts.find(({ device }) => device === deviceName(dev))?.shared?.cache);
+    found.add(mounts.find(({ device }) => device === deviceName(dev))?.cache);
   }
   const [cache, ...others] = found;
   if (others.length > 0) throw new CliError('the paths are of several mounts', 'warm up one mount at a time');
   if (cache !== undefined) return cache;
   throw new CliError(
     `${paths.join(' ')} is not on a RingFS with a cache on disk`,
-    'mount it with -o cache-dir=DIR',
+    'mount it as root with -o cache-dir=DIR; further mounts of a cluster have the cache of the first',
   );
 }
 
@@ -102,34 +106,56 @@ function deviceName(dev: number): string {
   return `${major}:${minor}`;
 }
 
-async function collect(name: string, files: FoundFile[]): Promise<void> {
-  const stats = await lstat(name);
+/** Leaves out other file systems, and files that are deleted meanwhile. Throws CliError. */
+async function collect(name: Buffer, device: number, files: FoundFile[]): Promise<void> {
+  const gone = (error: NodeJS.ErrnoException): undefined => {
+    if (error.code === 'ENOENT' || error.code === 'ESTALE') return undefined;
+    throw new CliError(`cannot read ${name.toString()}: ${error.message}`);
+  };
+  const stats = await lstat(name).catch(gone);
+  if (stats?.dev !== device) return;
   if (stats.isFile()) files.push({ ino: stats.ino as Ino, size: stats.size });
   if (!stats.isDirectory()) return;
-  for (const entry of await readdir(name)) await collect(path.join(name, entry), files);
+  for (const entry of (await readdir(name, 'buffer').catch(gone)) ?? []) {
+    await collect(Buffer.concat([name, Buffer.from('/'), entry]), device, files);
+  }
 }
 
-/** `onProgress` gets the bytes of the file that are done. */
+/** Fetches each block once, even if files share it. `onProgress` gets the bytes that are done. */
 async function warm(
   { meta, blocks, leafCache }: TreeClient,
-  { ino, size }: FoundFile,
+  files: readonly FoundFile[],
   onProgress: (bytes: number) => void,
 ): Promise<void> {
-  const chunks = Math.ceil(size / CHUNK_SIZE_BYTES);
-  for (let first = 0; first < chunks; first += CHUNKS_PER_REPLY_MAX) {
-    const found = await meta.getChunks(ino, first, CHUNKS_PER_REPLY_MAX);
-    const ids = new Map<BlockId, number>();
-    for (const { index, extents } of found.chunks) {
-      for (const { blockId, offset } of extents) {
-        if (blockId.length > 0) ids.set(toHex(blockId) as BlockId, index * CHUNK_SIZE_BYTES + offset);
-      }
+  const seen = new Set<BlockId>();
+  const wanted: BlockId[] = [];
+  const fetchWanted = async (): Promise<void> => {
+    await Promise.all(wanted.splice(0).map((id) => blocks.get(id)));
+    await leafCache?.flush();
+  };
+  let done = 0;
+  for (const file of files) {
+    for await (const { blockId, offset } of extentsOf(meta, file)) {
+      const id = toHex(blockId) as BlockId;
+      if (blockId.length === 0 || seen.has(id)) continue;
+      seen.add(id);
+      wanted.push(id);
+      if (wanted.length === BLOCKS_AT_A_TIME) await fetchWanted();
+      onProgress(done + Math.min(offset, file.size));
     }
-    const wanted = [...ids];
-    while (wanted.length > 0) {
-      const some = wanted.splice(0, BLOCKS_AT_A_TIME);
-      await Promise.all(some.map(([id]) => blocks.get(id)));
-      await leafCache?.flush();
-      onProgress(some.at(-1)![1]);
+    done += file.size;
+  }
+  await fetchWanted();
+}
+
+/** A file that has been deleted has no extents. */
+async function* extentsOf(meta: TreeClient['meta'], { ino, size }: FoundFile): AsyncGenerator<Extent> {
+  try {
+    for (let first = 0; first * CHUNK_SIZE_BYTES < size; first += CHUNKS_PER_REPLY_MAX) {
+      const { chunks } = await meta.getChunks(ino, first, CHUNKS_PER_REPLY_MAX);
+      for (const { extents } of chunks) yield* extents;
     }
+  } catch (error) {
+    if (!(error instanceof FsError) || error.code !== 'ESTALE') throw error;
   }
 }

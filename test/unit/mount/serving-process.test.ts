@@ -30,7 +30,7 @@ describe('the process that serves a mount', { skip }, () => {
 
   it('records whether further mounts may share its file system', async () => {
     const shared = { clusterId: 'c', allowOther: true, locks: 'cluster', durable: 'fsync' } as const;
-    await recordServing('0:60', shared, folder);
+    await recordServing('0:60', { shared }, folder);
     await recordServing('0:61', undefined, folder);
     // An older process with the same id.
     writeFileSync(join(folder, '0-62'), `${process.pid} 1\n${JSON.stringify(shared)}\n`);
