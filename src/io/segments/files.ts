@@ -1,6 +1,7 @@
 import { type FileHandle, mkdir, open, readdir, rename, stat, statfs, unlink } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { syncDirectory } from '../os/sync-directory.ts';
+import { FileWrites, openDirect } from './file-writes.ts';
 
 /** A segment file. This is an interface so that tests can make it fail. Errors have a `code`. */
 export interface SegmentFile {
@@ -49,6 +50,12 @@ export async function segmentsIn(directory: string): Promise<number[]> {
 /** Segment files in a folder of the local file system. */
 export function localSegmentFiles(folder: string): SegmentFiles {
   const directory = resolve(folder);
+  const writes = new FileWrites();
+  const openFile = async (segment: number, flags: 'r' | 'r+' | 'wx+'): Promise<SegmentFile> => {
+    const path = join(directory, fileName(segment));
+    const handle = await open(path, flags);
+    return localFile(handle, flags === 'r' ? undefined : await openDirect(path), writes);
+  };
   return {
     directory,
     async list() {
@@ -56,13 +63,11 @@ export function localSegmentFiles(folder: string): SegmentFiles {
       return await segmentsIn(directory);
     },
     async create(segment) {
-      const file = localFile(await open(join(directory, fileName(segment)), 'wx+'));
+      const file = await openFile(segment, 'wx+');
       await syncDirectory(directory);
       return file;
     },
-    async open(segment, mode) {
-      return localFile(await open(join(directory, fileName(segment)), mode === 'read' ? 'r' : 'r+'));
-    },
+    open: (segment, mode) => openFile(segment, mode === 'read' ? 'r' : 'r+'),
     async remove(segment) {
       await unlink(join(directory, fileName(segment)));
     },
@@ -93,9 +98,9 @@ export function localSegmentFiles(folder: string): SegmentFiles {
   };
 }
 
-function localFile(handle: FileHandle): SegmentFile {
+function localFile(handle: FileHandle, direct: FileHandle | undefined, writes: FileWrites): SegmentFile {
   return {
-    write: (parts, offset) => writeAll(handle, parts, offset),
+    write: (parts, offset) => writes.write({ cached: handle, direct }, parts, offset),
     async read(into, offset) {
       let done = 0;
       while (done < into.length) {
@@ -108,27 +113,8 @@ function localFile(handle: FileHandle): SegmentFile {
     truncate: (length) => handle.truncate(length),
     sync: () => handle.datasync(),
     size: async () => (await handle.stat()).size,
-    close: () => handle.close(),
+    async close() {
+      await Promise.all([handle.close(), direct?.close()]);
+    },
   };
-}
-
-/** Usually one writev. After a short write, the next one reports the reason, such as ENOSPC. */
-async function writeAll(handle: FileHandle, parts: readonly Uint8Array[], offset: number): Promise<void> {
-  let rest = parts.filter((p) => p.length > 0);
-  let at = offset;
-  while (rest.length > 0) {
-    const { bytesWritten } = await handle.writev(rest, at);
-    at += bytesWritten;
-    let skip = bytesWritten;
-    const next: Uint8Array[] = [];
-    for (const part of rest) {
-      if (skip >= part.length) {
-        skip -= part.length;
-      } else {
-        next.push(part.subarray(skip));
-        skip = 0;
-      }
-    }
-    rest = next;
-  }
 }
