@@ -1,11 +1,11 @@
-import type { Http2Server, ServerHttp2Session } from 'node:http2';
+import type { Http2Server, ServerHttp2Session, Settings } from 'node:http2';
 import type { Server } from '@grpc/grpc-js';
 import { FLOW_CONTROL_WINDOW_BYTES } from '../limits.ts';
 import { endWhenSilent } from './socket-silence.ts';
 
 /** Private members of grpc-js's Server, without a public equivalent. */
 interface ServerInternals {
-  commonServerOptions?: { settings?: { initialWindowSize?: number } };
+  commonServerOptions?: { settings?: Settings };
   http2Servers?: Map<Http2Server, unknown>;
 }
 
@@ -14,13 +14,17 @@ interface ServerInternals {
  * `grpc-node.flow_control_window` for clients only. With the default of 64 KiB, an upload waits for
  * a window update after every 64 KiB and has less than half of the throughput (measured).
  *
+ * A frame may fill the window. Frames of the default 16 KiB end in the middle of TLS records, and
+ * Node.js then calls into JavaScript twice for each record.
+ *
  * Returns false if grpc-js has changed inside. Then the default windows stay, and uploads are
  * slower.
  */
 export function raiseStreamWindow(server: Server): boolean {
   const options = (server as unknown as ServerInternals).commonServerOptions;
   if (options === undefined) return false;
-  options.settings = { ...options.settings, initialWindowSize: FLOW_CONTROL_WINDOW_BYTES };
+  const bytes = FLOW_CONTROL_WINDOW_BYTES;
+  options.settings = { ...options.settings, initialWindowSize: bytes, maxFrameSize: bytes };
   return true;
 }
 

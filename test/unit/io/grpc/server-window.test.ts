@@ -20,6 +20,7 @@ describe('the receive windows of a gRPC server', () => {
     try {
       const [settings] = await once(client, 'remoteSettings');
       assert.equal(settings.initialWindowSize, FLOW_CONTROL_WINDOW_BYTES);
+      assert.equal(settings.maxFrameSize, FLOW_CONTROL_WINDOW_BYTES);
       // The window of the connection has its own frame. The server sends it before it answers a
       // ping.
       await new Promise((resolve) => client.ping(resolve));
