@@ -1,20 +1,35 @@
 /**
  * What this machine allows for two durable copies. A client and two nodes in a chain do only the
  * work that RingFS cannot avoid: TLS, the hashes, the writes and their syncs. There is no FUSE, no
- * gRPC, no Raft and no index.
+ * Raft and no index. The chain runs over plain TLS sockets, and then over bare streams of gRPC.
  *
- *     node dist/test/bench/floor.js [folder]
+ *     node FLAGS dist/test/bench/floor.js [folder]
+ *
+ * FLAGS and the environment are those of the `ringfs` script.
  */
 import { execFileSync, fork } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtemp, open, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, open, readdir, rm } from 'node:fs/promises';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Readable, Writable } from 'node:stream';
 import { connect, createServer, type TLSSocket } from 'node:tls';
+import { promisify } from 'node:util';
+import {
+  ChannelCredentials,
+  Client,
+  type MethodDefinition,
+  Server,
+  ServerCredentials,
+  type ServerDuplexStream,
+} from '@grpc/grpc-js';
 import { forEachLimited } from '../../src/base/async.ts';
 import { hashBlock } from '../../src/hash/block-hash.ts';
+import { CLIENT_OPTIONS, SERVER_OPTIONS } from '../../src/io/grpc/channel-options.ts';
+import { raiseConnectionWindow, raiseStreamWindow } from '../../src/io/grpc/server-window.ts';
+import { localSegmentFiles, type SegmentFile } from '../../src/io/segments/files.ts';
 import { ClusterKey, formatClusterKey, SECRET_BYTES } from '../../src/io/tls/cluster-key.ts';
 
 const MIB = 1024 * 1024;
@@ -28,22 +43,56 @@ interface Load {
 const STREAM: Load = { bytes: 4 * MIB, count: 128, inFlight: 6 };
 const APPENDS: Load = { bytes: 512, count: 2000, inFlight: 1 };
 
+type Transport = 'tls' | 'grpc';
+
 interface NodeTask {
-  readonly file: string;
+  readonly transport: Transport;
+  readonly folder: string;
   readonly messageBytes: number;
   readonly nextPort: number | undefined;
 }
 
+interface Identity {
+  readonly key: Buffer;
+  readonly cert: Buffer;
+}
+
+/** Takes a message, and resolves when it may be answered. */
+type Sink = (message: Buffer) => Promise<unknown>;
+
+const ANSWER = Buffer.from('.');
+const same = (bytes: Buffer): Buffer => bytes;
+const METHOD: MethodDefinition<Buffer, Buffer> = {
+  path: '/floor/put',
+  requestStream: true,
+  responseStream: true,
+  requestSerialize: same,
+  requestDeserialize: same,
+  responseSerialize: same,
+  responseDeserialize: same,
+};
+
+function streamTo(transport: Transport, port: number): Pick<Readable, 'on'> & Pick<Writable, 'write'> {
+  if (transport === 'tls')
+    return connect({ host: '127.0.0.1', port, rejectUnauthorized: false }).setNoDelay();
+  const credentials = ChannelCredentials.createSsl(null, null, null, { rejectUnauthorized: false });
+  const client = new Client(`127.0.0.1:${port}`, credentials, CLIENT_OPTIONS);
+  return client.makeBidiStreamRequest(METHOD.path, same, same);
+}
+
 /** Sends messages to a node. It answers each with one byte. */
-function senderTo(port: number): (message: Uint8Array) => Promise<void> {
-  const socket = connect({ host: '127.0.0.1', port, rejectUnauthorized: false }).setNoDelay();
+function senderTo(transport: Transport, port: number): Sink {
+  const stream = streamTo(transport, port);
   const waiting: (() => void)[] = [];
-  socket.on('data', (answers: Buffer) => {
+  stream.on('data', (answers: Buffer) => {
     for (const resolve of waiting.splice(0, answers.length)) resolve();
   });
+  stream.on('error', (error) => {
+    if (waiting.length > 0) throw error;
+  });
   return (message) => {
-    socket.write(message);
-    return new Promise((resolve) => waiting.push(resolve));
+    stream.write(message);
+    return new Promise<void>((resolve) => waiting.push(resolve));
   };
 }
 
@@ -63,21 +112,50 @@ function receive(socket: TLSSocket, messageBytes: number, onMessage: (message: B
   });
 }
 
-async function serve({ file, messageBytes, nextPort }: NodeTask): Promise<void> {
-  const key = ClusterKey.parse(formatClusterKey(randomBytes(SECRET_BYTES)));
-  const identity = key.issue({ role: 'server', name: 'floor', keyId: '' }, Date.now(), Date.now() + DAY_MS);
-  const handle = await open(file, 'w');
-  const forward = nextPort === undefined ? undefined : senderTo(nextPort);
-  let offset = 0;
-  const server = createServer({ key: identity.privateKey, cert: identity.certificates }, (socket) => {
+async function listenTls(identity: Identity, messageBytes: number, sink: Sink): Promise<number> {
+  const server = createServer(identity, (socket) => {
     receive(socket.setNoDelay(), messageBytes, (message) => {
-      hashBlock(message);
-      const stored = handle.write(message, 0, messageBytes, offset).then(() => handle.datasync());
-      offset += messageBytes;
-      void Promise.all([stored, forward?.(message)]).then(() => socket.write('.'));
+      void sink(message).then(() => socket.write(ANSWER));
     });
   });
-  server.listen(0, '127.0.0.1', () => process.send?.((server.address() as AddressInfo).port));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return (server.address() as AddressInfo).port;
+}
+
+async function listenGrpc({ key, cert }: Identity, sink: Sink): Promise<number> {
+  const server = new Server(SERVER_OPTIONS);
+  raiseStreamWindow(server);
+  const put = (call: ServerDuplexStream<Buffer, Buffer>): void => {
+    call.on('data', (message: Buffer) => void sink(message).then(() => call.write(ANSWER)));
+  };
+  server.addService({ put: METHOD }, { put });
+  const credentials = ServerCredentials.createSsl(null, [{ private_key: key, cert_chain: cert }]);
+  const port = await promisify(server.bindAsync.bind(server))('127.0.0.1:0', credentials);
+  raiseConnectionWindow(server);
+  return port;
+}
+
+async function newFile(folder: string): Promise<SegmentFile> {
+  await mkdir(folder);
+  return await localSegmentFiles(folder).create(1);
+}
+
+async function serve({ transport, folder, messageBytes, nextPort }: NodeTask): Promise<void> {
+  const key = ClusterKey.parse(formatClusterKey(randomBytes(SECRET_BYTES)));
+  const issued = key.issue({ role: 'server', name: 'floor', keyId: '' }, Date.now(), Date.now() + DAY_MS);
+  const identity = { key: Buffer.from(issued.privateKey), cert: Buffer.from(issued.certificates) };
+  const file = await newFile(folder);
+  const forward = nextPort === undefined ? undefined : senderTo(transport, nextPort);
+  let offset = 0;
+  const sink: Sink = (message) => {
+    hashBlock(message);
+    const stored = file.write([message], offset).then(() => file.sync());
+    offset += messageBytes;
+    return Promise.all([stored, forward?.(message)]);
+  };
+  process.send?.(
+    await (transport === 'tls' ? listenTls(identity, messageBytes, sink) : listenGrpc(identity, sink)),
+  );
   process.on('disconnect', () => process.exit());
 }
 
@@ -90,36 +168,42 @@ async function perSecond(
   return (count * 1000) / (performance.now() - startMs);
 }
 
-async function throughChain(files: readonly string[], load: Load): Promise<number> {
+async function throughChain(transport: Transport, folders: readonly string[], load: Load): Promise<number> {
   let nextPort: number | undefined;
   const nodes = [];
-  for (const file of files) {
-    const task: NodeTask = { file, messageBytes: load.bytes, nextPort };
+  for (const folder of folders) {
+    const task: NodeTask = { transport, folder, messageBytes: load.bytes, nextPort };
     const node = fork(process.argv[1]!, [JSON.stringify(task)]);
     nodes.push(node);
     [nextPort] = (await once(node, 'message')) as [number];
   }
-  const send = senderTo(nextPort!);
+  const send = senderTo(transport, nextPort!);
   const data = randomBytes(load.bytes);
-  const rate = await perSecond(load, () => send(hashBlock(data).data));
+  const write = (): Promise<number> =>
+    perSecond(load, () => {
+      hashBlock(data);
+      return send(data);
+    });
+  // The first pass pays for the compiler and for new memory.
+  await write();
+  const rate = await write();
   for (const node of nodes) node.disconnect();
   return rate;
 }
 
 /** Only the writes and syncs, in this process. */
-async function toDisk(files: readonly string[], load: Load): Promise<number> {
-  const handles = await Promise.all(files.map((file) => open(file, 'w')));
+async function toDisk(folders: readonly string[], load: Load): Promise<number> {
+  const files = await Promise.all(folders.map(newFile));
   const data = randomBytes(load.bytes);
   const rate = await perSecond(load, (index) =>
-    Promise.all(
-      handles.map((to) => to.write(data, 0, data.length, index * data.length).then(() => to.datasync())),
-    ),
+    Promise.all(files.map((file) => file.write([data], index * data.length).then(() => file.sync()))),
   );
-  for (const handle of handles) await handle.close();
+  for (const file of files) await file.close();
   return rate;
 }
 
-async function coldRead(file: string, check: (data: Uint8Array) => unknown): Promise<number> {
+async function coldRead(folder: string, check: (data: Uint8Array) => unknown): Promise<number> {
+  const file = join(folder, (await readdir(folder))[0]!);
   execFileSync('dd', [`if=${file}`, 'iflag=nocache', 'count=0', 'status=none']);
   const handle = await open(file);
   const { bytes } = STREAM;
@@ -138,15 +222,17 @@ async function measure(parent: string): Promise<void> {
     const results = {
       writeMiBPerS: {
         disk: mib(await toDisk(copies('a'), STREAM)),
-        floor: mib(await throughChain(copies('b'), STREAM)),
+        tls: mib(await throughChain('tls', copies('b'), STREAM)),
+        grpc: mib(await throughChain('grpc', copies('c'), STREAM)),
       },
       readMiBPerS: {
         disk: mib(await coldRead(copies('b')[0], () => {})),
-        floor: mib(await coldRead(copies('b')[1], hashBlock)),
+        hashed: mib(await coldRead(copies('b')[1], hashBlock)),
       },
       appendsPerS: {
-        disk: Math.round(await toDisk(copies('c'), APPENDS)),
-        floor: Math.round(await throughChain(copies('d'), APPENDS)),
+        disk: Math.round(await toDisk(copies('d'), APPENDS)),
+        tls: Math.round(await throughChain('tls', copies('e'), APPENDS)),
+        grpc: Math.round(await throughChain('grpc', copies('f'), APPENDS)),
       },
     };
     process.stdout.write(`${JSON.stringify(results)}\n`);
