@@ -63,6 +63,11 @@ export interface MetaService {
   readonly root?: Ino;
   /** The answers of `getattr` and `lookup` that need no request. Absent without a cache. */
   readonly cached?: CachedTree;
+  /**
+   * The answer of `getChunks` for the data version of `file`, if it needs no request. It is there
+   * even while a commit of the file is in flight.
+   */
+  cachedChunks(file: Attr, first: number, count: number): readonly Chunk[] | undefined;
   /** Undefined if there is no such entry. Throws ENOTDIR, ESTALE. */
   lookup(parent: Ino, name: Uint8Array, signal?: AbortSignal): Promise<Attr | undefined>;
   /** Throws ESTALE if the inode is gone. */

@@ -4,7 +4,7 @@ import { chunkOf } from '../core/namespace/extents.ts';
 import type { Op } from '../gen/ringfs/v1/namespace.ts';
 import { type CommitOptions, PreconditionFailed } from '../ports/meta-service.ts';
 import type { Batch } from './batch.ts';
-import { batchExtents, batchOp, findAppended, mappedExtents } from './batch-ops.ts';
+import { batchExtents, batchOp, findAppended } from './batch-ops.ts';
 import { cutIntoBlocks } from './block-cutter.ts';
 import type { Committed, VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
@@ -15,10 +15,6 @@ export interface BatchCommit {
   readonly extra?: readonly Op[] | undefined;
   /** Batches that `extra` cuts off. They are dropped when the commit succeeds. */
   readonly truncated?: ReadonlySet<Batch> | undefined;
-  /** The size that `extra` sets. */
-  readonly truncateTo?: number | undefined;
-  /** `extra` changes the layout in another way. Then the cached layout is dropped. */
-  readonly changesLayout?: boolean | undefined;
   /** The commit takes effect only if the inode still has this version. */
   readonly ifVersion?: number | undefined;
 }
@@ -92,16 +88,11 @@ function uploads(core: VfsCore, group: readonly Batch[]): Pick<CommitOptions, 'u
 }
 
 /**
- * Moves the batches from the overlay into the layout, in the turn in which the answer arrives. So a
- * read sees one or the other, never both.
+ * Takes the batches out of the overlay, in the turn in which the file gets its new attributes. So a
+ * read sees their bytes once.
  */
 function applyAnswer(core: VfsCore, state: InodeState, commit: BatchCommit, ok: Committed): void {
-  const { group, truncated = new Set<Batch>(), truncateTo, changesLayout = false } = commit;
-  const touched = ok.touched.find(({ attr }) => attr?.ino === state.ino);
-  const layout =
-    touched && !changesLayout && state.layout?.dataVersion === touched.previousDataVersion
-      ? state.layout
-      : undefined;
+  const { group, truncated = new Set<Batch>() } = commit;
   let size = state.attr.size;
   let moved = false;
   group.forEach((batch, i) => {
@@ -109,11 +100,7 @@ function applyAnswer(core: VfsCore, state: InodeState, commit: BatchCommit, ok: 
     const base = append ? (ok.results[i]?.offset ?? size) : 0;
     moved ||= append && base !== size;
     size = append ? base + batch.bytes : Math.max(size, batch.buffer.end);
-    layout?.write(mappedExtents(batch, base));
   });
-  if (layout && truncateTo !== undefined) layout.truncate(truncateTo);
-  if (layout && touched?.attr) layout.dataVersion = touched.attr.dataVersion;
-  else state.layout = undefined;
   core.budget.release(state.removeBatches(new Set([...group, ...truncated])));
   if (moved) core.kernel.dropPages(state.ino);
 }
@@ -130,7 +117,6 @@ export async function commitAppendAgain(core: VfsCore, state: InodeState, batch:
     const tail = chunks.flatMap((chunk) => chunk.extents).filter((e) => e.offset + e.length > from);
     if (findAppended(batch, tail, from) !== undefined) {
       core.budget.release(state.removeBatches(new Set([batch])));
-      state.layout = undefined;
       state.adopt(attr);
       core.kernel.dropPages(state.ino);
       return;

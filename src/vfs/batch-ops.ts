@@ -4,7 +4,6 @@ import { INLINE_BYTES_MAX } from '../base/limits.ts';
 import type { Extent, Op } from '../gen/ringfs/v1/namespace.ts';
 import type { Batch } from './batch.ts';
 import type { Piece } from './dirty-buffer.ts';
-import { type MappedExtent, mapExtent } from './layout.ts';
 import { appendExtents, blockExtent, inlineExtent, writeExtents } from './op.ts';
 
 /** The extents of a stored batch. The offsets of an append are relative to its start. */
@@ -54,16 +53,6 @@ export function batchOp(batch: Batch, ino: number): Op {
   const { mtime, clearSuidSgid } = batch;
   if (batch.kind === 'append') return appendExtents({ ino, extents, mtime, clearSuidSgid });
   return writeExtents({ ino, extents, mtime, clearSuidSgid, keepSize: false, keepTimes: false });
-}
-
-/**
- * The extents of a batch in the committed file. `base` is the offset at which an append was placed,
- * and 0 for other writes.
- */
-export function mappedExtents(batch: Batch, base: number): MappedExtent[] {
-  return batchExtents(batch).map((extent) =>
-    mapExtent(base === 0 ? extent : { ...extent, offset: extent.offset + base }),
-  );
 }
 
 /**

@@ -67,17 +67,8 @@ export class VfsCore {
     this.meta.onLoss((inos, error) => this.#lost(inos, error));
     this.meta.onChange((changes, isUnchanged = () => false) => {
       this.changeCount++;
-      if (!changes) {
-        for (const state of this.inodes.all()) if (!isUnchanged(state.ino)) state.layout = undefined;
-        this.kernel.changedAll(isUnchanged);
-        return;
-      }
-      // Even unchanged content may move to another pack.
-      for (const { ino } of changes) {
-        const state = this.inodes.get(ino);
-        if (state) state.layout = undefined;
-      }
-      this.kernel.changed(changes, (ino) => this.inodes.isOpen(ino));
+      if (changes) this.kernel.changed(changes, (ino) => this.inodes.isOpen(ino));
+      else this.kernel.changedAll(isUnchanged);
     });
   }
 

@@ -1,25 +1,32 @@
+import { toHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
 import { CHUNKS_PER_REPLY_MAX } from '../base/limits.ts';
-import { chunkOf } from '../core/namespace/extents.ts';
+import { chunkOf, chunkStart, extentsIn } from '../core/namespace/extents.ts';
+import type { Chunk, Extent } from '../gen/ringfs/v1/namespace.ts';
 import type { VfsCore } from './core.ts';
 import type { Piece } from './dirty-buffer.ts';
 import type { InodeState } from './inode-state.ts';
-import { Layout, type MappedExtent, mapExtent } from './layout.ts';
 import type { Range } from './overlay.ts';
+
+/** Undefined for inline content. */
+export const blockOf = ({ blockId }: Extent): BlockId | undefined =>
+  blockId.length === 0 ? undefined : (toHex(blockId) as BlockId);
 
 /** The bytes of the extents, as views into their blocks. The blocks are read in parallel. */
 export async function fetchExtents(
   core: VfsCore,
-  extents: readonly MappedExtent[],
+  extents: readonly Extent[],
   signal?: AbortSignal,
 ): Promise<Piece[]> {
   // One read for each block, from the first needed byte to the last one.
+  const blocks = extents.map(blockOf);
   const needed = new Map<BlockId, Range>();
-  for (const { block, blockOffset, length } of extents) {
-    if (!block) continue;
+  extents.forEach(({ blockOffset, length }, at) => {
+    const block = blocks[at];
+    if (!block) return;
     const { from, to } = needed.get(block) ?? { from: blockOffset, to: 0 };
     needed.set(block, { from: Math.min(from, blockOffset), to: Math.max(to, blockOffset + length) });
-  }
+  });
   const content = new Map<BlockId, { readonly from: number; readonly data: Uint8Array }>();
   await Promise.all(
     [...needed].map(async ([id, { from, to }]) => {
@@ -27,36 +34,63 @@ export async function fetchExtents(
       content.set(id, { from, data });
     }),
   );
-  return extents.map(({ offset, length, block, blockOffset, inline }) => {
-    const { from, data } = block ? content.get(block)! : { from: 0, data: inline };
+  return extents.map(({ offset, length, blockOffset, inline }, at) => {
+    const block = blocks[at];
+    if (!block) return { offset, data: inline };
+    const { from, data } = content.get(block)!;
     return { offset, data: data.subarray(blockOffset - from, blockOffset - from + length) };
   });
 }
 
+/** The committed content of a range of a file, at one data version. It serves one operation. */
+export class Layout {
+  readonly #dataVersion: number;
+  readonly #range: Range;
+  readonly #chunks: readonly Chunk[];
+
+  constructor(dataVersion: number, range: Range, chunks: readonly Chunk[]) {
+    this.#dataVersion = dataVersion;
+    this.#range = range;
+    this.#chunks = chunks;
+  }
+
+  /** Whether it has [from, to) of the file as it is now. An `await` may end that. */
+  has({ attr }: InodeState, from: number, to: number): boolean {
+    return attr.dataVersion === this.#dataVersion && from >= this.#range.from && to <= this.#range.to;
+  }
+
+  /** Extents that overlap [from, to), in order, cut to the range. */
+  find(from: number, to: number): Extent[] {
+    return this.#chunks.flatMap(({ extents }) => extentsIn(extents, from, to));
+  }
+}
+
 /**
- * Loads missing chunks of the layout for [from, to), at most CHUNKS_PER_REPLY_MAX of them. If it
- * loads any, `state.attr` is at least as new as this call afterwards.
+ * The layout of the chunks of [from, to). It is at least as new as `state.attr` was at the call, and
+ * so is `state.attr` afterwards. If the file changes meanwhile, it may end before `to`.
  */
 export async function loadLayout(
   core: VfsCore,
   state: InodeState,
-  from: number,
-  to: number,
+  { from, to }: Range,
   signal?: AbortSignal,
-): Promise<void> {
-  const last = chunkOf(to - 1);
-  const current = state.layout?.dataVersion === state.attr.dataVersion ? state.layout : undefined;
-  const first = current ? current.firstMissing(chunkOf(from), last) : chunkOf(from);
-  if (first === undefined) return;
-  const count = Math.min(last - first + 1, CHUNKS_PER_REPLY_MAX);
-  const { chunks, attr } = await core.meta.getChunks(state.ino, first, count, signal);
-  await core.adoptFetched(state, attr, signal);
-  // The attributes and chunks are of one moment. A commit in the meantime may have made them stale.
-  if (attr.dataVersion !== state.attr.dataVersion) return;
-  if (state.layout?.dataVersion !== attr.dataVersion) state.layout = new Layout(attr.dataVersion, false);
-  const layout = state.layout;
-  for (let index = first; index < first + count; index++) {
-    const extents = chunks.find((chunk) => chunk.index === index)?.extents ?? [];
-    layout.setChunk(index, extents.map(mapExtent));
+): Promise<Layout> {
+  const [first, end] = [chunkOf(from), chunkOf(to - 1) + 1];
+  const chunks: Chunk[] = [];
+  let { dataVersion } = state.attr;
+  let next = first;
+  while (next < end && state.attr.dataVersion === dataVersion) {
+    const count = Math.min(end - next, CHUNKS_PER_REPLY_MAX);
+    let some = core.meta.cachedChunks(state.attr, next, count);
+    if (some === undefined) {
+      const answer = await core.meta.getChunks(state.ino, next, count, signal);
+      await core.adoptFetched(state, answer.attr, signal);
+      if (next === first) ({ dataVersion } = answer.attr);
+      if (answer.attr.dataVersion !== dataVersion) break;
+      some = answer.chunks;
+    }
+    chunks.push(...some);
+    next += count;
   }
+  return new Layout(dataVersion, { from: chunkStart(first), to: chunkStart(next) }, chunks);
 }

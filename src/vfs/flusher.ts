@@ -24,8 +24,6 @@ export interface FlushRequest {
   readonly extra?: readonly Op[];
   /** The size that `extra` sets. Data beyond it is not written. */
   readonly truncateTo?: number;
-  /** `extra` changes the content in another way. Then the cached layout is dropped. */
-  readonly changesLayout?: boolean;
 }
 
 /**
@@ -99,7 +97,7 @@ export class Flusher {
     through: number,
     request: FlushRequest,
   ): Promise<Committed | undefined> {
-    const { extra = [], truncateTo, changesLayout = false } = request;
+    const { extra = [], truncateTo } = request;
     let last: Committed | undefined;
     let separately = false;
     let uploadAttempts = 0;
@@ -111,7 +109,7 @@ export class Flusher {
       const together = isLast && !separately && !group.some((batch) => batch.uncertainFrom !== undefined);
       if (extra.length > 0 && (together || group.length === 0)) {
         try {
-          return await this.#commitNow(state, group, { extra, truncated, truncateTo, changesLayout });
+          return await this.#commitNow(state, group, { extra, truncated });
         } catch (thrown) {
           const error = asFsError(thrown);
           if (error instanceof BlocksMissing && uploadAttempts++ < COMMIT_MISSING_TRIES_MAX) {
@@ -180,7 +178,7 @@ export class Flusher {
   async #commitNow(
     state: InodeState,
     group: readonly Batch[],
-    rest: Pick<BatchCommit, 'extra' | 'truncated' | 'truncateTo' | 'changesLayout'>,
+    rest: Pick<BatchCommit, 'extra' | 'truncated'>,
   ): Promise<Committed> {
     const ok = await commitBatches(this.#core, state, { group, ...rest });
     this.counters.commits++;

@@ -7,7 +7,6 @@ import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { Instant } from '../ports/clock.ts';
 import type { Batch, OpenBatch } from './batch.ts';
 import { DirtyBuffer, type Piece } from './dirty-buffer.ts';
-import type { Layout } from './layout.ts';
 import {
   VFS_DIRTY_RUNS_MAX,
   VFS_EXTENTS_PER_COMMIT_MAX,
@@ -31,7 +30,6 @@ export class InodeState {
    * lost, unflushed writes are dropped.
    */
   exclusiveLocks = 0;
-  layout: Layout | undefined;
   readonly batches: Batch[] = [];
   open: OpenBatch | undefined;
   /** Serializes the commits of this inode, because a later one may overwrite an earlier one. */

@@ -25,12 +25,8 @@ export class InodeTable {
     return (this.#states.get(ino)?.handles ?? 0) > 0;
   }
 
-  all(): InodeState[] {
-    return [...this.#states.values()];
-  }
-
   dirty(): InodeState[] {
-    return this.all().filter((state) => state.dirty);
+    return [...this.#states.values()].filter((state) => state.dirty);
   }
 
   /** Adds a handle to the inode. */

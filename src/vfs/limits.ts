@@ -60,8 +60,6 @@ export const VFS_READ_AHEAD_BLOCKS_MAX = 8;
 export const VFS_READ_AHEAD_RUN_BLOCKS_MIN = 1 / 32;
 /** A read this close to the last one is sequential. The kernel sends several in any order. */
 export const VFS_READ_AHEAD_SLACK_BYTES = 2 * MIB;
-/** Chunk rows whose layout is kept per open file. 64 of them cover 4 GiB. */
-export const VFS_LAYOUT_CHUNKS_MAX = 64;
 /** Tries of one read that starts over because the file has changed. */
 export const VFS_READ_ATTEMPTS_MAX = 64;
 /** Positions of one open directory for seekdir(3). The oldest ones are forgotten. */

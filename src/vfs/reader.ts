@@ -1,11 +1,10 @@
 import { asFsError, FsError } from '../base/errno.ts';
-import { chunkOf } from '../core/namespace/extents.ts';
+import type { Extent } from '../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from './context.ts';
 import type { VfsCore } from './core.ts';
 import type { Piece } from './dirty-buffer.ts';
-import { fetchExtents, loadLayout } from './fetch.ts';
+import { blockOf, fetchExtents, type Layout, loadLayout } from './fetch.ts';
 import type { OpenFile } from './handle-table.ts';
-import type { MappedExtent } from './layout.ts';
 import { VFS_READ_ATTEMPTS_MAX } from './limits.ts';
 import type { Range } from './overlay.ts';
 
@@ -18,7 +17,7 @@ interface ReadPlan {
   /** Unflushed bytes. */
   readonly pieces: readonly Piece[];
   /** Committed bytes. A range in neither list is a hole. */
-  readonly extents: readonly MappedExtent[];
+  readonly extents: readonly Extent[];
   readonly dataVersion: number;
 }
 
@@ -50,7 +49,6 @@ export async function readFile(
       if (attr.dataVersion !== plan.dataVersion) continue;
       // A file moves to another pack without a new version.
       if (attempt > 1 || !plan.extents.some(({ packable }) => packable)) throw error;
-      file.state.layout = undefined;
     }
   }
 }
@@ -65,6 +63,7 @@ async function planRead(
   const { core, signal } = ctx;
   const { state } = file;
   await core.freshAttr(state, signal);
+  let layout: Layout | undefined;
   for (let attempt = 0; attempt < VFS_READ_ATTEMPTS_MAX; attempt++) {
     // Nothing is awaited from here to the return. So size, overlay and extents are of one moment.
     const to = Math.min(offset + length, state.size());
@@ -78,23 +77,19 @@ async function planRead(
     // For a sequential reader, the chunk rows of its read-ahead are loaded too. They are few.
     // Without them, read-ahead would stop at the end of a chunk.
     const needed = Math.max(committed.at(-1)!.to, Math.min(ahead?.to ?? 0, size));
-    const layout = state.layout?.dataVersion === dataVersion ? state.layout : undefined;
-    if (layout && layout.firstMissing(chunkOf(offset), chunkOf(needed - 1)) === undefined) {
-      if (ahead) prefetch(core, file, ahead);
-      const extents = committed.flatMap((gap) => layout.find(gap.from, gap.to));
+    if (layout?.has(state, offset, needed)) {
+      if (ahead) prefetch(core, layout.find(ahead.from, ahead.to));
+      const extents = committed.flatMap((gap) => layout!.find(gap.from, gap.to));
       return { from: offset, to, pieces, extents, dataVersion };
     }
-    await loadLayout(core, state, offset, needed, signal);
+    layout = await loadLayout(core, state, { from: offset, to: needed }, signal);
   }
   throw new FsError('EIO', 'the file changes faster than it can be read');
 }
 
-function prefetch(core: VfsCore, file: OpenFile, ahead: Range): void {
-  const { layout, attr } = file.state;
-  const to = Math.min(ahead.to, attr.size);
-  if (!layout || ahead.from >= to) return;
+function prefetch(core: VfsCore, extents: readonly Extent[]): void {
   let last: string | undefined;
-  for (const { block } of layout.find(ahead.from, to)) {
+  for (const block of extents.map(blockOf)) {
     if (block && block !== last) core.blocks.prefetch(block);
     last = block;
   }

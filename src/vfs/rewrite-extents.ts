@@ -1,12 +1,11 @@
 import { concatBytes, fromHex } from '../base/bytes.ts';
 import type { Ino } from '../base/ids.ts';
-import { chunkOf } from '../core/namespace/extents.ts';
+import { chunkOf, extentsIn } from '../core/namespace/extents.ts';
 import type { Chunk, Extent } from '../gen/ringfs/v1/namespace.ts';
 import { cutIntoBlocks } from './block-cutter.ts';
 import type { VfsCore } from './core.ts';
 import type { Piece } from './dirty-buffer.ts';
 import { fetchExtents } from './fetch.ts';
-import { clipExtent, mapExtent } from './layout.ts';
 import { VFS_INLINE_EXTENTS_MAX } from './limits.ts';
 import { blockExtent, inlineExtent, writeExtents } from './op.ts';
 
@@ -34,9 +33,7 @@ export async function joinWindow(
   if (!chunk) return false;
   const small = attr.size <= inlineBytesMax;
   const max = small ? Math.min(extentsMax, VFS_INLINE_EXTENTS_MAX) : extentsMax;
-  const extents = chunk.extents
-    .filter((e) => e.offset < to && e.offset + e.length > from)
-    .map((e) => clipExtent(mapExtent(e), from, to));
+  const extents = extentsIn(chunk.extents, from, to);
   if (extents.length <= max) return false;
   const uploadedAt = core.meta.seenIndex();
   const spans = joinPieces(await fetchExtents(core, extents), max);
@@ -87,17 +84,6 @@ async function rewrite(core: VfsCore, chunk: Chunk, extents: Extent[], uploadedA
   await core.commit([op], {
     uploadedAt,
     preconditions: [{ body: { $case: 'chunk', value: { ino, index, version } } }],
-    applied: (ok) => {
-      const state = core.inodes.get(ino as Ino);
-      const touched = ok.touched.find(({ attr }) => attr?.ino === ino);
-      if (!state?.layout || !touched?.attr) return;
-      if (state.layout.dataVersion !== touched.previousDataVersion) {
-        state.layout = undefined;
-        return;
-      }
-      state.layout.write(extents.map(mapExtent));
-      state.layout.dataVersion = touched.attr.dataVersion;
-    },
   });
 }
 

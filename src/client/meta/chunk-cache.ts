@@ -1,86 +1,122 @@
 import { LruMap } from '../../base/lru-map.ts';
-import type { Chunk } from '../../gen/ringfs/v1/namespace.ts';
+import { ExtentDelta, overwrite, punch, splitAtChunks } from '../../core/namespace/extents.ts';
+import type { Chunk, Extent } from '../../gen/ringfs/v1/namespace.ts';
 import { CACHED_EXTENTS_MAX } from '../limits.ts';
 
-/** The layout of one file at `dataVersion`. */
-interface Layout {
-  readonly dataVersion: number;
-  /** Null: the chunk has no row. */
-  readonly chunks: Map<number, Chunk | null>;
-  /** True: chunks that are not in `chunks` have no row. */
-  complete: boolean;
-}
+/** The effect of one operation on the content of a file. Changed chunks get `version`. */
+export type ContentChange =
+  /** Nothing of the earlier content is left. */
+  | { readonly type: 'clear' }
+  | { readonly type: 'write'; readonly version: number; readonly extents: readonly Extent[] }
+  | { readonly type: 'punch'; readonly version: number; readonly from: number; readonly to: number };
 
 /** Memory of a cached extent, in bytes. */
 const EXTENT_BYTES = 200;
+/** Weight of a file without chunks. */
+const FILE_WEIGHT = 4;
 
 /** The weight of an extent is 1. Inline content counts as the extents that would fit there. */
-const weigh = (layout: Layout): number => {
-  let weight = 4;
-  for (const chunk of layout.chunks.values()) {
-    weight++;
-    for (const { inline } of chunk?.extents ?? []) weight += 1 + Math.floor(inline.length / EXTENT_BYTES);
-  }
+function weightOf(chunk: Chunk | null | undefined): number {
+  if (chunk === undefined) return 0;
+  let weight = 1;
+  for (const { inline } of chunk?.extents ?? []) weight += 1 + Math.floor(inline.length / EXTENT_BYTES);
   return weight;
-};
+}
 
-/** LRU cache of file layouts. All cached chunks of a file are of one data version. */
+/** The known chunks of one file at `dataVersion`. */
+class KnownChunks {
+  dataVersion: number;
+  /** True: all chunks that have a row are known. */
+  readonly complete: boolean;
+  weight = FILE_WEIGHT;
+  /** Null: the chunk has no row. */
+  readonly #chunks = new Map<number, Chunk | null>();
+
+  constructor(dataVersion: number, complete: boolean) {
+    this.dataVersion = dataVersion;
+    this.complete = complete;
+  }
+
+  /** Undefined: not known. Null: the chunk has no row. */
+  get(index: number): Chunk | null | undefined {
+    return this.#chunks.get(index) ?? (this.complete || this.#chunks.has(index) ? null : undefined);
+  }
+
+  set(index: number, chunk: Chunk | null): void {
+    this.weight += weightOf(chunk) - weightOf(this.#chunks.get(index));
+    this.#chunks.set(index, chunk);
+  }
+
+  rows(): Chunk[] {
+    return [...this.#chunks.values()].filter((chunk) => chunk !== null);
+  }
+
+  /** Changes the known chunks as the state machine does. The others stay unknown. */
+  apply(ino: number, change: Exclude<ContentChange, { type: 'clear' }>): void {
+    const delta = new ExtentDelta();
+    const put = (index: number, extents: readonly Extent[]): void => {
+      const chunk = { ino, index, version: change.version, extents: extents as Extent[] };
+      this.set(index, extents.length === 0 ? null : chunk);
+    };
+    if (change.type === 'write') {
+      for (const { index, extents } of splitAtChunks(change.extents)) {
+        const chunk = this.get(index);
+        if (chunk !== undefined) put(index, overwrite(chunk?.extents ?? [], extents, delta));
+      }
+      return;
+    }
+    for (const { index, extents } of this.rows()) {
+      const left = punch(extents, change.from, change.to, delta);
+      if (left !== extents) put(index, left);
+    }
+  }
+}
+
+/** The only cache of file layouts. All cached chunks of a file are of one data version. */
 export class ChunkCache {
-  readonly #layouts: LruMap<number, Layout>;
+  readonly #files: LruMap<number, KnownChunks>;
 
   constructor(capacity = CACHED_EXTENTS_MAX) {
-    this.#layouts = new LruMap(capacity, weigh);
+    this.#files = new LruMap(capacity, ({ weight }) => weight);
   }
 
   get weight(): number {
-    return this.#layouts.weight;
-  }
-
-  version(ino: number): number | undefined {
-    return this.#layouts.peek(ino)?.dataVersion;
+    return this.#files.weight;
   }
 
   /** The existing rows in [first, first + count). Undefined if one of them is not known. */
-  get(ino: number, first: number, count: number): Chunk[] | undefined {
-    const layout = this.#layouts.get(ino);
-    if (layout === undefined) return undefined;
+  get(ino: number, dataVersion: number, first: number, count: number): Chunk[] | undefined {
+    const known = this.#files.get(ino);
+    if (known?.dataVersion !== dataVersion) return undefined;
     const out: Chunk[] = [];
     for (let index = first; index < first + count; index++) {
-      const chunk = layout.chunks.get(index);
-      if (chunk === undefined && !layout.complete) return undefined;
-      if (chunk) out.push(chunk);
+      const chunk = known.get(index);
+      if (chunk === undefined) return undefined;
+      if (chunk !== null) out.push(chunk);
     }
     return out;
   }
 
+  /** Indexes of the existing chunks, in no order. Undefined if not all are known. */
+  indexes(ino: number, dataVersion: number): number[] | undefined {
+    const known = this.#files.peek(ino);
+    if (known?.dataVersion !== dataVersion || !known.complete) return undefined;
+    return known.rows().map(({ index }) => index);
+  }
+
   put(ino: number, dataVersion: number, first: number, count: number, chunks: readonly Chunk[]): void {
-    let layout = this.#layouts.get(ino);
-    if (layout !== undefined && layout.dataVersion > dataVersion) return;
-    if (layout === undefined || layout.dataVersion < dataVersion) {
-      layout = { dataVersion, chunks: new Map(), complete: false };
+    let known = this.#files.get(ino);
+    if (known !== undefined && known.dataVersion > dataVersion) return;
+    if (known?.dataVersion !== dataVersion) known = new KnownChunks(dataVersion, false);
+    for (let index = first; index < first + count; index++) {
+      known.set(index, chunks.find((chunk) => chunk.index === index) ?? null);
     }
-    for (let index = first; index < first + count; index++) layout.chunks.set(index, null);
-    for (const chunk of chunks) layout.chunks.set(chunk.index, chunk);
-    this.#layouts.set(ino, layout);
-  }
-
-  /** Stores all chunks of a file, as a commit of this client left them. */
-  putWhole(ino: number, dataVersion: number, chunks: readonly Chunk[]): void {
-    const before = this.#layouts.peek(ino);
-    if (before !== undefined && before.dataVersion >= dataVersion) return;
-    const map = new Map<number, Chunk | null>(chunks.map((c) => [c.index, c]));
-    this.#layouts.set(ino, { dataVersion, chunks: map, complete: true });
-  }
-
-  /** Indexes of the existing chunks. Undefined if not all are known. */
-  indexes(ino: number): number[] | undefined {
-    const layout = this.#layouts.peek(ino);
-    if (layout?.complete !== true) return undefined;
-    return [...layout.chunks].flatMap(([index, chunk]) => (chunk === null ? [] : [index]));
+    this.#files.set(ino, known);
   }
 
   /**
-   * A change brought the file from data version `from` to `to`. `from` is 0 if it created the file.
+   * A change ahead of the cluster brought the file from data version `from` to `to`, and wrote these
+   * rows. `from` is 0 if it created the file.
    */
   advance(
     ino: number,
@@ -88,36 +124,45 @@ export class ChunkCache {
     to: number,
     changed: readonly { readonly index: number; readonly chunk: Chunk | undefined }[],
   ): void {
-    const before = this.#layouts.peek(ino);
-    if (from !== 0 && before?.dataVersion !== from) {
-      this.#layouts.delete(ino);
+    const known = from === 0 ? new KnownChunks(from, true) : this.#files.peek(ino);
+    if (known?.dataVersion !== from) {
+      this.#files.delete(ino);
       return;
     }
-    const chunks = from === 0 ? new Map<number, Chunk | null>() : new Map(before?.chunks);
-    for (const { index, chunk } of changed) chunks.set(index, chunk ?? null);
-    this.#layouts.set(ino, { dataVersion: to, chunks, complete: from === 0 || before?.complete === true });
-  }
-
-  /** Whether the file is known to have no chunk at `dataVersion`. */
-  knownEmpty(ino: number, dataVersion: number): boolean {
-    const layout = this.#layouts.peek(ino);
-    return layout?.dataVersion === dataVersion && layout.complete && layout.chunks.size === 0;
+    for (const { index, chunk } of changed) known.set(index, chunk ?? null);
+    known.dataVersion = to;
+    this.#files.set(ino, known);
   }
 
   /**
-   * A commit changed the content in an unknown way. Drops the layout if it is older than
-   * `dataVersion`.
+   * A commit brought the file from data version `from` to `to`. If `changes` is undefined, they are
+   * not known, and the file is dropped. `mayAdd`: the file may be cached even if it was not before.
    */
-  dropOlder(ino: number, dataVersion: number): void {
-    const layout = this.#layouts.peek(ino);
-    if (layout !== undefined && layout.dataVersion < dataVersion) this.#layouts.delete(ino);
+  committed(
+    ino: number,
+    { from, to, mayAdd }: { readonly from: number; readonly to: number; readonly mayAdd: boolean },
+    changes: readonly ContentChange[] | undefined,
+  ): void {
+    const before = this.#files.peek(ino);
+    if (before !== undefined && before.dataVersion >= to) return;
+    let known = before?.dataVersion === from && changes !== undefined ? before : undefined;
+    for (const change of changes ?? []) {
+      if (change.type !== 'clear') known?.apply(ino, change);
+      else if (mayAdd || known !== undefined) known = new KnownChunks(to, true);
+    }
+    if (known === undefined) {
+      this.#files.delete(ino);
+      return;
+    }
+    known.dataVersion = to;
+    this.#files.set(ino, known);
   }
 
   drop(ino: number): void {
-    this.#layouts.delete(ino);
+    this.#files.delete(ino);
   }
 
   retain(inos: ReadonlySet<number>): void {
-    this.#layouts.retain(inos);
+    this.#files.retain(inos);
   }
 }

@@ -1,7 +1,7 @@
 import { toBinary } from '../../base/bytes.ts';
 import { count } from '../../base/counts.ts';
 import { LruMap } from '../../base/lru-map.ts';
-import { fileType, isDirectory } from '../../base/posix.ts';
+import { fileType, isDirectory, isRegular } from '../../base/posix.ts';
 import type {
   DirEntry,
   GetAttrReply,
@@ -15,7 +15,8 @@ import type { Attr, Chunk, CommitOk, Op, TouchedInode } from '../../gen/ringfs/v
 import { CACHED_ATTRS_MAX, CACHED_RECALLS_MAX } from '../limits.ts';
 import type { RowChanges } from './cached-rows.ts';
 import { ChunkCache } from './chunk-cache.ts';
-import { changedBy, commitEffects, entriesIn } from './commit-effects.ts';
+import { changedBy, entriesIn, entryChanges } from './commit-effects.ts';
+import { contentChanges } from './content-changes.ts';
 import { type CachedEntry, DirectoryCache, type EntryChange } from './directory-cache.ts';
 import { XattrCache, Xattrs } from './xattr-cache.ts';
 
@@ -263,19 +264,18 @@ export class MetaCache {
   /** Indexes of the existing chunks of a file. Undefined if not all are known. */
   chunkIndexes(ino: number): readonly number[] | undefined {
     const attr = this.attr(ino);
-    if (attr === undefined || this.#chunks.version(ino) !== attr.dataVersion) return undefined;
-    return this.#chunks.indexes(ino);
+    return attr && this.#chunks.indexes(ino, attr.dataVersion);
   }
 
   layout(ino: number, first: number, count: number): Layout | undefined {
-    return this.#usable(ino) ? this.#layout(ino, first, count) : undefined;
+    const attr = this.attr(ino);
+    const chunks = attr && this.chunksOf(attr, first, count);
+    return chunks && { chunks, attr };
   }
 
-  #layout(ino: number, first: number, count: number): Layout | undefined {
-    const attr = this.#attrs.get(ino);
-    if (attr === undefined || this.#chunks.version(ino) !== attr.dataVersion) return undefined;
-    const chunks = this.#chunks.get(ino, first, count);
-    return chunks === undefined ? undefined : { chunks, attr };
+  /** Needs no lease, because the content of a data version never changes. */
+  chunksOf({ ino, dataVersion }: Attr, first: number, count: number): readonly Chunk[] | undefined {
+    return this.#chunks.get(ino, dataVersion, first, count);
   }
 
   xattrs(ino: number): Xattrs | undefined {
@@ -387,18 +387,16 @@ export class MetaCache {
    * as for any reply.
    */
   committed(token: CacheToken | undefined, ops: readonly Op[], ok: CommitOk): void {
-    const previous = new Map(ok.touched.map((t) => [t.attr?.ino ?? 0, t]));
-    const effects = commitEffects(ops, ok, {
-      entry: (parent, name) => this.#directories.entry(parent, name),
-      wasEmpty: (ino) => this.#chunks.knownEmpty(ino, previous.get(ino)?.previousDataVersion ?? -1),
-    });
+    const entries = entryChanges(ops, ok, (parent, name) => this.#directories.entry(parent, name));
     for (const touched of ok.touched) {
       const attr = touched.attr;
       if (attr === undefined) continue;
       const fresh = token !== undefined && this.#accepts(token, attr.ino);
       if (this.#attrs.peek(attr.ino) !== undefined || fresh) this.#putNewer(attr);
-      if (isDirectory(attr)) this.#moveDirectory(touched, attr, effects.entries, fresh);
-      else this.#moveLayout(touched, attr, effects.layouts, fresh);
+      if (isDirectory(attr)) this.#moveDirectory(touched, attr, entries, fresh);
+      if (!isRegular(attr) || attr.dataVersion === touched.previousDataVersion) continue;
+      const versions = { from: touched.previousDataVersion, to: attr.dataVersion, mayAdd: fresh };
+      this.#chunks.committed(attr.ino, versions, contentChanges(ops, ok, attr, touched.previousVersion));
     }
   }
 
@@ -416,18 +414,6 @@ export class MetaCache {
     } else {
       this.#directories.change(attr.ino, touched.previousDataVersion, attr.dataVersion, changes);
     }
-  }
-
-  #moveLayout(
-    touched: TouchedInode,
-    attr: Attr,
-    layouts: ReadonlyMap<number, readonly Chunk[] | undefined>,
-    fresh: boolean,
-  ): void {
-    const layout = layouts.get(attr.ino);
-    const known = this.#chunks.version(attr.ino) === touched.previousDataVersion;
-    if (layout !== undefined && (fresh || known)) this.#chunks.putWhole(attr.ino, attr.dataVersion, layout);
-    else this.#chunks.dropOlder(attr.ino, attr.dataVersion);
   }
 }
 

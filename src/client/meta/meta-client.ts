@@ -12,6 +12,7 @@ import type {
 } from '../../gen/ringfs/v1/meta.ts';
 import type {
   Attr,
+  Chunk,
   CommitOk,
   CommitRejected,
   CommitResult,
@@ -257,6 +258,10 @@ export class MetaClient implements MetaService {
 
   getChunks(ino: Ino, first: number, count: number, signal?: AbortSignal): Promise<Layout> {
     return this.#reads.getChunks(ino, first, count, signal);
+  }
+
+  cachedChunks(file: Attr, first: number, count: number): readonly Chunk[] | undefined {
+    return this.#reads.cachedChunks(file, first, count);
   }
 
   nextChunk(ino: Ino, first: number, signal?: AbortSignal): Promise<number | undefined> {

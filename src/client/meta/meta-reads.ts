@@ -3,7 +3,7 @@ import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import type { MetaRequest, StatFsReply } from '../../gen/ringfs/v1/meta.ts';
-import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, Chunk } from '../../gen/ringfs/v1/namespace.ts';
 import type { CachedTree } from '../../ports/meta-service.ts';
 import type { ValuesOf } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
@@ -154,7 +154,15 @@ export class MetaReads {
     );
   }
 
+  cachedChunks(file: Attr, first: number, count: number): readonly Chunk[] | undefined {
+    const known = this.#countHit(this.#c.cache.chunksOf(file, first, count));
+    if (known !== undefined) this.#filesAhead.used(file.ino);
+    return known;
+  }
+
   async nextChunk(ino: Ino, first: number, signal?: AbortSignal): Promise<number | undefined> {
+    const known = this.#count(this.#c.cache.chunkIndexes(ino));
+    if (known !== undefined) return known.toSorted((a, b) => a - b).find((index) => index >= first);
     const deadline = this.#c.deadline('nextchunk', signal);
     const reply = await this.#ask(
       ino,

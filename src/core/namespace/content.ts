@@ -12,16 +12,7 @@ import { applyBlockDelta } from './blocks.ts';
 import { chunksBetween, forgetChunk, noteChunk } from './chunk-index.ts';
 import { fail, nextVersion } from './context.ts';
 import { addToCounters } from './counters.ts';
-import {
-  chunkOf,
-  ExtentDelta,
-  endOf,
-  inlineLength,
-  overwrite,
-  punch,
-  sliceExtent,
-  splitAtChunks,
-} from './extents.ts';
+import { chunkOf, ExtentDelta, endOf, inlineLength, overwrite, punch, splitAtChunks } from './extents.ts';
 import { chunkKey } from './keys.ts';
 import { EXTENTS_PER_CHUNK_MAX, INLINE_BYTES_PER_CHUNK_MAX } from './limits.ts';
 import { CHUNK } from './rows.ts';
@@ -90,16 +81,6 @@ function checkedBlock(extent: Extent, base: number): Extent {
     inline,
     packable: extent.packable,
   };
-}
-
-/** The parts of `extents` before `size`. */
-export function clipExtents(extents: readonly Extent[], size: number): Extent[] {
-  const out: Extent[] = [];
-  for (const extent of extents) {
-    if (endOf(extent) <= size) out.push(extent);
-    else if (extent.offset < size) out.push(sliceExtent(extent, extent.offset, size));
-  }
-  return out;
 }
 
 /**

@@ -139,6 +139,16 @@ export function punch(
   return out;
 }
 
+/** The parts of `list` that lie in [from, to). */
+export function extentsIn(list: readonly Extent[], from: number, to: number): Extent[] {
+  const out: Extent[] = [];
+  for (let at = firstEndingAfter(list, from); at < list.length && list[at]!.offset < to; at++) {
+    const extent = list[at]!;
+    out.push(sliceExtent(extent, Math.max(from, extent.offset), Math.min(to, endOf(extent))));
+  }
+  return out;
+}
+
 /** Index of the first extent that ends after `offset`. The length of the list if there is none. */
 function firstEndingAfter(list: readonly Extent[], offset: number): number {
   let low = 0;

@@ -55,7 +55,7 @@ export async function copyRange(
     clearSuidSgid: caller.uid !== 0,
   });
   try {
-    const flushed = writeBack.flush(target, { extra: [change], changesLayout: true });
+    const flushed = writeBack.flush(target, { extra: [change] });
     const ok = await interruptible(flushed, signal);
     return ok?.results.at(-1)?.length ?? 0;
   } catch (thrown) {

@@ -16,7 +16,6 @@ import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { FileHandle, OpenResult } from '../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
 import type { InodeState } from '../inode-state.ts';
-import { Layout } from '../layout.ts';
 import { ReadAhead } from '../read-ahead.ts';
 import { makeNode } from './make.ts';
 import { setattr } from './set-attr.ts';
@@ -90,7 +89,6 @@ export async function tmpfile(
 function openCreated(ctx: VfsContext, flags: number, attr: Attr): OpenResult & { attr: Attr } {
   const { core } = ctx;
   const state = core.inodes.retain(attr.ino as Ino, attr);
-  state.layout ??= new Layout(attr.dataVersion, true);
   core.kernel.opened(attr.ino, attr.dataVersion);
   const handle = addHandle(ctx, state, flags);
   return {

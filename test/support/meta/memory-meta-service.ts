@@ -248,6 +248,10 @@ export class MemoryMetaService implements MetaService {
     return read.getChunks(this.#shared.machine.store, ino, first, count);
   }
 
+  cachedChunks(): undefined {
+    return undefined;
+  }
+
   async nextChunk(ino: Ino, first: number, signal?: AbortSignal): Promise<number | undefined> {
     await this.#beforeRead('nextChunk', signal);
     return (await read.nextChunks(this.#shared.machine.store, ino, first, 1)).chunks[0]?.index;

@@ -149,7 +149,7 @@ describe('the cache of leased metadata', () => {
     assert.equal(cache.attr(FILE)?.version, 5);
   });
 
-  it('has the layout only of small files that this client wrote completely', () => {
+  it('follows the writes of this client in the layouts that it knows, or that they replace', () => {
     const cache = known();
     const extent = {
       offset: 0,
@@ -158,6 +158,7 @@ describe('the cache of leased metadata', () => {
       blockOffset: 0,
       blockLength: 0,
       inline: bytes('hi'),
+      packable: undefined,
     };
     const commit = (op: Op, from: number, to: number): void =>
       cache.committed(undefined, [op], ok([[file(to), from]], FILE));
@@ -173,14 +174,26 @@ describe('the cache of leased metadata', () => {
     assert.deepEqual(cache.layout(FILE, 0, 2)?.chunks, [
       { ino: FILE, index: 0, version: 14, extents: [extent] },
     ]);
-    commit(write(FILE, [{ ...extent, offset: 2 }]), 14, 15);
-    assert.equal(cache.layout(FILE, 0, 1), undefined);
+    commit(write(FILE, [{ ...extent, offset: 3 }]), 14, 15);
+    assert.deepEqual(cache.layout(FILE, 0, 1)?.chunks[0]?.extents, [extent, { ...extent, offset: 3 }]);
+    const forget = (): void => cache.recall([{ ino: FILE, version: 0, dataChanged: false, removed: false }]);
+    forget();
     const replaced = { ...file(16), size: 2 };
     cache.committed(cache.token(), [write(FILE, [extent])], ok([[replaced, 15]], FILE));
     assert.deepEqual(cache.layout(FILE, 0, 1)?.chunks[0]?.extents, [extent], 'every byte is new');
+    forget();
     const longer = { ...file(17), size: 3 };
     cache.committed(cache.token(), [write(FILE, [extent])], ok([[longer, 16]], FILE));
     assert.equal(cache.layout(FILE, 0, 1), undefined, 'the last byte is an old one');
+  });
+
+  it('has the chunks of a data version while a commit of the file is in flight', () => {
+    const cache = known();
+    cache.putLayout(cache.token(), 0, 1, { chunks: [], attr: file(5), leased: true, nextFiles: [] });
+    cache.changing([setAttr(FILE, { size: 0 })]);
+    assert.equal(cache.layout(FILE, 0, 1), undefined);
+    assert.deepEqual(cache.chunksOf(file(5), 0, 1), []);
+    assert.equal(cache.chunksOf(file(6), 0, 1), undefined);
   });
 
   it('stays within its limits', () => {

@@ -6,9 +6,9 @@ import type {
   OpResult,
   WriteExtents,
 } from '../../../gen/ringfs/v1/namespace.ts';
-import { checkedExtents, checkRegular, clipExtents, writeContent } from '../content.ts';
+import { checkedExtents, checkRegular, writeContent } from '../content.ts';
 import type { CommitContext } from '../context.ts';
-import { chunkOf, endOf } from '../extents.ts';
+import { chunkOf, endOf, extentsIn } from '../extents.ts';
 import { blockKey, chunkKey, inodeKey, RECLAIM_KEY } from '../keys.ts';
 import { NO_ENTRIES, type Operation } from '../operation.ts';
 import { checkTime } from '../times.ts';
@@ -19,7 +19,7 @@ function write(ctx: CommitContext, op: WriteExtents): OpResult {
   checkRegular(attr);
   if (op.mtime !== undefined) checkTime(op.mtime);
   let extents = checkedExtents(op.extents, 0);
-  if (op.keepSize) extents = clipExtents(extents, attr.size);
+  if (op.keepSize) extents = extentsIn(extents, 0, attr.size);
   const times = op.keepTimes ? {} : { ...ctx.mtime(op.mtime), ...ctx.ctime() };
   store(ctx, attr, extents, times, op.clearSuidSgid);
   return { ino: attr.ino, offset: 0 };
