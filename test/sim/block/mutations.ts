@@ -108,6 +108,18 @@ export const BLOCKS_MUTATIONS = {
         }),
     },
   },
+  /** Nodes take the compressed form of a block for its content. */
+  'forget-compression': {
+    node: {
+      store: (store) =>
+        changed(store, {
+          get: async (id) => {
+            const stored = await store.get(id);
+            return stored && { bytes: stored.bytes, length: stored.bytes.length };
+          },
+        }),
+    },
+  },
   /** The disk acknowledges a write and forgets it. */
   'forget-writes': {
     node: {

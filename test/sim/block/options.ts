@@ -27,6 +27,8 @@ export const DEFAULTS = {
   blockBytes: 400,
   /** Contents among these that have several leaves. */
   large: 3,
+  /** Every second content can be compressed. 0: none. */
+  compressible: 1,
   /** Shares of operations. */
   reading: 0.5,
   truncating: 0.15,

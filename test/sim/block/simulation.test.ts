@@ -16,8 +16,8 @@ const SEEDS = 4;
  */
 const MUTATION_SEEDS_MAX = 10;
 
-async function run(seed: number): Promise<Counts> {
-  const { violation, counts } = await runBlocks(seed, DEFAULTS);
+async function run(seed: number, options = DEFAULTS): Promise<Counts> {
+  const { violation, counts } = await runBlocks(seed, options);
   assert.equal(violation, undefined, `npm run sim -- --seed ${seed} --profile blocks\n${violation?.message}`);
   return counts;
 }
@@ -37,7 +37,7 @@ describe('the simulated block nodes', () => {
   });
 
   it('replace an old copy that a late delete takes from an owner', async () => {
-    await run(931392594);
+    await run(931392594, { ...DEFAULTS, compressible: 0 });
   });
 
   it('repeat a run exactly for the same seed, and differ for another one', async () => {
@@ -74,6 +74,7 @@ const CASES: readonly Case[] = [
   },
   { mistake: 'never-find', checks: ['unreadable'] },
   { mistake: 'shift-leaves', checks: ['unreadable'] },
+  { mistake: 'forget-compression', checks: ['unreadable'] },
   { mistake: 'forget-writes', checks: ['lost'] },
   { mistake: 'delete-without-fence', checks: ['lost'], from: 16, options: { ...BUSY, seconds: 90 } },
   { mistake: 'remove-too-early', checks: ['removed'], options: { replicas: 1, drains: 0.2 } },

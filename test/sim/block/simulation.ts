@@ -4,7 +4,7 @@ import type { Random } from '../../../src/base/random.ts';
 import { BlockReply, BlockRequest } from '../../../src/gen/ringfs/v1/block.ts';
 import { BlockStoreError } from '../../../src/ports/block-store.ts';
 import type { OpenStoreFiles } from '../../../src/ports/store-files.ts';
-import { type TestBlock, testBlock } from '../../support/blocks/test-blocks.ts';
+import { compressibleBlock, type TestBlock, testBlock } from '../../support/blocks/test-blocks.ts';
 import { MemoryNetwork } from '../../support/net/memory-rpc.ts';
 import { Over, Passage } from '../harness/passage.ts';
 import type { RunResult } from '../harness/simulator.ts';
@@ -95,9 +95,10 @@ class BlocksSimulation {
       this.counts.events++;
     });
     this.#network = this.#makeNetwork();
-    this.#contents = Array.from({ length: options.contents }, (_, i) =>
-      testBlock(seed + i, i < options.large ? LARGE_BYTES + i : options.blockBytes + i),
-    );
+    this.#contents = Array.from({ length: options.contents }, (_, i) => {
+      const make = options.compressible !== 0 && i % 2 === 1 ? compressibleBlock : testBlock;
+      return make(seed + i, i < options.large ? LARGE_BYTES + i : options.blockBytes + i);
+    });
     this.#bytesOf = new Map(this.#contents.map(({ id, data }) => [id, Buffer.from(data)]));
     this.#metadata = new SimMetadata(
       {

@@ -23,6 +23,7 @@ import type { KvWrite } from '../../../src/ports/kv-store.ts';
 import type { MemoryKvStore } from '../../support/namespace/memory-kv-store.ts';
 import { Violation } from '../harness/world.ts';
 import { Oracle } from '../raft/oracle.ts';
+import { AnsweredChanges } from './answered-changes.ts';
 import type { DiskObserver, SimDisk } from './disk.ts';
 import type { SimWorld } from './world.ts';
 
@@ -86,6 +87,7 @@ interface ObservedState {
 
 /** Observes and compares all writes, messages and applied entries of the servers. */
 export class ClusterChecks {
+  readonly changes: AnsweredChanges;
   readonly #world: SimWorld;
   readonly #oracle = new Oracle();
   readonly #leaders = new Set<string>();
@@ -102,6 +104,7 @@ export class ClusterChecks {
 
   constructor(world: SimWorld) {
     this.#world = world;
+    this.changes = new AnsweredChanges(world);
   }
 
   get committedIndex(): number {
@@ -199,6 +202,7 @@ export class ClusterChecks {
         this.#outcomes.set(index, what);
         this.#onFirstOutcome(id, index, outcome, log);
         this.#checkDelegations(index, outcome);
+        this.changes.applied(outcome);
       } else if (known !== what) {
         this.#world.fail(new Violation('outcome', `${id} got another outcome from entry ${index}`));
       }

@@ -101,8 +101,9 @@ export class SimClient {
         worksAhead: this.#random.next() < world.options.workingAhead,
       },
     );
-    this.client.onLoss(() => {
+    this.client.onLoss((inos) => {
       world.counts.losses += 1;
+      components.checks.changes.lossReported(name, inos);
       this.#doubt();
     });
     this.locks = new LockUser(
@@ -265,7 +266,9 @@ export class SimClient {
   async commit(ops: readonly Op[]): Promise<CommitOk & { readonly index: number }> {
     const ok = await this.client.commit(ops);
     this.#c.checks.acknowledged(this.name, ok.index);
-    if (this.client.stats().changesPending === 0) this.#c.checks.changed(ok.touched);
+    const { session, changesPending } = this.client.stats();
+    this.#c.checks.changes.answered(this.name, session, ok.touched);
+    if (changesPending === 0) this.#c.checks.changed(ok.touched);
     return ok;
   }
 

@@ -1,5 +1,6 @@
 import type { TestContext } from 'node:test';
 import { F_UNLCK } from '../../../src/base/posix.ts';
+import { HeldDelegations } from '../../../src/client/meta/held-delegations.ts';
 import { TABLE } from '../../../src/core/namespace/keys.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import { type Batch, Command, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -212,6 +213,28 @@ function delayChanges(replica: Replica): Replica {
   });
 }
 
+function hideLosses(replica: Replica): Replica {
+  return changed(replica, {
+    decide: async (bytes) => {
+      const applied = await replica.decide(bytes);
+      const { index, body } = applied.outcome.result;
+      if (body?.$case !== 'batch') return applied;
+      const result = { index, body: { ...body, value: { lost: false, failures: [] } } };
+      return { ...applied, outcome: { ...applied.outcome, result } };
+    },
+  });
+}
+
+function keepDelegations(replica: Replica): Replica {
+  const keeping = withBatches(replica, (batch) => ({ ...batch, giveBack: [], giveBackAll: false }));
+  return changed(keeping, {
+    propose: (bytes) =>
+      Command.decode(bytes).body?.$case === 'revokeDelegations'
+        ? new Promise(() => {})
+        : replica.propose(bytes),
+  });
+}
+
 export const MUTATIONS = {
   /** Every candidate gets every vote. */
   'vote-twice': { links: () => ({ outgoing: (message) => [accept(message)] }) },
@@ -284,6 +307,18 @@ export const MUTATIONS = {
   'give-back-early': { replica: delayChanges },
   /** A batch is applied although its delegations have ended. */
   'no-epoch-check': { replica: (replica) => withBatches(replica, (batch) => ({ ...batch, reliesOn: [] })) },
+  /** The first change of a batch is left out, and the later ones are applied. */
+  'skip-change': {
+    replica: (replica) => withBatches(replica, (batch) => ({ ...batch, changes: batch.changes.slice(1) })),
+  },
+  /** The leader answers a batch that has come too late as if it were applied. */
+  'hide-loss': { replica: hideLosses },
+  /** A client does not note which of its reserved inode numbers it has used. */
+  'reuse-numbers': {
+    methods: (mock) => void mock.method(HeldDelegations.prototype, 'used', () => undefined),
+  },
+  /** No delegation ends while its session lives. */
+  'endless-recall': { replica: keepDelegations },
   /** The leader answers reads without a recall of delegations. */
   'read-past-delegations': {
     methods: (mock) => mock.method(DelegationTable.prototype, 'heldByOthers', () => []),

@@ -6,6 +6,7 @@ import { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { RpcConnector } from '../../../src/ports/rpc.ts';
 import { mkdir, mkfile } from '../../support/namespace/namespace-ops.ts';
 import { MemoryNetwork } from '../../support/net/memory-rpc.ts';
+import type { FileInput } from '../../support/oracles/file-model.ts';
 import { Over, Passage } from '../harness/passage.ts';
 import { SimProcess, Violation } from '../harness/world.ts';
 import { ClusterChecks } from './checks.ts';
@@ -24,6 +25,7 @@ const SERVERS_EVER_MAX = 8;
 const BEGIN_MS_MAX = 30_000;
 /** After the repairs, all operations must end and all replicas must agree within this time. */
 const HEAL_MS_MAX = 60_000;
+const AUDIT_RETRY_MS = 100;
 const LEASE_CHECK_MS = 50;
 
 export interface RunOptions {
@@ -120,6 +122,7 @@ class Simulation implements Breakable {
       await this.#passage.pass(this.world.options.seconds * 1_000);
       await this.#heal();
       await this.#audit();
+      this.#checks.changes.check((name) => this.#clients.has(name));
       this.#histories.check();
     } catch (error) {
       if (!(error instanceof Over)) {
@@ -214,20 +217,25 @@ class Simulation implements Breakable {
     this.world.counts.relayed += relayed;
   }
 
-  /** A new client reads the whole tree. */
+  /** A new client reads the whole tree. So each delegation is recalled, and each recall must end. */
   async #audit(): Promise<void> {
     for (const { client } of this.#clients.values()) {
       this.#countWays(client);
     }
     const auditor = this.#makeClient();
+    const read = async (group: number, input: FileInput): Promise<void> => {
+      while ((await auditor.perform(group, input, 'auditor')) === undefined) {
+        await auditor.process.sleep(AUDIT_RETRY_MS);
+      }
+    };
     const look = async (): Promise<void> => {
       for (let group = 0; group < this.world.options.groups; group++) {
         for (const side of ['a', 'b']) {
-          await auditor.perform(group, { kind: 'list', directory: `g${group}${side}` }, 'auditor');
+          await read(group, { kind: 'list', directory: `g${group}${side}` });
         }
         for (const file of this.#playground.files[group]!) {
-          await auditor.perform(group, { kind: 'stat', file }, 'auditor');
-          await auditor.perform(group, { kind: 'read', file }, 'auditor');
+          await read(group, { kind: 'stat', file });
+          await read(group, { kind: 'read', file });
         }
       }
     };
