@@ -6,16 +6,12 @@ import { operationOf } from '../../core/namespace/operations.ts';
 import type { Attr, CommitOk, Op, Rename } from '../../gen/ringfs/v1/namespace.ts';
 import type { CachedEntry, EntryChange } from './directory-cache.ts';
 
-/** The cached entry before the commit. Undefined: not known. Null: known to be absent. */
-type EntryBefore = (parent: number, name: Uint8Array) => CachedEntry | null | undefined;
-
 /** The changes that a commit has made in each directory, in order. Undefined: they are not known. */
 export function entryChanges(
   ops: readonly Op[],
   ok: CommitOk,
-  entry: EntryBefore,
 ): ReadonlyMap<number, readonly EntryChange[] | undefined> {
-  const effects = new Effects(ok, entry);
+  const effects = new Effects(ok);
   ops.forEach((op, i) => {
     effects.apply(op, i, ops.length === 1);
   });
@@ -26,7 +22,10 @@ export function entryChanges(
  * Existing inodes that the operations may change. Undefined if `entry` does not know one of the
  * entries that they name: then any inode may change.
  */
-export function changedBy(ops: readonly Op[], entry: EntryBefore): ReadonlySet<number> | undefined {
+export function changedBy(
+  ops: readonly Op[],
+  entry: (parent: number, name: Uint8Array) => CachedEntry | null | undefined,
+): ReadonlySet<number> | undefined {
   const inos = new Set<number>();
   for (const { body } of ops) {
     if (body === undefined) continue;
@@ -51,11 +50,9 @@ class Effects {
   readonly entries = new Map<number, EntryChange[] | undefined>();
   readonly #attrs = new Map<number, Attr>();
   readonly #ok: CommitOk;
-  readonly #entry: EntryBefore;
 
-  constructor(ok: CommitOk, entry: EntryBefore) {
+  constructor(ok: CommitOk) {
     this.#ok = ok;
-    this.#entry = entry;
     for (const { attr } of ok.touched) if (attr !== undefined) this.#attrs.set(attr.ino, attr);
   }
 
@@ -126,14 +123,12 @@ class Effects {
     const parent = this.#resolve(op.parent);
     const newParent = this.#resolve(op.newParent);
     const attr = this.#attrs.get(ino);
-    const source = this.#entry(parent, op.name);
-    const moved = source ?? (attr === undefined ? undefined : { ino, type: fileType(attr) });
-    if (!alone || (op.flags & RENAME_EXCHANGE) !== 0 || moved === undefined || moved === null) {
+    if (!alone || (op.flags & RENAME_EXCHANGE) !== 0 || attr === undefined) {
       this.entries.set(parent, undefined);
       this.entries.set(newParent, undefined);
       return;
     }
     this.#change(parent, { type: 'remove', name: op.name });
-    this.#change(newParent, { type: 'add', name: op.newName, entry: moved });
+    this.#change(newParent, { type: 'add', name: op.newName, entry: { ino, type: fileType(attr) } });
   }
 }

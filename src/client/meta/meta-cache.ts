@@ -387,7 +387,7 @@ export class MetaCache {
    * as for any reply.
    */
   committed(token: CacheToken | undefined, ops: readonly Op[], ok: CommitOk): void {
-    const entries = entryChanges(ops, ok, (parent, name) => this.#directories.entry(parent, name));
+    const entries = entryChanges(ops, ok);
     for (const touched of ok.touched) {
       const attr = touched.attr;
       if (attr === undefined) continue;

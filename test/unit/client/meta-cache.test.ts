@@ -96,8 +96,39 @@ describe('the cache of leased metadata', () => {
     cache.committed(undefined, [unlink(DIR, 'f')], ok([[dir(12), 11]], FILE));
     assert.deepEqual(names(cache), ['g']);
     assert.equal(cache.lookup(DIR, bytes('f')), null);
-    cache.committed(undefined, [rename(DIR, 'g', DIR, 'h')], ok([[dir(13), 12]], 8));
+    cache.committed(
+      undefined,
+      [rename(DIR, 'g', DIR, 'h')],
+      ok(
+        [
+          [dir(13), 12],
+          [fakeAttr(8, { version: 2 }), 1],
+        ],
+        8,
+      ),
+    );
     assert.deepEqual(names(cache), ['h']);
+  });
+
+  it('takes a moved file from the answer, because its old name may have another file by then', () => {
+    const cache = known();
+    const other = (dataVersion: number): Attr => ({ ...dir(dataVersion), ino: 2 });
+    const entries = [{ name: bytes('f'), ino: 9, type: 0o100000, attr: undefined }];
+    cache.putPage(cache.token(), 2, EMPTY, { entries, end: true, attr: other(22), leased: true });
+    const moved = fakeAttr(8, { version: 2 });
+    cache.committed(
+      undefined,
+      [rename(2, 'f', DIR, 'g')],
+      ok(
+        [
+          [other(21), 20],
+          [dir(11), 10],
+          [moved, 1],
+        ],
+        8,
+      ),
+    );
+    assert.equal(cache.entry(DIR, bytes('g'))?.ino, 8);
   });
 
   it('drops the entries of a directory when a version is missing', () => {
