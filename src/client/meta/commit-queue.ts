@@ -49,6 +49,11 @@ export interface CommitQueueHooks {
   /** Called with the log index of every answer of the state machine. */
   sawIndex(index: number): void;
   /**
+   * Called when a commit is queued, but not for batches. The returned function is called just before
+   * `onSend`, or when the commit is dropped.
+   */
+  onQueue(body: CommitBody): () => void;
+  /**
    * Called before a commit is sent for the first time, but not for batches. The returned function
    * is called when the commit is not in flight any more, after `onAnswer`.
    */
@@ -96,7 +101,8 @@ class Entry {
   link: LeaderLink | undefined;
   token: CacheToken | undefined;
   retry: TimerHandle | undefined;
-  release: (() => void) | undefined;
+  /** The result of `onQueue`, and then that of `onSend`. */
+  onRelease: (() => void) | undefined;
   abandoned = false;
   settled = false;
 
@@ -105,6 +111,11 @@ class Entry {
     this.backoff = backoff;
     this.resolve = settle.resolve;
     this.reject = settle.reject;
+  }
+
+  release(): void {
+    this.onRelease?.();
+    this.onRelease = undefined;
   }
 }
 
@@ -164,6 +175,7 @@ export class CommitQueue {
   async submit(body: CommitBody, deadline: Deadline): Promise<CommitResult> {
     deadline.check();
     const { entry, answer } = this.#enqueue(body);
+    entry.onRelease = this.#hooks.onQueue(body);
     this.#pump();
     try {
       return await deadline.race(answer);
@@ -269,6 +281,7 @@ export class CommitQueue {
     for (const entry of unsent) {
       resetEntry(entry);
       entry.settled = entry.abandoned;
+      if (entry.abandoned) entry.release();
     }
     this.#waiting.unshift(...unsent.filter((e) => !e.abandoned));
     if (before !== 0) this.#rejectSessionBound();
@@ -355,7 +368,10 @@ export class CommitQueue {
     if (link === undefined || entry.settled || entry.command === undefined) return;
     entry.retry?.cancel();
     entry.retry = undefined;
-    if (entry.body.batch === undefined) entry.release ??= this.#hooks.onSend(entry.body);
+    if (entry.body.batch === undefined && entry.sends === 0) {
+      entry.release();
+      entry.onRelease = this.#hooks.onSend(entry.body);
+    }
     entry.sends++;
     entry.maybeLogged++;
     if (entry.sends > 1) this.resends++;
@@ -480,6 +496,7 @@ export class CommitQueue {
     const at = this.#waiting.indexOf(entry);
     if (at >= 0) this.#waiting.splice(at, 1);
     entry.settled = true;
+    entry.release();
     this.#notifyIdle();
   }
 
@@ -490,7 +507,7 @@ export class CommitQueue {
 
   #settle(entry: Entry, notify: () => void): void {
     entry.settled = true;
-    entry.release?.();
+    entry.release();
     this.#abandoned.delete(entry);
     if (entry.sequence !== 0 && this.#inFlight.get(entry.sequence) === entry) {
       this.#inFlight.delete(entry.sequence);
@@ -507,8 +524,6 @@ export class CommitQueue {
 }
 
 function resetEntry(entry: Entry): void {
-  entry.release?.();
-  entry.release = undefined;
   entry.sequence = 0;
   entry.session = 0;
   entry.after = 0;

@@ -175,6 +175,8 @@ export class MetaClient implements MetaService {
         now: () => this.#time.now(),
         cacheToken,
         sawIndex: (index) => this.#sawIndex(index),
+        // The cluster applies a queued commit before all changes that are answered from now on.
+        onQueue: ({ ops }) => (this.#ahead === undefined ? () => undefined : this.#cache.changing(ops)),
         onSend: ({ ops }) => {
           const answered = this.#past?.sending();
           const changed = this.#cache.changing(ops);
@@ -337,6 +339,8 @@ export class MetaClient implements MetaService {
     }
     const deadline = this.#deadline('commit', options.signal);
     const { preconditions = [], sameSession = false, uploadedAt } = options;
+    // The commit must come after every change that was answered, so nothing is awaited in between.
+    this.#ahead?.log.seal();
     const result = await this.#commits.submit({ ops, preconditions, uploadedAt, sameSession }, deadline);
     const lock = requestedLock(ops);
     if (lock !== undefined) this.#ahead?.locks.answered(lock);
@@ -352,10 +356,7 @@ export class MetaClient implements MetaService {
     }
   }
 
-  /**
-   * Returns undefined if the cluster has to decide. All earlier changes have been sent then, so a
-   * commit that follows is applied after them.
-   */
+  /** Returns undefined if the cluster has to decide. */
   async #commitAhead(
     ahead: WorkAhead,
     ops: readonly Op[],

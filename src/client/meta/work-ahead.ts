@@ -186,8 +186,7 @@ export class WorkAhead {
 
   /**
    * Prepares for a commit that the cluster has to decide. If a rename may move a directory out of
-   * the delegation that covers it, the delegation is given back first. Then the pending changes are
-   * sent, so that the commit comes after them.
+   * the delegation that covers it, the delegation is given back first.
    */
   async prepare(ops: readonly Op[]): Promise<void> {
     const directories: number[] = [];
@@ -199,7 +198,6 @@ export class WorkAhead {
     }
     if (directories.length > 0) await this.#giveBack(directories);
     this.locks.asking(ops);
-    this.log.seal();
   }
 
   granted({ delegations, inos, lastInos }: Granted): void {

@@ -39,6 +39,8 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [984107829, 'mixed', 'the checker expected a start on a full disk that needed a write'],
   [174, 'mixed', 'the checker treated a rename without effect as one that can never have an effect'],
   [1991314859, 'shared', 'a leased reply lacked a change that was applied during its read barrier'],
+  [3428765557, 'ahead', 'the cache took the moved file of a rename from a name that was in use again'],
+  [2143434170, 'revoked', 'a change was answered ahead of a commit that was queued but not sent'],
   [116, 'mixed', 'timers that fired early were set again without end'],
 ];
 

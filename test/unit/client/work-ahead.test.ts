@@ -289,6 +289,48 @@ for (const [outcome, beforePut] of Object.entries(PUTS_OF_PACKS)) {
   });
 }
 
+/** The cluster decides a commit with a precondition. */
+const IN_THE_CLUSTER = {
+  preconditions: [
+    { body: { $case: 'dentry' as const, value: { parent: ROOT_INO, name: bytes('none'), ino: 0 } } },
+  ],
+};
+
+/** `decided` and `racing` both make the name `x`. Exactly one may succeed, and the cache must know which. */
+async function checkRace(
+  { cluster, client }: Awaited<ReturnType<typeof ahead>>,
+  commits: readonly [decided: ReturnType<MetaClient['commit']>, racing: ReturnType<MetaClient['commit']>],
+): Promise<void> {
+  const outcomes = await cluster.timers.resolve(Promise.allSettled(commits));
+  const made = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []));
+  assert.equal(made.length, 1);
+  await cluster.timers.resolve(client.durable());
+  const found = await cluster.timers.resolve(client.lookup(ROOT_INO, bytes('x')));
+  assert.equal(found?.ino, made[0]?.results[0]?.ino);
+  assert.equal(client.stats().changesLost, 0);
+}
+
+test('no change is answered ahead of a commit that waits behind a pack', async () => {
+  const { cluster, client } = await ahead();
+  client.packInto(new MemoryBlockService(new Map(), { beforePut: () => cluster.timers.sleep(50) }));
+  for (let i = 0; i < 20; i++) {
+    const ino = await inoOf(cluster, client, mkfile(ROOT_INO, `f${i}`));
+    await client.commit([write(ino, [{ ...inline(0, new Uint8Array(4096)), packable: true }])]);
+  }
+  const decided = client.commit([mkfile(ROOT_INO, 'x')], IN_THE_CLUSTER);
+  await cluster.timers.advance(10);
+  await checkRace({ cluster, client }, [decided, client.commit([mkfile(ROOT_INO, 'x')])]);
+});
+
+test('no change is answered ahead of a commit that is about to be queued', async () => {
+  for (let turns = 0; turns < 12; turns++) {
+    const { cluster, client } = await ahead();
+    const decided = client.commit([mkfile(ROOT_INO, 'x')], IN_THE_CLUSTER);
+    for (let turn = 0; turn < turns; turn++) await Promise.resolve();
+    await checkRace({ cluster, client }, [decided, client.commit([mkfile(ROOT_INO, 'x')])]);
+  }
+});
+
 test('a client stays ahead in a directory with more files than it has numbers, or cached inodes', async () => {
   const { cluster, client } = await ahead();
   const files = RESERVED_INOS + 10;
