@@ -1,5 +1,3 @@
-import { toBinary } from '../../base/bytes.ts';
-import { count } from '../../base/counts.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import { fileType, isDirectory, isRegular } from '../../base/posix.ts';
 import type {
@@ -15,7 +13,8 @@ import type { Attr, Chunk, CommitOk, Op, TouchedInode } from '../../gen/ringfs/v
 import { CACHED_ATTRS_MAX, CACHED_RECALLS_MAX } from '../limits.ts';
 import type { RowChanges } from './cached-rows.ts';
 import { ChunkCache } from './chunk-cache.ts';
-import { changedBy, entriesIn, entryChanges } from './commit-effects.ts';
+import { entryChanges } from './commit-effects.ts';
+import { CommitsInFlight } from './commits-in-flight.ts';
 import { contentChanges } from './content-changes.ts';
 import { type CachedEntry, DirectoryCache, type EntryChange } from './directory-cache.ts';
 import { XattrCache, Xattrs } from './xattr-cache.ts';
@@ -28,9 +27,6 @@ export interface CacheToken {
   readonly epoch: number;
   readonly recalls: number;
 }
-
-/** Key for all inodes. No inode has this number. */
-const ALL = 0;
 
 export interface DirectoryPage {
   readonly entries: readonly DirEntry[];
@@ -71,13 +67,7 @@ export class MetaCache {
   #recallsForgotten = 0;
   #recalls = 0;
   #epoch = 0;
-  /**
-   * For each inode, the number of commits in flight that may change it. `ALL` is the key of commits
-   * that may change any inode.
-   */
-  readonly #changing = new Map<number, number>();
-  /** The same for directory entries. The keys are `directory/name`. */
-  readonly #changingNames = new Map<string, number>();
+  readonly #inFlight = new CommitsInFlight();
   /** Inodes that outlived the lease. The leader may not know that they are cached here. */
   #outlived = new Set<number>();
 
@@ -144,6 +134,7 @@ export class MetaCache {
     this.#xattrs.retain(kept);
     this.#recalledAt.clear();
     this.#outlived = kept;
+    this.#inFlight.distrust((directory) => !kept.has(directory));
   }
 
   /** Drops the inodes that `resetExcept` has kept, because a delegation ends. Returns them. */
@@ -157,6 +148,7 @@ export class MetaCache {
   }
 
   #drop(ino: number): void {
+    this.#inFlight.distrust((directory) => directory === ino);
     this.#attrs.delete(ino);
     this.#directories.drop(ino);
     this.#chunks.drop(ino);
@@ -181,24 +173,12 @@ export class MetaCache {
    * the returned function is called. That is when the outcome is known.
    */
   changing(ops: readonly Op[]): () => void {
-    const names = entriesIn(ops).map(({ parent, name }) => `${parent}/${toBinary(name)}`);
-    const inos = changedBy(ops, (parent, name) => {
-      // Another commit in flight may change this entry first.
-      if (this.#changingNames.has(`${parent}/${toBinary(name)}`)) return undefined;
-      return this.#directories.entry(parent, name);
-    }) ?? [ALL];
-    for (const ino of inos) count(this.#changing, ino, 1);
-    for (const name of names) count(this.#changingNames, name, 1);
-    return () => {
-      for (const ino of inos) count(this.#changing, ino, -1);
-      for (const name of names) count(this.#changingNames, name, -1);
-    };
+    return this.#inFlight.add(ops, (parent, name) => this.#directories.entry(parent, name));
   }
 
   /** Whether the lease holds and no commit in flight may change `ino`. */
   #usable(ino: number): boolean {
-    if (!this.#leaseHeld()) return false;
-    return this.#changing.size === 0 || !(this.#changing.has(ino) || this.#changing.has(ALL));
+    return this.#leaseHeld() && !this.#inFlight.mayChange(ino);
   }
 
   /** Whether the inode is cached, even if a commit in flight may change it. */

@@ -180,6 +180,22 @@ describe('the cache of leased metadata', () => {
     assert.equal(cache.attr(FILE)?.version, 5);
   });
 
+  const DOUBTS: Record<string, (cache: MetaCache) => void> = {
+    'is recalled': (cache) => cache.recall([{ ino: DIR, version: 11, dataChanged: true, removed: false }]),
+    'has lost its lease': (cache) => cache.reset(),
+  };
+  for (const [what, doubt] of Object.entries(DOUBTS)) {
+    it(`gives no answer if the directory of an unlink in progress ${what}: the name may have another file`, () => {
+      const cache = known();
+      const done = cache.changing([unlink(DIR, 'f')]);
+      doubt(cache);
+      cache.putAttr(cache.token(), { attr: fakeAttr(8, { version: 1 }), leased: true });
+      assert.equal(cache.attr(8), undefined);
+      done();
+      assert.equal(cache.attr(8)?.version, 1);
+    });
+  }
+
   it('follows the writes of this client in the layouts that it knows, or that they replace', () => {
     const cache = known();
     const extent = {
