@@ -88,8 +88,15 @@ export class WorkAhead {
     const { uploadedAt, blocks } = options;
     if (lacksBlocks(options) || delegations.size === 0 || log.full) return undefined;
     if (ops.some((op) => this.#leavesDelegation(op) || this.#isStaged(op))) return undefined;
+    // The result depends on each inode that is read, even if it does not change.
+    const reliesOn: Delegation[] = [];
     const rows = new CachedRows({
-      attr: (ino) => this.#ownAttr(ino),
+      attr: (ino) => {
+        const attr = this.#ownAttr(ino);
+        const delegation = attr && delegations.delegationOf(coveringDirectory(attr));
+        if (delegation !== undefined) reliesOn.push(delegation);
+        return attr;
+      },
       entry: (parent, name) => dentryOf(this.#cache.entry(parent, name)),
       chunk: (ino, index) => this.#cache.chunk(ino, index),
       chunks: (ino) => this.#cache.chunkIndexes(ino),
@@ -106,7 +113,6 @@ export class WorkAhead {
       if (error instanceof RowNotLoaded) return undefined;
       throw error;
     }
-    const reliesOn = this.#delegationsOf(ok);
     const changes = rows.changes();
     if (changes.grants !== undefined) delegations.used(changes.grants);
     for (const { attr, previousVersion } of ok.touched) {
@@ -282,15 +288,6 @@ export class WorkAhead {
       out.push(own);
     }
     return out;
-  }
-
-  #delegationsOf({ touched }: CommitOk): Delegation[] {
-    const found: Delegation[] = [];
-    for (const { attr } of touched) {
-      const delegation = attr && this.delegations.delegationOf(coveringDirectory(attr));
-      if (delegation !== undefined) found.push(delegation);
-    }
-    return found;
   }
 
   /**

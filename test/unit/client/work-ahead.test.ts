@@ -19,6 +19,7 @@ import {
   block,
   bytes,
   inline,
+  link,
   mkdir,
   mkfile,
   rename,
@@ -112,6 +113,23 @@ test('a client that vanishes loses its directories, and the next one sees what w
     (await names).entries.map(({ name }) => new TextDecoder().decode(name)),
     ['durable', 'first'],
   );
+});
+
+test('a change without effect relies on the directory that it has read', async () => {
+  const { cluster, client } = await ahead();
+  await client.commit([link(await inoOf(cluster, client, mkfile(ROOT_INO, 'a')), ROOT_INO, 'b')]);
+  await cluster.timers.resolve(client.durable());
+  // Both names lead to one file, so rename(2) does nothing.
+  await client.commit([rename(ROOT_INO, 'a', ROOT_INO, 'b')]);
+  cluster.network.partition(
+    ['a'],
+    cluster.members.map((m) => m.address),
+  );
+  const other = await cluster.leased('b');
+  const made = await cluster.timers.resolve(other.commit([unlink(ROOT_INO, 'b'), mkfile(ROOT_INO, 'b')]));
+  cluster.network.heal();
+  await cluster.timers.until(() => client.stats().changesPending === 0, 30_000, 'the late batch');
+  assert.equal((await cluster.timers.resolve(other.lookup(ROOT_INO, bytes('b'))))?.ino, made.results[1]?.ino);
 });
 
 test('blocks that were deleted before a change reached the cluster are uploaded again', async () => {
