@@ -17,7 +17,7 @@ import {
   unlink,
   write,
 } from '../../support/namespace/namespace-ops.ts';
-import type { FileInput, FileOutput } from '../../support/oracles/file-model.ts';
+import type { FileCall, FileOutput } from '../../support/oracles/file-model.ts';
 import { SimLogger, SimProcess } from '../harness/world.ts';
 import type { ClusterChecks } from './checks.ts';
 import type { Histories } from './histories.ts';
@@ -160,7 +160,7 @@ export class SimClient {
     return from[this.#random.below(from.length)]!;
   }
 
-  #choose(group: number): FileInput {
+  #choose(group: number): FileCall {
     const random = this.#random;
     const directory = (): string => `g${group}${random.below(2) === 0 ? 'a' : 'b'}`;
     const path = (): string => `${directory()}/n${random.below(this.#c.world.options.names)}`;
@@ -185,7 +185,7 @@ export class SimClient {
   }
 
   /** Performs one operation and records it in the history. */
-  async perform(group: number, input: FileInput, who: string): Promise<FileOutput | undefined> {
+  async perform(group: number, input: FileCall, who: string): Promise<FileOutput | undefined> {
     const { histories, world } = this.#c;
     const open = histories.begin(`files ${group}`, who, input);
     try {
@@ -232,7 +232,7 @@ export class SimClient {
     }
   }
 
-  async #execute(input: FileInput): Promise<{ readonly output: FileOutput; readonly hint?: number }> {
+  async #execute(input: FileCall): Promise<{ readonly output: FileOutput; readonly hint?: number }> {
     switch (input.kind) {
       case 'lookup': {
         const { parent, name } = this.#place(input.path);
@@ -272,7 +272,7 @@ export class SimClient {
     return ok;
   }
 
-  #ops(input: Exclude<FileInput, { kind: 'lookup' | 'list' | 'stat' | 'read' }>): Op[] {
+  #ops(input: Exclude<FileCall, { kind: 'lookup' | 'list' | 'stat' | 'read' }>): Op[] {
     switch (input.kind) {
       case 'create': {
         const { parent, name } = this.#place(input.path);
@@ -310,7 +310,7 @@ export class SimClient {
   }
 }
 
-function outputOf(input: FileInput, { results }: CommitOk): FileOutput {
+function outputOf(input: FileCall, { results }: CommitOk): FileOutput {
   const result = results[0];
   switch (input.kind) {
     case 'write':

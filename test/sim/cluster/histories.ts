@@ -1,5 +1,5 @@
 import type { FileInput, FileOutput } from '../../support/oracles/file-model.ts';
-import { fileModel } from '../../support/oracles/file-model.ts';
+import { fileModel, placesIn } from '../../support/oracles/file-model.ts';
 import {
   checkLinearizable,
   type Operation,
@@ -36,6 +36,8 @@ export class Histories {
   readonly #world: SimWorld;
   readonly #done = new Set<Record>();
   readonly #open = new Map<number, Record>();
+  /** Files whose create was answered. */
+  readonly #created = new Set<string>();
 
   constructor(world: SimWorld) {
     this.#world = world;
@@ -55,12 +57,15 @@ export class Histories {
         world.trace(`${client} ${show(input)} = ${show(output)}${hint === undefined ? '' : ` at ${hint}`}`);
         const answered = { ...record, output, ret, ...(hint === undefined ? {} : { hint }) };
         this.#done.add(answered);
+        const created = createdFile(input, output);
+        if (created !== undefined) this.#created.add(created);
         return () => {
           world.trace(`${client} ${show(input)} is in doubt`);
           this.#done.delete(answered);
           if (!isRead(input) && output !== 'refused') {
             this.#done.add({ ...record, input: withNumber(input, output) });
           }
+          if (isOfFiles(part)) this.#keepNumbers(record, output as FileOutput);
         };
       },
       unknown: () => {
@@ -71,6 +76,13 @@ export class Histories {
       },
       forget: () => void this.#open.delete(id),
     };
+  }
+
+  /** Other clients use the inode numbers in an answer, even if the answer is in doubt later. */
+  #keepNumbers(record: Record, output: FileOutput): void {
+    for (const [path, file] of placesIn(record.input as FileInput, output)) {
+      if (!this.#created.has(file)) this.#done.add({ ...record, input: { kind: 'identify', path, file } });
+    }
   }
 
   /** Reports an error that no caller should get. */
@@ -88,7 +100,7 @@ export class Histories {
       parts.set(record.part, part);
     }
     for (const [part, records] of parts) {
-      if (part.startsWith('files')) {
+      if (isOfFiles(part)) {
         this.#checkPart(part, fileModel, records as Operation<FileInput, FileOutput>[]);
       } else {
         this.#checkPart(part, lockModel, records as Operation<LockInput, LockOutput>[]);
@@ -117,10 +129,14 @@ export class Histories {
   }
 }
 
+const isOfFiles = (part: string): boolean => part.startsWith('files');
+
+const createdFile = (input: Input, output: Output): string | undefined =>
+  input.kind === 'create' && typeof output === 'object' && 'file' in output ? output.file : undefined;
+
 /** Other clients may know the number of a file whose making is in doubt. */
 function withNumber(input: Input, output: Output): Input {
-  const file =
-    input.kind === 'create' && typeof output === 'object' && 'file' in output ? output.file : undefined;
+  const file = createdFile(input, output);
   return file === undefined ? input : ({ ...input, file } as Input);
 }
 

@@ -6,7 +6,7 @@ import { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { RpcConnector } from '../../../src/ports/rpc.ts';
 import { mkdir, mkfile } from '../../support/namespace/namespace-ops.ts';
 import { MemoryNetwork } from '../../support/net/memory-rpc.ts';
-import type { FileInput } from '../../support/oracles/file-model.ts';
+import type { FileCall } from '../../support/oracles/file-model.ts';
 import { Over, Passage } from '../harness/passage.ts';
 import { SimProcess, Violation } from '../harness/world.ts';
 import { ClusterChecks } from './checks.ts';
@@ -223,7 +223,7 @@ class Simulation implements Breakable {
       this.#countWays(client);
     }
     const auditor = this.#makeClient();
-    const read = async (group: number, input: FileInput): Promise<void> => {
+    const read = async (group: number, input: FileCall): Promise<void> => {
       while ((await auditor.perform(group, input, 'auditor')) === undefined) {
         await auditor.process.sleep(AUDIT_RETRY_MS);
       }

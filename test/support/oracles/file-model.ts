@@ -12,6 +12,8 @@ export type FileInput =
    * that is known without an answer.
    */
   | { readonly kind: 'create'; readonly path: string; readonly id: string; readonly file?: File }
+  /** No operation of a client: the file at `path` gets this number, if its own is not known. */
+  | { readonly kind: 'identify'; readonly path: string; readonly file: File }
   | { readonly kind: 'unlink'; readonly path: string }
   | { readonly kind: 'link'; readonly file: File; readonly path: string }
   | {
@@ -27,6 +29,9 @@ export type FileInput =
   | { readonly kind: 'list'; readonly directory: string }
   | { readonly kind: 'stat'; readonly file: File }
   | { readonly kind: 'read'; readonly file: File };
+
+/** The operations of clients. */
+export type FileCall = Exclude<FileInput, { readonly kind: 'identify' }>;
 
 export type FileOutput =
   | { readonly ok: false; readonly error: string }
@@ -119,7 +124,7 @@ export const fileModel: SequentialModel<FileState, FileInput, FileOutput> = {
       const done = steps(input, undefined)(state);
       return done?.output.ok === true && done.state !== state ? done.state : undefined;
     }
-    const learned = learnFrom(state, input, output);
+    const learned = learnPlaces(state, placesIn(input, output));
     if (learned === undefined) return undefined;
     if (!output.ok && (output.error === 'ESTALE' || output.error === 'ENOENT')) {
       const after = staleStep(learned, input, output.error);
@@ -142,24 +147,19 @@ export const fileModel: SequentialModel<FileState, FileInput, FileOutput> = {
   },
 };
 
-/** Answers can reveal the numbers of files whose create got no answer. */
-function learnFrom(state: FileState, input: FileInput, output: FileOutput): FileState | undefined {
-  if (!output.ok) return state;
+/** The files that an answer shows at paths. It may reveal those whose create got no answer. */
+export function placesIn(input: FileInput, output: FileOutput): (readonly [path: string, file: File])[] {
+  if (!output.ok) return [];
   switch (input.kind) {
     case 'lookup':
     case 'unlink':
-      return output.file === undefined ? state : learnPlaces(state, [[input.path, output.file]]);
+      return output.file === undefined ? [] : [[input.path, output.file]];
     case 'rename':
-      return output.file === undefined ? state : learnPlaces(state, [[input.from, output.file]]);
-    case 'list': {
-      const entries = output.entries ?? [];
-      return learnPlaces(
-        state,
-        entries.map(([name, file]) => [`${input.directory}/${name}`, file] as const),
-      );
-    }
+      return output.file === undefined ? [] : [[input.from, output.file]];
+    case 'list':
+      return (output.entries ?? []).map(([name, file]) => [`${input.directory}/${name}`, file]);
     default:
-      return state;
+      return [];
   }
 }
 
@@ -184,6 +184,11 @@ function steps(input: FileInput, output: FileOutput | undefined): Step {
         const named = withNames(state, (names) => names.set(input.path, file));
         return { state: withText(named, file, ''), output: { ok: true, file } };
       };
+    case 'identify':
+      return (state) => ({
+        state: learnPlaces(state, [[input.path, input.file]]) ?? state,
+        output: { ok: true },
+      });
     case 'unlink':
       return (state) => {
         const file = state.names.get(input.path);
