@@ -66,8 +66,8 @@ export class Layout {
 }
 
 /**
- * The layout of the chunks of [from, to). It is at least as new as `state.attr` was at the call, and
- * so is `state.attr` afterwards. If the file changes meanwhile, it may end before `to`.
+ * The layout of the chunks of [from, to). It is at least as new as `state.attr` was at the call,
+ * and so is `state.attr` afterwards. If the file changes meanwhile, it may end before `to`.
  */
 export async function loadLayout(
   core: VfsCore,

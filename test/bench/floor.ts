@@ -73,8 +73,9 @@ const METHOD: MethodDefinition<Buffer, Buffer> = {
 };
 
 function streamTo(transport: Transport, port: number): Pick<Readable, 'on'> & Pick<Writable, 'write'> {
-  if (transport === 'tls')
+  if (transport === 'tls') {
     return connect({ host: '127.0.0.1', port, rejectUnauthorized: false }).setNoDelay();
+  }
   const credentials = ChannelCredentials.createSsl(null, null, null, { rejectUnauthorized: false });
   const client = new Client(`127.0.0.1:${port}`, credentials, CLIENT_OPTIONS);
   return client.makeBidiStreamRequest(METHOD.path, same, same);

@@ -115,8 +115,8 @@ export class ChunkCache {
   }
 
   /**
-   * A change ahead of the cluster brought the file from data version `from` to `to`, and wrote these
-   * rows. `from` is 0 if it created the file.
+   * A change ahead of the cluster brought the file from data version `from` to `to`, and wrote
+   * these rows. `from` is 0 if it created the file.
    */
   advance(
     ino: number,

@@ -6,7 +6,7 @@ import { operationOf } from '../../core/namespace/operations.ts';
 import type { Attr, CommitOk, Op, Rename } from '../../gen/ringfs/v1/namespace.ts';
 import type { CachedEntry, EntryChange } from './directory-cache.ts';
 
-/** The changes that a commit has made in each directory, in order. Undefined: they are not known. */
+/** The changes of a commit in each directory, in order. Undefined: they are not known. */
 export function entryChanges(
   ops: readonly Op[],
   ok: CommitOk,

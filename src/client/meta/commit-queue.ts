@@ -49,8 +49,8 @@ export interface CommitQueueHooks {
   /** Called with the log index of every answer of the state machine. */
   sawIndex(index: number): void;
   /**
-   * Called when a commit is queued, but not for batches. The returned function is called just before
-   * `onSend`, or when the commit is dropped.
+   * Called when a commit is queued, but not for batches. The returned function is called just
+   * before `onSend`, or when the commit is dropped.
    */
   onQueue(body: CommitBody): () => void;
   /**

@@ -51,7 +51,7 @@ export class FileWrites {
   /** Null: not allocated yet. Undefined: direct I/O does not work here. */
   #aligned: Uint8Array | null | undefined = null;
 
-  /** Writes `parts` one behind the other, from `offset` on. Rejects with the error of the system. */
+  /** Writes `parts` one behind the other, from `offset` on. Rejects with the system's error. */
   write(file: WrittenFile, parts: readonly Uint8Array[], offset: number): Promise<void> {
     const { cached, direct } = file;
     if (direct === undefined || this.#aligned === undefined || lengthOf(parts) < DIRECT_BYTES_MIN) {

@@ -63,8 +63,8 @@ export class AnsweredChanges {
   }
 
   /**
-   * To be called when no change is under way. Each change is applied or reported as lost, except for
-   * the last ones of a client that has died.
+   * To be called when no change is under way. Each change is applied or reported as lost, except
+   * for the last ones of a client that has died.
    */
   check(isAlive: (client: string) => boolean): void {
     for (const [client, changes] of this.#ahead) {

@@ -217,7 +217,7 @@ class Simulation implements Breakable {
     this.world.counts.relayed += relayed;
   }
 
-  /** A new client reads the whole tree. So each delegation is recalled, and each recall must end. */
+  /** A new client reads the whole tree. That recalls each delegation, and each recall must end. */
   async #audit(): Promise<void> {
     for (const { client } of this.#clients.values()) {
       this.#countWays(client);

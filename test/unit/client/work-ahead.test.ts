@@ -314,7 +314,7 @@ const IN_THE_CLUSTER = {
   ],
 };
 
-/** `decided` and `racing` both make the name `x`. Exactly one may succeed, and the cache must know which. */
+/** Both commits make the name `x`. Exactly one may succeed, and the cache must know which. */
 async function checkRace(
   { cluster, client }: Awaited<ReturnType<typeof ahead>>,
   commits: readonly [decided: ReturnType<MetaClient['commit']>, racing: ReturnType<MetaClient['commit']>],

@@ -16,7 +16,7 @@ type Disk = (kind: Kind, offset: number, length: number) => number;
 
 const failure = (code: string): Error => Object.assign(new Error(code), { code });
 
-/** A real file. Notes the bytes of each kind of write, and whether a direct one ran beside another. */
+/** A real file. Notes the bytes of each kind of write, and whether direct ones overlapped. */
 async function watchedFile(t: TestContext, disk: Disk = (_kind, _offset, length) => length) {
   const folder = await mkdtemp(join(tmpdir(), 'file-writes-'));
   const path = join(folder, 'file');
