@@ -119,6 +119,8 @@ export interface MetaService {
    * went wrong if some of it was lost.
    */
   durable(signal?: AbortSignal): Promise<void>;
+  /** Whether a change of this inode would probably be answered now without a round trip. */
+  answersAhead(attr: Attr): boolean;
   /** From now on, inline extents that are `packable` may be stored in shared blocks. */
   packInto(blocks: BlockService): void;
   /** Whether that would probably happen to a commit of this file that is made now. */

@@ -196,8 +196,9 @@ function checkNothingInline({ meta }: Cluster): void {
 
 async function fileRuns(numRuns: number, cipher?: ContentCipher): Promise<void> {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 40 }), async (steps) => {
+    fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 40 }), fc.boolean(), async (steps, ahead) => {
       const run = new FileRun(cipher);
+      run.mount.meta.ahead = ahead;
       await run.start();
       for (const s of steps) {
         await run.step(s);

@@ -388,13 +388,17 @@ export class MetaClient implements MetaService {
     log.check(losses);
   }
 
+  answersAhead(attr: Attr): boolean {
+    return this.#lease.held && this.#ahead?.owns(attr) === true;
+  }
+
   packInto(blocks: BlockService): void {
     if (this.#ahead === undefined) return;
     this.#ahead.log.packer = new Packer({ ...this.#c, blocks, seenIndex: () => this.#seenIndex });
   }
 
   packs(attr: Attr): boolean {
-    return this.#ahead?.log.packer?.ready === true && this.#lease.held && this.#ahead.owns(attr);
+    return this.#ahead?.log.packer?.ready === true && this.answersAhead(attr);
   }
 
   mayKeepNames(directory: Ino): boolean {

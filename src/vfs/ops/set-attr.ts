@@ -24,7 +24,7 @@ export async function setattr(
   if (size !== undefined) checkSize(size);
   const change = setAttrOf(core, ino, request);
   const state = core.inodes.get(ino);
-  if (state && mustFollowData(state, request)) {
+  if (state && (mustFollowData(state, request) || savesRoundTrip(core, state, request))) {
     const extra = [op.setAttr(change)];
     const flushed = writeBack.flush(state, { extra, ...(size === undefined ? {} : { truncateTo: size }) });
     await interruptible(flushed, signal);
@@ -49,6 +49,14 @@ function mustFollowData(state: InodeState, { size, mtime, mode }: SetAttrRequest
   if (size !== undefined) return true;
   if (!state.dirty || state.commitLock.used === 0) return false;
   return mtime !== undefined || (mode !== undefined && state.batches.some((batch) => batch.clearSuidSgid));
+}
+
+/**
+ * Whether the change waits for the cluster anyway, and can take the data along. tar and `cp -p` set
+ * the mtime of a file after its last write.
+ */
+function savesRoundTrip(core: VfsCore, state: InodeState, { mtime }: SetAttrRequest): boolean {
+  return mtime !== undefined && state.dirty && !core.meta.answersAhead(state.attr);
 }
 
 function checkSize(size: number): void {

@@ -168,6 +168,8 @@ export class MemoryMetaService implements MetaService {
   readonly #lockListeners: ((event: LockEvent) => void)[] = [];
   /** Loses all lock grants while set. */
   dropGrants = false;
+  /** The result of `answersAhead`. Commits are applied at once either way. */
+  ahead = false;
   #probe: (inos: readonly Ino[]) => Promise<readonly Ino[]> = async () => [];
   #session = 0;
   #seenIndex = 0;
@@ -361,6 +363,10 @@ export class MemoryMetaService implements MetaService {
 
   onNamesEnd(): void {
     // The kernel keeps no names.
+  }
+
+  answersAhead(): boolean {
+    return this.ahead;
   }
 
   packs(): boolean {

@@ -448,22 +448,29 @@ describe('a full chunk', () => {
 });
 
 describe('attributes', () => {
-  it('keep an mtime that was set after writing', async () => {
-    const cluster = new Cluster();
-    const { vfs, meta } = cluster.mount(SMALL);
-    for (const size of [10, 500]) {
-      const { ino, handle } = await createFile(vfs, `f${size}`);
-      await vfs.write(ROOT, ino, handle, 0, new Uint8Array(size));
-      const before = meta.commits.length;
-      const attr = await vfs.setattr(ROOT, ino, { mtime: { sec: 1000, nsec: 123_456_789 } }, handle);
-      assert.deepEqual([attr.mtimeSec, attr.mtimeNsec], [1000, 123_456_789]);
-      if (size === 10) assert.equal(meta.commits.length, before + 1, 'one commit has both data and time');
-      await vfs.flush(ROOT, ino, handle);
-      await vfs.release(ino, handle);
-      const after = await cluster.mount().vfs.getattr(ROOT, ino);
-      assert.deepEqual([after.mtimeSec, after.mtimeNsec], [1000, 123_456_789]);
-    }
-  });
+  for (const [ahead, how, commits] of [
+    [false, 'in one commit with the data, if each commit is a round trip', [['writeExtents', 'setAttr']]],
+    [true, 'without waiting for the data, if it is answered ahead', [['setAttr'], ['writeExtents']]],
+  ] as const) {
+    it(`keep an mtime that was set after writing, ${how}`, async () => {
+      const cluster = new Cluster();
+      const { vfs, meta } = cluster.mount(SMALL);
+      meta.ahead = ahead;
+      for (const size of [10, 500]) {
+        const { ino, handle } = await createFile(vfs, `f${size}`);
+        await vfs.write(ROOT, ino, handle, 0, new Uint8Array(size));
+        const before = meta.commits.length;
+        const attr = await vfs.setattr(ROOT, ino, { mtime: { sec: 1000, nsec: 123_456_789 } }, handle);
+        assert.deepEqual([attr.mtimeSec, attr.mtimeNsec], [1000, 123_456_789]);
+        await vfs.flush(ROOT, ino, handle);
+        await vfs.release(ino, handle);
+        const sent = meta.commits.slice(before).map((ops) => ops.map((op) => op.body?.$case));
+        if (size === 10) assert.deepEqual(sent, commits);
+        const after = await cluster.mount().vfs.getattr(ROOT, ino);
+        assert.deepEqual([after.mtimeSec, after.mtimeNsec], [1000, 123_456_789]);
+      }
+    });
+  }
 
   it('show size and time of writes at once, on every handle', async () => {
     const { vfs } = new Cluster().mount();
