@@ -184,8 +184,8 @@ async function refuseMounted(path: string, mounted: MountEntry): Promise<never> 
   throw new MountError('mounted', `${path} is already a mount point (${fsType}); choose another directory`);
 }
 
-/** Throws MountError unless this process can mount over /dev/fuse itself. */
-export async function checkDevfuse(): Promise<void> {
+/** Throws MountError unless this user can open /dev/fuse. `fusermount` opens it as the user too. */
+export async function checkFuseDevice(): Promise<void> {
   try {
     await access('/dev/fuse', constants.R_OK | constants.W_OK);
   } catch (error) {
@@ -196,10 +196,15 @@ export async function checkDevfuse(): Promise<void> {
       );
     }
     throw new MountError(
-      'not-root',
-      '/dev/fuse cannot be opened; mount as root, or with -o driver=fuse-native',
+      'no-device',
+      'this user may not open /dev/fuse; mount as root, or ask root to run: chmod 666 /dev/fuse',
     );
   }
+}
+
+/** Throws MountError unless this process can mount over /dev/fuse itself. */
+export async function checkDevfuse(): Promise<void> {
+  await checkFuseDevice();
   if (process.getuid?.() !== 0) {
     throw new MountError(
       'not-root',

@@ -1,5 +1,5 @@
 import { loadFuseNative } from '../../mount/fuse-native/load-fuse-native.ts';
-import { checkDevfuse } from '../../mount/mount-point.ts';
+import { checkDevfuse, checkFuseDevice } from '../../mount/mount-point.ts';
 import type { DriverChoice } from './values.ts';
 
 export type Driver = Exclude<DriverChoice, 'auto'>;
@@ -11,6 +11,7 @@ export async function chooseDriver(wanted: DriverChoice): Promise<Driver> {
     await checkDevfuse();
     return 'devfuse';
   }
+  if (process.platform === 'linux') await checkFuseDevice();
   await loadFuseNative();
   return 'fuse-native';
 }
