@@ -4,7 +4,7 @@ import { readFileSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { flipInTables } from '../support/disk/flip-in-tables.ts';
-import { ringfs, TestCluster } from '../support/processes/test-cluster.ts';
+import { ringfs, sh, TestCluster } from '../support/processes/test-cluster.ts';
 
 const LINKS = 40;
 const TARGET_BYTES = 2_000;
@@ -27,10 +27,15 @@ describe('rows that are damaged on the disk of one server', () => {
   after(() => cluster.remove());
 
   it('are found by a check of the stopped server', async () => {
+    // A server writes rows later than its log. A dump makes it write all that is committed.
+    sh(`sync ${cluster.mount}`);
+    const dump = path.join(cluster.data, 'dump');
+    assert.equal(ringfs('meta', 'dump', '--data', cluster.data, '--from', 's1', '--out', dump).status, 0);
     await cluster.stop();
     // The check opens the store, which moves the rows of RocksDB's own log into tables.
     const before = check();
     assert.equal(before.status, 0, before.stdout + before.stderr);
+    assert.match(before.stdout, new RegExp(` ${LINKS} entries`));
     let flipped = 0;
     for (const target of targets) {
       flipped += await flipInTables(rowsOf('s1'), new TextEncoder().encode(target.slice(900, 916)));
