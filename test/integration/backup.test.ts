@@ -51,7 +51,7 @@ describe('backup and recovery of the metadata', () => {
     sh(
       `cp -r ${source} ${cluster.path('kept')} && ln ${cluster.path('kept', 'main.js')} '${cluster.path('second name')}'`,
     );
-    sh(`sync -f ${cluster.mount}`);
+    sh(`sync ${cluster.mount}`);
     const writer = spawn('sh', [
       '-c',
       `i=0; while :; do i=$((i+1)); echo $i > ${cluster.path('later')}$i; done`,
@@ -62,7 +62,7 @@ describe('backup and recovery of the metadata', () => {
     assert.equal(check('--dump', dump).findingCount, 0);
     const follower = cluster.status().servers.find(({ raft }) => raft?.role === 'follower');
     assert.ok(follower);
-    writeFileSync(cluster.path('just now'), 'x');
+    writeFileSync(cluster.path('just now'), 'x', { flush: true });
     const json = done(
       'meta',
       'dump',
@@ -87,11 +87,19 @@ describe('backup and recovery of the metadata', () => {
   });
 
   it('checks and dumps a stopped server, and explains a damaged dump', async () => {
+    writeFileSync(cluster.path('last'), 'x', { flush: true });
+    const names = Number(sh(`find ${cluster.mount} -mindepth 1 | wc -l`));
     await cluster.stop();
     for (const id of ['s1', 's2', 's3']) assert.equal(check('--data', dataOf(id)).findingCount, 0);
     refused(/directories of several servers/, 'meta', 'check', '--data', cluster.data);
-    done('meta', 'dump', '--data', dataOf('s2'), '--out', `${dump}.s2`);
-    assert.ok(check('--dump', `${dump}.s2`).namespace.inodes >= check('--dump', dump).namespace.inodes);
+    const dumped = ['s1', 's2', 's3'].map((id) => {
+      done('meta', 'dump', '--data', dataOf(id), '--out', `${dump}.${id}`);
+      return check('--dump', `${dump}.${id}`).namespace.entries;
+    });
+    assert.ok(
+      dumped.filter((entries) => entries === names).length >= 2,
+      `the dumps of a majority have all ${names} names: ${dumped.join()}`,
+    );
     const bytes = readFileSync(dump);
     bytes[bytes.length >> 1]! ^= 1;
     writeFileSync(`${dump}.bad`, bytes);
@@ -122,7 +130,7 @@ describe('backup and recovery of the metadata', () => {
     }
     await cluster.up();
     sh(`diff -r ${source} ${cluster.path('kept')} && cmp ${source}/main.js '${cluster.path('second name')}'`);
-    sh(`echo after > ${cluster.path('after')} && sync -f ${cluster.mount}`);
+    sh(`echo after > ${cluster.path('after')} && sync ${cluster.mount}`);
   });
 
   it('continues with one server after the loss of the others, and accepts new ones', async () => {
@@ -146,7 +154,7 @@ describe('backup and recovery of the metadata', () => {
     done('mount', `${address2},${address3}`, cluster.mount);
     try {
       sh(`diff -r ${source} ${cluster.path('kept')} && grep -q after ${cluster.path('after')}`);
-      sh(`echo more > ${cluster.path('more')} && sync -f ${cluster.mount}`);
+      sh(`echo more > ${cluster.path('more')} && sync ${cluster.mount}`);
     } finally {
       ringfs('umount', cluster.mount);
     }

@@ -1,13 +1,10 @@
 import path from 'node:path';
 import { defined } from '../../base/assert.ts';
 import { toHex } from '../../base/bytes.ts';
-import { readCluster } from '../../core/namespace/read.ts';
 import type { SnapshotHeader, SnapshotPart, SnapshotTrailer } from '../../gen/ringfs/v1/raft.ts';
 import { fetchDump } from '../../io/grpc/admin-client.ts';
 import { encodeDump } from '../../meta/maintenance/dump-format.ts';
-import { META_FORMAT_VERSION } from '../../meta/raft/recovery.ts';
-import { encodeSnapshot } from '../../meta/raft/snapshot-stream.ts';
-import { StateStore } from '../../meta/raft/state-store.ts';
+import { offlineDump } from '../../meta/maintenance/offline-dump.ts';
 import { CliError } from '../cli-error.ts';
 import { holdsMetadata } from '../server/identity.ts';
 import { type ClusterFlags, clientOf } from './cluster.ts';
@@ -55,26 +52,11 @@ async function* runningParts(flags: DumpFlags): AsyncIterableIterator<SnapshotPa
 
 async function* stoppedParts(data: string): AsyncIterableIterator<SnapshotPart> {
   const { storage, identity } = await openStoppedServer(data);
-  const state = await StateStore.openExisting(storage);
-  if (state === undefined) {
-    throw new CliError(`${storage.location} has no state`, 'use the data directory of another server');
-  }
-  try {
-    if ((await readCluster(state.view)) === undefined) {
-      throw new CliError('the cluster is not initialised yet: there is nothing to dump');
-    }
-    const { applied, rows } = await state.scanAll();
-    const header: SnapshotHeader = {
-      clusterId: identity.clusterId,
-      from: identity.serverId,
-      term: applied.term,
-      meta: applied,
-      formatVersion: META_FORMAT_VERSION,
-    };
-    yield* encodeSnapshot(header, rows);
-  } finally {
-    await state.close();
-  }
+  yield* offlineDump(storage, identity, (reason) => {
+    process.stderr.write(
+      `warning: the log in ${storage.location} is damaged (${reason}), so the dump may lack the latest changes\n`,
+    );
+  });
 }
 
 /** Remembers the header and the trailer of a stream of parts. */

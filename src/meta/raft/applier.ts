@@ -31,6 +31,28 @@ export interface AppliedBatch {
   readonly confState: RaftConfState | undefined;
 }
 
+/** False for a change of members, and for the empty entry of a new leader. */
+export function carriesCommand(entry: RaftEntry): boolean {
+  return entry.type === EntryType.NORMAL && entry.data.length > 0;
+}
+
+/** Applies the command of `entry`. `load` must add the rows with the given keys to `view`. */
+export async function applyLoading(
+  view: RowView,
+  { index, term }: RaftEntry,
+  command: Command,
+  load: (keys: readonly Uint8Array[]) => Promise<void>,
+): Promise<Applied> {
+  for (;;) {
+    try {
+      return { index, term, outcome: applyCommand(view, index, command) };
+    } catch (error) {
+      if (!(error instanceof RowNotLoaded)) throw error;
+      await load(error.keys);
+    }
+  }
+}
+
 /**
  * The state machine: applies committed entries to a view of the rows, and writes the changed rows
  * to the store. `apply` and `write` must not run at the same time.
@@ -76,7 +98,7 @@ export class Applier {
    * entries in memory for a long time.
    */
   #command(entry: RaftEntry, keep: boolean): Command | undefined {
-    if (entry.type !== EntryType.NORMAL || entry.data.length === 0) return undefined;
+    if (!carriesCommand(entry)) return undefined;
     const command = this.#decoded.get(entry) ?? decodeCommand(entry.data);
     if (keep) this.#decoded.set(entry, command);
     else this.#decoded.delete(entry);
@@ -104,24 +126,12 @@ export class Applier {
       }
       const command = commands[at];
       if (command === undefined) continue;
-      outcomes.push(await this.#applyCommand(entry, command));
+      outcomes.push(await applyLoading(this.#view, entry, command, (keys) => this.#load(keys)));
       await this.#checkState(entry.index, command);
     }
     const { index, term } = entries.at(-1)!;
     this.#mark = { index, term, confState: confState ?? this.#mark.confState };
     return { outcomes, confState };
-  }
-
-  async #applyCommand(entry: RaftEntry, command: Command): Promise<Applied> {
-    const { index, term } = entry;
-    for (;;) {
-      try {
-        return { index, term, outcome: applyCommand(this.#view, index, command) };
-      } catch (error) {
-        if (!(error instanceof RowNotLoaded)) throw error;
-        await this.#load(error.keys);
-      }
-    }
   }
 
   async #checkState(index: number, { body }: Command): Promise<void> {
