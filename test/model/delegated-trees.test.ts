@@ -161,3 +161,39 @@ it('finds a planted mistake: a file handle leads past the cover of a new directo
   t.mock.method(DelegationTable.prototype, 'possibleCovers', () => []);
   await assert.rejects(search(), { name: 'AssertionError', message: /^seed / });
 });
+
+/** The visitor keeps a file open while the owner moves it into a new directory. Both append. */
+async function appendToMovedFile(): Promise<void> {
+  const cluster = new MetaCluster();
+  const { timers } = cluster;
+  const owner = await cluster.leased('owner', { worksAhead: true });
+  const visitor = await cluster.leased('visitor');
+  const commit = async (client: MetaClient, op: Op) =>
+    (await timers.resolve(client.commit([op]))).results[0]!;
+  const top = (await commit(visitor, mkdir(ROOT_INO, 'top'))).ino as Ino;
+  const file = (await commit(visitor, mkfile(top, 'file'))).ino;
+  // This change earns the delegation.
+  await commit(owner, mkfile(top, 'other'));
+  await timers.advance(100);
+  await timers.resolve(owner.readdir(top, bytes(''), 10, true));
+  const directory = (await commit(owner, mkdir(top, 'new'))).ino;
+  await commit(owner, rename(top, 'file', directory, 'file'));
+  assert.equal(owner.stats().changesAhead, 2);
+  await timers.resolve(owner.durable());
+  const offsets: number[] = [];
+  for (const client of [owner, visitor]) {
+    offsets.push((await commit(client, append(file, [inline(0, 'x')]))).offset);
+  }
+  assert.deepEqual(offsets, [0, 1], 'offsets');
+  await timers.resolve(Promise.all([owner.close(), visitor.close()]));
+}
+
+it(
+  'appends of two clients follow each other in a file that has moved into a new directory',
+  appendToMovedFile,
+);
+
+it('finds a planted mistake: a file gets the cover of the directory into which it moves', async (t) => {
+  t.mock.method(HeldDelegations.prototype, 'moved', () => undefined);
+  await assert.rejects(appendToMovedFile(), { name: 'AssertionError', message: /^offsets/ });
+});

@@ -18,17 +18,27 @@ import {
   write,
 } from '../../support/namespace/namespace-ops.ts';
 import type { FileCall, FileOutput } from '../../support/oracles/file-model.ts';
+import type { TreeInput, TreeOutput } from '../../support/oracles/tree-model.ts';
 import { SimLogger, SimProcess } from '../harness/world.ts';
 import type { ClusterChecks } from './checks.ts';
-import type { Histories } from './histories.ts';
+import { type Histories, type Input, isRead, type Output } from './histories.ts';
 import { LockUser } from './lock-user.ts';
+import { type SharedTree, TreeUser } from './tree-user.ts';
 import type { SimWorld } from './world.ts';
 
 /**
  * Errors with a known outcome that are allowed when other clients change the tree. After any other
  * error the outcome is unknown.
  */
-const ANSWERS: ReadonlySet<string> = new Set(['ENOENT', 'EEXIST', 'ESTALE']);
+const ANSWERS: ReadonlySet<string> = new Set([
+  'ENOENT',
+  'EEXIST',
+  'ESTALE',
+  'ENOTEMPTY',
+  'ENOTDIR',
+  'EISDIR',
+  'EINVAL',
+]);
 const EMPTY = new Uint8Array(0);
 
 export interface SimClientComponents {
@@ -55,6 +65,8 @@ export interface Playground {
   readonly files: string[][];
   /** One in each group. */
   readonly lockFiles: Ino[];
+  /** One in each group, if there are nested directories. */
+  readonly trees: SharedTree[];
 }
 
 const FILES_KNOWN = 6;
@@ -69,6 +81,7 @@ export class SimClient {
   readonly #playground: Playground;
   readonly #home: number;
   readonly #random: Random;
+  readonly #treeUsers: TreeUser[] = [];
   #running = 0;
   /** Answers since the cluster last had all changes of this client. */
   #doubtful: (() => void)[] = [];
@@ -140,12 +153,14 @@ export class SimClient {
 
   async #fiber(who: string): Promise<void> {
     const { world } = this.#c;
-    const { thinkMs, locking } = world.options;
+    const { thinkMs, locking, nesting } = world.options;
     while (!world.healing) {
       await this.process.sleep(this.#random.next() * 2 * thinkMs);
       if (world.healing) return;
       const group = this.#group();
-      if (this.#random.next() < locking) await this.locks.use(this.#playground.lockFiles[group]!, who);
+      const dice = this.#random.next();
+      if (dice < nesting) await this.performInTree(group, this.#treeUser(group).choose(), who);
+      else if (dice < nesting + locking) await this.locks.use(this.#playground.lockFiles[group]!, who);
       else await this.perform(group, this.#choose(group), who);
     }
   }
@@ -184,14 +199,37 @@ export class SimClient {
     return { kind: 'read', file };
   }
 
-  /** Performs one operation and records it in the history. */
-  async perform(group: number, input: FileCall, who: string): Promise<FileOutput | undefined> {
+  /** Performs one operation and records it. Undefined: the outcome is unknown. */
+  perform(group: number, input: FileCall, who: string): Promise<FileOutput | undefined> {
+    const learn = (output: FileOutput): void => this.#learn(group, output);
+    return this.#record(`files ${group}`, who, input, () => this.#execute(input), learn);
+  }
+
+  /** Like `perform`, in the nested directories. */
+  performInTree(group: number, input: TreeInput, who: string): Promise<TreeOutput | undefined> {
+    return this.#record(`tree ${group}`, who, input, () => this.#treeUser(group).execute(input));
+  }
+
+  #treeUser(group: number): TreeUser {
+    const components = { client: this.client, random: this.#random, commit: this.commit.bind(this) };
+    const isVisitor = group !== this.#home % this.#c.world.options.groups;
+    this.#treeUsers[group] ??= new TreeUser(components, this.#playground.trees[group]!, isVisitor);
+    return this.#treeUsers[group];
+  }
+
+  async #record<O extends Output>(
+    part: string,
+    who: string,
+    input: Input,
+    execute: () => Promise<{ readonly output: O; readonly hint?: number }>,
+    onAnswer?: (output: O) => void,
+  ): Promise<O | { readonly ok: false; readonly error: string } | undefined> {
     const { histories, world } = this.#c;
-    const open = histories.begin(`files ${group}`, who, input);
+    const open = histories.begin(part, who, input);
     try {
-      const { output, hint } = await this.#execute(input);
+      const { output, hint } = await execute();
       this.#answered(open.end(output, hint));
-      if (output.ok) this.#learn(group, output);
+      onAnswer?.(output);
       return output;
     } catch (error) {
       const { code } = asFsError(error);
@@ -200,9 +238,8 @@ export class SimClient {
         this.#answered(open.end(output));
         return output;
       }
-      const reads = ['lookup', 'list', 'stat', 'read'].includes(input.kind);
       world.trace(`${who} ${input.kind} fails: ${code}`);
-      if (reads) open.forget();
+      if (isRead(input)) open.forget();
       else open.unknown();
       return undefined;
     }
@@ -221,7 +258,8 @@ export class SimClient {
     for (const takeBack of this.#doubtful.splice(0)) takeBack();
   }
 
-  #learn(group: number, output: Extract<FileOutput, { ok: true }>): void {
+  #learn(group: number, output: FileOutput): void {
+    if (!output.ok) return;
     const files = this.#playground.files[group]!;
     for (const file of [output.file, ...(output.entries ?? []).map(([, entry]) => entry)]) {
       if (file === undefined) continue;

@@ -15,6 +15,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['sessions', 2],
   ['ahead', 3],
   ['revoked', 3],
+  ['trees', 3],
   ['shared', 2],
   ['calm', 1],
 ];

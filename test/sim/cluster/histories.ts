@@ -6,11 +6,12 @@ import {
   type SequentialModel,
 } from '../../support/oracles/linearizability.ts';
 import { type LockInput, type LockOutput, lockModel } from '../../support/oracles/lock-model.ts';
+import { TREE_READS, type TreeInput, type TreeOutput, treeModel } from '../../support/oracles/tree-model.ts';
 import { Violation } from '../harness/world.ts';
 import type { SimWorld } from './world.ts';
 
-type Input = FileInput | LockInput;
-type Output = FileOutput | LockOutput;
+export type Input = FileInput | TreeInput | LockInput;
+export type Output = FileOutput | TreeOutput | LockOutput;
 
 interface Record extends Operation<Input, Output> {
   readonly part: string;
@@ -31,7 +32,7 @@ export interface OpenOperation {
   forget(): void;
 }
 
-/** The operations of all clients, in independent parts: groups of directories, and locks. */
+/** The operations of all clients, in independent parts: groups of directories, trees, and locks. */
 export class Histories {
   readonly #world: SimWorld;
   readonly #done = new Set<Record>();
@@ -102,6 +103,8 @@ export class Histories {
     for (const [part, records] of parts) {
       if (isOfFiles(part)) {
         this.#checkPart(part, fileModel, records as Operation<FileInput, FileOutput>[]);
+      } else if (part.startsWith('tree')) {
+        this.#checkPart(part, treeModel, records as Operation<TreeInput, TreeOutput>[]);
       } else {
         this.#checkPart(part, lockModel, records as Operation<LockInput, LockOutput>[]);
       }
@@ -140,7 +143,8 @@ function withNumber(input: Input, output: Output): Input {
   return file === undefined ? input : ({ ...input, file } as Input);
 }
 
-const isRead = ({ kind }: Input): boolean => ['lookup', 'list', 'stat', 'read'].includes(kind);
+export const isRead = ({ kind }: Input): boolean =>
+  ['lookup', 'list', 'stat', 'read'].includes(kind) || TREE_READS.has(kind);
 
 function show(value: unknown): string {
   if (typeof value !== 'object' || value === null) return String(value);

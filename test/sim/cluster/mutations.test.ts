@@ -95,6 +95,8 @@ const CASES: readonly Case[] = [
     finds: /the audit does not end/,
   },
   { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 1 },
+  { mistake: 'move-with-cover', checks: ['linearizability'], profile: 'trees', from: 27, finds: /tree/ },
+  { mistake: 'handle-past-cover', checks: ['linearizability'], profile: 'trees', from: 1, finds: /tree/ },
   { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 1 },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];

@@ -323,6 +323,12 @@ export const MUTATIONS = {
   'read-past-delegations': {
     methods: (mock) => mock.method(DelegationTable.prototype, 'heldByOthers', () => []),
   },
+  /** A new directory keeps its cover when it moves out of the delegation in which it was made. */
+  'move-with-cover': { methods: (mock) => mock.method(HeldDelegations.prototype, 'hasCover', () => false) },
+  /** A file handle leads into a new directory without a recall of the delegation above it. */
+  'handle-past-cover': {
+    methods: (mock) => mock.method(DelegationTable.prototype, 'possibleCovers', () => []),
+  },
   /** The client acknowledges recalls but keeps its cache. */
   'ignore-recalls': {
     connector: (connector) => ({

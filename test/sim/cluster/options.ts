@@ -20,6 +20,8 @@ export const DEFAULTS = {
   names: 3,
   /** Share of operations that lock or unlock. */
   locking: 0.12,
+  /** Share of operations in nested directories, which are made, moved and removed. */
+  nesting: 0,
   operationTimeoutMs: 3_000,
   /** Share of clients that answer changes before the cluster has them. */
   workingAhead: 0.6,
@@ -195,6 +197,26 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     straying: 0.05,
     workingAhead: 1,
     seconds: 18,
+  },
+  /** Clients build and move nested directories, mostly ahead of the cluster. */
+  trees: {
+    ...NO_FAULTS,
+    loss: 0.01,
+    streamBreaks: 0.05,
+    holderCuts: 0.15,
+    clientCrashes: 0.1,
+    partitions: 0.03,
+    kills: 0.05,
+    transfers: 0.05,
+    pauses: 0.05,
+    drift: 0.015,
+    slowReads: 0.05,
+    groups: 3,
+    straying: 0.06,
+    workingAhead: 1,
+    seconds: 20,
+    thinkMs: 40,
+    nesting: 1,
   },
   /** Two clients share their directories, beside two that work ahead. Reads race with commits. */
   shared: { ...NO_FAULTS, clients: 4, groups: 3, straying: 0.001, thinkMs: 30, slowReads: 0.3 },

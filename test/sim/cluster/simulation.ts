@@ -7,6 +7,7 @@ import type { RpcConnector } from '../../../src/ports/rpc.ts';
 import { mkdir, mkfile } from '../../support/namespace/namespace-ops.ts';
 import { MemoryNetwork } from '../../support/net/memory-rpc.ts';
 import type { FileCall } from '../../support/oracles/file-model.ts';
+import type { TreeInput, TreeOutput } from '../../support/oracles/tree-model.ts';
 import { Over, Passage } from '../harness/passage.ts';
 import { SimProcess, Violation } from '../harness/world.ts';
 import { ClusterChecks } from './checks.ts';
@@ -17,6 +18,7 @@ import { RaftLinks } from './links.ts';
 import type { Mutation } from './mutations.ts';
 import type { SimCounts, SimOptions } from './options.ts';
 import { addressOf, SimServer, type SimServerComponents } from './server.ts';
+import { type SharedTree, TREE_NAMES } from './tree-user.ts';
 import { SimWorld } from './world.ts';
 
 export const CLUSTER_ID = '6f1c1c1e-0000-4000-8000-000000000001';
@@ -64,6 +66,27 @@ export async function runSimulation(
   };
 }
 
+/** Reads each inode that has a path. */
+async function auditTree(auditor: SimClient, group: number, tree: SharedTree): Promise<void> {
+  const read = async (input: TreeInput): Promise<TreeOutput> => {
+    for (;;) {
+      const output = await auditor.performInTree(group, input, 'auditor');
+      if (output !== undefined) return output;
+      await auditor.process.sleep(AUDIT_RETRY_MS);
+    }
+  };
+  const labels = new Set(tree.roots);
+  for (const label of labels) {
+    await read({ kind: 'getattr', label });
+    if (tree.inodes.get(label)?.isDirectory !== true) continue;
+    await read({ kind: 'readdir', label });
+    for (const name of TREE_NAMES) {
+      const found = await read({ kind: 'find', parent: label, name });
+      if (found.ok && found.value !== 'none') labels.add(Number(found.value));
+    }
+  }
+}
+
 class Simulation implements Breakable {
   readonly world: SimWorld;
   readonly #network: MemoryNetwork<MetaRequest, MetaReply>;
@@ -90,7 +113,7 @@ class Simulation implements Breakable {
     this.#checks = new ClusterChecks(this.world);
     this.#histories = new Histories(this.world);
     const files = Array.from({ length: options.groups }, () => []);
-    this.#playground = { directories: new Map(), files, lockFiles: [] };
+    this.#playground = { directories: new Map(), files, lockFiles: [], trees: [] };
   }
 
   #makeNetwork(): MemoryNetwork<MetaRequest, MetaReply> {
@@ -159,7 +182,18 @@ class Simulation implements Breakable {
       const made = await client.commit([mkdir(ROOT_INO, `locks${group}`)]);
       const { results } = await client.commit([mkfile(made.results[0]!.ino, 'lock')]);
       lockFiles.push(results[0]!.ino as Ino);
+      if (this.world.options.nesting > 0) await this.#prepareTree(client, group);
     }
+  }
+
+  /** Two roots, so that directories move from one delegation to another. */
+  async #prepareTree(client: SimClient, group: number): Promise<void> {
+    const tree: SharedTree = { roots: [-1, -2], inodes: new Map(), lastChanged: -2, counter: 0 };
+    for (const root of tree.roots) {
+      const { results } = await client.commit([mkdir(ROOT_INO, `tree${group}${root}`)]);
+      tree.inodes.set(root, { ino: results[0]!.ino as Ino, isDirectory: true });
+    }
+    this.#playground.trees.push(tree);
   }
 
   /**
@@ -238,6 +272,7 @@ class Simulation implements Breakable {
           await read(group, { kind: 'read', file });
         }
       }
+      for (const [group, tree] of this.#playground.trees.entries()) await auditTree(auditor, group, tree);
     };
     await this.#resolve(look(), HEAL_MS_MAX, 'the audit');
     await this.#passage.until(
