@@ -1,5 +1,4 @@
 import { toBinary } from '../../../src/base/bytes.ts';
-import { isDirectory } from '../../../src/base/posix.ts';
 import { decodeCommand } from '../../../src/core/namespace/apply.ts';
 import { addHash, hashChange, NO_ROWS_HASH, rowHash } from '../../../src/core/namespace/row-hash.ts';
 import { type Attr, CommitResult, type TouchedInode } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -24,6 +23,7 @@ import type { MemoryKvStore } from '../../support/namespace/memory-kv-store.ts';
 import { Violation } from '../harness/world.ts';
 import { Oracle } from '../raft/oracle.ts';
 import { AnsweredChanges } from './answered-changes.ts';
+import { DelegationCheck } from './delegation-check.ts';
 import type { DiskObserver, SimDisk } from './disk.ts';
 import type { SimWorld } from './world.ts';
 
@@ -97,14 +97,14 @@ export class ClusterChecks {
   readonly #effective = new Map<string, number>();
   /** The state at each index, and the replica that reached it first. */
   readonly #states = new Map<number, { readonly sum: string; readonly by: string }>();
-  /** The session that holds each directory. Undefined: its delegation has ended. */
-  readonly #holders = new Map<number, number | undefined>();
+  readonly #delegations: DelegationCheck;
   /** The highest version of each inode in the answers to commits. */
   readonly #versions = new Map<number, number>();
 
   constructor(world: SimWorld) {
     this.#world = world;
     this.changes = new AnsweredChanges(world);
+    this.#delegations = new DelegationCheck(world);
   }
 
   get committedIndex(): number {
@@ -201,26 +201,12 @@ export class ClusterChecks {
       if (known === undefined) {
         this.#outcomes.set(index, what);
         this.#onFirstOutcome(id, index, outcome, log);
-        this.#checkDelegations(index, outcome);
+        this.#delegations.applied(index, outcome);
         this.changes.applied(outcome);
       } else if (known !== what) {
         this.#world.fail(new Violation('outcome', `${id} got another outcome from entry ${index}`));
       }
     }
-  }
-
-  /** Once a directory has been delegated, only batches of its present holder may change it. */
-  #checkDelegations(index: number, outcome: Applied['outcome']): void {
-    const { session, duplicate, touched = [], givenBack = [], granted } = outcome;
-    if (duplicate) return;
-    for (const { attr } of touched) {
-      if (attr === undefined || !isDirectory(attr) || this.#holders.get(attr.ino) === session) continue;
-      if (!this.#holders.has(attr.ino)) continue;
-      const message = `batch ${index} of session ${session} changed directory ${attr.ino} without a delegation`;
-      this.#world.fail(new Violation('delegation', message));
-    }
-    for (const ino of givenBack) this.#holders.set(ino, undefined);
-    for (const { ino } of granted?.delegations ?? []) this.#holders.set(ino, granted?.session);
   }
 
   #onFirstOutcome(id: string, index: number, outcome: Applied['outcome'], log: MemoryKvStore): void {

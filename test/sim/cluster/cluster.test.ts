@@ -44,6 +44,7 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [2143434170, 'revoked', 'a change was answered ahead of a commit that was queued but not sent'],
   [269127064, 'revoked', 'a rename without effect relied on no delegation, and had an effect later'],
   [3576857219, 'ahead', 'the checker forgot an inode number that only an answer in doubt had shown'],
+  [366418569, 'trees', 'the checker forgot the cover of a directory whose own delegation had ended'],
   [116, 'mixed', 'timers that fired early were set again without end'],
 ];
 

@@ -1,0 +1,55 @@
+import { isDirectory } from '../../../src/base/posix.ts';
+import type { Applied } from '../../../src/meta/replica.ts';
+import { Violation } from '../harness/world.ts';
+import type { SimWorld } from './world.ts';
+
+interface Grant {
+  readonly session: number;
+  ended: boolean;
+}
+
+/**
+ * A batch may change a directory only if its session holds the delegation of this directory, or one
+ * under which it has made the directory.
+ */
+export class DelegationCheck {
+  readonly #world: SimWorld;
+  /** The last grant of each directory. */
+  readonly #grants = new Map<number, Grant>();
+  /** For each directory that a batch has made: the grants of its parent at that time. */
+  readonly #covers = new Map<number, readonly Grant[]>();
+
+  constructor(world: SimWorld) {
+    this.#world = world;
+  }
+
+  /** Must be called once for each entry, in the order of the log. */
+  applied(index: number, outcome: Applied['outcome']): void {
+    const { session, duplicate, touched = [], givenBack = [], granted } = outcome;
+    if (duplicate) return;
+    const directories = touched.filter(({ attr }) => attr !== undefined && isDirectory(attr));
+    const made = directories.filter(({ previousVersion }) => previousVersion === 0);
+    const parents = new Map(made.map(({ attr }) => [attr!.ino, attr!.parent]));
+    for (const ino of parents.keys()) this.#covers.set(ino, this.#grantsOver(ino, parents));
+    for (const { attr } of directories) {
+      if (this.#grantsOver(attr!.ino, parents).some((grant) => grant.session === session)) continue;
+      const message = `batch ${index} of session ${session} changed directory ${attr!.ino} without a delegation`;
+      this.#world.fail(new Violation('delegation', message));
+    }
+    for (const ino of givenBack) {
+      const grant = this.#grants.get(ino);
+      if (grant !== undefined) grant.ended = true;
+    }
+    for (const { ino } of granted?.delegations ?? []) {
+      this.#grants.set(ino, { session: granted!.session, ended: false });
+    }
+  }
+
+  /** The grants that apply to a directory now. `parents` has the new directories of this batch. */
+  #grantsOver(ino: number, parents: ReadonlyMap<number, number>): Grant[] {
+    const parent = parents.get(ino);
+    if (parent !== undefined) return this.#grantsOver(parent, parents);
+    const own = this.#grants.get(ino);
+    return [...(own ? [own] : []), ...(this.#covers.get(ino) ?? [])].filter(({ ended }) => !ended);
+  }
+}
