@@ -100,6 +100,7 @@ describe('backup and recovery of the metadata', () => {
       dumped.filter((entries) => entries === names).length >= 2,
       `the dumps of a majority have all ${names} names: ${dumped.join()}`,
     );
+    assert.ok(check('--dump', `${dump}.s2`).namespace.inodes >= check('--dump', dump).namespace.inodes);
     const bytes = readFileSync(dump);
     bytes[bytes.length >> 1]! ^= 1;
     writeFileSync(`${dump}.bad`, bytes);
