@@ -23,7 +23,7 @@ import {
  * One client builds and moves trees, mostly ahead of the cluster. Another one uses inodes that it
  * has found before, as a program with open files and directories does. It needs no path to them, so
  * it passes no delegated directory on the way. Now and then it gets the file handle of any inode.
- * It must still see every change.
+ * This visitor must still see every change.
  */
 
 const STEPS = 120;

@@ -11,6 +11,7 @@ import {
   inline,
   link,
   mkfile,
+  RENAME_FLAGS,
   rename,
   text,
   truncate,
@@ -326,7 +327,7 @@ export class SimClient {
       }
       case 'rename': {
         const [from, to] = [this.#place(input.from), this.#place(input.to)];
-        const flags = { replace: 0, noreplace: 1, exchange: 2 }[input.mode];
+        const flags = RENAME_FLAGS[input.mode];
         return [rename(from.parent, text(from.name), to.parent, text(to.name), flags)];
       }
       case 'write': {

@@ -1,5 +1,5 @@
 import type { FileInput, FileOutput } from '../../support/oracles/file-model.ts';
-import { fileModel, placesIn } from '../../support/oracles/file-model.ts';
+import { FILE_READS, fileModel, placesIn } from '../../support/oracles/file-model.ts';
 import {
   checkLinearizable,
   type Operation,
@@ -143,8 +143,7 @@ function withNumber(input: Input, output: Output): Input {
   return file === undefined ? input : ({ ...input, file } as Input);
 }
 
-export const isRead = ({ kind }: Input): boolean =>
-  ['lookup', 'list', 'stat', 'read'].includes(kind) || TREE_READS.has(kind);
+export const isRead = ({ kind }: Input): boolean => FILE_READS.has(kind) || TREE_READS.has(kind);
 
 function show(value: unknown): string {
   if (typeof value !== 'object' || value === null) return String(value);

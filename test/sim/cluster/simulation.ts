@@ -7,7 +7,7 @@ import type { RpcConnector } from '../../../src/ports/rpc.ts';
 import { mkdir, mkfile } from '../../support/namespace/namespace-ops.ts';
 import { MemoryNetwork } from '../../support/net/memory-rpc.ts';
 import type { FileCall } from '../../support/oracles/file-model.ts';
-import type { TreeInput, TreeOutput } from '../../support/oracles/tree-model.ts';
+import type { TreeInput } from '../../support/oracles/tree-model.ts';
 import { Over, Passage } from '../harness/passage.ts';
 import { SimProcess, Violation } from '../harness/world.ts';
 import { ClusterChecks } from './checks.ts';
@@ -66,15 +66,19 @@ export async function runSimulation(
   };
 }
 
+/** Repeats a read until it has an answer. */
+async function untilAnswered<T>(auditor: SimClient, read: () => Promise<T | undefined>): Promise<T> {
+  for (;;) {
+    const output = await read();
+    if (output !== undefined) return output;
+    await auditor.process.sleep(AUDIT_RETRY_MS);
+  }
+}
+
 /** Reads each inode that has a path. */
 async function auditTree(auditor: SimClient, group: number, tree: SharedTree): Promise<void> {
-  const read = async (input: TreeInput): Promise<TreeOutput> => {
-    for (;;) {
-      const output = await auditor.performInTree(group, input, 'auditor');
-      if (output !== undefined) return output;
-      await auditor.process.sleep(AUDIT_RETRY_MS);
-    }
-  };
+  const read = (input: TreeInput) =>
+    untilAnswered(auditor, () => auditor.performInTree(group, input, 'auditor'));
   const labels = new Set(tree.roots);
   for (const label of labels) {
     await read({ kind: 'getattr', label });
@@ -257,11 +261,8 @@ class Simulation implements Breakable {
       this.#countWays(client);
     }
     const auditor = this.#makeClient();
-    const read = async (group: number, input: FileCall): Promise<void> => {
-      while ((await auditor.perform(group, input, 'auditor')) === undefined) {
-        await auditor.process.sleep(AUDIT_RETRY_MS);
-      }
-    };
+    const read = (group: number, input: FileCall) =>
+      untilAnswered(auditor, () => auditor.perform(group, input, 'auditor'));
     const look = async (): Promise<void> => {
       for (let group = 0; group < this.world.options.groups; group++) {
         for (const side of ['a', 'b']) {

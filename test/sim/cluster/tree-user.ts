@@ -8,6 +8,7 @@ import {
   DIR,
   makeNode,
   REG,
+  RENAME_FLAGS,
   rename,
   rmdir,
   setAttr,
@@ -140,7 +141,7 @@ export class TreeUser {
       case 'rmfile':
         return unlink(this.#ino(input.parent), input.name);
       case 'move': {
-        const flags = { replace: 0, noreplace: 1, exchange: 2 }[input.mode];
+        const flags = RENAME_FLAGS[input.mode];
         return rename(this.#ino(input.parent), input.name, this.#ino(input.newParent), input.newName, flags);
       }
       case 'chgrp':

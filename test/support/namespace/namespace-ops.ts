@@ -53,6 +53,8 @@ export function rmdir(parent: number, name: string): Op {
   return { body: { $case: 'removeDir', value: { parent, name: bytes(name) } } };
 }
 
+export const RENAME_FLAGS = { replace: 0, noreplace: 1, exchange: 2 } as const;
+
 export function rename(parent: number, name: string, newParent: number, newName: string, flags = 0): Op {
   const value = { parent, name: bytes(name), newParent, newName: bytes(newName), flags };
   return { body: { $case: 'rename', value } };

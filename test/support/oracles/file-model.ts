@@ -110,7 +110,7 @@ function learnPlaces(state: FileState, places: readonly (readonly [string, File]
   return now;
 }
 
-const READS: ReadonlySet<string> = new Set(['lookup', 'list', 'stat', 'read']);
+export const FILE_READS: ReadonlySet<string> = new Set(['lookup', 'list', 'stat', 'read']);
 
 /**
  * Files in a few directories: names, links and content. An inode without a name may be deleted at
@@ -135,7 +135,7 @@ export const fileModel: SequentialModel<FileState, FileInput, FileOutput> = {
     return done !== undefined && sameOutput(done.output, output) ? done.state : undefined;
   },
 
-  changesNothing: (input, output) => (output.ok ? READS.has(input.kind) : output.error !== 'ESTALE'),
+  changesNothing: (input, output) => (output.ok ? FILE_READS.has(input.kind) : output.error !== 'ESTALE'),
 
   key(state) {
     state.key ??= [

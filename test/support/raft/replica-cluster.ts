@@ -1,7 +1,7 @@
 import { strict as assert } from 'node:assert';
 import { ROOT_INO, type ServerId } from '../../../src/base/ids.ts';
 import { seededRandom } from '../../../src/base/random.ts';
-import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { Command, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { LogLimits } from '../../../src/meta/raft/compactor.ts';
 import type { Failpoint } from '../../../src/meta/raft/failpoint.ts';
 import { RaftReplica } from '../../../src/meta/raft/raft-replica.ts';
@@ -189,20 +189,16 @@ export function openSessionCommand(n: number, clientBytes = 0): Uint8Array {
   return Command.encode({ body: { $case: 'openSession', value } }).finish();
 }
 
-/**
- * Creates `name` in the root directory. A session's commits are numbered from 1 in the order in
- * which they are proposed.
- */
-export function createFileCommand(session: number, sequence: number, name: string): Uint8Array {
-  const value = {
-    session,
-    sequence,
-    ackedBelow: sequence,
-    time: { sec: 1, nsec: 0 },
-    preconditions: [],
-    ops: [mkfile(ROOT_INO, name)],
-  };
+/** A session's commits are numbered from 1 in the order in which they are proposed. */
+export function commitCommand(session: number, sequence: number, ops: Op[]): Uint8Array {
+  const time = { sec: 1, nsec: 0 };
+  const value = { session, sequence, ackedBelow: sequence, time, preconditions: [], ops };
   return Command.encode({ body: { $case: 'commit', value } }).finish();
+}
+
+/** Creates `name` in the root directory. */
+export function createFileCommand(session: number, sequence: number, name: string): Uint8Array {
+  return commitCommand(session, sequence, [mkfile(ROOT_INO, name)]);
 }
 
 function countCalls(storage: MetaStorage, busy: { calls: number }): MetaStorage {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { toHex } from '../../../../src/base/bytes.ts';
 import { ROOT_INO } from '../../../../src/base/ids.ts';
-import { Command, type Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
+import type { Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import type { SnapshotPart } from '../../../../src/gen/ringfs/v1/raft.ts';
 import { offlineDump } from '../../../../src/meta/maintenance/offline-dump.ts';
 import { decodeEntry, encodeEntry, entryKey, seal, unseal } from '../../../../src/meta/raft/log-codec.ts';
@@ -10,7 +10,12 @@ import { readHeader, readRows } from '../../../../src/meta/raft/snapshot-stream.
 import { StateStore } from '../../../../src/meta/raft/state-store.ts';
 import { mkfile, rename, unlink } from '../../../support/namespace/namespace-ops.ts';
 import { MemoryMetaStorage } from '../../../support/raft/memory-meta-storage.ts';
-import { CLUSTER_ID, openSessionCommand, ReplicaCluster } from '../../../support/raft/replica-cluster.ts';
+import {
+  CLUSTER_ID,
+  commitCommand,
+  openSessionCommand,
+  ReplicaCluster,
+} from '../../../support/raft/replica-cluster.ts';
 
 interface Content {
   readonly index: number | undefined;
@@ -56,12 +61,7 @@ async function killedFollower(): Promise<{ storage: MemoryMetaStorage; truth: Co
   let sequence = 0;
   const commit = async (ops: Op[]): Promise<Content> => {
     sequence += 1;
-    const time = { sec: sequence, nsec: 0 };
-    const value = { session, sequence, ackedBelow: sequence, time, preconditions: [], ops };
-    await cluster.during(
-      leader.propose(Command.encode({ body: { $case: 'commit', value } }).finish()),
-      'a commit',
-    );
+    await cluster.during(leader.propose(commitCommand(session, sequence, ops)), 'a commit');
     return await contentOf(await leader.capture());
   };
   const truth = [await commit(EARLIER)];
