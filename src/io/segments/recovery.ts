@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts';
+import { assert, defined } from '../../base/assert.ts';
 import { toHex } from '../../base/bytes.ts';
 import { versionRefusal } from '../../base/format-version.ts';
 import type { BlockId } from '../../base/ids.ts';
@@ -22,6 +22,7 @@ import {
   unknownSegmentVersion,
 } from './format.ts';
 import { contentIsGood, type ScannedRecord, scanSegment } from './scan.ts';
+import { confirmRecords, isUnconfirmed } from './unconfirmed-records.ts';
 
 /** The state of the store after a recovery. */
 export interface RecoveredStore {
@@ -156,11 +157,11 @@ async function replaySegments(
   const last = numbers.at(-1)!;
   let tail: RecordPosition | undefined;
   for (const segment of numbers.filter((number) => number >= start.segment)) {
-    const file = await files.open(segment, segment === last ? 'append' : 'read');
+    const verifyContent = segment >= verifyFrom;
+    const file = await files.open(segment, segment === last || verifyContent ? 'append' : 'read');
     try {
       const from = segment === start.segment ? start.offset : SEGMENT_HEADER_BYTES;
-      const verifyContent = segment >= verifyFrom;
-      replay.begin(segment, verifyContent ? undefined : (record) => contentIsGood(file, record));
+      replay.begin({ segment, file, isRecent: verifyContent });
       const result = await scanSegment(file, { storeId, segment, from, verifyContent }, (record) =>
         replay.add(record),
       );
@@ -281,6 +282,13 @@ async function cutTail(
   return { segment, offset: goodEnd };
 }
 
+interface ReplayedSegment {
+  readonly segment: number;
+  readonly file: SegmentFile;
+  /** Its records may be torn or not yet durable. The scan has checked their content. */
+  readonly isRecent: boolean;
+}
+
 /** Applies scanned records to the index in batches, and keeps exact counters. */
 class Replay {
   blocks: number;
@@ -289,8 +297,7 @@ class Replay {
   readonly #whole: boolean;
   readonly #index: BlockIndex;
   #batch: ScannedRecord[] = [];
-  #segment = 0;
-  #verify: ((record: ScannedRecord) => Promise<boolean>) | undefined;
+  #current: ReplayedSegment | undefined;
 
   constructor(index: BlockIndex, checkpoint: Checkpoint | undefined) {
     this.#index = index;
@@ -299,11 +306,9 @@ class Replay {
     this.storedBytes = checkpoint?.counters.storedBytes ?? 0;
   }
 
-  /** Begins a segment. `verify` checks the content of a record, if the scan does not. */
-  begin(segment: number, verify: ((record: ScannedRecord) => Promise<boolean>) | undefined): void {
+  begin(segment: ReplayedSegment): void {
     assert(this.#batch.length === 0, 'flushed before the next segment');
-    this.#segment = segment;
-    this.#verify = verify;
+    this.#current = segment;
   }
 
   async add(record: ScannedRecord): Promise<void> {
@@ -318,6 +323,13 @@ class Replay {
     const ids = [...new Set(batch.map(({ id }) => id))];
     const entries = await this.#index.getMany(ids);
     const indexed = new Map<BlockId, IndexEntry | undefined>(ids.map((id, i) => [id, entries[i]]));
+    const { segment, file, isRecent } = defined(this.#current, 'the segment that is replayed');
+    if (isRecent) {
+      await confirmRecords(
+        file,
+        batch.filter((record) => isUnconfirmed(record, segment, indexed.get(record.id))),
+      );
+    }
     const changed = new Map<BlockId, IndexEntry | undefined>();
     for (const record of batch) {
       const seen = changed.has(record.id);
@@ -326,8 +338,8 @@ class Replay {
       if (record.type === RECORD_TOUCH && known === undefined) continue;
       // A torn copy must not replace an earlier good one.
       const replaces = hasContent(record.type) && known !== undefined;
-      if (replaces && this.#verify !== undefined && !(await this.#verify(record))) continue;
-      changed.set(record.id, this.#replayed(record, known, seen));
+      if (replaces && !isRecent && !(await contentIsGood(file, record))) continue;
+      changed.set(record.id, this.#replayed(record, segment, known, seen));
     }
     await this.#index.apply([...changed].map(([id, entry]) => ({ id, entry })));
   }
@@ -338,10 +350,10 @@ class Replay {
    */
   #replayed(
     { type, offset, length, compressedLength, uploadedAt }: ScannedRecord,
+    segment: number,
     known: IndexEntry | undefined,
     seen: boolean,
   ): IndexEntry | undefined {
-    const segment = this.#segment;
     const entry = { segment, offset, length, compressedLength, uploadedAt, touchSegment: 0 };
     switch (type) {
       case RECORD_PUT:

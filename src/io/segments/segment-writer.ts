@@ -58,6 +58,8 @@ interface OpenSegment {
   /** Records that the committer has not released yet. */
   unreleased: number;
   state: 'open' | 'torn' | 'sealed';
+  /** The error of a failed sync. Every later sync of the segment fails with it. */
+  syncFailure: Error | undefined;
   onIdle: (() => void) | undefined;
 }
 
@@ -180,15 +182,20 @@ export class SegmentWriter {
     }
   }
 
-  /** Makes all records of this segment durable. After a failure, nothing more is appended to it. */
+  /**
+   * Makes all records of this segment durable. After a failure, nothing more is appended to it, and
+   * records that were written meanwhile fail too.
+   */
   async sync(segment: number): Promise<void> {
     const open = this.#segments.get(segment);
     assert(open !== undefined, 'a segment with unreleased records is open');
+    if (open.syncFailure !== undefined) throw open.syncFailure;
     try {
       await open.file.sync();
     } catch (error) {
       // The kernel may have dropped the dirty pages, and the next sync would report success.
       open.state = 'sealed';
+      open.syncFailure = error as Error;
       throw error;
     }
   }
@@ -321,5 +328,15 @@ export class SegmentWriter {
 }
 
 function openSegment(number: number, file: SegmentFile, tail: number): OpenSegment {
-  return { number, file, tail, goodEnd: tail, writing: 0, unreleased: 0, state: 'open', onIdle: undefined };
+  return {
+    number,
+    file,
+    tail,
+    goodEnd: tail,
+    writing: 0,
+    unreleased: 0,
+    state: 'open',
+    syncFailure: undefined,
+    onIdle: undefined,
+  };
 }

@@ -25,13 +25,14 @@ export interface SegmentsRun {
   readonly crashes: number;
   readonly steps: number;
   readonly full: number;
+  readonly syncFailures: number;
 }
 
 const BLOCKS = 24;
 
 /**
- * Puts, deletes, touches and compactions of a store. The disk loses power at numbered steps and is
- * sometimes full. A map has the expected blocks.
+ * Puts, deletes, touches and compactions of a store. The disk loses power at numbered steps, or only the
+ * process is killed. The disk is sometimes full, and syncs sometimes fail. A map has the expected blocks.
  */
 export class SegmentsSimulation {
   readonly #random: Random;
@@ -60,6 +61,8 @@ export class SegmentsSimulation {
   async #run(rounds: number): Promise<SegmentsRun> {
     for (let round = 0; round < rounds; round++) {
       this.#disk.fullChance = this.#random.below(3) === 0 ? 0.05 : 0;
+      this.#disk.syncFailureChance = this.#random.below(3) === 0 ? 0.1 : 0;
+      this.#disk.keepsPower = this.#random.below(3) === 0;
       this.#disk.stepsLeft = this.#random.below(4) === 0 ? undefined : this.#random.below(250);
       if (await this.#open()) await this.#work();
       const cleanly = !this.#disk.crashed && this.#random.below(2) === 0;
@@ -67,12 +70,14 @@ export class SegmentsSimulation {
       await this.#store?.close().catch(() => {});
       this.#disk.crash();
       this.#disk.fullChance = 0;
+      this.#disk.syncFailureChance = 0;
       const indexLost = this.#random.below(6) === 0;
       if (indexLost) this.#disk.loseIndex();
       await this.#check(indexLost);
     }
     await this.#emptied();
-    return { crashes: this.#disk.crashes, steps: this.#disk.steps, full: this.#full };
+    const { crashes, steps, syncFailures } = this.#disk;
+    return { crashes, steps, syncFailures, full: this.#full };
   }
 
   /** Returns false if the power failed meanwhile. */
@@ -89,7 +94,7 @@ export class SegmentsSimulation {
       this.#store = await openSegmentStore(components, options);
       return true;
     } catch (error) {
-      if (this.#disk.crashed || this.#disk.fullChance > 0) return false;
+      if (this.#disk.crashed || this.#disk.fullChance > 0 || this.#disk.syncFailureChance > 0) return false;
       throw error;
     }
   }

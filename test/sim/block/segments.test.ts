@@ -19,5 +19,6 @@ describe('segments on a disk that loses power', () => {
     const sum = (of: (run: SegmentsRun) => number): number => runs.reduce((total, run) => total + of(run), 0);
     assert.ok(sum((run) => run.crashes) > SEEDS, 'the power failed often enough');
     assert.ok(sum((run) => run.full) > SEEDS, 'calls failed often enough');
+    assert.ok(sum((run) => run.syncFailures) > SEEDS, 'syncs failed often enough');
   });
 });

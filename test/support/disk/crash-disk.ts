@@ -17,6 +17,9 @@ class Crashed extends Error {}
  *
  * Each unsynced write survives whole, torn or not at all. The index keeps its synced batches and a
  * prefix of the later ones. Deleted files may come back.
+ *
+ * A sync fails as on Linux: the writes stay readable until the power fails, and the next sync
+ * succeeds without them.
  */
 export class CrashDisk {
   readonly #random: Random;
@@ -29,6 +32,11 @@ export class CrashDisk {
   stepsLeft: number | undefined;
   /** Probability that a write fails with ENOSPC. */
   fullChance = 0;
+  /** Probability that a sync of a segment fails with EIO. */
+  syncFailureChance = 0;
+  syncFailures = 0;
+  /** The end of `stepsLeft` kills only the process. Unsynced writes stay in the page cache. */
+  keepsPower = false;
   /** Capacity for the files together. */
   capacityBytes = Number.MAX_SAFE_INTEGER;
   steps = 0;
@@ -87,6 +95,7 @@ export class CrashDisk {
   }
 
   #loseUnsynced(): void {
+    if (this.keepsPower) return;
     for (const [segment, file] of this.#removed) {
       if (this.#random.next() < 0.3) this.#files.set(segment, file);
     }
@@ -179,8 +188,16 @@ export class CrashDisk {
       },
       sync: async () => {
         await step();
-        file.synced = file.content.slice();
-        file.unsynced = [];
+        if (this.syncFailureChance > 0 && this.#random.next() < this.syncFailureChance) {
+          // Other records are written while the call runs.
+          for (let turn = this.#random.below(40); turn > 0; turn--) await Promise.resolve();
+          file.unsynced = [];
+          this.syncFailures++;
+          throw Object.assign(new Error('input/output error'), { code: 'EIO' });
+        }
+        const durable = { content: file.synced };
+        for (const { offset, bytes } of file.unsynced.splice(0)) writeInto(durable, offset, bytes);
+        file.synced = durable.content;
       },
       size: async () => file.content.length,
       close: async () => {},
@@ -215,7 +232,7 @@ export class CrashDisk {
   }
 }
 
-function writeInto(file: DiskFile, offset: number, bytes: Uint8Array): void {
+function writeInto(file: Pick<DiskFile, 'content'>, offset: number, bytes: Uint8Array): void {
   if (offset + bytes.length > file.content.length) {
     const grown = new Uint8Array(offset + bytes.length);
     grown.set(file.content);
