@@ -1,6 +1,7 @@
 import { FsError } from '../base/errno.ts';
 import type { Timers } from '../ports/clock.ts';
 import type { RpcCallOptions } from '../ports/rpc.ts';
+import type { Refusal } from './refusal.ts';
 
 /**
  * The deadline of one operation. It passes when the times without progress add up to the timeout.
@@ -11,11 +12,13 @@ export class Deadline {
   onProgress: (() => void) | undefined;
   readonly #timers: Timers;
   readonly #what: string;
+  readonly #refusal: Refusal | undefined;
   #atMs: number;
   /** The time before this moment has been counted, and stays so. */
   #countedMs: number;
 
-  constructor(timers: Timers, timeoutMs: number, what: string, signal?: AbortSignal) {
+  constructor(timers: Timers, timeoutMs: number, what: string, signal?: AbortSignal, refusal?: Refusal) {
+    this.#refusal = refusal;
     this.#timers = timers;
     this.#countedMs = timers.nowMs();
     this.#atMs = this.#countedMs + timeoutMs;
@@ -48,9 +51,10 @@ export class Deadline {
     return Math.max(0, this.#atMs - this.#timers.nowMs());
   }
 
-  /** Throws FsError EINTR if the signal is aborted, and ETIMEDOUT after the deadline. */
+  /** Throws FsError EINTR if the signal is aborted, KeyRefused, and ETIMEDOUT after the deadline. */
   check(cause?: unknown): void {
     if (this.signal?.aborted) throw this.interrupted();
+    if (this.#refusal?.error !== undefined) throw this.#refusal.error;
     if (this.#timers.nowMs() >= this.#atMs) throw this.timedOut(cause);
   }
 
@@ -73,18 +77,23 @@ export class Deadline {
   }
 
   /**
-   * Settles as `promise` does. If the signal or the deadline comes first, it throws EINTR or
-   * ETIMEDOUT and ignores `promise`.
+   * Settles as `promise` does. If the signal, a refusal or the deadline comes first, it throws as
+   * `check` does, and ignores `promise`.
    */
   race<T>(promise: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const finish = (): void => {
         timer.cancel();
+        ignoreRefusal?.();
         this.signal?.removeEventListener('abort', onAbort);
       };
       const onAbort = (): void => {
         finish();
         reject(this.interrupted());
+      };
+      const onRefusal = (error: FsError): void => {
+        finish();
+        reject(error);
       };
       const onTime = (): void => {
         if (this.remainingMs > 0) {
@@ -95,6 +104,7 @@ export class Deadline {
         reject(this.timedOut());
       };
       let timer = this.#timers.after(this.remainingMs, onTime);
+      const ignoreRefusal = this.#refusal?.onBegin(onRefusal);
       this.signal?.addEventListener('abort', onAbort, { once: true });
       promise.then(
         (value) => {
@@ -107,6 +117,12 @@ export class Deadline {
         },
       );
       if (this.signal?.aborted) onAbort();
+      else if (this.#refusal?.error !== undefined) {
+        // A promise that is already settled wins: an fsync with nothing to store succeeds.
+        const { error } = this.#refusal;
+        timer.cancel();
+        timer = this.#timers.after(0, () => onRefusal(error));
+      }
     });
   }
 }

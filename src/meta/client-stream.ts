@@ -19,7 +19,7 @@ import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
 import type { Audit, AuditPeer } from '../ports/audit.ts';
 import type { Logger } from '../ports/logger.ts';
 import { RpcError, type RpcPeer, type RpcStreamHandler } from '../ports/rpc.ts';
-import { AccessError } from './access-error.ts';
+import { AccessError, RevokedError } from './access-error.ts';
 import type { LeaderContext, ReplyBody, RequestBody, ServerContext, SessionContext } from './context.ts';
 import { checkCluster, helloReply, sessionOf } from './handlers/hello.ts';
 import { openInodesReply } from './handlers/open-inodes-reply.ts';
@@ -281,7 +281,10 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     return { $case: 'hello', value: helloReply(server, id, cluster) };
   }
 
-  /** Finds out who says hello. Throws FsError EACCES if that client was revoked, or never added. */
+  /**
+   * Finds out who says hello. Throws FsError EACCES if that client was revoked, or never added. A
+   * follower may not know a new client yet, so it sends the client to the leader.
+   */
   async #identify(hello: Hello): Promise<void> {
     const { peer, server } = this.#c;
     if (peer.principal?.role === 'server' && hello.principal !== undefined) {
@@ -291,7 +294,11 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     if (principal?.role !== 'client') return;
     if (this.#rights === undefined) await server.clients.refresh();
     if (this.#rights !== undefined) return;
-    throw new AccessError('EACCES', revoked(principal));
+    if (hello.observer) throw new AccessError('EACCES', revoked(principal));
+    this.#lead();
+    await server.replica.readBarrier();
+    await server.clients.refresh();
+    if (this.#rights === undefined) throw new RevokedError('EACCES', revoked(principal));
   }
 
   /**

@@ -1,6 +1,6 @@
 import type { Random } from '../base/random.ts';
 import type { Deed } from '../core/rules/audit.ts';
-import type { MetaReply, MetaRequest } from '../gen/ringfs/v1/meta.ts';
+import type { MemberAddresses, MetaReply, MetaRequest } from '../gen/ringfs/v1/meta.ts';
 import type { ClientRights, Time } from '../gen/ringfs/v1/namespace.ts';
 import type { ClusterRow } from '../gen/ringfs/v1/rows.ts';
 import type { Audit } from '../ports/audit.ts';
@@ -68,6 +68,10 @@ export interface SessionContext extends LeaderContext {
   /** Notes in the audit log that changes of a client were refused. */
   readonly noteRefused?: (reason: string) => void;
 }
+
+export const memberAddresses = (replica: Replica): MemberAddresses => ({
+  addresses: replica.members().map(({ address }) => address),
+});
 
 /**
  * The time of the cluster: the clock of the leader. Clients estimate it from the answers to hellos

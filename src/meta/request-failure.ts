@@ -1,6 +1,6 @@
 import { asFsError, ERRNO, errnoName } from '../base/errno.ts';
 import { KvDamagedError } from '../ports/kv-store.ts';
-import { AccessError } from './access-error.ts';
+import { AccessError, RevokedError } from './access-error.ts';
 import type { ReplyBody } from './context.ts';
 import { ReplicaStoppedError } from './raft/errors.ts';
 import { NotLeaderError, OverloadedError, ProposalLostError, type Replica } from './replica.ts';
@@ -28,6 +28,10 @@ export function requestFailure(thrown: unknown, replica: Replica): RequestFailur
   if (thrown instanceof KvDamagedError) return { reply: notLeaderReply(replica), level: 'error' };
   if (thrown instanceof OverloadedError) {
     return { reply: errorReply(ERRNO.EAGAIN, 'overloaded'), level: 'warn' };
+  }
+  if (thrown instanceof RevokedError) {
+    const value = { errno: thrown.errno, message: thrown.reason, keyRefused: true };
+    return { reply: { $case: 'error', value }, level: 'debug' };
   }
   const error = asFsError(thrown);
   const isExpected = EXPECTED.has(error.code) || error instanceof AccessError;

@@ -2,6 +2,7 @@ import { asFsError, FsError } from '../base/errno.ts';
 import { CHUNKS_PER_REPLY_MAX } from '../base/limits.ts';
 import { chunkOf } from '../core/namespace/extents.ts';
 import type { Op } from '../gen/ringfs/v1/namespace.ts';
+import { KeyRefused } from '../ports/key-refused.ts';
 import { type CommitOptions, PreconditionFailed } from '../ports/meta-service.ts';
 import type { Batch } from './batch.ts';
 import { batchExtents, batchOp, findAppended } from './batch-ops.ts';
@@ -60,7 +61,7 @@ export async function commitBatches(
     const error = asFsError(thrown);
     // An append that got no answer must not simply be sent again, because it could take effect
     // twice.
-    if (error.code === 'ETIMEDOUT' || error.code === 'EIO') {
+    if (error.code === 'ETIMEDOUT' || error.code === 'EIO' || error instanceof KeyRefused) {
       for (const batch of appends) batch.uncertainFrom ??= sizeBefore;
     }
     throw error;

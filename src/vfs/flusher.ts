@@ -1,5 +1,6 @@
 import { asFsError, type ErrnoName, type FsError } from '../base/errno.ts';
 import type { Op } from '../gen/ringfs/v1/namespace.ts';
+import { KeyRefused } from '../ports/key-refused.ts';
 import { BlocksMissing, PreconditionFailed } from '../ports/meta-service.ts';
 import { type Batch, isStored } from './batch.ts';
 import { type BatchCommit, commitAppendAgain, commitBatches } from './batch-commit.ts';
@@ -38,6 +39,8 @@ const RETRYABLE: ReadonlySet<ErrnoName> = new Set([
   'EINTR',
   'EIO',
 ]);
+
+const isRetryable = (error: FsError): boolean => RETRYABLE.has(error.code) || error instanceof KeyRefused;
 
 export interface FlusherHooks {
   /** All blocks of a batch are stored. */
@@ -117,7 +120,7 @@ export class Flusher {
             continue;
           }
           if (group.length === 0) throw error;
-          if (RETRYABLE.has(error.code)) throw this.#failed(state, error);
+          if (isRetryable(error)) throw this.#failed(state, error);
           // Either the data or `extra` may have caused the error. If they are committed separately,
           // the data may succeed, and the caller gets the error of `extra`.
           separately = true;
@@ -245,7 +248,7 @@ export class Flusher {
   }
 
   #mustGiveUp(state: InodeState, error: FsError): boolean {
-    if (!RETRYABLE.has(error.code)) return true;
+    if (!isRetryable(error)) return true;
     if (error.code === 'EIO' && state.failedAttempts >= VFS_FAILED_FLUSH_ATTEMPTS_MAX) return true;
     return state.handles === 0 && state.failedAttempts >= VFS_CLOSED_FLUSH_ATTEMPTS_MAX;
   }

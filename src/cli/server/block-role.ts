@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { RECONCILE_INTERVAL_GRACES } from '../../base/limits.ts';
 import { BlockServer } from '../../block/block-server.ts';
+import { KnownServers } from '../../client/meta/known-servers.ts';
 import { MetaObserver } from '../../client/meta/meta-observer.ts';
 import { ClientTable } from '../../core/rules/client-rights.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
@@ -42,6 +43,7 @@ export class BlockRole {
   readonly #components: RoleComponents;
   readonly #options: ServerOptions;
   readonly #store: BlockStore;
+  readonly #metaServers: KnownServers;
   readonly #observer: MetaObserver;
   /** A separate connection, so that a walk over all blocks does not delay reports. */
   readonly #reconciler: MetaObserver;
@@ -58,6 +60,7 @@ export class BlockRole {
     this.#components = components;
     this.#options = options;
     this.#store = store;
+    this.#metaServers = new KnownServers(options.contacts);
     this.#observer = this.#makeObserver(`block node ${options.id}`);
     this.#reconciler = this.#makeObserver(`copies of block node ${options.id}`);
     this.#server = this.#makeServer();
@@ -128,10 +131,10 @@ export class BlockRole {
 
   #makeObserver(name: string): MetaObserver {
     const { timers, random, logger } = this.#components;
-    const { contacts: addresses, clusterId } = this.#options;
+    const { clusterId } = this.#options;
     return new MetaObserver(
       { connector: metaConnector(), timers, random, logger },
-      { addresses, name, clusterId },
+      { addresses: this.#metaServers, name, clusterId },
     );
   }
 

@@ -3,12 +3,9 @@ import type { ClientCounts, HelloReply, NotLeader, PingReply, Topology } from '.
 import type { TimerHandle } from '../../ports/clock.ts';
 import type { RpcError } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
-import {
-  LEADER_SILENCE_MS,
-  META_ADDRESSES_MAX,
-  PING_DELAYING_BYTES_MIN,
-  RELAY_DIRECT_RETRY_MS,
-} from '../limits.ts';
+import { LEADER_SILENCE_MS, PING_DELAYING_BYTES_MIN, RELAY_DIRECT_RETRY_MS } from '../limits.ts';
+import { Refusal } from '../refusal.ts';
+import { KnownServers } from './known-servers.ts';
 import {
   type FoundLeader,
   LeaderSearch,
@@ -57,11 +54,11 @@ function closedError(): FsError {
  * by a direct one as soon as the leader can be reached.
  */
 export class LeaderConnection {
+  readonly refusal = new Refusal();
   readonly #c: SearchComponents;
   readonly #hooks: LeaderHooks;
   readonly #relays: boolean;
-  readonly #configured: readonly string[];
-  #learned: string[] = [];
+  readonly #servers: KnownServers;
   #link: LeaderLink | undefined;
   #pinger: Pinger | undefined;
   #directTimer: TimerHandle | undefined;
@@ -82,7 +79,7 @@ export class LeaderConnection {
     this.#hooks = hooks;
     this.#absentSinceMs = components.timers.nowMs();
     this.#relays = options.relays;
-    this.#configured = options.addresses.slice(0, META_ADDRESSES_MAX);
+    this.#servers = new KnownServers(options.addresses);
   }
 
   start(): void {
@@ -101,7 +98,7 @@ export class LeaderConnection {
 
   /** The known metadata servers. Any of them may lead. */
   get addresses(): readonly string[] {
-    return [...new Set([...this.#configured, ...this.#learned])];
+    return this.#servers.addresses;
   }
 
   /** Why no server could be reached. Undefined if one was, or if it is not known. */
@@ -119,7 +116,7 @@ export class LeaderConnection {
     return this.#relayed;
   }
 
-  /** Resolves when there is a leader. Throws EINTR, ETIMEDOUT, and EIO after `close`. */
+  /** Resolves when there is a leader. Throws what `deadline` throws, and EIO after `close`. */
   async ready(deadline: Deadline): Promise<LeaderLink> {
     if (this.#link !== undefined) return this.#link;
     deadline.check();
@@ -148,14 +145,13 @@ export class LeaderConnection {
     this.#hooks.onDown(link, reason);
     link.connection.close();
     const address = hint?.leaderAddress === '' ? undefined : hint?.leaderAddress;
-    if (address !== undefined) this.#learn(address);
+    if (address !== undefined) this.#servers.add(address);
     if (!this.#closed) this.#beginSearch(address);
   }
 
   /** The search also asks the members of `topology`, besides the configured addresses. */
   learnTopology(topology: Topology): void {
-    const addresses = topology.members.map((m) => m.address).filter((a) => a !== '');
-    if (addresses.length > 0) this.#learned = addresses.slice(0, META_ADDRESSES_MAX);
+    this.#servers.setMembers(topology.members.map(({ address }) => address));
   }
 
   close(): void {
@@ -177,13 +173,13 @@ export class LeaderConnection {
       onSessionLost: (id) => this.#hooks.onSessionLost(id),
       onPush: (connection, body) => this.#hooks.onPush(connection, body),
       onClose: (connection, reason) => this.#ended(connection, reason),
-      onLearned: (address) => this.#learn(address),
+      onLearned: (address) => this.#servers.add(address),
+      onRefused: (reason) => this.refusal.begin(reason),
     };
     const search = new LeaderSearch(this.#c, hooks, { relays: this.#relays });
     this.#search = search;
-    const known = [...this.#configured, ...this.#learned];
     const first = [hint, this.#lastAddress].filter((a) => a !== undefined);
-    search.start([...new Set([...first, ...this.#shuffled(known)])]);
+    search.start([...new Set([...first, ...this.#shuffled(this.addresses)])]);
   }
 
   #up(found: FoundLeader): void {
@@ -201,6 +197,7 @@ export class LeaderConnection {
       session: found.hello.session,
     };
     this.#link = link;
+    this.refusal.end();
     this.#lastAddress = found.address;
     this.#changes++;
     const { relayedTo } = link.hello;
@@ -220,7 +217,10 @@ export class LeaderConnection {
 
   #ping(link: LeaderLink): void {
     this.#pinger = new Pinger(this.#c.timers, link.connection, {
-      onReply: (reply, sentMs, receivedMs) => this.#hooks.onPing(link, reply, sentMs, receivedMs),
+      onReply: (reply, sentMs, receivedMs) => {
+        if (reply.members !== undefined) this.#servers.setMembers(reply.members.addresses);
+        this.#hooks.onPing(link, reply, sentMs, receivedMs);
+      },
       onNotLeader: (hint) => this.lost(link, 'not the leader any more', hint),
       onSessionLost: () => {
         this.#hooks.onSessionLost(link.session);
@@ -267,11 +267,6 @@ export class LeaderConnection {
 
   #ended(connection: MetaConnection, reason: RpcError): void {
     if (this.#link?.connection === connection) this.lost(this.#link, reason.message);
-  }
-
-  #learn(address: string): void {
-    if (this.#configured.includes(address) || this.#learned.includes(address)) return;
-    if (this.#learned.length < META_ADDRESSES_MAX) this.#learned.push(address);
   }
 
   /** In random order, so that not all clients ask the same server first. */

@@ -2,7 +2,7 @@ import { Backoff } from '../../base/backoff.ts';
 import { ERRNO, errnoName } from '../../base/errno.ts';
 import { HELLO_TIMEOUT_MS } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
-import type { HelloReply, MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
+import type { HelloReply, MetaReply, MetaRequest, RequestError } from '../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { type BodyOf, type RpcConnection, type RpcConnector, RpcError } from '../../ports/rpc.ts';
@@ -45,6 +45,8 @@ export interface SearchHooks {
   onClose(connection: MetaConnection, reason: RpcError): void;
   /** A server named another one as the leader. */
   onLearned(address: string): void;
+  /** The leader refuses the key. The search goes on, because the key file may get a new one. */
+  onRefused(reason: string): void;
 }
 
 type Outcome = 'found' | 'again' | 'not-leader' | 'failed';
@@ -71,8 +73,10 @@ export class LeaderSearch {
    */
   #relayAsked = false;
   #done = false;
-  /** Why the last connection failed. */
-  problem: string | undefined;
+  /** Why each server could not be reached at the last attempt. */
+  readonly #unreachable = new Map<string, string>();
+  /** The last refusal of a hello. */
+  #refused: string | undefined;
 
   /** `relays`: followers may be asked to carry the stream to the leader. */
   constructor(components: SearchComponents, hooks: SearchHooks, options: { readonly relays: boolean }) {
@@ -80,6 +84,11 @@ export class LeaderSearch {
     this.#hooks = hooks;
     this.#relays = options.relays;
     this.#startedMs = components.timers.nowMs();
+  }
+
+  /** Why no server has accepted this client so far. Undefined if that is not known. */
+  get problem(): string | undefined {
+    return this.#refused ?? ([...this.#unreachable.values()].join('; ') || undefined);
   }
 
   /** The most likely leader comes first in `addresses`. */
@@ -126,7 +135,8 @@ export class LeaderSearch {
       const outcome = connection === undefined ? 'failed' : await this.#hello(address, connection);
       if (this.#done || outcome === 'found') return;
       if (outcome === 'again') continue;
-      const eager = this.#c.timers.nowMs() - this.#startedMs < LEADER_PROBE_EAGER_MS;
+      const eager =
+        this.#refused === undefined && this.#c.timers.nowMs() - this.#startedMs < LEADER_PROBE_EAGER_MS;
       await this.#pause(address, backoff.nextMs(eager ? LEADER_PROBE_MS_MAX : CLIENT_BACKOFF_MS_MAX));
     }
   }
@@ -162,7 +172,7 @@ export class LeaderSearch {
         },
       });
     } catch (error) {
-      this.problem = (error as Error).message;
+      this.#unreachable.set(address, (error as Error).message);
       this.#c.logger.debug({ err: error, address }, 'a metadata server is not reachable');
       return undefined;
     }
@@ -170,6 +180,7 @@ export class LeaderSearch {
       connection.close();
       return undefined;
     }
+    this.#unreachable.delete(address);
     this.#connections.add(connection);
     return connection;
   }
@@ -210,13 +221,9 @@ export class LeaderSearch {
           this.#hooks.onSessionLost(hello.session);
           return 'again';
         }
-        if (reply.value.errno !== ERRNO.EAGAIN) {
-          const errno = errnoName(reply.value.errno);
-          logger.warn(
-            { address, errno, detail: reply.value.message },
-            'a metadata server refuses this client',
-          );
-        }
+        if (reply.value.errno !== ERRNO.EAGAIN) this.#noteRefusal(address, reply.value);
+        // Only a new connection shows the key that the key file has then.
+        if (reply.value.errno === ERRNO.EACCES) connection.close();
         return 'failed';
       default:
         logger.error(
@@ -226,6 +233,15 @@ export class LeaderSearch {
         connection.close();
         return 'failed';
     }
+  }
+
+  #noteRefusal(address: string, { errno, message, keyRefused }: RequestError): void {
+    if (message !== this.#refused) {
+      const fields = { address, errno: errnoName(errno), detail: message };
+      this.#c.logger.warn(fields, 'a metadata server refuses this client');
+    }
+    this.#refused = message;
+    if (keyRefused === true) this.#hooks.onRefused(message);
   }
 
   #follow(leader: string, from: string): void {

@@ -313,6 +313,11 @@ export class MetaClient implements MetaService {
     return this.#leader.problem;
   }
 
+  /** The metadata servers that this client knows now. */
+  get addresses(): readonly string[] {
+    return this.#leader.addresses;
+  }
+
   /** Known after the first `topology`. */
   get root(): Ino {
     return this.#root;
@@ -479,7 +484,7 @@ export class MetaClient implements MetaService {
 
   #deadline(what: string, signal: AbortSignal | undefined): Deadline {
     if (this.#closed !== undefined) throw new FsError('EIO', 'the client is closed');
-    return new Deadline(this.#c.timers, this.#timeoutMs, what, signal);
+    return new Deadline(this.#c.timers, this.#timeoutMs, what, signal, this.#leader.refusal);
   }
 
   #up(link: LeaderLink, sentMs: number, receivedMs: number): void {

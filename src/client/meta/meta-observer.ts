@@ -11,6 +11,7 @@ import type { BlockCopy, BlockNodeInfo } from '../../gen/ringfs/v1/namespace.ts'
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { BodyOf, RpcConnection, RpcConnector, ValuesOf } from '../../ports/rpc.ts';
+import { KnownServers } from './known-servers.ts';
 import type { MetaQuestion } from './meta-requests.ts';
 
 const CALL_TIMEOUT_MS = 2_000;
@@ -30,23 +31,30 @@ interface Components {
   readonly logger: Logger;
 }
 
+interface Options {
+  /** Observers of one process may share what they learn of the servers. */
+  readonly addresses: readonly string[] | KnownServers;
+  readonly name: string;
+  readonly clusterId: string;
+}
+
 /**
  * Talks to the metadata cluster without a session. Block nodes report themselves in this way, and
  * learn of each other. Followers ask for read points.
  */
 export class MetaObserver {
   readonly #components: Components;
-  readonly #options: { addresses: readonly string[]; name: string; clusterId: string };
+  readonly #options: Options;
+  readonly #servers: KnownServers;
   readonly #closing = new AbortController();
   #connection: RpcConnection<MetaRequest, MetaReply> | undefined;
   #next = 0;
 
-  constructor(
-    components: Components,
-    options: { addresses: readonly string[]; name: string; clusterId: string },
-  ) {
+  constructor(components: Components, options: Options) {
     this.#components = components;
     this.#options = options;
+    const { addresses } = options;
+    this.#servers = addresses instanceof KnownServers ? addresses : new KnownServers(addresses);
   }
 
   /** Reports this block node to the leader. Throws if no leader answers. */
@@ -54,7 +62,9 @@ export class MetaObserver {
     node: BlockNodeInfo,
     details: Omit<BlockNodeReport, 'node'> = {},
   ): Promise<BlockNodeReportReply> {
-    return await this.#ask('blockNodeReport', { node, ...details });
+    const reply = await this.#ask('blockNodeReport', { node, ...details });
+    if (reply.members !== undefined) this.#servers.setMembers(reply.members.addresses);
+    return reply;
   }
 
   /**
@@ -128,7 +138,8 @@ export class MetaObserver {
   async #connect(hint: string | undefined): Promise<RpcConnection<MetaRequest, MetaReply>> {
     if (this.#connection?.open === true && hint === undefined) return this.#connection;
     this.#disconnect();
-    const { addresses, name, clusterId } = this.#options;
+    const { name, clusterId } = this.#options;
+    const { addresses } = this.#servers;
     const address = hint ?? addresses[this.#next++ % addresses.length];
     if (address === undefined) throw new Error('no address of a metadata server is known');
     const connection = await this.#components.connector.connect(address);

@@ -1,6 +1,6 @@
 import { FsError } from '../../base/errno.ts';
 import type { BlockNodeReport, BlockNodeReportReply } from '../../gen/ringfs/v1/meta.ts';
-import type { LeaderContext } from '../context.ts';
+import { type LeaderContext, memberAddresses } from '../context.ts';
 
 /**
  * Takes the report of a block node, and answers with the state of all nodes. Throws FsError EINVAL,
@@ -24,5 +24,6 @@ export async function blockNodeReport(
     clusterId: cluster?.clusterId ?? '',
     replicas: cluster?.replicas ?? 0,
     clients: list.version === clientsVersion ? undefined : list,
+    members: memberAddresses(ctx.replica),
   };
 }

@@ -1,5 +1,5 @@
 import type { Ping, PingReply } from '../../gen/ringfs/v1/meta.ts';
-import { clusterTime, type ServerContext, type SessionContext } from '../context.ts';
+import { clusterTime, memberAddresses, type ServerContext, type SessionContext } from '../context.ts';
 
 /**
  * Keeps the session alive. While no other leader can exist, it also extends the lease time by
@@ -16,7 +16,12 @@ export function pingSession(ctx: SessionContext, { counts }: Ping): PingReply {
     session.link !== undefined &&
     !session.expiring;
   if (leaseValid && session.holder !== undefined) lead.leases.grant(session.holder);
-  return { time: clusterTime(timers), leaseValid, appliedIndex: replica.appliedIndex() };
+  return {
+    time: clusterTime(timers),
+    leaseValid,
+    appliedIndex: replica.appliedIndex(),
+    members: memberAddresses(replica),
+  };
 }
 
 /** An observer has no cache, so it needs no lease. Every member answers it. */

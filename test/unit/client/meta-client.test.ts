@@ -623,7 +623,7 @@ describe('closing and time', () => {
     await assert.rejects(commit, isError('EIO'));
   });
 
-  it("estimates the cluster's time, which never goes back", async () => {
+  it("estimates the cluster's time, and follows a correction", async () => {
     const { client, meta, timers } = await rig();
     const ahead = { sec: 1_800_000_000, nsec: 0 };
     meta.script = (body) =>
@@ -633,8 +633,7 @@ describe('closing and time', () => {
     assert.ok(Math.abs(first.sec - ahead.sec) <= 5);
     meta.script = undefined;
     await timers.advance(10_000);
-    const second = client.now();
-    assert.ok(second.sec > first.sec || (second.sec === first.sec && second.nsec >= first.nsec));
+    assert.ok(Math.abs(client.now().sec - timers.wallTime().sec) <= 1);
     await close(client);
   });
 });

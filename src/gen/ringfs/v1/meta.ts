@@ -179,6 +179,12 @@ export interface PingReply {
   leaseValid: boolean;
   /** Blocks that are uploaded from now on count as uploaded after this commit. */
   appliedIndex?: number | undefined;
+  members?: MemberAddresses | undefined;
+}
+
+/** The metadata servers of now. With them, a process outlives the servers that it was started with. */
+export interface MemberAddresses {
+  addresses: string[];
 }
 
 /**
@@ -402,6 +408,7 @@ export interface BlockNodeReportReply {
   replicas: number;
   /** only if the node has another version */
   clients?: ClientList | undefined;
+  members?: MemberAddresses | undefined;
 }
 
 export interface Recall {
@@ -521,6 +528,8 @@ export interface NotLeader {
 export interface RequestError {
   errno: number;
   message: string;
+  /** Answer to a hello: the leader has the newest list of clients, and this key is not in it. */
+  keyRefused?: boolean | undefined;
 }
 
 function createBaseMetaRequest(): MetaRequest {
@@ -1640,7 +1649,7 @@ export const ClientCounts: MessageFns<ClientCounts> = {
 };
 
 function createBasePingReply(): PingReply {
-  return { time: undefined, leaseValid: false, appliedIndex: undefined };
+  return { time: undefined, leaseValid: false, appliedIndex: undefined, members: undefined };
 }
 
 export const PingReply: MessageFns<PingReply> = {
@@ -1653,6 +1662,9 @@ export const PingReply: MessageFns<PingReply> = {
     }
     if (message.appliedIndex !== undefined) {
       writer.uint32(24).uint64(message.appliedIndex);
+    }
+    if (message.members !== undefined) {
+      MemberAddresses.encode(message.members, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -1692,6 +1704,60 @@ export const PingReply: MessageFns<PingReply> = {
             }
 
             message.appliedIndex = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.members = MemberAddresses.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMemberAddresses(): MemberAddresses {
+  return { addresses: [] };
+}
+
+export const MemberAddresses: MessageFns<MemberAddresses> = {
+  encode(message: MemberAddresses, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.addresses) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MemberAddresses {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMemberAddresses();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.addresses.push(reader.string());
             continue;
           }
         }
@@ -3425,7 +3491,7 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
 };
 
 function createBaseBlockNodeReportReply(): BlockNodeReportReply {
-  return { nodes: [], clusterId: "", replicas: 0, clients: undefined };
+  return { nodes: [], clusterId: "", replicas: 0, clients: undefined, members: undefined };
 }
 
 export const BlockNodeReportReply: MessageFns<BlockNodeReportReply> = {
@@ -3441,6 +3507,9 @@ export const BlockNodeReportReply: MessageFns<BlockNodeReportReply> = {
     }
     if (message.clients !== undefined) {
       ClientList.encode(message.clients, writer.uint32(34).fork()).join();
+    }
+    if (message.members !== undefined) {
+      MemberAddresses.encode(message.members, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -3488,6 +3557,14 @@ export const BlockNodeReportReply: MessageFns<BlockNodeReportReply> = {
             }
 
             message.clients = ClientList.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.members = MemberAddresses.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -4531,7 +4608,7 @@ export const NotLeader: MessageFns<NotLeader> = {
 };
 
 function createBaseRequestError(): RequestError {
-  return { errno: 0, message: "" };
+  return { errno: 0, message: "", keyRefused: undefined };
 }
 
 export const RequestError: MessageFns<RequestError> = {
@@ -4541,6 +4618,9 @@ export const RequestError: MessageFns<RequestError> = {
     }
     if (message.message !== "") {
       writer.uint32(18).string(message.message);
+    }
+    if (message.keyRefused !== undefined) {
+      writer.uint32(24).bool(message.keyRefused);
     }
     return writer;
   },
@@ -4572,6 +4652,14 @@ export const RequestError: MessageFns<RequestError> = {
             }
 
             message.message = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.keyRefused = reader.bool();
             continue;
           }
         }
