@@ -71,5 +71,8 @@ export const EVICTION_CANDIDATES_MAX = 4096;
 /** Keys whose last use a gateway remembers. They take about 10 MiB. */
 export const RECENT_KEYS_MAX = 100_000;
 
+/** HTTP requests get one line in the log in this time. A web page can send any number of them. */
+export const HTTP_WARNING_INTERVAL_MS = 60_000;
+
 /** Databases: 0 to 15, as in Redis. */
 export const DATABASES = 16;

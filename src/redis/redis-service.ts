@@ -12,11 +12,13 @@ import {
   BUFFERED_BYTES_MAX,
   COMMANDS_PER_RUN_MAX,
   DATABASES,
+  HTTP_WARNING_INTERVAL_MS,
   REQUEST_BYTES_MAX,
   REQUEST_BYTES_MAX_UNKNOWN,
 } from './limits.ts';
 import { Listings } from './listings.ts';
 import type { RedisStats } from './redis-metrics.ts';
+import { isHttp } from './resp/http-words.ts';
 import { encodeReply, ReplyError } from './resp/reply.ts';
 import { ProtocolError, type Request, RequestParser } from './resp/request-parser.ts';
 import { type Answer, Session, type SessionComponents } from './session.ts';
@@ -61,6 +63,7 @@ export class RedisService {
   #connections = 0;
   #lastConnection = 0;
   #bufferedBytes = 0;
+  #warnedOfHttpMs = Number.NEGATIVE_INFINITY;
 
   constructor(components: RedisServiceComponents, options: RedisServiceOptions) {
     const { meta, blocks, random } = components;
@@ -99,8 +102,10 @@ export class RedisService {
         if (this.#bufferedBytes > BUFFERED_BYTES_MAX && buffered > REQUEST_BYTES_MAX_UNKNOWN) {
           throw new ProtocolError('the gateway has no memory for more large requests; try again later');
         }
-        await this.#answer(connection, session, requests);
+        const http = requests.findIndex(isHttp);
+        await this.#answer(connection, session, http < 0 ? requests : requests.slice(0, http));
         if (session.ended) return;
+        if (http >= 0) return this.#warnOfHttp(connection);
       }
     } catch (thrown) {
       if (!(thrown instanceof ProtocolError)) throw thrown;
@@ -114,6 +119,16 @@ export class RedisService {
       this.#connections--;
       this.#bufferedBytes -= buffered;
     }
+  }
+
+  #warnOfHttp({ peer }: ByteConnection): void {
+    const nowMs = msOfInstant(this.#c.meta.now());
+    if (Math.abs(nowMs - this.#warnedOfHttpMs) < HTTP_WARNING_INTERVAL_MS) return;
+    this.#warnedOfHttpMs = nowMs;
+    this.#c.logger.warn(
+      { peer },
+      'an HTTP request to the Redis port was refused; a web page may have sent it',
+    );
   }
 
   async #answer(connection: ByteConnection, session: Session, requests: readonly Request[]): Promise<void> {

@@ -120,6 +120,24 @@ describe('a connection', () => {
     assert.equal(await talk((socket) => socket.write('QUIT\r\nPING\r\n')), '+OK\r\n');
   });
 
+  it('ends at a line of HTTP, before any later command runs', async () => {
+    const body = 'AUTH secret\r\nSET posted yes\r\n';
+    const leavingOpen = (text: string): Promise<string> => talk((socket) => socket.write(text + body));
+    assert.equal(await leavingOpen('POST / HTTP/1.1\r\nHost: localhost\r\n\r\n'), '');
+    assert.match(await leavingOpen('PUT / HTTP/1.1\r\nhOsT: localhost\r\n\r\n'), /^-NOAUTH[^\n]*\n$/);
+    assert.equal(await leavingOpen('AUTH secret\r\n*1\r\n$4\r\npost\r\n'), '+OK\r\n');
+    assert.equal(await leavingOpen('AUTH secret\r\nMULTI\r\nPOST\r\nEXEC\r\n'), '+OK\r\n+OK\r\n');
+    assert.equal(await talk('AUTH secret\r\nGET posted\r\n'), '+OK\r\n$-1\r\n');
+    assert.equal(fixture.logger.lines.filter(({ message }) => message.includes('HTTP request')).length, 1);
+  });
+
+  it('may have the words of HTTP in keys and values', async () => {
+    assert.equal(
+      await talk('AUTH secret\r\nSET POST Host:\r\nGET POST\r\n'),
+      '+OK\r\n+OK\r\n$5\r\nHost:\r\n',
+    );
+  });
+
   it('may not send much before the password', async () => {
     assert.match(await talk('*2\r\n$4\r\nAUTH\r\n$20000\r\n'), /invalid bulk length/);
   });
