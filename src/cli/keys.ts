@@ -55,12 +55,20 @@ export function keyFileFor(
 /**
  * Gives this process its keys. With the key of the cluster, it is `role` and `name`. Throws
  * CliError.
+ *
+ * The variable then names the same file, or none. The library and child processes fall back on it,
+ * and must not get the rights of another key.
  */
 export function useKeys(file: string | undefined, role: PeerRole, name: string): KeyRing | undefined {
   const keys = file === undefined ? undefined : openKeys(file, role, name);
   setProcessKeys(keys);
+  if (file === undefined) delete process.env[KEY_VARIABLE];
+  else process.env[KEY_VARIABLE] = path.resolve(file);
   return keys;
 }
+
+/** The file that useKeys() was given. */
+export const keyFileInUse = (): string | undefined => process.env[KEY_VARIABLE];
 
 /** Gives this process the keys for a command of an administrator. Throws CliError. */
 export function useKeysFor(flags: KeyFlags, namesServers: boolean): void {

@@ -47,7 +47,12 @@ export function addSettings(command: Command, settings: Settings): Command {
   return command.addOption(config.env('RINGFS_CONFIG'));
 }
 
-/** Flag, else variable, else config file, else default. Throws CliError. */
+/**
+ * Flag, else variable, else config file, else default. Throws CliError.
+ *
+ * The key of a config file wins over its variable. A shell exports that one for all commands, often
+ * with the key of an administrator.
+ */
 export function settingsOf<S extends Settings>(settings: S, command: Command): Values<S> {
   const { config } = command.opts<{ readonly config?: string }>();
   if (config !== undefined) mergeConfig(settings, command, config);
@@ -63,7 +68,7 @@ function mergeConfig(settings: Settings, command: Command, file: string): void {
     }
     const key = found.option.attributeName();
     const source = command.getOptionValueSource(key);
-    if (source === 'cli' || source === 'env') continue;
+    if (source === 'cli' || (source === 'env' && found.option.envVar !== KEY_VARIABLE)) continue;
     const where = `${file}: ${name}`;
     const parsed = parseNamed(where, configText(value, where), found.parse);
     command.setOptionValueWithSource(key, parsed, 'config');

@@ -1,10 +1,10 @@
 import { errnoName, FsError } from '../base/errno.ts';
 import { ROOT_INO } from '../base/ids.ts';
 import { isDirectory } from '../base/posix.ts';
-import { lookup } from '../core/namespace/read.ts';
+import { findAttrs, lookup, readClients } from '../core/namespace/read.ts';
 import type { RowSource } from '../core/namespace/types.ts';
 import type { ClientsReply, ClientsRequest } from '../gen/ringfs/v1/admin.ts';
-import type { ClientRights, Command } from '../gen/ringfs/v1/namespace.ts';
+import type { ClientRights, Command, Subtree } from '../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../ports/clock.ts';
 import type { ClientRegistry } from './client-registry.ts';
 import { clusterTime } from './context.ts';
@@ -66,9 +66,23 @@ async function commandOf(
   const client: ClientRights = { ...rights, added: clusterTime(timers) };
   if (subtree !== undefined) {
     await replica.readBarrier();
-    client.subtree = { ...subtree, ino: await directoryAt(replica.state, subtree.path) };
+    const { state } = replica;
+    client.subtree =
+      subtree.ino === 0
+        ? { ...subtree, ino: await directoryAt(state, subtree.path) }
+        : await keptSubtree(state, rights.name, subtree);
   }
   return { $case: 'setClient', value: { client } };
+}
+
+/**
+ * The directory that a client has already. Its path may lead to another directory by now. Throws
+ * FsError ENOENT.
+ */
+async function keptSubtree(state: RowSource, name: string, { ino, path }: Subtree): Promise<Subtree> {
+  const kept = (await readClients(state)).clients.find((client) => client.name === name)?.subtree;
+  if (kept?.ino === ino && (await findAttrs(state, [ino])).some(({ nlink }) => nlink > 0)) return kept;
+  throw new FsError('ENOENT', `${name} has its directory no longer; name one with --path`, { path });
 }
 
 /** Follows no symbolic links. */

@@ -76,12 +76,17 @@ describe('a cluster with --encrypt', () => {
     await until('every block has three copies', () => ringfs('fsck', '--data', cluster.data).status === 0);
   });
 
-  it('keeps its content key when the key of the cluster is replaced', () => {
+  it('keeps its content key when the key of the cluster is replaced, says so, and keeps it from servers', () => {
     const file = path.join(cluster.data, 'keys/cluster.key');
     const [old, content] = readFileSync(file, 'utf8').split('\n');
-    const rotated = ringfs('key', 'rotate', file).stdout.split('\n');
+    const { stdout, stderr } = ringfs('key', 'rotate', file);
+    const rotated = stdout.split('\n');
     assert.match(String(content), /^rfsc1\./);
     assert.deepEqual(rotated.slice(1), [old, content, '']);
+    assert.match(stderr, /has the content key.*\n.*ringfs key for-servers/);
+    const next = path.join(folder, 'new.key');
+    writeFileSync(next, stdout, { mode: 0o600 });
+    assert.equal(ringfs('key', 'for-servers', next).stdout, `${rotated[0]}\n${old}\n`);
   });
 
   it('gives clients the content key, and refuses those that have none', async () => {

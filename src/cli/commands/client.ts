@@ -1,32 +1,34 @@
 import type { ClientState, ClientsRequest } from '../../gen/ringfs/v1/admin.ts';
-import type { Owner } from '../../gen/ringfs/v1/namespace.ts';
 import { formatClientKey, issueClientKey } from '../../io/tls/client-key.ts';
 import { ClusterKey } from '../../io/tls/cluster-key.ts';
 import { contentKeyLine } from '../../io/tls/content-key.ts';
 import { KeyError } from '../../io/tls/key-error.ts';
 import { readKeyFile } from '../../io/tls/key-ring.ts';
 import { CliError, usageError } from '../cli-error.ts';
-import { keyFileFor } from '../keys.ts';
+import { keyFileInUse } from '../keys.ts';
 import { printJson, table } from '../output.ts';
+import { type RightsFlags, rightsNotice, wantedRights } from './client-rights.ts';
 import { askForClients, type ClusterFlags, clientOf } from './cluster.ts';
 import { printSecret } from './key.ts';
 
-interface ClientFlags extends ClusterFlags {
-  readonly key?: string;
-  readonly readOnly?: boolean;
-  readonly squash?: Owner;
-  readonly path?: string;
+interface ClientFlags extends ClusterFlags, RightsFlags {
   readonly token?: boolean;
 }
 
-/** Adds a client, or replaces its key and rights, and prints its key. Throws CliError. */
+/**
+ * Adds a client, or replaces its key, and prints the key. The client keeps each right that no flag
+ * names. Throws CliError.
+ */
 export async function runClientAdd(name: string, flags: ClientFlags): Promise<void> {
-  const { clusterKey, contentKey } = clusterKeyOf(flags);
+  const { clusterKey, contentKey } = clusterKeyInUse();
   const key = issueClientKey(clusterKey, name, Date.now());
-  const { readOnly = false, squash, path = '/' } = flags;
-  const { keyId } = key.principal;
-  const subtree = path === '/' ? undefined : { path, ino: 0 };
-  await change(flags, { $case: 'add', value: { name, keyId, readOnly, squash, added: undefined, subtree } });
+  const rightsIn = (clients: readonly ClientState[]): ClientState['rights'] =>
+    clients.find(({ rights }) => rights?.name === name)?.rights;
+  const before = rightsIn(await change(flags, undefined));
+  const wanted = wantedRights(before, flags);
+  const value = { ...wanted, name, keyId: key.principal.keyId, added: undefined };
+  const granted = rightsIn(await change(flags, { $case: 'add', value }));
+  process.stderr.write(`ringfs: ${rightsNotice(name, { before, wanted, granted })}\n`);
   const file = `${formatClientKey(key)}${contentKey === undefined ? '' : `${contentKey}\n`}`;
   printSecret(flags.token === true ? `${clusterKey.tokenOf(key.principal)}\n` : file);
 }
@@ -41,11 +43,11 @@ export async function runClientList(flags: ClientFlags): Promise<void> {
   print(flags, clients, `clients with keys of their own: ${clients.length}`);
 }
 
-function clusterKeyOf(flags: ClientFlags): {
+function clusterKeyInUse(): {
   readonly clusterKey: ClusterKey;
   readonly contentKey: string | undefined;
 } {
-  const file = keyFileFor(flags, flags.servers !== undefined);
+  const file = keyFileInUse();
   if (file === undefined) throw usageError('clients need a cluster with a key', 'name its file with --key');
   try {
     const text = readKeyFile(file);

@@ -30,11 +30,33 @@ export async function runKeyNew({ encrypt = false }: { readonly encrypt?: boolea
 
 /** Prints a new key and the newest one of `file`, with its content key. Throws CliError. */
 export async function runKeyRotate(file: string): Promise<void> {
+  const { keys, contentKey } = linesOf(file);
+  printSecret(`${newKey()}${keys[0]}\n${contentKey === undefined ? '' : `${contentKey}\n`}`);
+  if (contentKey === undefined) return;
+  process.stderr.write(
+    'ringfs: the new file has the content key as its third line; a server with that line can read all files\n' +
+      '  give servers a copy without it: ringfs key for-servers NEW_FILE > server.key\n',
+  );
+}
+
+/** Prints the keys of `file` without its content key. Throws CliError. */
+export async function runKeyForServers(file: string): Promise<void> {
+  const { keys, contentKey } = linesOf(file);
+  printSecret(`${keys.join('\n')}\n`);
+  if (contentKey === undefined) return;
+  process.stderr.write(`ringfs: keep ${file}: without its content key, nobody can read the files\n`);
+}
+
+/** The lines of the key file of a cluster, the newest key first. Throws CliError. */
+function linesOf(file: string): {
+  readonly keys: readonly string[];
+  readonly contentKey: string | undefined;
+} {
   try {
     const text = readKeyFile(file);
     ClusterKey.parse(text);
-    const lines = [text.split('\n').find(isClusterKey)?.trim(), contentKeyLine(text)];
-    printSecret(`${newKey()}${lines.flatMap((line) => (line === undefined ? [] : `${line}\n`)).join('')}`);
+    const keys = text.split('\n').filter(isClusterKey);
+    return { keys: keys.map((line) => line.trim()), contentKey: contentKeyLine(text) };
   } catch (error) {
     if (!(error instanceof KeyError)) throw error;
     throw new CliError(`no key of a cluster in ${file}: ${error.message}`);

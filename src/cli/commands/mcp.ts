@@ -13,6 +13,7 @@ import { CliError } from '../cli-error.ts';
 import { DEFAULT_DATA } from '../cluster-choice.ts';
 import { clusterReport } from '../cluster-report.ts';
 import { findServers } from '../find-servers.ts';
+import { keyFileInUse } from '../keys.ts';
 import { StartedCluster } from '../local-cluster.ts';
 import { listenForMcp } from '../mcp-listener.ts';
 
@@ -58,7 +59,7 @@ export async function runMcp(
 
 async function connected(servers: readonly string[]): Promise<RingFs> {
   try {
-    return await connect({ servers });
+    return await connect({ servers, keyFile: keyFileInUse() });
   } catch (error) {
     if (!(error instanceof NoServersError)) throw error;
     throw new CliError(error.message, 'start the cluster with: ringfs up, or name its servers');

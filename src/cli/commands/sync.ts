@@ -9,15 +9,14 @@ import type { Plan, Step } from '../../sync/plan.ts';
 import { type SyncResult, TooManyDeletions } from '../../sync/sync.ts';
 import { CliError, usageError } from '../cli-error.ts';
 import type { ClusterChoice } from '../cluster-choice.ts';
-import { findServers, namesServers } from '../find-servers.ts';
-import { keyFileFor } from '../keys.ts';
+import { findServers } from '../find-servers.ts';
+import { keyFileInUse } from '../keys.ts';
 import { noServersError } from '../no-servers.ts';
 import { formatBytes, numbered, printJson } from '../output.ts';
 import { ProgressBar } from '../progress-bar.ts';
 import { askServers } from '../server-statuses.ts';
 
 export interface SyncFlags extends ClusterChoice {
-  readonly key?: string;
   readonly watch?: boolean;
   readonly dryRun?: boolean;
   readonly deleteMany?: boolean;
@@ -48,10 +47,7 @@ export async function runSync(
     onProgress: (done, total, what) => bar.show(done, total, what),
   };
   try {
-    await using files = await connect({
-      servers: addresses,
-      keyFile: keyFileFor(flags, namesServers(flags)),
-    });
+    await using files = await connect({ servers: addresses, keyFile: keyFileInUse() });
     const open = (): SyncedFolder => new SyncedFolder(files, local, remote, options);
     if (flags.dryRun === true) await compareOnce(open(), flags);
     else await syncFolder(open(), { flags, bar, stopped });

@@ -7,13 +7,12 @@ import { splitAddress } from '../../io/http/split-address.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { CliError } from '../cli-error.ts';
-import { administratorName, useKeys } from '../keys.ts';
+import { administratorName, keyFileInUse, useKeys } from '../keys.ts';
 import { chooseDriver } from '../mount-driver.ts';
 import { isPortFree } from '../processes.ts';
 import { reportToParent } from '../ringfs-child.ts';
 import { type LocalServer, readRun, removeRun, runningProcesses, writeRun } from '../run-state.ts';
 import { askServers } from '../server-statuses.ts';
-import { KEY_VARIABLE } from '../settings.ts';
 import { type ChildSpec, SupervisedChild } from '../supervisor.ts';
 import { formatPeers } from '../values.ts';
 import { addVoter, ClusterClient } from './cluster.ts';
@@ -184,6 +183,7 @@ function serverSpec(options: UpOptions, server: LocalServer, metrics: string | u
     join: joins ? founders.map(({ address }) => address).join(',') : undefined,
     data: path.join(data, server.id),
     'cluster-id': cluster.clusterId,
+    key: keyFileInUse(),
     replicas: String(cluster.replicas),
     // The user who starts a cluster may write to it.
     'root-owner': `${process.getuid?.() ?? 0}:${process.getgid?.() ?? 0}`,
@@ -223,6 +223,7 @@ function gatewaySpec(options: UpOptions): ChildSpec {
     id: 'gateway',
     roles: 'gateway',
     servers: addressesOf(options),
+    key: keyFileInUse(),
     'http-listen': http ?? 'none',
     's3-listen': s3,
     'redis-listen': redis,
@@ -287,10 +288,8 @@ export async function runUp(flags: UpFlags, logger: Logger, stopSignal: Promise<
   await checkBeforeStart(options);
   saveCluster(options);
   const key = options.insecure ? undefined : makeOwnKey(options.data, options.encrypt);
+  // The mount inherits it. Servers get it as a flag, which also wins over a file in RINGFS_CONFIG.
   useKeys(key, 'admin', administratorName());
-  // The servers, the mount and the gateway inherit it.
-  if (key === undefined) delete process.env[KEY_VARIABLE];
-  else process.env[KEY_VARIABLE] = key;
   const cluster = new LocalCluster(options, logger);
   try {
     const stopped = stopSignal.then((signal) => {

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { parseOwner, parseServerId, parseTreeFolder } from '../values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
 
@@ -11,7 +11,10 @@ All servers of a cluster have the same key file. It also makes its reader an adm
 To replace a key without a pause, copy the new file over the old one on every machine. Each
 process notices it within seconds. While the file has two lines, both keys are accepted. Once
 every machine has it, delete the second line everywhere:
-  ringfs key rotate cluster.key > new.key`;
+  ringfs key rotate cluster.key > new.key
+
+The file of an encrypted cluster also has the content key. Give servers a copy without it:
+  ringfs key for-servers new.key > server.key`;
 
 export function addKey(root: Command): void {
   const key = root
@@ -28,12 +31,20 @@ export function addKey(root: Command): void {
     .description('print a new key, together with the one that it replaces')
     .argument('<file>', 'key file')
     .action(lazily(commands.key, (module) => module.runKeyRotate));
+  key
+    .command('for-servers')
+    .description('print a key file without its content key, which servers need only for the first start')
+    .argument('<file>', 'key file')
+    .action(lazily(commands.key, (module) => module.runKeyForServers));
 }
 
 const CLIENT_HELP = `
 A client with a key of its own is no administrator, and can be revoked alone.
   ringfs client add alice --read-only --servers HOST:PORT --key cluster.key > alice.key
-  ringfs mount HOST:PORT /mnt/ringfs -o key=alice.key`;
+  ringfs mount HOST:PORT /mnt/ringfs -o key=alice.key
+
+A new key for an existing client keeps each right that no flag names. These take limits away:
+  ringfs client add alice --read-write --path / --no-squash ...`;
 
 export function addClient(root: Command): void {
   const client = root
@@ -45,7 +56,11 @@ export function addClient(root: Command): void {
     .description('print a key for a new client, or a new key for an old one, whose earlier key then ends')
     .argument('<name>', 'client', parseServerId)
     .option('--read-only', 'let it change nothing')
+    .addOption(
+      new Option('--read-write', 'let a client that could only read change files').conflicts('readOnly'),
+    )
     .option('--squash <uid:gid>', 'owner of every file that it makes; it cannot give files away', parseOwner)
+    .option('--no-squash', 'end --squash for an existing client')
     .option('--token', 'print a token for gateways instead of a key for mounts')
     .option('--path <dir>', 'let it use only this directory, which is its root directory', parseTreeFolder)
     .action(lazily(commands.client, (module) => module.runClientAdd));

@@ -5,7 +5,7 @@ import { commands, stopSignal } from './common.ts';
 
 const SERVER_HELP = `
 Every setting is also a key of the config file, such as cluster-id. Flags win over
-variables, and variables over the file.
+variables, and variables over the file. Only the key of the file wins over RINGFS_KEY_FILE.
 
 Example, one of three:
   ringfs server --id s1 --listen 10.0.0.1:7400 --data /srv/ringfs \\

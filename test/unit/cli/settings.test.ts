@@ -32,6 +32,15 @@ describe('server settings', () => {
     assert.equal(values.data, undefined);
   });
 
+  it('prefers the key of a flag to that of the config file, and that to the variable', () => {
+    const env = { RINGFS_KEY_FILE: 'of-shell' };
+    const file = config('key: of-file\n');
+    assert.equal(serverValues(['--config', file, '--key', 'of-flag'], env).key, 'of-flag');
+    assert.equal(serverValues(['--config', file], env).key, 'of-file');
+    assert.equal(serverValues([], { ...env, RINGFS_CONFIG: file }).key, 'of-file');
+    assert.equal(serverValues(['--config', config('id: s1\n')], env).key, 'of-shell');
+  });
+
   it('reads a failure domain from a flag, a variable or the config file; the default is none', () => {
     const domain = (args: readonly string[], env = {}): string | undefined => serverValues(args, env).domain;
     assert.equal(domain(['--domain', 'rack-1'], { RINGFS_DOMAIN: 'rack-2' }), 'rack-1');

@@ -140,6 +140,23 @@ describe('a client with a path', () => {
     assert.equal(await failures(foreign), 'no such inode', 'the leader refuses it');
   });
 
+  it('keeps its directory with a new key, whatever has its path by then', async () => {
+    const { fixture, admin, dir } = await setUp();
+    const renew = async (ino: number): Promise<unknown> => {
+      const value = { name: 'client1', keyId: 'b'.repeat(32), readOnly: false, added: undefined };
+      const change = { $case: 'add', value: { ...value, subtree: { path: '/projects', ino } } } as const;
+      const { result } = await fixture.server.clients({ change });
+      return result?.$case === 'clients' ? result.value.clients[0]?.rights?.subtree?.ino : result?.value;
+    };
+    await admin.commit([rename(ROOT, 'projects', ROOT, 'moved')]);
+    const other = inoOf(await admin.commit([mkdir(ROOT, 'projects')]));
+    assert.equal(await renew(dir), dir);
+    assert.match(String(await renew(other)), /has its directory no longer/);
+    await admin.commit([rmdir(ROOT, 'moved')]);
+    assert.match(String(await renew(dir)), /has its directory no longer.*--path/);
+    assert.equal(await renew(0), other);
+  });
+
   it('cannot be added for something that is no directory', async () => {
     const { fixture } = await setUp();
     const add = async (path: string): Promise<unknown> => {
