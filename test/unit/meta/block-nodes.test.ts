@@ -47,6 +47,7 @@ describe('block node registry', () => {
       clusterId: 'c1',
       replicas: 3,
       clients: { clients: [], version: 0 },
+      members: { addresses: ['s1:1'] },
     });
     assert.equal(registered(), 2);
   });
