@@ -1,6 +1,6 @@
 /** Conversions between a point in time and its milliseconds since 1970. */
 
-interface Instant {
+export interface Instant {
   readonly sec: number;
   readonly nsec: number;
 }

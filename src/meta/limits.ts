@@ -192,11 +192,6 @@ export const DUMPS_MAX = 2;
  * seen both clusters.
  */
 export const RESTORE_INDEX_GAP = 2 ** 40;
-/**
- * The same gap for inode numbers. It is larger than the number of inodes made between the dump and
- * the loss. It is small, because some programs have 32-bit inode numbers.
- */
-export const RESTORE_INO_GAP = 2 ** 26;
 /** Snapshots that are sent at the same time. Each reads the whole state. */
 export const SNAPSHOT_SENDS_MAX = 2;
 /** Interval at which a replica with a full disk tries to write again. */

@@ -55,8 +55,6 @@ export class MetaServer {
   readonly #requests = new RequestStats();
   readonly unleased: UnleasedReads;
   #leadership: Leadership | undefined;
-  /** Read only once, because it never changes. */
-  #cluster: ClusterRow | undefined;
   #started = false;
   #stopped = false;
 
@@ -230,9 +228,8 @@ export class MetaServer {
     former.close();
   }
 
-  async #readCluster(): Promise<ClusterRow | undefined> {
-    this.#cluster ??= await readCluster(this.#c.replica.state);
-    return this.#cluster;
+  #readCluster(): Promise<ClusterRow | undefined> {
+    return readCluster(this.#c.replica.state);
   }
 }
 

@@ -90,6 +90,8 @@ export interface Replica {
   leaseValid(): boolean;
   leader(): { readonly id: ServerId; readonly address: string } | undefined;
   members(): readonly MetaMember[];
+  /** The highest cluster level that a member knows. Undefined if it has sent nothing yet. */
+  levelMaxOf(id: string): number | undefined;
   appliedIndex(): number;
   /**
    * Resolves once reads of `state` see the entry at `index`. Throws NotLeaderError if this replica

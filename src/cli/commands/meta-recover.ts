@@ -1,4 +1,7 @@
+import { newEpoch } from '../../core/namespace/identity.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
+import { systemRandom } from '../../io/os/system-random.ts';
+import { SystemTimers } from '../../io/os/system-timers.ts';
 import { forceSingleMember, type Survivor, surveySurvivor } from '../../meta/maintenance/force-single.ts';
 import { CliError } from '../cli-error.ts';
 import { printJson } from '../output.ts';
@@ -20,7 +23,9 @@ export async function runMetaRecover(flags: RecoverFlags): Promise<void> {
   const logger = createLogger({ level: 'warn', format: 'auto' });
   const forced = flags.forceNewCluster === true;
   const survivor = await withAdvice(() =>
-    forced ? forceSingleMember(storage, logger) : surveySurvivor(storage, logger),
+    forced
+      ? forceSingleMember(storage, logger, newEpoch(systemRandom, new SystemTimers().wallTime()))
+      : surveySurvivor(storage, logger),
   );
   if (flags.json === true) printJson({ ...survivor, forced });
   else process.stdout.write(describe(survivor, forced));

@@ -4,21 +4,24 @@ import { Command } from '../../gen/ringfs/v1/namespace.ts';
 import { applyBatch } from './batch.ts';
 import { registerBlockNode, setBlockNodeMode } from './block-nodes.ts';
 import { removeClient, setClient } from './clients.ts';
-import { initCluster } from './cluster.ts';
+import { beginEpoch, initCluster, raiseLevel, setGarbageHold } from './cluster.ts';
 import { applyCommit } from './commit.ts';
 import { delegate, revokeDelegations } from './delegations.ts';
+import { CLUSTER_KEY } from './keys.ts';
+import { COMMAND_LEVEL, LEVEL, levelOf } from './level.ts';
 import { reapOrphans } from './orphans.ts';
 import { done, refused } from './outcome.ts';
 import { condemnBlocks, dropBlocks, markBlocks } from './reclaim.ts';
 import { repack } from './repack.ts';
+import { CLUSTER } from './rows.ts';
 import { expireSessions, openSession } from './sessions.ts';
 import type { ApplyOutcome, Rows } from './types.ts';
 
 export { prefetchKeys } from './prefetch.ts';
 
 /**
- * Decodes the command of a log entry. Invalid bytes give an empty command, which `applyCommand`
- * refuses.
+ * Decodes the command of a log entry. Invalid bytes and commands of a later release give an empty
+ * command. A replica stops at it; see `unknownIn`.
  */
 export function decodeCommand(bytes: Uint8Array): Command {
   try {
@@ -46,6 +49,10 @@ export function applyCommand(rows: Rows, index: number, command: Command): Apply
 }
 
 function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
+  const level = body === undefined ? LEVEL.base : COMMAND_LEVEL[body.$case];
+  if (level > LEVEL.base && level > levelOf(rows.read(CLUSTER_KEY, CLUSTER))) {
+    return refused(index, 'EINVAL', `the command needs cluster level ${level}`);
+  }
   switch (body?.$case) {
     case 'commit':
       return applyCommit(rows, index, body.value);
@@ -65,6 +72,12 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
       return registerBlockNode(rows, index, body.value);
     case 'initCluster':
       return initCluster(rows, index, body.value);
+    case 'raiseLevel':
+      return raiseLevel(rows, index, body.value);
+    case 'beginEpoch':
+      return beginEpoch(rows, index, body.value);
+    case 'setGarbageHold':
+      return setGarbageHold(rows, index, body.value);
     case 'condemnBlocks':
       return condemnBlocks(rows, index, body.value);
     case 'markBlocks':

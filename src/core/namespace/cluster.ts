@@ -1,19 +1,25 @@
 import { EMPTY_BYTES } from '../../base/bytes.ts';
-import type { ReadableVersions } from '../../base/format-version.ts';
+import { versionRefusal } from '../../base/format-version.ts';
 import { ROOT_INO } from '../../base/ids.ts';
 import { S_IFDIR } from '../../base/posix.ts';
-import type { InitCluster, Time } from '../../gen/ringfs/v1/namespace.ts';
-import { takeIno } from './counters.ts';
+import type {
+  BeginEpoch,
+  InitCluster,
+  RaiseLevel,
+  SetGarbageHold,
+  Time,
+} from '../../gen/ringfs/v1/namespace.ts';
+import { skipInos, takeIno } from './counters.ts';
 import { CLUSTER_KEY, inodeKey } from './keys.ts';
+import { LEVEL, LEVEL_MAX, levelOf, NAMESPACE_VERSIONS, rowsVersionOf } from './level.ts';
 import { done, refused } from './outcome.ts';
 import { ATTR, CLUSTER } from './rows.ts';
 import type { ApplyOutcome, Rows } from './types.ts';
 
-/** The version of the rows that this code reads and writes (FORMAT.md). */
-export const FORMAT_VERSION = 2;
-export const NAMESPACE_VERSIONS: ReadableVersions = { oldest: 2, newest: FORMAT_VERSION };
+/** The version of the rows at the highest level (FORMAT.md). */
+export const FORMAT_VERSION = NAMESPACE_VERSIONS.newest;
 
-const EPOCH: Time = { sec: 0, nsec: 0 };
+const NO_TIME: Time = { sec: 0, nsec: 0 };
 
 /**
  * Sets the identity of the cluster and makes the root directory. Has no effect if the cluster is
@@ -21,9 +27,10 @@ const EPOCH: Time = { sec: 0, nsec: 0 };
  */
 export function initCluster(rows: Rows, index: number, command: InitCluster): ApplyOutcome {
   if (rows.read(CLUSTER_KEY, CLUSTER) !== undefined) return done(index, 0, true);
-  if (command.formatVersion !== FORMAT_VERSION) return refused(index, 'EINVAL', 'unknown format version');
+  if (versionRefusal(command.formatVersion, NAMESPACE_VERSIONS) !== undefined)
+    return refused(index, 'EINVAL', 'unknown format version');
   if (command.clusterId === '' || command.replicas === 0) return refused(index, 'EINVAL', 'incomplete');
-  const time = command.time ?? EPOCH;
+  const time = command.time ?? NO_TIME;
   const { clusterId, replicas, formatVersion, rootUid = 0, rootGid = 0, contentKey } = command;
   const ino = takeIno(rows, index);
   rows.write(CLUSTER_KEY, CLUSTER, {
@@ -33,6 +40,7 @@ export function initCluster(rows: Rows, index: number, command: InitCluster): Ap
     time,
     version: index,
     contentKey,
+    identity: levelOf(command) >= LEVEL.epochs ? command.identity : undefined,
   });
   const { sec, nsec } = time;
   rows.write(inodeKey(ino), ATTR, {
@@ -60,5 +68,42 @@ export function initCluster(rows: Rows, index: number, command: InitCluster): Ap
     hasAccessAcl: false,
     hasDefaultAcl: false,
   });
+  return done(index);
+}
+
+/** Has no effect if the cluster has this level or a higher one. */
+export function raiseLevel(rows: Rows, index: number, { level }: RaiseLevel): ApplyOutcome {
+  const cluster = rows.read(CLUSTER_KEY, CLUSTER);
+  if (cluster === undefined) return refused(index, 'EINVAL', 'the cluster is not initialised');
+  if (level > LEVEL_MAX) return refused(index, 'EINVAL', 'unknown level');
+  if (level <= levelOf(cluster)) return done(index, 0, true);
+  rows.write(CLUSTER_KEY, CLUSTER, { ...cluster, formatVersion: rowsVersionOf(level), version: index });
+  return done(index);
+}
+
+/**
+ * Begins a new history after a recovery. The lost history may have used further inode numbers, so
+ * these are skipped. It may also have left copies without a row, so an earlier release of such
+ * copies ends.
+ */
+export function beginEpoch(rows: Rows, index: number, { id, nextIno }: BeginEpoch): ApplyOutcome {
+  const cluster = rows.read(CLUSTER_KEY, CLUSTER);
+  if (cluster === undefined) return refused(index, 'EINVAL', 'the cluster is not initialised');
+  if (id === '') return refused(index, 'EINVAL', 'incomplete');
+  skipInos(rows, index, nextIno);
+  rows.write(CLUSTER_KEY, CLUSTER, {
+    ...cluster,
+    formatVersion: rowsVersionOf(Math.max(levelOf(cluster), LEVEL.epochs)),
+    epoch: { id, index },
+    garbageHold: undefined,
+    version: index,
+  });
+  return done(index);
+}
+
+export function setGarbageHold(rows: Rows, index: number, { hold }: SetGarbageHold): ApplyOutcome {
+  const cluster = rows.read(CLUSTER_KEY, CLUSTER);
+  if (cluster === undefined) return refused(index, 'EINVAL', 'the cluster is not initialised');
+  rows.write(CLUSTER_KEY, CLUSTER, { ...cluster, garbageHold: hold, version: index });
   return done(index);
 }

@@ -46,6 +46,19 @@ export function reserveInos(rows: Rows, index: number, count: number): InoRange 
   return { next, end };
 }
 
+/**
+ * Inode numbers that every recovery skips. They are more than a cluster uses between a dump and its
+ * loss, so they protect even if the clock that gave `atLeast` is behind.
+ */
+export const RECOVERY_INO_GAP = 2 ** 26;
+
+/** Gives up the next RECOVERY_INO_GAP inode numbers, and all below `atLeast`. */
+export function skipInos(rows: Rows, index: number, atLeast: number): void {
+  const counters = readCounters(rows);
+  const nextIno = Math.max(counters.nextIno + RECOVERY_INO_GAP, atLeast);
+  rows.write(COUNTERS_KEY, COUNTERS, { ...counters, nextIno, version: index });
+}
+
 export function addToCounters(rows: Rows, index: number, change: CounterChange): void {
   const { inodes = 0, allocatedBytes = 0, blockBytes = 0 } = change;
   if (inodes === 0 && allocatedBytes === 0 && blockBytes === 0) return;

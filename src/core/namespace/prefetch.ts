@@ -49,7 +49,11 @@ export function prefetchKeys(command: Command): Uint8Array[] {
     case 'registerBlockNode':
       return body.value.node === undefined ? [] : [blockNodeKey(body.value.node.id)];
     case 'initCluster':
+    case 'beginEpoch':
       return [CLUSTER_KEY, COUNTERS_KEY];
+    case 'raiseLevel':
+    case 'setGarbageHold':
+      return [CLUSTER_KEY];
     case 'condemnBlocks':
       return [RECLAIM_KEY, ...body.value.copies.map(({ blockId }) => blockKey(blockId))];
     case 'markBlocks':

@@ -22,6 +22,8 @@ export const addressOrNone = emptyOr(address);
 export const serverId = textThat(isServerId, 'the name of a server');
 /** An empty id stands for any cluster. */
 export const clusterId = textUpTo(CLUSTER_ID_LENGTH_MAX);
+/** The identity of a cluster, or the id of an epoch. */
+export const historyId = textUpTo(64);
 export const logIndex = upTo(LOG_INDEX_MAX);
 export const blockId = bytesOf(BLOCK_ID_BYTES);
 export const nothing: Rule<object> = message({});

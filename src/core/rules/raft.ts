@@ -7,7 +7,7 @@ import type {
   SnapshotHeader,
 } from '../../gen/ringfs/v1/raft.ts';
 import { EntryType, RaftMessageType } from '../../gen/ringfs/v1/raft.ts';
-import { addressOrNone, clusterId, logIndex, serverId } from './fields.ts';
+import { addressOrNone, clusterId, historyId, logIndex, serverId } from './fields.ts';
 import { RAFT_MEMBERS_MAX, RAFT_MESSAGES_PER_ENVELOPE_MAX } from './limits.ts';
 import {
   between,
@@ -69,6 +69,7 @@ export const raftMessage: Rule<RaftMessage> = message({
   silence: optional(
     message({ sessions: listOf(message({ session: logIndex, silentMs: free }), SESSIONS_SILENT_TOLD_MAX) }),
   ),
+  sender: optional(message({ levelMax: free, identity: optional(historyId), epoch: optional(historyId) })),
 });
 
 /** The messages are checked one by one, so a bad one does not lose the others. */
@@ -86,4 +87,5 @@ export const snapshotHeader: Rule<SnapshotHeader> = message({
   term,
   meta: required(snapshotMeta),
   formatVersion: judgedLater,
+  level: judgedLater,
 });

@@ -1,5 +1,6 @@
 import { NO_MEMBERS } from '../../core/raft/conf-change.ts';
 import type { HardState } from '../../core/raft/types.ts';
+import { type BeginEpoch, Command } from '../../gen/ringfs/v1/namespace.ts';
 import { EntryType, type RaftConfState, type RaftEntry } from '../../gen/ringfs/v1/raft.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { MetaStorage } from '../../ports/meta-storage.ts';
@@ -32,13 +33,17 @@ export async function surveySurvivor(storage: MetaStorage, logger: Logger): Prom
 }
 
 /**
- * Makes the server with this data the only member of its cluster.
+ * Makes the server with this data the only member of its cluster, and ends its log with `epoch`.
  *
  * All entries of its log will be committed, because each of them may have been acknowledged. Only
  * membership changes that are not applied yet become empty entries. After a crash the recovery can
  * be repeated. Throws DataDirectoryError, MaintenanceError.
  */
-export async function forceSingleMember(storage: MetaStorage, logger: Logger): Promise<Survivor> {
+export async function forceSingleMember(
+  storage: MetaStorage,
+  logger: Logger,
+  epoch: BeginEpoch,
+): Promise<Survivor> {
   return await withReplica(storage, logger, async (recovered, identity) => {
     const { log, state, initial } = recovered;
     const survivor = survivorOf(recovered, identity);
@@ -49,6 +54,10 @@ export async function forceSingleMember(storage: MetaStorage, logger: Logger): P
     // The log is written before the state. In the other order, a crash between the two would leave
     // membership changes in the log, and a server that starts then would apply them.
     await log.rewrite(emptied, hardState);
+    // The entry comes before the members are replaced: no sole member begins without a new epoch.
+    const data = Command.encode({ body: { $case: 'beginEpoch', value: epoch } }).finish();
+    const entry = { index: survivor.last.index + 1, term: hardState.term, type: EntryType.NORMAL, data };
+    await log.append([entry], undefined, { sync: true });
     const { serverId, confState } = survivor;
     const addresses = confState.addresses.filter(({ id }) => id === serverId);
     await state.replaceConfState({ ...NO_MEMBERS, voters: [serverId], addresses });

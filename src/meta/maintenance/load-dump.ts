@@ -2,14 +2,14 @@ import { defined } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { versionRefusal } from '../../base/format-version.ts';
 import type { ServerId } from '../../base/ids.ts';
-import { NAMESPACE_VERSIONS } from '../../core/namespace/cluster.ts';
-import { CLUSTER_KEY, COUNTERS_KEY, TABLE } from '../../core/namespace/keys.ts';
-import { CLUSTER, COUNTERS } from '../../core/namespace/rows.ts';
+import { CLUSTER_KEY, TABLE } from '../../core/namespace/keys.ts';
+import { LEVEL, levelOf, NAMESPACE_VERSIONS, rowsVersionOf } from '../../core/namespace/level.ts';
+import { CLUSTER } from '../../core/namespace/rows.ts';
 import { NO_MEMBERS } from '../../core/raft/conf-change.ts';
 import type { RaftSnapshotMeta, SnapshotHeader, SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
 import type { MetaStorage } from '../../ports/meta-storage.ts';
-import { RESTORE_INDEX_GAP, RESTORE_INO_GAP } from '../limits.ts';
+import { RESTORE_INDEX_GAP } from '../limits.ts';
 import { SnapshotRefusedError } from '../raft/errors.ts';
 import { RaftLogStore } from '../raft/log-store.ts';
 import { META_FORMAT_VERSION, META_VERSIONS } from '../raft/recovery.ts';
@@ -141,17 +141,15 @@ function initialSnapshot(header: SnapshotHeader, { members }: LoadOptions): Raft
 }
 
 function restoredRow([key, value]: Row, clusterId: string): Row {
-  if (equalBytes(key, COUNTERS_KEY)) {
-    const counters = COUNTERS.decode(value);
-    return [key, COUNTERS.encode({ ...counters, nextIno: counters.nextIno + RESTORE_INO_GAP })];
-  }
   if (!equalBytes(key, CLUSTER_KEY)) return [key, value];
   const cluster = CLUSTER.decode(value);
   const wrong = versionRefusal(cluster.formatVersion, NAMESPACE_VERSIONS);
   if (wrong !== undefined) {
     throw new MaintenanceError(`the namespace in the dump ${wrong.problem}`, wrong.advice);
   }
-  return [key, CLUSTER.encode({ ...cluster, clusterId })];
+  // All members must get the same rows. So the random epoch is left to their first leader.
+  const formatVersion = rowsVersionOf(Math.max(levelOf(cluster), LEVEL.epochs));
+  return [key, CLUSTER.encode({ ...cluster, clusterId, formatVersion, epoch: { id: '', index: 0 } })];
 }
 
 async function writeLog(

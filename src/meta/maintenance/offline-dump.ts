@@ -1,7 +1,9 @@
 import { compareBytes } from '../../base/bytes.ts';
 import { decodeCommand } from '../../core/namespace/apply.ts';
 import { CLUSTER_KEY } from '../../core/namespace/keys.ts';
+import { LEVEL_MAX, levelOf } from '../../core/namespace/level.ts';
 import { RowView } from '../../core/namespace/row-view.ts';
+import { CLUSTER } from '../../core/namespace/rows.ts';
 import type { RaftEntry, SnapshotHeader, SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
 import type { KvStore, KvWrite } from '../../ports/kv-store.ts';
 import type { MetaStorage } from '../../ports/meta-storage.ts';
@@ -9,13 +11,13 @@ import { ROW_CACHE_BYTES_MAX } from '../limits.ts';
 import { applyLoading, carriesCommand } from '../raft/applier.ts';
 import { decodeEntry, entryRange, unseal } from '../raft/log-codec.ts';
 import { META_FORMAT_VERSION } from '../raft/recovery.ts';
-import { encodeSnapshot, type Row } from '../raft/snapshot-stream.ts';
+import { encodeSnapshot, headerLevel, type Row } from '../raft/snapshot-stream.ts';
 import { type LogMark, StateStore } from '../raft/state-store.ts';
 import { MaintenanceError } from './errors.ts';
 
 /**
- * The dump of a stopped server. It changes nothing in `storage`. Throws MaintenanceError and
- * DataDirectoryError.
+ * The dump of a stopped server. It changes nothing in `storage`. Throws MaintenanceError,
+ * DataDirectoryError and UnknownCommandError.
  *
  * The stored rows lag behind the log, so the later entries are applied in memory. This includes
  * entries that the server did not know to be committed, because they may have been acknowledged.
@@ -39,7 +41,8 @@ export async function* offlineDump(
     const entries = await unappliedEntries(storage, state.applied, onLogDamaged);
     const view = await replay(entries, state.view);
     view.load(CLUSTER_KEY, await state.view.get(CLUSTER_KEY));
-    if (view.get(CLUSTER_KEY) === undefined) {
+    const cluster = view.read(CLUSTER_KEY, CLUSTER);
+    if (cluster === undefined) {
       throw new MaintenanceError(
         'the cluster is not initialised yet: there is nothing to dump',
         'start a majority of its servers once',
@@ -54,6 +57,7 @@ export async function* offlineDump(
       term: meta.term,
       meta,
       formatVersion: META_FORMAT_VERSION,
+      ...headerLevel(levelOf(cluster)),
     };
     yield* encodeSnapshot(header, withWrites(rows, view.takeWrites()));
   } finally {
@@ -98,7 +102,7 @@ async function replay(entries: readonly RaftEntry[], rows: Pick<KvStore, 'getMan
     for (const [at, key] of keys.entries()) view.load(key, values[at]);
   };
   for (const entry of entries) {
-    if (carriesCommand(entry)) await applyLoading(view, entry, decodeCommand(entry.data), load);
+    if (carriesCommand(entry)) await applyLoading(view, entry, decodeCommand(entry.data), load, LEVEL_MAX);
   }
   return view;
 }

@@ -1,14 +1,19 @@
 import { defined } from '../../base/assert.ts';
 import { applyCommand, decodeCommand, prefetchKeys } from '../../core/namespace/apply.ts';
+import { CLUSTER_KEY } from '../../core/namespace/keys.ts';
+import { unknownIn } from '../../core/namespace/level.ts';
 import { addHash } from '../../core/namespace/row-hash.ts';
 import { RowView } from '../../core/namespace/row-view.ts';
+import { CLUSTER } from '../../core/namespace/rows.ts';
 import { RowNotLoaded } from '../../core/namespace/types.ts';
 import type { RawNode } from '../../core/raft/raw-node.ts';
 import type { Command } from '../../gen/ringfs/v1/namespace.ts';
 import { EntryType, type RaftConfState, type RaftEntry } from '../../gen/ringfs/v1/raft.ts';
 import { ROW_CACHE_BYTES_MAX } from '../limits.ts';
 import type { Applied } from '../replica.ts';
+import { UnknownCommandError } from './errors.ts';
 import type { Failpoint } from './failpoint.ts';
+import type { PeerGate } from './peer-gate.ts';
 import type { StateChecks } from './state-checks.ts';
 import type { LogMark, StateStore } from './state-store.ts';
 import type { StorageFaults } from './storage-faults.ts';
@@ -19,6 +24,7 @@ export interface ApplierComponents {
   readonly checks: StateChecks;
   readonly faults: StorageFaults;
   readonly failpoint: Failpoint;
+  readonly gate: PeerGate;
 }
 
 export interface AppliedBatch {
@@ -31,18 +37,27 @@ export interface AppliedBatch {
   readonly confState: RaftConfState | undefined;
 }
 
+/** Commands that can change the identity, the epoch or the level. */
+const CHANGES_CLUSTER: ReadonlySet<string | undefined> = new Set(['initCluster', 'raiseLevel', 'beginEpoch']);
+
 /** False for a change of members, and for the empty entry of a new leader. */
 export function carriesCommand(entry: RaftEntry): boolean {
   return entry.type === EntryType.NORMAL && entry.data.length > 0;
 }
 
-/** Applies the command of `entry`. `load` must add the rows with the given keys to `view`. */
+/**
+ * Applies the command of `entry`. `load` must add the rows with the given keys to `view`. Throws
+ * UnknownCommandError if the command needs more than `levelMax`.
+ */
 export async function applyLoading(
   view: RowView,
   { index, term }: RaftEntry,
   command: Command,
   load: (keys: readonly Uint8Array[]) => Promise<void>,
+  levelMax: number,
 ): Promise<Applied> {
+  const unknown = unknownIn(command, levelMax);
+  if (unknown !== undefined) throw new UnknownCommandError(index, unknown);
   for (;;) {
     try {
       return { index, term, outcome: applyCommand(view, index, command) };
@@ -107,10 +122,10 @@ export class Applier {
 
   /**
    * Applies `entries` to the view, but does not write them to the store. Throws StateDivergedError
-   * if an entry proves that this replica has other rows than the majority.
+   * if an entry proves that this replica has other rows than the majority, and UnknownCommandError.
    */
   async apply(entries: readonly RaftEntry[]): Promise<AppliedBatch> {
-    const { core, failpoint } = this.#c;
+    const { core, failpoint, gate } = this.#c;
     failpoint('before-apply');
     const commands = entries.map((entry) => this.#command(entry, false));
     await this.#prefetching;
@@ -126,7 +141,10 @@ export class Applier {
       }
       const command = commands[at];
       if (command === undefined) continue;
-      outcomes.push(await applyLoading(this.#view, entry, command, (keys) => this.#load(keys)));
+      outcomes.push(
+        await applyLoading(this.#view, entry, command, (keys) => this.#load(keys), gate.levelMax),
+      );
+      if (CHANGES_CLUSTER.has(command.body?.$case)) gate.follow(this.#view.read(CLUSTER_KEY, CLUSTER));
       await this.#checkState(entry.index, command);
     }
     const { index, term } = entries.at(-1)!;

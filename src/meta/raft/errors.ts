@@ -33,3 +33,14 @@ export class SnapshotRefusedError extends Error {
 export class RaftMessageRefusedError extends Error {
   override readonly name = 'RaftMessageRefusedError';
 }
+
+/**
+ * The log has an entry of a later release. The rows are right up to that entry, so a newer program
+ * can go on from them.
+ */
+export class UnknownCommandError extends Error {
+  override readonly name = 'UnknownCommandError';
+  constructor(index: number, unknown: string) {
+    super(`log entry ${index} has ${unknown} that this RingFS does not know: upgrade RingFS on this machine`);
+  }
+}

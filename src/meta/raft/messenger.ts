@@ -10,6 +10,7 @@ import { RaftMessageRefusedError } from './errors.ts';
 import type { Leadership } from './leadership.ts';
 import { LeaseClock } from './lease-clock.ts';
 import { Members } from './members.ts';
+import type { PeerGate } from './peer-gate.ts';
 import type { RecoveryOptions } from './recovery.ts';
 import { SilenceReport } from './silence-report.ts';
 import type { SnapshotTransfers } from './snapshot-transfers.ts';
@@ -27,6 +28,7 @@ export interface MessengerComponents {
   readonly leadership: Leadership;
   readonly checks: StateChecks;
   readonly snapshots: SnapshotTransfers;
+  readonly gate: PeerGate;
 }
 
 const isVoteRequest = ({ type }: RaftMessage): boolean =>
@@ -40,19 +42,24 @@ export class Messenger {
   readonly members: Members;
   readonly silence: SilenceReport;
   readonly #c: MessengerComponents;
+  readonly #id: ServerId;
   readonly #clusterId: string;
   readonly #lease: LeaseClock;
   readonly #sender: ThriftySender;
   readonly #termDistance: TermDistance;
 
   constructor(components: MessengerComponents, { id, clusterId, members }: RecoveryOptions) {
-    const { timers, logger, transport } = components;
+    const { timers, logger, transport, gate } = components;
     this.#c = components;
+    this.#id = id;
     this.#clusterId = clusterId;
     this.members = new Members(id, transport, members);
     this.silence = new SilenceReport(timers);
     this.#lease = new LeaseClock(id);
-    this.#sender = new ThriftySender({ timers, send: (messages) => transport.send(messages) }, id);
+    this.#sender = new ThriftySender(
+      { timers, send: (messages) => transport.send(gate.outgoing(messages)) },
+      id,
+    );
     this.#termDistance = new TermDistance(logger, (other) => this.members.isMember(other));
   }
 
@@ -93,7 +100,7 @@ export class Messenger {
     from: Parameters<RaftReceiver['onMessages']>[1],
     congested: boolean,
   ): void {
-    const { core, state, leadership, logger, checks } = this.#c;
+    const { core, state, leadership, logger, checks, gate } = this.#c;
     const { id, address, clusterId } = from;
     if (clusterId !== this.#clusterId) {
       logger.warn({ from: id, cluster: clusterId }, 'dropped messages of another cluster');
@@ -101,7 +108,9 @@ export class Messenger {
     }
     const wrong = raftEnvelope({ clusterId, from: id, fromAddress: address, messages: [...messages] });
     if (wrong !== undefined) throw new RaftMessageRefusedError(textOf(wrong));
-    const joining = state.applied.confState.voters.length === 0;
+    const { voters, votersOutgoing } = state.applied.confState;
+    const joining = voters.length === 0;
+    const alone = voters.length === 1 && voters[0] === this.#id && votersOutgoing.length === 0;
     const { term } = leadership.standing;
     this.members.meet(id, address);
     for (const message of messages) {
@@ -110,6 +119,10 @@ export class Messenger {
         logger.warn({ from: id, fault: textOf(fault) }, 'dropped an invalid message');
         continue;
       }
+      if (!gate.admits(message)) continue;
+      // A sole voter cannot have missed the addition of a member. After a forced recovery, the
+      // former members must not replace its log before it has applied the new epoch.
+      if (alone && !this.members.isMember(id)) continue;
       // A joining replica may be a former member that lost its votes with its disk. So it must not
       // vote. Its vote is not needed, because a member has caught up before it becomes a voter.
       if (joining && isVoteRequest(message)) continue;
@@ -141,9 +154,10 @@ export class Messenger {
   tick(): void {
     this.members.tick();
     this.#termDistance.tick();
+    this.#c.gate.tick();
   }
 
   alarm(): string | undefined {
-    return this.members.alarm() ?? this.#termDistance.alarm();
+    return this.#c.gate.alarm() ?? this.members.alarm() ?? this.#termDistance.alarm();
   }
 }

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import type { ServerId } from '../../base/ids.ts';
 import type { Random } from '../../base/random.ts';
-import { FORMAT_VERSION } from '../../core/namespace/cluster.ts';
+import { LEVEL_MAX } from '../../core/namespace/level.ts';
 import { readCluster } from '../../core/namespace/read.ts';
 import { RawNode } from '../../core/raft/raw-node.ts';
 import type { RaftStatus } from '../../gen/ringfs/v1/admin.ts';
@@ -32,10 +32,12 @@ import { ApplyLoop } from './apply-loop.ts';
 import { Compactor, LOG_LIMITS, type LogLimits } from './compactor.ts';
 import { ReplicaStoppedError, SnapshotRefusedError, StateDivergedError } from './errors.ts';
 import { type Failpoint, noFailpoint } from './failpoint.ts';
+import { firstCommand, type NewClusterOptions } from './first-commands.ts';
 import { Leadership, type RoleListener } from './leadership.ts';
 import type { RaftLogStore } from './log-store.ts';
 import { type MemberChange, Membership } from './membership.ts';
 import { Messenger } from './messenger.ts';
+import { PeerGate } from './peer-gate.ts';
 import { type AppliedListener, Proposals } from './proposals.ts';
 import { RaftCounters } from './raft-counters.ts';
 import { raftStatus } from './raft-status.ts';
@@ -67,13 +69,9 @@ export interface RaftReplicaComponents {
   readonly onFailed?: (reason: string) => void;
 }
 
-export interface RaftReplicaOptions extends RecoveryOptions {
-  /** Number of copies of each block. Recorded when the cluster is created. */
-  readonly replicas: number;
-  /** Owner of the root directory. Recorded when the cluster is created. Default: root. */
-  readonly rootOwner?: { readonly uid: number; readonly gid: number } | undefined;
-  /** Names the content key of a new cluster. Undefined: content is not encrypted. */
-  readonly contentKey?: string | undefined;
+export interface RaftReplicaOptions extends RecoveryOptions, NewClusterOptions {
+  /** The highest cluster level that the replica admits to know. Simulations lower it. */
+  readonly levelMax?: number;
   readonly logLimits?: LogLimits;
   readonly stateChecks?: StateCheckLimits;
 }
@@ -92,6 +90,7 @@ interface Running {
   readonly log: RaftLogStore;
   readonly state: StateStore;
   readonly faults: StorageFaults;
+  readonly gate: PeerGate;
   readonly leadership: Leadership;
   readonly reads: ReadRounds;
   readonly checks: StateChecks;
@@ -179,13 +178,14 @@ export class RaftReplica implements Replica, RaftReceiver {
     this.#failpoint('bootstrap-recorded');
   }
 
-  #assemble({ log, state, initial }: Recovered): Running {
+  #assemble({ log, state, initial, cluster }: Recovered): Running {
     const { timers, transport, random } = this.#components;
     const { id, clusterId, logLimits = LOG_LIMITS, stateChecks = STATE_CHECK_LIMITS } = this.#options;
     const core = new RawNode({ ...CORE_LIMITS, id, random }, initial);
+    const gate = new PeerGate(this.#logger, { levelMax: this.#options.levelMax ?? LEVEL_MAX, cluster });
     const base = {
       ...{ timers, transport, logger: this.#logger, failpoint: this.#failpoint, advice: this.#advice },
-      ...{ core, log, state, proposals: this.#proposals, counters: this.counters },
+      ...{ core, log, state, gate, proposals: this.#proposals, counters: this.counters },
     };
     const faults = new StorageFaults({
       ...base,
@@ -227,7 +227,7 @@ export class RaftReplica implements Replica, RaftReceiver {
     const applyLoop = new ApplyLoop({ ...base, applier, faults, leadership, messenger });
     const loop: ReadyLoop = new ReadyLoop({ ...base, applyLoop, faults, leadership, messenger, reads });
     return {
-      ...{ core, log, state, faults, leadership, reads, checks, snapshots, messenger, applyLoop, loop },
+      ...{ core, log, state, gate, faults, leadership, reads, checks, snapshots, messenger, applyLoop, loop },
       ticker: new Ticker(timers, () => this.#onTick()),
       compactor: new Compactor({ ...base, exclusive: (work) => loop.exclusive(work) }, logLimits),
       membership: new Membership(core, this.#logger),
@@ -357,6 +357,11 @@ export class RaftReplica implements Replica, RaftReceiver {
     return this.#running?.messenger.members.list() ?? [];
   }
 
+  levelMaxOf(id: string): number | undefined {
+    const gate = this.#running?.gate;
+    return id === this.id ? gate?.levelMax : gate?.levelMaxOf(id);
+  }
+
   appliedIndex(): number {
     return this.#running?.state.applied.index ?? 0;
   }
@@ -458,17 +463,15 @@ export class RaftReplica implements Replica, RaftReceiver {
     applyLoop.rejectWaiters(new NotLeaderError(undefined));
   }
 
-  /**
-   * The first leader of a cluster creates the root directory and records the identity of the
-   * cluster.
-   */
+  /** A new cluster begins at the highest level that its members know, as far as they have told. */
   async #prepareToLead(): Promise<void> {
-    if ((await readCluster(this.state)) !== undefined) return;
-    const time = this.#components.timers.wallTime();
-    const { clusterId, replicas, rootOwner, contentKey } = this.#options;
-    const owner = rootOwner && { rootUid: rootOwner.uid, rootGid: rootOwner.gid };
-    const value = { clusterId, time, replicas, formatVersion: FORMAT_VERSION, contentKey, ...owner };
-    const { index } = await this.#propose(Command.encode({ body: { $case: 'initCluster', value } }).finish());
+    const { timers, random } = this.#components;
+    const cluster = await readCluster(this.state);
+    const { levelMax } = this.#require().gate;
+    const level = Math.min(...this.members().map(({ id }) => this.levelMaxOf(id) ?? levelMax), levelMax);
+    const body = firstCommand(cluster, this.#options, { level, random, time: timers.wallTime() });
+    if (body === undefined) return;
+    const { index } = await this.#propose(Command.encode({ body }).finish());
     await this.#require().applyLoop.waitUntilApplied(index);
   }
 

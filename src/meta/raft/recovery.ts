@@ -1,10 +1,11 @@
 import { type ReadableVersions, versionRefusal } from '../../base/format-version.ts';
 import type { ServerId } from '../../base/ids.ts';
-import { NAMESPACE_VERSIONS } from '../../core/namespace/cluster.ts';
+import { NAMESPACE_VERSIONS } from '../../core/namespace/level.ts';
 import { readCluster } from '../../core/namespace/read.ts';
 import { NO_MEMBERS } from '../../core/raft/conf-change.ts';
 import type { RaftInitialState } from '../../core/raft/types.ts';
 import type { RaftConfState, RaftSnapshotMeta } from '../../gen/ringfs/v1/raft.ts';
+import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { MetaStorage } from '../../ports/meta-storage.ts';
 import { DataDirectoryError } from './errors.ts';
@@ -20,11 +21,13 @@ export interface Recovered {
   readonly log: RaftLogStore;
   readonly state: StateStore;
   readonly initial: RaftInitialState;
+  /** As of the applied index. Undefined if the cluster is not initialised there. */
+  readonly cluster: ClusterRow | undefined;
 }
 
 export interface RecoveryOptions {
   readonly id: ServerId;
-  /** A UUID. A data directory of another cluster is refused. */
+  /** The name of the cluster. A data directory of another cluster is refused. */
   readonly clusterId: string;
   /**
    * Voters of a new cluster, with their addresses; must be equal on all servers. If it is empty,
@@ -54,14 +57,15 @@ export async function recover(
     const snapshot = loaded.snapshot ?? origin(options);
     const state = await openState(storage, loaded, snapshot);
     try {
-      await checkRows(storage, state);
+      const cluster = await readCluster(state.view);
+      checkRows(storage, cluster);
       if (state.applied.stateHash === undefined) {
         logger.info({ index: state.applied.index }, 'reading all rows once to compute their hash');
         await state.computeHash();
       }
       const initial = await reconcile(storage, log, state, { ...loaded, snapshot }, logger);
       beforeTakingPart?.();
-      return { log, state, initial };
+      return { log, state, initial, cluster };
     } catch (error) {
       await state.close();
       throw error;
@@ -140,8 +144,7 @@ function checkIdentity(storage: MetaStorage, found: Identity, options: RecoveryO
 /**
  * Checks the format version of the namespace rows, which the first leader of the cluster has set.
  */
-async function checkRows(storage: MetaStorage, state: StateStore): Promise<void> {
-  const cluster = await readCluster(state.view);
+function checkRows(storage: MetaStorage, cluster: ClusterRow | undefined): void {
   const wrong = cluster === undefined ? undefined : versionRefusal(cluster.formatVersion, NAMESPACE_VERSIONS);
   if (wrong === undefined) return;
   throw new DataDirectoryError(`the namespace in ${storage.location} ${wrong.problem}: ${wrong.advice}`);

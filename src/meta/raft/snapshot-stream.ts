@@ -1,10 +1,15 @@
 import { createHash, type Hash } from 'node:crypto';
 import { equalBytes } from '../../base/bytes.ts';
+import { LEVEL } from '../../core/namespace/level.ts';
 import type { SnapshotHeader, SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
 import { SNAPSHOT_PART_BYTES_MAX } from '../limits.ts';
 import { SnapshotRefusedError } from './errors.ts';
 
 export type Row = readonly [key: Uint8Array, value: Uint8Array];
+
+/** The field `level` of a header. It is absent at level 1, like all fields of later levels. */
+export const headerLevel = (level: number): Pick<SnapshotHeader, 'level'> =>
+  level > LEVEL.base ? { level } : {};
 
 /** SHA-256 over all keys and values. Before each is its length as a big-endian uint32. */
 class RowDigest {

@@ -1,6 +1,8 @@
 import { deferred, raceAbort, Semaphore } from '../../base/async.ts';
 import { versionRefusal } from '../../base/format-version.ts';
 import type { ServerId } from '../../base/ids.ts';
+import { LEVEL } from '../../core/namespace/level.ts';
+import { readCluster } from '../../core/namespace/read.ts';
 import type { RawNode } from '../../core/raft/raw-node.ts';
 import { snapshotHeader } from '../../core/rules/raft.ts';
 import { textOf } from '../../core/rules/rule.ts';
@@ -12,8 +14,9 @@ import { SNAPSHOT_SENDS_MAX, SNAPSHOT_SILENCE_MS, STORAGE_RETRY_MS } from '../li
 import { SnapshotRefusedError } from './errors.ts';
 import type { Failpoint } from './failpoint.ts';
 import type { Leadership } from './leadership.ts';
+import type { PeerGate } from './peer-gate.ts';
 import { META_FORMAT_VERSION, META_VERSIONS } from './recovery.ts';
-import { encodeSnapshot, readHeader, readRows } from './snapshot-stream.ts';
+import { encodeSnapshot, headerLevel, readHeader, readRows } from './snapshot-stream.ts';
 import type { StateInstall, StateStore } from './state-store.ts';
 
 export interface SnapshotHooks {
@@ -32,6 +35,7 @@ export interface SnapshotComponents {
   readonly logger: Logger;
   readonly failpoint: Failpoint;
   readonly hooks: SnapshotHooks;
+  readonly gate: PeerGate;
 }
 
 export interface SnapshotIdentity {
@@ -115,7 +119,7 @@ export class SnapshotTransfers {
 
   /** The current state as a stream, and its index. The caller must end `parts`. */
   async capture(): Promise<{ readonly index: number; readonly parts: AsyncIterableIterator<SnapshotPart> }> {
-    const { state, leadership, failpoint } = this.#components;
+    const { state, leadership, failpoint, gate } = this.#components;
     failpoint('snapshot-save');
     const { applied, rows } = await state.scanAll();
     const header: SnapshotHeader = {
@@ -124,6 +128,8 @@ export class SnapshotTransfers {
       term: leadership.standing.term,
       meta: applied,
       formatVersion: META_FORMAT_VERSION,
+      // Read after the rows were fixed, so it is never lower than their level.
+      ...headerLevel(gate.level),
     };
     return { index: applied.index, parts: endedWith(encodeSnapshot(header, rows), rows) };
   }
@@ -170,13 +176,14 @@ export class SnapshotTransfers {
     header: SnapshotHeader,
     meta: RaftSnapshotMeta,
   ): Promise<void> {
-    const { hooks, logger, state } = this.#components;
+    const { hooks, logger, state, gate } = this.#components;
     logger.info({ from: header.from, index: meta.index }, 'receiving a snapshot');
     const install = await state.beginInstall();
     try {
       await readRows(iterator, (rows) => install.write(rows));
       await install.seal(meta);
       await hooks.install(meta, install);
+      gate.follow(await readCluster(state.view));
     } finally {
       await install.abandon();
     }
@@ -215,6 +222,11 @@ export class SnapshotTransfers {
     }
     const wrong = versionRefusal(formatVersion, META_VERSIONS);
     if (wrong !== undefined) throw new SnapshotRefusedError(`the snapshot ${wrong.problem}`);
+    if ((header.level ?? LEVEL.base) > this.#components.gate.levelMax) {
+      throw new SnapshotRefusedError(
+        `the snapshot has cluster level ${header.level}, which this RingFS does not know: upgrade it`,
+      );
+    }
     if (term < this.#components.leadership.standing.term) {
       throw new SnapshotRefusedError('the snapshot comes from a leader of an earlier term');
     }

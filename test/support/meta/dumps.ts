@@ -9,6 +9,7 @@ export const DUMP_HEADER: SnapshotHeader = {
   term: 3,
   meta: { index: 50, term: 2, confState: confState(['s1', 's2', 's3']), stateHash: undefined },
   formatVersion: 1,
+  level: 2,
 };
 
 export async function* inOrder<T>(values: Iterable<T>): AsyncIterableIterator<T> {

@@ -1,5 +1,6 @@
 import type { ServerId } from '../../../src/base/ids.ts';
 import { FORMAT_VERSION } from '../../../src/core/namespace/cluster.ts';
+import { LEVEL_MAX } from '../../../src/core/namespace/level.ts';
 import type { RaftStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import type { MetaMember } from '../../../src/gen/ringfs/v1/meta.ts';
 import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -44,6 +45,8 @@ export class MemoryReplica implements Replica {
   #waiting: Waiting[] = [];
   readonly #applied: ((batch: readonly Applied[]) => void)[] = [];
   readonly #roles: ((role: 'leader' | 'follower', term: number) => void)[] = [];
+  /** The highest levels that other members have told. */
+  readonly peerLevels = new Map<string, number>();
   /** Every command proposed, decoded. */
   readonly proposed: Command[] = [];
 
@@ -62,6 +65,10 @@ export class MemoryReplica implements Replica {
         value: { clusterId, replicas, formatVersion: FORMAT_VERSION, time: { sec: 1, nsec: 0 } },
       },
     });
+  }
+
+  levelMaxOf(id: string): number | undefined {
+    return id === this.id ? LEVEL_MAX : this.peerLevels.get(id);
   }
 
   becomeLeader(): void {

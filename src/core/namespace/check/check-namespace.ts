@@ -1,6 +1,7 @@
+import { versionRefusal } from '../../../base/format-version.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
-import { FORMAT_VERSION } from '../cluster.ts';
 import { inodeKey, TABLE } from '../keys.ts';
+import { NAMESPACE_VERSIONS } from '../level.ts';
 import { readCluster, readCounters } from '../read.ts';
 import { BLOCK_NODE, CLIENTS, RECLAIM } from '../rows.ts';
 import type { RowSource } from '../types.ts';
@@ -57,10 +58,8 @@ async function checkCluster(
     if (sums.inodes > 0) onFinding({ check: 'cluster-row', detail: 'there are inodes and no cluster row' });
     return;
   }
-  if (cluster.formatVersion !== FORMAT_VERSION) {
-    const detail = `the rows have format version ${cluster.formatVersion}, this program knows ${FORMAT_VERSION}`;
-    onFinding({ check: 'format-version', detail });
-  }
+  const wrong = versionRefusal(cluster.formatVersion, NAMESPACE_VERSIONS);
+  if (wrong !== undefined) onFinding({ check: 'format-version', detail: `the namespace ${wrong.problem}` });
   if ((await source.get(inodeKey(ROOT_INO))) === undefined) {
     onFinding({ check: 'no-root', ino: ROOT_INO, detail: 'there is no root directory' });
   }

@@ -558,7 +558,45 @@ export interface Command {
     | { $case: "setClient"; value: SetClient }
     | { $case: "removeClient"; value: RemoveClient }
     | { $case: "repack"; value: Repack }
+    | { $case: "raiseLevel"; value: RaiseLevel }
+    | { $case: "beginEpoch"; value: BeginEpoch }
+    | { $case: "setGarbageHold"; value: SetGarbageHold }
     | undefined;
+}
+
+/** Raises the cluster level (docs/internals/identity.md). A level is never lowered. */
+export interface RaiseLevel {
+  level: number;
+}
+
+/** The first command after a restore or a forced recovery. It raises the level to 2, if that is lower. */
+export interface BeginEpoch {
+  /** random */
+  id: string;
+  /** lower inode numbers are not given out any more */
+  nextIno: number;
+}
+
+export interface SetGarbageHold {
+  hold: GarbageHold | undefined;
+}
+
+/** The brake on the collection of copies without a row (docs/internals/garbage.md). */
+export interface GarbageHold {
+  /** suspect copies that set the brake; 0: it is not set */
+  found: number;
+  /** An operator has given up the copies with at most this upload index. Absent: none in this epoch. */
+  releasedUpTo?: number | undefined;
+}
+
+/** Names one history of one cluster, and a moment of it. */
+export interface ClusterStamp {
+  identity: string;
+  /** empty before the first recovery */
+  epoch: string;
+  level: number;
+  /** a committed log index */
+  index: number;
 }
 
 /** Makes files refer to a new pack, which has the used bytes of old ones. No version changes. */
@@ -744,13 +782,14 @@ export interface RemoveClient {
 
 /** The first entry of a cluster: its identity and the root directory. A second one has no effect. */
 export interface InitCluster {
-  /** a UUID */
+  /** the name of the cluster */
   clusterId: string;
   time:
     | Time
     | undefined;
   /** copies of each block */
   replicas: number;
+  /** of the rows: one more than the level */
   formatVersion: number;
   /** owner of the root directory; default 0 */
   rootUid?: number | undefined;
@@ -758,7 +797,11 @@ export interface InitCluster {
     | number
     | undefined;
   /** names the key that encrypts all content; absent: it is not encrypted */
-  contentKey?: string | undefined;
+  contentKey?:
+    | string
+    | undefined;
+  /** random; from level 2 on */
+  identity?: string | undefined;
 }
 
 function createBaseAttr(): Attr {
@@ -4602,6 +4645,15 @@ export const Command: MessageFns<Command> = {
       case "repack":
         Repack.encode(message.body.value, writer.uint32(210).fork()).join();
         break;
+      case "raiseLevel":
+        RaiseLevel.encode(message.body.value, writer.uint32(218).fork()).join();
+        break;
+      case "beginEpoch":
+        BeginEpoch.encode(message.body.value, writer.uint32(226).fork()).join();
+        break;
+      case "setGarbageHold":
+        SetGarbageHold.encode(message.body.value, writer.uint32(234).fork()).join();
+        break;
     }
     return writer;
   },
@@ -4761,6 +4813,315 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "repack", value: Repack.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 27: {
+            if (tag !== 218) {
+              break;
+            }
+
+            message.body = { $case: "raiseLevel", value: RaiseLevel.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 28: {
+            if (tag !== 226) {
+              break;
+            }
+
+            message.body = { $case: "beginEpoch", value: BeginEpoch.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 29: {
+            if (tag !== 234) {
+              break;
+            }
+
+            message.body = { $case: "setGarbageHold", value: SetGarbageHold.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRaiseLevel(): RaiseLevel {
+  return { level: 0 };
+}
+
+export const RaiseLevel: MessageFns<RaiseLevel> = {
+  encode(message: RaiseLevel, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.level !== 0) {
+      writer.uint32(8).uint32(message.level);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RaiseLevel {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRaiseLevel();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.level = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseBeginEpoch(): BeginEpoch {
+  return { id: "", nextIno: 0 };
+}
+
+export const BeginEpoch: MessageFns<BeginEpoch> = {
+  encode(message: BeginEpoch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.nextIno !== 0) {
+      writer.uint32(16).uint64(message.nextIno);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BeginEpoch {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBeginEpoch();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.nextIno = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSetGarbageHold(): SetGarbageHold {
+  return { hold: undefined };
+}
+
+export const SetGarbageHold: MessageFns<SetGarbageHold> = {
+  encode(message: SetGarbageHold, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.hold !== undefined) {
+      GarbageHold.encode(message.hold, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetGarbageHold {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetGarbageHold();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.hold = GarbageHold.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGarbageHold(): GarbageHold {
+  return { found: 0, releasedUpTo: undefined };
+}
+
+export const GarbageHold: MessageFns<GarbageHold> = {
+  encode(message: GarbageHold, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.found !== 0) {
+      writer.uint32(8).uint64(message.found);
+    }
+    if (message.releasedUpTo !== undefined) {
+      writer.uint32(16).uint64(message.releasedUpTo);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GarbageHold {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGarbageHold();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.found = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.releasedUpTo = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseClusterStamp(): ClusterStamp {
+  return { identity: "", epoch: "", level: 0, index: 0 };
+}
+
+export const ClusterStamp: MessageFns<ClusterStamp> = {
+  encode(message: ClusterStamp, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.identity !== "") {
+      writer.uint32(10).string(message.identity);
+    }
+    if (message.epoch !== "") {
+      writer.uint32(18).string(message.epoch);
+    }
+    if (message.level !== 0) {
+      writer.uint32(24).uint32(message.level);
+    }
+    if (message.index !== 0) {
+      writer.uint32(32).uint64(message.index);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ClusterStamp {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseClusterStamp();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.identity = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.epoch = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.level = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -6383,6 +6744,7 @@ function createBaseInitCluster(): InitCluster {
     rootUid: undefined,
     rootGid: undefined,
     contentKey: undefined,
+    identity: undefined,
   };
 }
 
@@ -6408,6 +6770,9 @@ export const InitCluster: MessageFns<InitCluster> = {
     }
     if (message.contentKey !== undefined) {
       writer.uint32(58).string(message.contentKey);
+    }
+    if (message.identity !== undefined) {
+      writer.uint32(66).string(message.identity);
     }
     return writer;
   },
@@ -6479,6 +6844,14 @@ export const InitCluster: MessageFns<InitCluster> = {
             }
 
             message.contentKey = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.identity = reader.string();
             continue;
           }
         }

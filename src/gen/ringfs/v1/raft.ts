@@ -124,7 +124,22 @@ export interface RaftMessage {
   /** the leader has asked for this election, so voters ignore their lease */
   force: boolean;
   /** with heartbeats, for the session service of the next leader */
-  silence?: RaftSilence | undefined;
+  silence?:
+    | RaftSilence
+    | undefined;
+  /** absent: the sender knows only level 1 */
+  sender?: RaftSender | undefined;
+}
+
+/** What a replica knows, and which cluster its rows belong to. */
+export interface RaftSender {
+  levelMax: number;
+  /** absent while it has no rows */
+  identity?:
+    | string
+    | undefined;
+  /** absent while it has no rows, or waits for the epoch of a restore */
+  epoch?: string | undefined;
 }
 
 /** Sessions that have been silent for some time. */
@@ -166,6 +181,8 @@ export interface SnapshotHeader {
   term: number;
   meta: RaftSnapshotMeta | undefined;
   formatVersion: number;
+  /** of the rows; absent: 1 */
+  level?: number | undefined;
 }
 
 export interface SnapshotRows {
@@ -594,6 +611,7 @@ function createBaseRaftMessage(): RaftMessage {
     stateHash: undefined,
     force: false,
     silence: undefined,
+    sender: undefined,
   };
 }
 
@@ -646,6 +664,9 @@ export const RaftMessage: MessageFns<RaftMessage> = {
     }
     if (message.silence !== undefined) {
       RaftSilence.encode(message.silence, writer.uint32(130).fork()).join();
+    }
+    if (message.sender !== undefined) {
+      RaftSender.encode(message.sender, writer.uint32(162).fork()).join();
     }
     return writer;
   },
@@ -789,6 +810,82 @@ export const RaftMessage: MessageFns<RaftMessage> = {
             }
 
             message.silence = RaftSilence.decode(reader, reader.uint32());
+            continue;
+          }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.sender = RaftSender.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRaftSender(): RaftSender {
+  return { levelMax: 0, identity: undefined, epoch: undefined };
+}
+
+export const RaftSender: MessageFns<RaftSender> = {
+  encode(message: RaftSender, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.levelMax !== 0) {
+      writer.uint32(8).uint32(message.levelMax);
+    }
+    if (message.identity !== undefined) {
+      writer.uint32(18).string(message.identity);
+    }
+    if (message.epoch !== undefined) {
+      writer.uint32(26).string(message.epoch);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftSender {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRaftSender();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.levelMax = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.identity = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.epoch = reader.string();
             continue;
           }
         }
@@ -1092,7 +1189,7 @@ export const SnapshotPart: MessageFns<SnapshotPart> = {
 };
 
 function createBaseSnapshotHeader(): SnapshotHeader {
-  return { clusterId: "", from: "", term: 0, meta: undefined, formatVersion: 0 };
+  return { clusterId: "", from: "", term: 0, meta: undefined, formatVersion: 0, level: undefined };
 }
 
 export const SnapshotHeader: MessageFns<SnapshotHeader> = {
@@ -1111,6 +1208,9 @@ export const SnapshotHeader: MessageFns<SnapshotHeader> = {
     }
     if (message.formatVersion !== 0) {
       writer.uint32(40).uint32(message.formatVersion);
+    }
+    if (message.level !== undefined) {
+      writer.uint32(48).uint32(message.level);
     }
     return writer;
   },
@@ -1166,6 +1266,14 @@ export const SnapshotHeader: MessageFns<SnapshotHeader> = {
             }
 
             message.formatVersion = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.level = reader.uint32();
             continue;
           }
         }

@@ -6,7 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { BlockNodeInfo, BlockNodeMode, InoRange, LockRange, Time } from "./namespace.ts";
+import { BlockNodeInfo, BlockNodeMode, GarbageHold, InoRange, LockRange, Time } from "./namespace.ts";
 
 export const protobufPackage = "ringfs.v1";
 
@@ -16,12 +16,30 @@ export const protobufFileName = "ringfs/v1/rows.proto";
 export interface ClusterRow {
   clusterId: string;
   replicas: number;
+  /** of the rows: one more than the level */
   formatVersion: number;
   /** when the cluster was made */
   time: Time | undefined;
   version: number;
   /** as in InitCluster */
-  contentKey?: string | undefined;
+  contentKey?:
+    | string
+    | undefined;
+  /** absent if the cluster was made at level 1: then `time` stands for it */
+  identity?:
+    | string
+    | undefined;
+  /** absent before the first recovery */
+  epoch?: Epoch | undefined;
+  garbageHold?: GarbageHold | undefined;
+}
+
+/** The history of a cluster since its last restore or forced recovery. */
+export interface Epoch {
+  /** empty between the load of a dump and BeginEpoch */
+  id: string;
+  /** of BeginEpoch */
+  index: number;
 }
 
 /** Sums over the whole tree. */
@@ -199,7 +217,17 @@ export interface SessionGrantsRow {
 }
 
 function createBaseClusterRow(): ClusterRow {
-  return { clusterId: "", replicas: 0, formatVersion: 0, time: undefined, version: 0, contentKey: undefined };
+  return {
+    clusterId: "",
+    replicas: 0,
+    formatVersion: 0,
+    time: undefined,
+    version: 0,
+    contentKey: undefined,
+    identity: undefined,
+    epoch: undefined,
+    garbageHold: undefined,
+  };
 }
 
 export const ClusterRow: MessageFns<ClusterRow> = {
@@ -221,6 +249,15 @@ export const ClusterRow: MessageFns<ClusterRow> = {
     }
     if (message.contentKey !== undefined) {
       writer.uint32(50).string(message.contentKey);
+    }
+    if (message.identity !== undefined) {
+      writer.uint32(58).string(message.identity);
+    }
+    if (message.epoch !== undefined) {
+      Epoch.encode(message.epoch, writer.uint32(66).fork()).join();
+    }
+    if (message.garbageHold !== undefined) {
+      GarbageHold.encode(message.garbageHold, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -284,6 +321,87 @@ export const ClusterRow: MessageFns<ClusterRow> = {
             }
 
             message.contentKey = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.identity = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.epoch = Epoch.decode(reader, reader.uint32());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.garbageHold = GarbageHold.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEpoch(): Epoch {
+  return { id: "", index: 0 };
+}
+
+export const Epoch: MessageFns<Epoch> = {
+  encode(message: Epoch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.index !== 0) {
+      writer.uint32(16).uint64(message.index);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Epoch {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEpoch();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ServerId } from '../../../../src/base/ids.ts';
-import { listSessions } from '../../../../src/core/namespace/read.ts';
+import { listSessions, readCluster, readCounters } from '../../../../src/core/namespace/read.ts';
 import { MaintenanceError } from '../../../../src/meta/maintenance/errors.ts';
 import { forceSingleMember, surveySurvivor } from '../../../../src/meta/maintenance/force-single.ts';
 import { DataDirectoryError } from '../../../../src/meta/raft/errors.ts';
@@ -34,6 +34,7 @@ class Doomed {
 }
 
 const logger = new RecordingLogger();
+const EPOCH = { id: 'e1', nextIno: 2 ** 40 };
 
 describe('a cluster that lost its majority', () => {
   it('continues from one server with all its data, and accepts new servers', async () => {
@@ -47,7 +48,7 @@ describe('a cluster that lost its majority', () => {
     const before = await surveySurvivor(storage, logger);
     assert.deepEqual(before.confState.voters, ['s1', 's2', 's3']);
     assert.equal(before.serverId, survivor);
-    const forced = await forceSingleMember(storage, logger);
+    const forced = await forceSingleMember(storage, logger, EPOCH);
     assert.deepEqual(forced, before);
     const after = await surveySurvivor(storage, logger);
     assert.deepEqual(
@@ -60,6 +61,8 @@ describe('a cluster that lost its majority', () => {
     const leader = await cluster.elect();
     assert.equal(leader, replica);
     assert.equal((await listSessions(leader.state)).length, 20, 'all acknowledged commands survive');
+    assert.equal((await readCluster(leader.state))?.epoch?.id, EPOCH.id);
+    assert.equal((await readCounters(leader.state)).nextIno, EPOCH.nextIno);
     await doomed.propose(100, 5);
     const [lost] = cluster.ids.filter((id) => id !== survivor);
     await cluster.during(
@@ -95,13 +98,13 @@ describe('a cluster that lost its majority', () => {
     assert.equal(leader.status().lastIndex, last + 2);
     doomed.kill(leader.id);
     const storage = doomed.storage(leader.id);
-    const survivor = await forceSingleMember(storage, logger);
+    const survivor = await forceSingleMember(storage, logger, EPOCH);
     assert.deepEqual(
       [survivor.commit, survivor.last.index, survivor.pendingConfChanges],
       [last, last + 2, [last + 2]],
     );
     assert.deepEqual(
-      await forceSingleMember(storage, logger).then((s) => s.pendingConfChanges),
+      await forceSingleMember(storage, logger, EPOCH).then((s) => s.pendingConfChanges),
       [],
       'the recovery can be repeated',
     );
@@ -137,10 +140,10 @@ describe('a cluster that lost its majority', () => {
         return bound(target, key);
       },
     });
-    await assert.rejects(forceSingleMember(dying, logger), /died/);
+    await assert.rejects(forceSingleMember(dying, logger, EPOCH), /died/);
     assert.equal(writes, 1);
     assert.deepEqual((await surveySurvivor(storage, logger)).confState.voters, ['s1', 's2', 's3']);
-    await forceSingleMember(storage, logger);
+    await forceSingleMember(storage, logger, EPOCH);
     assert.deepEqual((await surveySurvivor(storage, logger)).confState.voters, [survivor]);
   });
 
@@ -163,11 +166,11 @@ describe('a cluster that lost its majority', () => {
     await cluster.untilCaughtUp();
     await cluster.stopAll();
     await assert.rejects(
-      forceSingleMember(doomed.storage('s4'), logger),
+      forceSingleMember(doomed.storage('s4'), logger, EPOCH),
       (error: unknown) => error instanceof MaintenanceError && /s4 is not a voter/.test(error.message),
     );
     doomed.storage('s1').logRows.writeSync([{ type: 'del', key: entryKey(3) }]);
-    await assert.rejects(forceSingleMember(doomed.storage('s1'), logger), DataDirectoryError);
+    await assert.rejects(forceSingleMember(doomed.storage('s1'), logger, EPOCH), DataDirectoryError);
   });
 });
 

@@ -2,10 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ROOT_INO, type ServerId } from '../../../../src/base/ids.ts';
 import { FORMAT_VERSION } from '../../../../src/core/namespace/cluster.ts';
+import { RECOVERY_INO_GAP } from '../../../../src/core/namespace/counters.ts';
 import { CLUSTER_KEY } from '../../../../src/core/namespace/keys.ts';
 import { listSessions, lookup, readCluster, readCounters } from '../../../../src/core/namespace/read.ts';
 import { CLUSTER } from '../../../../src/core/namespace/rows.ts';
-import { RESTORE_INDEX_GAP, RESTORE_INO_GAP } from '../../../../src/meta/limits.ts';
+import { RESTORE_INDEX_GAP } from '../../../../src/meta/limits.ts';
 import { decodeDump } from '../../../../src/meta/maintenance/dump-format.ts';
 import { Dumps } from '../../../../src/meta/maintenance/dumps.ts';
 import { MaintenanceError } from '../../../../src/meta/maintenance/errors.ts';
@@ -76,7 +77,7 @@ describe('a new cluster from a dump', () => {
     const opened = await cluster.during(leader.propose(openSessionCommand(1)), 'a session');
     assert.ok(opened.outcome.value > index + RESTORE_INDEX_GAP, 'no session number is used twice');
     await cluster.during(leader.propose(createFileCommand(opened.outcome.value, 1, 'new')), 'a new file');
-    assert.equal((await lookup(leader.state, ROOT_INO, name('new'))).attr?.ino, nextIno + RESTORE_INO_GAP);
+    assert.ok((await lookup(leader.state, ROOT_INO, name('new'))).attr!.ino >= nextIno + RECOVERY_INO_GAP);
     await cluster.untilCaughtUp();
     for (const replica of cluster.replicas.values()) {
       assert.deepEqual((await namespaceFindings(replica.state)).findings, []);
@@ -124,7 +125,7 @@ describe('a new cluster from a dump', () => {
     await assert.rejects(
       loadDump(parts, new MemoryMetaStorage(), { id: members[0]!.id, members }),
       (error: unknown) =>
-        error instanceof MaintenanceError && /namespace in the dump has format version 3/.test(error.message),
+        error instanceof MaintenanceError && /namespace in the dump has format version 4/.test(error.message),
     );
   });
 });

@@ -23,6 +23,7 @@ function receiver() {
   const components = {
     ...{ timers, core, leadership },
     logger: new RecordingLogger(),
+    gate: { levelMax: 2 },
   } as unknown as SnapshotComponents;
   return {
     timers,

@@ -1,0 +1,77 @@
+import type { ReadableVersions } from '../../base/format-version.ts';
+import type { Command } from '../../gen/ringfs/v1/namespace.ts';
+import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
+
+/**
+ * The cluster level says which commands, fields and rows may be written. All replicas know the
+ * level of their cluster, so they compute the same rows whatever their versions are.
+ * docs/internals/identity.md has the rules.
+ */
+export const LEVEL = {
+  /** RingFS 0.1.0. */
+  base: 1,
+  /** RingFS 0.2.0: a random identity, epochs, and the brake of garbage collection. */
+  epochs: 2,
+} as const;
+
+/** The highest level that this program knows. */
+export const LEVEL_MAX: number = LEVEL.epochs;
+
+/**
+ * The level is stored as the format version of the rows. So a release that knows nothing of levels
+ * refuses rows of a higher one.
+ */
+export const rowsVersionOf = (level: number): number => level + 1;
+
+export const levelOf = (cluster: Pick<ClusterRow, 'formatVersion'> | undefined): number =>
+  cluster === undefined ? LEVEL.base : cluster.formatVersion - 1;
+
+export const NAMESPACE_VERSIONS: ReadableVersions = {
+  oldest: rowsVersionOf(LEVEL.base),
+  newest: rowsVersionOf(LEVEL_MAX),
+};
+
+type CommandCase = NonNullable<Command['body']>['$case'];
+
+/** The level that a cluster must have before a command takes effect. */
+export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
+  commit: LEVEL.base,
+  batch: LEVEL.base,
+  delegate: LEVEL.base,
+  revokeDelegations: LEVEL.base,
+  openSession: LEVEL.base,
+  expireSessions: LEVEL.base,
+  reapOrphans: LEVEL.base,
+  registerBlockNode: LEVEL.base,
+  setBlockNodeMode: LEVEL.base,
+  condemnBlocks: LEVEL.base,
+  markBlocks: LEVEL.base,
+  dropBlocks: LEVEL.base,
+  repack: LEVEL.base,
+  checkState: LEVEL.base,
+  stateVerdict: LEVEL.base,
+  setClient: LEVEL.base,
+  removeClient: LEVEL.base,
+  // These three set the level themselves.
+  initCluster: LEVEL.base,
+  raiseLevel: LEVEL.base,
+  beginEpoch: LEVEL.base,
+  setGarbageHold: LEVEL.epochs,
+};
+
+/**
+ * What a program that knows the levels up to `levelMax` lacks to apply `command`. Undefined if it
+ * can apply it. Other replicas may apply the command, so this one must not pass over it.
+ */
+export function unknownIn({ body }: Command, levelMax: number): string | undefined {
+  if (body === undefined) return 'a command';
+  const level = levelNeededBy(body);
+  return level > levelMax ? `cluster level ${level}` : undefined;
+}
+
+function levelNeededBy(body: NonNullable<Command['body']>): number {
+  if (body.$case === 'initCluster') return levelOf(body.value);
+  if (body.$case === 'raiseLevel') return body.value.level;
+  if (body.$case === 'beginEpoch') return LEVEL.epochs;
+  return COMMAND_LEVEL[body.$case];
+}
