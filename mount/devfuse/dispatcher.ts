@@ -132,7 +132,7 @@ export class Dispatcher {
           names: this.#names,
           clearsSuidSgid: (negotiated.flags & INIT_FLAG.HANDLE_KILLPRIV_V2) !== 0,
           accessLists: hasAccessLists(negotiated),
-          appendsDirectly: (negotiated.flags2 & INIT_FLAG2.DIRECT_IO_ALLOW_MMAP) !== 0,
+          hasCoherentDirectIo: (negotiated.flags2 & INIT_FLAG2.DIRECT_IO_ALLOW_MMAP) !== 0,
           directHandles: new Set(),
         };
       }
@@ -179,7 +179,11 @@ export class Dispatcher {
     try {
       const answer = this.#handle(header, body, controller.signal);
       if (answer instanceof Promise) {
-        void this.#answerLater(header, answer, controller, done);
+        // A lock waiter must not count towards the channel's limit: the unlock that ends its wait
+        // has to be read. Its handler has decoded the request.
+        const waitsForLock = header.opcode === OPCODE.SETLKW;
+        if (waitsForLock) done();
+        void this.#answerLater(header, answer, controller, waitsForLock ? () => {} : done);
         return;
       }
       this.#deliver(header.unique, answer);

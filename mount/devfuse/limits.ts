@@ -22,8 +22,8 @@ export const MAX_BACKGROUND = 64;
  */
 export const CONGESTION_THRESHOLD = 48;
 /**
- * Requests without a reply. An application thread has at most one, so practice never reaches this
- * limit. At the limit the readers pause, and no interrupt arrives until a request is answered.
+ * Requests without a reply. At the limit the readers pause until one is answered. Waits for locks
+ * do not count, because only a later request ends them. Each of them has a thread of a program.
  */
 export const REQUESTS_IN_FLIGHT_MAX = 4096;
 /** Buffers of MAX_WRITE_BYTES in use by pending writes. At the limit the readers pause. */

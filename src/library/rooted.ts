@@ -36,6 +36,7 @@ const DIRECTORIES: { readonly [Name in keyof ConditionalFileSystem]: readonly nu
   readdir: [1],
   releasedir: [0],
   fsyncdir: [1],
+  syncfs: [],
   statfs: [],
   getxattr: [1],
   lacksXattr: [0],

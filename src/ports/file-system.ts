@@ -287,6 +287,11 @@ export interface FileSystem {
   releasedir(ino: Ino, handle: FileHandle): Promise<void>;
   fsyncdir(ctx: OpContext, ino: Ino, handle: FileHandle): Promise<void>;
 
+  /**
+   * syncfs(2): everything that was written or changed before is durable when it resolves. Throws
+   * ETIMEDOUT after a time without progress, and EIO once if something was lost.
+   */
+  syncfs(ctx: OpContext): Promise<void>;
   statfs(ctx: OpContext): Promise<StatFs>;
   getxattr(ctx: OpContext, ino: Ino, name: Uint8Array): Promise<Uint8Array>;
   /** True if `getxattr` would throw ENODATA, and that is known without waiting. */

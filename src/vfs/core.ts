@@ -32,6 +32,14 @@ export interface CommitRequest extends CommitOptions {
   readonly applied?: (ok: Committed) => void;
 }
 
+/** How often a mount has lost something that it had accepted. */
+export interface LossCounts {
+  /** Changes were lost after their calls had succeeded. */
+  changes: number;
+  /** Unflushed data of a file was dropped, after errors that close(2) and fsync(2) report. */
+  files: number;
+}
+
 /** Services and state that all operations of a mount share. */
 export class VfsCore {
   readonly meta: MetaService;
@@ -50,6 +58,7 @@ export class VfsCore {
    * Changes that were acknowledged to programs and then lost before the cluster had them, by inode.
    */
   readonly #losses = new Map<Ino, FsError>();
+  readonly lossCounts: LossCounts = { changes: 0, files: 0 };
   #freeSpace = { bytes: 0, untilMs: 0 };
   /** Number of metadata changes that this mount has made or learned of. */
   changeCount = 0;
@@ -132,6 +141,7 @@ export class VfsCore {
   }
 
   #lost(inos: readonly Ino[], error: FsError): void {
+    this.lossCounts.changes++;
     for (const ino of inos) {
       this.inodes.get(ino)?.recordError(error);
       if (this.#losses.size < VFS_LOSSES_MAX) this.#losses.set(ino, error);
@@ -186,6 +196,7 @@ export class VfsCore {
    */
   logLoss(state: InodeState, bytes: number, error: FsError | undefined): void {
     if (bytes === 0) return;
+    this.lossCounts.files++;
     this.logger.error({ ino: state.ino, bytes, errno: error?.code, err: error }, 'unflushed data was lost');
   }
 }

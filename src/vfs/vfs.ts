@@ -24,7 +24,7 @@ import type {
 import type { WriteBackCounters } from './block-uploads.ts';
 import { Compactor } from './compaction.ts';
 import type { VfsContext } from './context.ts';
-import { type VfsComponents, VfsCore } from './core.ts';
+import { type LossCounts, type VfsComponents, VfsCore } from './core.ts';
 import { Locks } from './locks/locks.ts';
 import * as op from './op.ts';
 import { copyRange } from './ops/copy-range.ts';
@@ -42,6 +42,7 @@ import { getxattr, lacksXattr, listxattr, removexattr, setxattr } from './ops/xa
 import { DEFAULT_VFS_OPTIONS, type VfsOptions } from './options.ts';
 import { DirectoryStream } from './readdir.ts';
 import { readFile } from './reader.ts';
+import { storeAll, untilNoProgress } from './store-all.ts';
 import { interruptible } from './wait.ts';
 import { WriteBack } from './write-back.ts';
 
@@ -75,6 +76,8 @@ export class Vfs implements ConditionalFileSystem {
   readonly #locks: Locks;
   readonly #stats = new RequestStats();
   #closing: Promise<void> | undefined;
+  /** Losses that `syncfs` has reported. */
+  #lossesReported = 0;
 
   constructor(components: VfsComponents, options: Partial<VfsOptions> = {}) {
     const encrypted = components.blocks.encryptedLength !== undefined;
@@ -371,6 +374,16 @@ export class Vfs implements ConditionalFileSystem {
     });
   }
 
+  syncfs(ctx: OpContext): Promise<void> {
+    return this.#run(ctx, 'syncfs', 0 as Ino, async ({ signal }) => {
+      await this.storeAll(signal);
+      const { changes, files } = this.lossCounts;
+      if (changes + files === this.#lossesReported) return;
+      this.#lossesReported = changes + files;
+      throw new FsError('EIO', 'something was lost since the last sync');
+    });
+  }
+
   statfs(ctx: OpContext): Promise<StatFs> {
     return this.#run(ctx, 'statfs', 0 as Ino, statfs);
   }
@@ -418,6 +431,15 @@ export class Vfs implements ConditionalFileSystem {
     this.#core.kernel.onInvalidate(listener, invalidated);
   }
 
+  /** See store-all.ts. Unlike `syncfs`, it leaves losses to the caller. */
+  storeAll(signal?: AbortSignal): Promise<void> {
+    return storeAll({ core: this.#core, writeBack: this.#writeBack }, signal);
+  }
+
+  get lossCounts(): LossCounts {
+    return { ...this.#core.lossCounts };
+  }
+
   /** Flushes everything once, and waits until no compaction runs. */
   async quiesce(): Promise<void> {
     await this.#writeBack.flushAll();
@@ -434,7 +456,7 @@ export class Vfs implements ConditionalFileSystem {
   }
 
   async #close(): Promise<void> {
-    const { timers, options, inodes } = this.#core;
+    const { inodes } = this.#core;
     this.#locks.close();
     const work = async (): Promise<void> => {
       await this.#compactor.close();
@@ -442,14 +464,8 @@ export class Vfs implements ConditionalFileSystem {
       await this.#writeBack.close();
     };
     const over = new AbortController();
-    const progress = (): number => this.#core.budget.released + this.#writeBack.counters.blocksPut;
-    const silence = async (): Promise<void> => {
-      for (let before = -1; before !== progress(); ) {
-        before = progress();
-        await timers.sleep(options.closeTimeoutMs, over.signal);
-      }
-    };
-    await Promise.race([work(), silence().catch(() => undefined)]);
+    const silence = untilNoProgress({ core: this.#core, writeBack: this.#writeBack }, over.signal);
+    await Promise.race([work(), silence.catch(() => undefined)]);
     over.abort();
     for (const state of inodes.dirty()) this.#core.logLoss(state, state.dropAll(), state.lastError);
   }

@@ -1,11 +1,23 @@
 import { FsError } from '../../../src/base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
-import { decodeGetattr, decodeSetattr, encodeAttr, encodeStatfs } from '../protocol/attributes.ts';
+import {
+  decodeGetattr,
+  decodeSetattr,
+  encodeAttr,
+  encodeStatfs,
+  encodeStatx,
+} from '../protocol/attributes.ts';
 import type { Handler } from './handler.ts';
+import { isUmountCommand } from './sync.ts';
 
 export const getattr: Handler = async ({ ctx, ino, body }, { fileSystem, validities }) => ({
   message: encodeAttr(await fileSystem.getattr(ctx, ino, decodeGetattr(body)), validities),
+});
+
+/** struct fuse_statx_in begins like that of GETATTR. The reply always has all fields. */
+export const statx: Handler = async ({ ctx, ino, body }, { fileSystem, validities }) => ({
+  message: encodeStatx(await fileSystem.getattr(ctx, ino, decodeGetattr(body)), validities),
 });
 
 export const setattr: Handler = async ({ ctx, ino, body }, context) => {
@@ -29,6 +41,7 @@ export const setattr: Handler = async ({ ctx, ino, body }, context) => {
   return { message: encodeAttr(attr, validities) };
 };
 
-export const statfs: Handler = async ({ ctx }, { fileSystem }) => ({
-  message: encodeStatfs(await fileSystem.statfs(ctx)),
-});
+export const statfs: Handler = async ({ ctx }, { fileSystem }) => {
+  if (isUmountCommand(ctx.caller.pid)) await fileSystem.syncfs(ctx);
+  return { message: encodeStatfs(await fileSystem.statfs(ctx)) };
+};

@@ -29,9 +29,12 @@ import { clearCapability, clearSuidSgid } from './suid-sgid.ts';
  * DIRECT_IO keeps an append in one piece. Through the page cache, the kernel ends a WRITE request
  * after a page that it has not read before (fuse_fill_write_pages). One write(2) then arrives as
  * two requests, and an append of another mount could come between them.
+ *
+ * Before Linux 6.6, a write with DIRECT_IO leaves old pages in the cache. So it is not set there,
+ * even for O_DIRECT. The kernel's own path for O_DIRECT drops the pages.
  */
 export function openFlags(opened: OpenResult, flags: number, context: HandlerContext): number {
-  const direct = opened.directIo || (context.appendsDirectly && (flags & O_APPEND) !== 0);
+  const direct = context.hasCoherentDirectIo && (opened.directIo || (flags & O_APPEND) !== 0);
   if (direct) context.directHandles.add(opened.handle);
   return (
     (direct ? FOPEN.DIRECT_IO : 0) |

@@ -37,8 +37,8 @@ export interface HandlerContext {
   readonly clearsSuidSgid: boolean;
   /** The kernel enforces access lists, and this process applies the umask. */
   readonly accessLists: boolean;
-  /** Descriptors with O_APPEND bypass the page cache, see openFlags(). */
-  readonly appendsDirectly: boolean;
+  /** A write with FOPEN_DIRECT_IO drops the cached pages that it overlaps, see openFlags(). */
+  readonly hasCoherentDirectIo: boolean;
   /** Open files that bypass the page cache. */
   readonly directHandles: Set<FileHandle>;
 }

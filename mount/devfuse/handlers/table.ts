@@ -1,6 +1,5 @@
 import { OPCODE } from '../protocol/constants.ts';
-import { encodeEmpty } from '../protocol/plain.ts';
-import { getattr, setattr, statfs } from './attributes.ts';
+import { getattr, setattr, statfs, statx } from './attributes.ts';
 import { create, tmpfile } from './create.ts';
 import { fsyncdir, opendir, readdir, readdirplus, releasedir } from './directories.ts';
 import { link, lookup, mkdir, mknod, symlink } from './entry.ts';
@@ -9,9 +8,8 @@ import type { Handler } from './handler.ts';
 import { getlk, setlk, setlkw } from './locks.ts';
 import { readlink, rename, rename2, rmdir, unlink } from './namespace.ts';
 import { copyFileRange, copyFileRange64, fallocate, lseek } from './ranges.ts';
+import { syncfs } from './sync.ts';
 import { getxattr, listxattr, removexattr, setxattr } from './xattrs.ts';
-
-const destroy: Handler = async () => ({ message: encodeEmpty() });
 
 /**
  * The handler of each request. The reply to others is ENOSYS. The kernel then does the work itself
@@ -57,5 +55,7 @@ export const HANDLERS: ReadonlyMap<number, Handler> = new Map<number, Handler>([
   [OPCODE.GETLK, getlk],
   [OPCODE.SETLK, setlk],
   [OPCODE.SETLKW, setlkw],
-  [OPCODE.DESTROY, destroy],
+  [OPCODE.STATX, statx],
+  [OPCODE.SYNCFS, syncfs],
+  [OPCODE.DESTROY, syncfs],
 ]);

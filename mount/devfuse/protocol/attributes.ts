@@ -5,7 +5,7 @@ import type { SetAttrRequest, StatFs } from '../../../src/ports/file-system.ts';
 import { FATTR, GETATTR_FH } from './constants.ts';
 import { MessageWriter, type RequestReader } from './wire.ts';
 
-/** GETATTR, SETATTR, STATFS, and the attributes that many replies carry. */
+/** GETATTR, SETATTR, STATX, STATFS, and the attributes that many replies carry. */
 
 /** Time for which the kernel may cache a reply. */
 export interface Validity {
@@ -91,6 +91,39 @@ export function encodeAttr(attr: Attr, validities: Validities): Buffer {
   out.u64(validity.sec).u32(validity.nsec).u32(0);
   putAttr(out, attr);
   return out.bytes;
+}
+
+/** sizeof(struct fuse_statx_out). */
+const STATX_OUT_BYTES = 32 + 256;
+/** Bits of `stx_mask` in statx(2). */
+const STATX_BASIC_STATS = 0x7ff;
+const STATX_BTIME = 0x800;
+
+/** The reply to STATX: struct fuse_statx_out. Linux 6.6 and later ask for it to get the birth time. */
+export function encodeStatx(attr: Attr, validities: Validities): Buffer {
+  const validity = attrValidity(attr, validities);
+  const hasBirthTime = attr.btimeSec !== 0 || attr.btimeNsec !== 0;
+  const out = MessageWriter.reply(STATX_OUT_BYTES).u64(validity.sec).u32(validity.nsec).zeros(20);
+  out.u32(STATX_BASIC_STATS | (hasBirthTime ? STATX_BTIME : 0)).u32(PREFERRED_IO_BYTES);
+  out.u64(0); // attributes
+  out
+    .u32(attr.nlink)
+    .u32(attr.uid)
+    .u32(attr.gid)
+    .u16(attr.mode & 0xffff)
+    .u16(0);
+  out
+    .u64(attr.ino)
+    .u64(attr.size)
+    .u64(Math.ceil(attr.allocatedBytes / STAT_BLOCK_BYTES));
+  out.u64(0); // attributes_mask
+  out.i64(attr.atimeSec).u32(attr.atimeNsec).u32(0);
+  out.i64(attr.btimeSec).u32(attr.btimeNsec).u32(0);
+  out.i64(attr.ctimeSec).u32(attr.ctimeNsec).u32(0);
+  out.i64(attr.mtimeSec).u32(attr.mtimeNsec).u32(0);
+  // Major and minor number, from the kernel's encoding in 32 bits (new_decode_dev).
+  out.u32((attr.rdev >>> 8) & 0xfff).u32((attr.rdev & 0xff) | ((attr.rdev >>> 12) & 0xfff00));
+  return out.zeros(120).bytes;
 }
 
 /** struct fuse_getattr_in: the handle of fstat(2), if that was the call. */

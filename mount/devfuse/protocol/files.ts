@@ -1,3 +1,5 @@
+import { constants } from 'node:fs';
+import { O_DIRECT } from '../../../src/base/posix.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { ENTRY_BYTES, putEntry, type Validities } from './attributes.ts';
 import { FSYNC_DATA_ONLY, OPEN_KILL_SUIDGID, WRITE_CACHE, WRITE_KILL_SUIDGID } from './constants.ts';
@@ -6,6 +8,14 @@ import { MessageWriter, type RequestReader } from './wire.ts';
 
 /** CREATE, and requests on open files. */
 
+/**
+ * Flags of open(2) with the values of base/posix.ts. The kernel passes those of its architecture.
+ * On arm64, O_DIRECT is 0o200000, and 0o40000 is O_DIRECTORY. The other flags in use are the same.
+ */
+export function portableOpenFlags(flags: number, nativeDirect = constants.O_DIRECT): number {
+  return ((flags & ~(O_DIRECT | nativeDirect)) | ((flags & nativeDirect) === 0 ? 0 : O_DIRECT)) >>> 0;
+}
+
 export interface OpenMessage {
   readonly flags: number;
   readonly killSuidSgid: boolean;
@@ -13,7 +23,7 @@ export interface OpenMessage {
 
 /** struct fuse_open_in, also for OPENDIR. */
 export function decodeOpen(body: RequestReader): OpenMessage {
-  return { flags: body.u32(), killSuidSgid: (body.u32() & OPEN_KILL_SUIDGID) !== 0 };
+  return { flags: portableOpenFlags(body.u32()), killSuidSgid: (body.u32() & OPEN_KILL_SUIDGID) !== 0 };
 }
 
 export interface CreateMessage {
@@ -27,14 +37,14 @@ export interface CreateMessage {
 
 /** struct fuse_create_in and the name. */
 export function decodeCreate(body: RequestReader): CreateMessage {
-  const [flags, mode, umask] = [body.u32(), body.u32(), body.u32()];
+  const [flags, mode, umask] = [portableOpenFlags(body.u32()), body.u32(), body.u32()];
   const killSuidSgid = (body.u32() & OPEN_KILL_SUIDGID) !== 0;
   return { flags, mode: mode & 0o7777, umask, killSuidSgid, name: decodeName(body) };
 }
 
 /** TMPFILE: struct fuse_create_in, and a name without a meaning. The reply is that of CREATE. */
 export function decodeTmpfile(body: RequestReader): Omit<CreateMessage, 'name' | 'killSuidSgid'> {
-  const [flags, mode, umask] = [body.u32(), body.u32(), body.u32()];
+  const [flags, mode, umask] = [portableOpenFlags(body.u32()), body.u32(), body.u32()];
   body.skip(4);
   return { flags, mode: mode & 0o7777, umask };
 }

@@ -54,7 +54,7 @@ const WANTED =
   INIT_FLAG.MAX_PAGES |
   INIT_FLAG.HANDLE_KILLPRIV_V2 |
   INIT_FLAG.INIT_EXT;
-const WANTED2 = INIT_FLAG2.DIRECT_IO_ALLOW_MMAP;
+const WANTED2 = INIT_FLAG2.DIRECT_IO_ALLOW_MMAP | INIT_FLAG2.HAS_SYNCFS;
 
 /**
  * Flags for access lists, all or none. POSIX_ACL makes the kernel enforce the lists. SETXATTR_EXT

@@ -687,6 +687,8 @@ export class MemoryFileSystem implements FileSystem {
 
   // FileSystem: other requests
 
+  async syncfs(): Promise<void> {}
+
   async statfs(): Promise<StatFs> {
     return {
       blockSizeBytes: 4096,

@@ -90,7 +90,12 @@ class Harness {
     let done = 0;
     this.replies.length = 0;
     this.dispatcher.receive(bytes, () => done++);
-    for (let turn = 0; done === 0; turn++) {
+    // A wait for a lock is done with its bytes before it is answered.
+    let idle = false;
+    void this.dispatcher.idle().then(() => {
+      idle = true;
+    });
+    for (let turn = 0; done === 0 || (!idle && opcodeOf(bytes) === OPCODE.SETLKW); turn++) {
       await new Promise((resolve) => setImmediate(resolve));
       if (turn !== TURNS_MAX) continue;
       const interrupted = Number(bytes.readBigUInt64LE(8));

@@ -1,12 +1,16 @@
 import assert from 'node:assert/strict';
+import { constants } from 'node:fs';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import type { ReplyOutcome } from '../../../../mount/devfuse/channel.ts';
 import { Dispatcher } from '../../../../mount/devfuse/dispatcher.ts';
 import { KernelNames } from '../../../../mount/devfuse/kernel-names.ts';
 import { FOPEN, INIT_FLAG2, OPCODE } from '../../../../mount/devfuse/protocol/constants.ts';
+import { portableOpenFlags } from '../../../../mount/devfuse/protocol/files.ts';
+import { deferred } from '../../../../src/base/async.ts';
 import { ERRNO, FsError } from '../../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
+import { O_DIRECT } from '../../../../src/base/posix.ts';
 import { formatAcl } from '../../../../src/core/namespace/posix-acl.ts';
 import type { OpContext } from '../../../../src/ports/file-system.ts';
 import { SteppedTimers } from '../../../support/clock/stepped-timers.ts';
@@ -295,7 +299,6 @@ describe('Dispatcher', () => {
       (await h.call(OPCODE.OPEN, u32s(flags, 0), { nodeId: ino })).body.readUInt32LE(8);
     assert.equal((await flagsOf(0)) & FOPEN.NOFLUSH, FOPEN.NOFLUSH);
     for (const flags of [1, 2]) assert.equal((await flagsOf(flags)) & FOPEN.NOFLUSH, 0);
-    assert.equal((await flagsOf(0o40000)) & FOPEN.DIRECT_IO, FOPEN.DIRECT_IO);
   });
 
   it('lets appends bypass the page cache, if the kernel then updates cached pages', async () => {
@@ -310,6 +313,61 @@ describe('Dispatcher', () => {
       const other = await h.call(OPCODE.OPEN, u32s(1, 0), { nodeId: ino });
       assert.equal(other.body.readUInt32LE(8) & FOPEN.DIRECT_IO, 0);
     }
+  });
+
+  it('leaves O_DIRECT to a kernel whose direct writes would keep old pages', async () => {
+    for (const flags2 of [0, INIT_FLAG2.DIRECT_IO_ALLOW_MMAP]) {
+      const h = await new Harness().initialized(0xffff_ffff, flags2);
+      const flags = constants.O_RDWR | constants.O_DIRECT;
+      const created = await h.call(OPCODE.CREATE, Buffer.concat([u32s(flags, 0o644, 0, 0), cstrings('f')]));
+      const opened = await h.call(OPCODE.OPEN, u32s(flags, 0), { nodeId: inoOf(created) });
+      const expected = flags2 === 0 ? 0 : FOPEN.DIRECT_IO;
+      assert.equal(created.body.readUInt32LE(136) & FOPEN.DIRECT_IO, expected);
+      assert.equal(opened.body.readUInt32LE(8) & FOPEN.DIRECT_IO, expected);
+    }
+  });
+
+  it('recognises O_DIRECT of arm64, and does not take its O_DIRECTORY for it', () => {
+    const [direct, directory] = [0o200000, 0o40000];
+    assert.equal(portableOpenFlags(direct | 0o2002, direct), O_DIRECT | 0o2002);
+    assert.equal(portableOpenFlags(directory | 0o2002, direct), 0o2002);
+  });
+
+  it('does not count a lock waiter among the requests in flight', async () => {
+    const h = await new Harness().initialized();
+    const granted = deferred();
+    Object.assign(h.fileSystem, { setlk: () => granted.promise });
+    const lock = Buffer.concat([u64s(1, 1, 0, 10), u32s(1, 1, 0, 0)]);
+    assert.equal(h.send(fuseRequest(OPCODE.SETLKW, lock, { unique: 100 })), true);
+    assert.equal(h.unexpected.length, 0);
+    granted.resolve();
+    await h.dispatcher.idle();
+    assert.deepEqual(
+      h.unexpected.map(({ unique, errno }) => [unique, errno]),
+      [[100, 0]],
+    );
+  });
+
+  it('asks for SYNCFS if the kernel offers it, and passes on the result of the file system', async () => {
+    for (const offered of [0, INIT_FLAG2.HAS_SYNCFS]) {
+      const h = await new Harness().initialized(0xffff_ffff, offered);
+      assert.equal((await h.dispatcher.initialized).flags2, offered);
+      assert.equal((await h.call(OPCODE.SYNCFS, u64s(0))).errno, 0);
+      h.fileSystem.syncfs = () => Promise.reject(new FsError('ENOSPC'));
+      assert.equal((await h.call(OPCODE.SYNCFS, u64s(0))).errno, ERRNO.ENOSPC);
+      assert.equal((await h.call(OPCODE.DESTROY)).errno, ERRNO.ENOSPC);
+    }
+  });
+
+  it('answers STATX with the birth time and the numbers of a device', async () => {
+    const h = await new Harness().initialized();
+    const node = Buffer.concat([u32s(0o20640, 0x1234_5678, 0, 0), cstrings('c')]);
+    const nodeId = inoOf(await h.call(OPCODE.MKNOD, node));
+    const request = Buffer.concat([u32s(0, 0), u64s(0), u32s(0, 0xfff)]);
+    const stat = (await h.call(OPCODE.STATX, request, { nodeId })).body.subarray(32);
+    assert.deepEqual([stat.length, stat.readUInt32LE(0), stat.readUInt16LE(28)], [256, 0xfff, 0o20640]);
+    assert.deepEqual([stat.readBigInt64LE(80), stat.readUInt32LE(88)], [1_700_000_000n, 5]);
+    assert.deepEqual([stat.readUInt32LE(128), stat.readUInt32LE(132)], [0x456, 0x12378]);
   });
 
   it('counts references only for READDIRPLUS entries that fit', async () => {
