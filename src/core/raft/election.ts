@@ -1,5 +1,6 @@
 import type { ServerId } from '../../base/ids.ts';
 import { EntryType, type RaftMessage, RaftMessageType } from '../../gen/ringfs/v1/raft.ts';
+import { reachesVoteFloor } from './lost-entries.ts';
 import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from './roles.ts';
 import type { RaftState } from './state.ts';
 
@@ -25,7 +26,7 @@ function hasUnappliedConfChange(s: RaftState): boolean {
 
 function preCampaign(s: RaftState): void {
   becomePreCandidate(s);
-  recordVote(s, s.id, true);
+  recordOwnVote(s);
   requestVotes(s);
   if (s.tracker.voteResult() === 'won') realCampaign(s, false);
 }
@@ -43,7 +44,7 @@ function realCampaign(s: RaftState, force: boolean): void {
 export function countOwnVote(s: RaftState): void {
   if (s.role !== 'candidate') return;
   if (s.persisted.term !== s.term || s.persisted.votedFor !== s.id) return;
-  recordVote(s, s.id, true);
+  recordOwnVote(s);
   settleVote(s);
 }
 
@@ -76,7 +77,8 @@ export function handleVoteRequest(s: RaftState, message: RaftMessage): void {
     s.votedFor === from ||
     (s.votedFor === undefined && s.leader === undefined) ||
     (pre && message.term > s.term);
-  const granted = free && s.log.isUpToDate(message.index, message.logTerm);
+  const { index, logTerm } = message;
+  const granted = free && s.log.isUpToDate(index, logTerm) && reachesVoteFloor(s, index, logTerm);
   const answer = s.send(pre ? RaftMessageType.PRE_VOTE_RESPONSE : RaftMessageType.VOTE_RESPONSE, from);
   answer.reject = !granted;
   attachCommitIndex(s, answer);
@@ -130,6 +132,10 @@ function attachCommitIndex(s: RaftState, message: RaftMessage): void {
 function adoptCommitIndex(s: RaftState, message: RaftMessage): void {
   if (s.role === 'leader' || message.commit <= s.log.commit) return;
   if (s.log.term(message.commit) === message.rejectHintTerm) s.log.commitTo(message.commit);
+}
+
+function recordOwnVote(s: RaftState): void {
+  recordVote(s, s.id, reachesVoteFloor(s, s.log.lastIndex, s.log.lastTerm));
 }
 
 function recordVote(s: RaftState, id: string, granted: boolean): void {

@@ -1,5 +1,6 @@
 import type { ServerId } from '../../base/ids.ts';
 import { type RaftMessage, RaftMessageType } from '../../gen/ringfs/v1/raft.ts';
+import { attachReminder, heedReminder } from './lost-entries.ts';
 import type { RaftState } from './state.ts';
 
 /** Messages are sent and received between ticks, so up to one tick is lost at each end. */
@@ -20,15 +21,24 @@ export function sendRound(s: RaftState): number {
     message.context = round;
     // The follower may commit only entries that are known to be in its log.
     message.commit = Math.min(peer.match, s.log.commit);
+    attachReminder(s, message, peer);
   }
   return round;
 }
 
 export function handleHeartbeat(s: RaftState, message: RaftMessage): void {
   s.seenRound = Math.max(s.seenRound, message.context);
-  // A correct leader never names an index beyond the end of this log.
-  if (message.commit <= s.log.lastIndex) s.log.commitTo(message.commit);
-  s.send(RaftMessageType.HEARTBEAT_RESPONSE, message.from as ServerId).context = message.context;
+  const answer = s.send(RaftMessageType.HEARTBEAT_RESPONSE, message.from as ServerId);
+  answer.context = message.context;
+  if (!heedReminder(s, message)) {
+    answer.reject = true;
+    answer.rejectHint = s.log.lastIndex;
+    return;
+  }
+  // An older copy of the disk may have other entries at these indexes. Only a matching term shows
+  // that they are the leader's.
+  if (s.log.term(message.commit) === s.term) s.log.commitTo(message.commit);
+  else if (message.logTerm > 0) s.log.commitTo(Math.min(message.commit, message.index));
 }
 
 /**

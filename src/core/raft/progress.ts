@@ -75,6 +75,10 @@ export class Progress {
   ackTick = 0;
   /** The latest heartbeat round that the peer has answered. */
   ackedRound = 0;
+  /** The highest index that the peer had acknowledged and then lost. 0: it has lost nothing. */
+  lostMatch = 0;
+  /** Refusals of heartbeats up to this round tell of a loss that is known. */
+  lostRound = 0;
   /** Candidate: the answer of this voter. */
   vote: boolean | undefined = undefined;
 
@@ -90,6 +94,8 @@ export class Progress {
     this.activeTick = tick;
     this.ackTick = tick;
     this.ackedRound = 0;
+    this.lostMatch = 0;
+    this.lostRound = 0;
     this.vote = undefined;
     this.#enter('probe');
   }
@@ -148,6 +154,24 @@ export class Progress {
     this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1, 1);
     this.probeSent = false;
     return true;
+  }
+
+  /** Whether this refusal answers a probe at `match`: the peer lacks what it has acknowledged. */
+  refusesMatch(rejected: number): boolean {
+    return this.state === 'probe' && rejected === this.match && this.next - 1 === rejected;
+  }
+
+  /**
+   * The peer has lost entries, and its log may match at `hint`. A lower `match` is always safe: it
+   * takes back no commit. `round` is the latest heartbeat round.
+   */
+  startOver(hint: number, round: number): void {
+    this.lostMatch = Math.max(this.lostMatch, this.match);
+    this.lostRound = round;
+    this.match = 0;
+    if (this.state === 'snapshot') return;
+    this.next = hint + 1;
+    this.#enter('probe');
   }
 
   /** A message with `count` entries of `bytes` bytes was sent. */

@@ -9,6 +9,7 @@ import {
 } from '../../gen/ringfs/v1/raft.ts';
 import { campaign, countOwnVote } from './election.ts';
 import { leaseValid } from './heartbeat.ts';
+import { lostEntries } from './lost-entries.ts';
 import {
   applyConfChange,
   confChangeRefusal,
@@ -229,7 +230,9 @@ export class RawNode implements RaftCore {
               state: p.state,
               recentActive: s.ticks - p.activeTick < s.config.electionTicks,
               learner: p.learner,
+              lostMatch: p.lostMatch,
             })),
+      lost: lostEntries(s),
     };
   }
 

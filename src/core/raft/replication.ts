@@ -146,7 +146,8 @@ export function handleAppendResponse(s: RaftState, message: RaftMessage, peer: P
     // Our entries with a higher term than the follower has at the hint conflict with its log. Skip
     // all of them in one step.
     const hint = s.log.lastWithTermAtMost(message.rejectHint, message.rejectHintTerm);
-    if (peer.reject(message.index, hint) && peer.state === 'replicate') peer.becomeProbe();
+    if (peer.refusesMatch(message.index)) peer.startOver(Math.min(hint, peer.match - 1), s.rounds.latest);
+    else if (peer.reject(message.index, hint) && peer.state === 'replicate') peer.becomeProbe();
     return;
   }
   const advanced = peer.acknowledge(message.index);
@@ -164,6 +165,9 @@ export function handleAppendResponse(s: RaftState, message: RaftMessage, peer: P
 
 export function handleHeartbeatResponse(s: RaftState, message: RaftMessage, peer: Progress): void {
   if (message.context > s.rounds.latest) return;
+  if (message.reject && message.context > peer.lostRound) {
+    peer.startOver(Math.min(message.rejectHint, s.log.lastIndex), s.rounds.latest);
+  }
   if (message.context > peer.ackedRound) {
     peer.ackedRound = message.context;
     clearTimeoutNow(s, peer, message.context);

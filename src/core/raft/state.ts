@@ -39,6 +39,11 @@ export class RaftState {
   contactElapsed: number;
   /** Follower: the latest heartbeat round seen in this term. */
   seenRound = 0;
+  /** This node votes only for logs that reach this entry; see lost-entries.ts. */
+  voteFloor = { index: 0, term: 0 };
+  /** The leader of `term` had an acknowledgement of entries that this log lacked. */
+  lost: { readonly acknowledged: number; readonly lastIndex: number; readonly term: number } | undefined =
+    undefined;
 
   /** Candidate: the leader has asked for this election. Then voters ignore their lease. */
   forced = false;

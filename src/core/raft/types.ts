@@ -103,6 +103,18 @@ export interface PeerProgress {
   readonly state: 'probe' | 'replicate' | 'snapshot';
   readonly recentActive: boolean;
   readonly learner: boolean;
+  /** The highest index that the peer had acknowledged and then lost. 0: it has lost nothing. */
+  readonly lostMatch: number;
+}
+
+/** This replica has lost entries, as when it starts from an older copy of its disk. */
+export interface LostEntries {
+  /** The last index that it had acknowledged. */
+  readonly acknowledged: number;
+  /** The end of its log when it found the loss. */
+  readonly lastIndex: number;
+  /** It has caught up since. */
+  readonly regained: boolean;
 }
 
 export interface RaftCoreStatus {
@@ -116,6 +128,7 @@ export interface RaftCoreStatus {
   readonly lastIndex: number;
   readonly confState: RaftConfState;
   readonly progress: readonly PeerProgress[];
+  readonly lost?: LostEntries | undefined;
 }
 
 export interface RaftCore {

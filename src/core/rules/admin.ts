@@ -19,7 +19,7 @@ const INSTANCE_ID_LENGTH_MAX = 256;
 const PATH_LENGTH_MAX = 4096;
 
 export const statusRequest = nothing;
-export const garbageRequest: Rule<GarbageRequest> = message({ dryRun: free });
+export const garbageRequest: Rule<GarbageRequest> = message({ dryRun: free, olderThanMs: free });
 
 export const changeMembersRequest: Rule<ChangeMembersRequest> = message({
   change: optional(

@@ -80,6 +80,15 @@ export class SimDisk {
     this.log.write((log) => ({ ...log, index, term, entries: log.entries.slice(index - log.index) }), false);
   }
 
+  /** Copies the disk. The result puts the copy back. */
+  image(): () => void {
+    const [log, state] = [this.log.value, this.state.value];
+    return () => {
+      this.log.write(() => log, true);
+      this.state.write(() => state, true);
+    };
+  }
+
   crash(random: Random): void {
     this.log.crash(random);
     this.state.crash(random);

@@ -4,6 +4,7 @@ import { runRaftSimulation } from './raft-simulation.ts';
 import { noCounts, type PlantedBug, type SimulationCounts } from './world.ts';
 
 const SEEDS = 300;
+const IMAGE_SEEDS = 60;
 const SEEDS_RUN_TWICE = 25;
 /**
  * A planted bug must be found within this many seeds. The given seed was the first that found it
@@ -17,6 +18,7 @@ const BUGS: readonly (readonly [PlantedBug, number])[] = [
   ['skip-fsync', 1],
   ['read-without-lease', 2],
   ['read-before-apply', 5],
+  ['no-vote-floor', 1],
 ];
 
 function add(total: SimulationCounts, counts: SimulationCounts): void {
@@ -36,6 +38,16 @@ describe('Raft simulation', () => {
     for (const [what, count] of Object.entries(total)) assert.ok(count >= SEEDS / 4, `${what}: ${count}`);
   });
 
+  it(`keeps its promises when nodes start from old images (${IMAGE_SEEDS} seeds)`, () => {
+    let losses = 0;
+    for (let seed = 1; seed <= IMAGE_SEEDS; seed++) {
+      const { violation, lossesFound } = runRaftSimulation(seed, { oldImages: true });
+      assert.equal(violation, undefined, `seed ${seed}: ${violation?.stack}`);
+      losses += lossesFound;
+    }
+    assert.ok(losses >= IMAGE_SEEDS / 4, `losses found: ${losses}`);
+  });
+
   it('repeats a run exactly for the same seed', () => {
     const hashes = new Set<string>();
     for (let seed = 1; seed <= SEEDS_RUN_TWICE; seed++) {
@@ -48,11 +60,12 @@ describe('Raft simulation', () => {
 
   for (const [bug, from] of BUGS) {
     it(`detects the planted mistake ${bug} of a driver`, (t) => {
+      const options = { bug, strikeOneIn: 150, oldImages: bug === 'no-vote-floor' };
       let seed = from;
-      let { violation } = runRaftSimulation(seed, { bug, strikeOneIn: 150 });
+      let { violation } = runRaftSimulation(seed, options);
       while (violation?.name !== 'SafetyViolation' && seed < from + BUG_SEEDS_MAX) {
         seed += 1;
-        violation = runRaftSimulation(seed, { bug, strikeOneIn: 150 }).violation;
+        violation = runRaftSimulation(seed, options).violation;
       }
       assert.equal(violation?.name, 'SafetyViolation', `no violation from seed ${from} to ${seed}`);
       t.diagnostic(`seed ${seed}: ${violation?.message}`);

@@ -10,6 +10,7 @@ import {
 import type { RaftConfState, RaftMessage } from '../../../src/gen/ringfs/v1/raft.ts';
 import { EventQueue } from './event-queue.ts';
 import { type NetworkWeather, SimNetwork } from './network.ts';
+import { OldImages } from './old-images.ts';
 import { Oracle } from './oracle.ts';
 import { SimNode } from './sim-node.ts';
 import {
@@ -27,6 +28,8 @@ export interface RaftSimulationResult {
   /** A hash of all events. Equal seeds and options give equal hashes. */
   readonly traceHash: string;
   readonly counts: SimulationCounts;
+  /** Nodes that were set back and found that they had lost entries. */
+  readonly lossesFound: number;
   /** The violated promise of Raft; undefined if there is none. */
   readonly violation: Error | undefined;
 }
@@ -45,7 +48,8 @@ const CALM: NetworkWeather = { loss: 0, duplication: 0, delayMax: 20, straggling
 export function runRaftSimulation(seed: number, options: RaftSimulationOptions = {}): RaftSimulationResult {
   const simulation = new Simulation(seed, options);
   const violation = simulation.run();
-  return { seed, traceHash: simulation.traceHash(), counts: simulation.counts, violation };
+  const { counts, images } = simulation;
+  return { seed, traceHash: simulation.traceHash(), counts, lossesFound: images.lossesFound, violation };
 }
 
 class Simulation implements World {
@@ -54,6 +58,7 @@ class Simulation implements World {
   readonly counts = noCounts();
   readonly bug: PlantedBug | undefined;
   readonly earlySend: boolean;
+  readonly images: OldImages;
   stepUnitsMax: number;
   readonly #queue = new EventQueue();
   readonly #network: SimNetwork;
@@ -63,6 +68,7 @@ class Simulation implements World {
   readonly #onTrace: ((line: string) => void) | undefined;
   readonly #faultEvery: number;
   readonly #membership: boolean;
+  readonly #oldImages: boolean;
   readonly #membershipEvery: number;
   #hash = 0x811c9dc5;
   #proposal = 0;
@@ -72,6 +78,8 @@ class Simulation implements World {
     this.random = seededRandom(seed);
     this.bug = options.bug;
     this.#onTrace = options.onTrace;
+    this.#oldImages = options.oldImages === true;
+    this.images = new OldImages(this, this.#nodes, (leader) => this.#isolate(leader));
     this.#strikeOneIn = options.strikeOneIn ?? STRIKE_ONE_IN_DEFAULT;
     this.#chaosTicks = options.chaosTicks ?? CHAOS_TICKS_DEFAULT;
     this.earlySend = this.random.below(2) === 0;
@@ -82,9 +90,10 @@ class Simulation implements World {
     const environment = {
       random: this.random,
       counts: this.counts,
-      encode: this.random.below(8) === 0,
+      // OldImages knows a message in transit by its object.
+      encode: this.random.below(8) === 0 && !this.#oldImages,
       after: (delay: number, action: () => void): void => this.after(delay, action),
-      deliver: (message: RaftMessage): void => this.#node(message.to)?.receive(message),
+      deliver: (message: RaftMessage): void => this.#deliver(message),
     };
     this.#network = new SimNetwork(environment, this.#drawWeather());
     this.#createNodes();
@@ -98,7 +107,12 @@ class Simulation implements World {
 
   send(message: RaftMessage): void {
     this.trace('send', message.from, message.to, message.type, message.term, message.index, message.commit);
+    if (this.images.onSend(message, this.#chaos)) return;
     this.#network.send(message);
+  }
+
+  #deliver(message: RaftMessage): void {
+    if (!this.images.isObsolete(message)) this.#node(message.to)?.receive(message);
   }
 
   sendSnapshot(snapshot: SimSnapshot, message: RaftMessage, done: (ok: boolean) => void): void {
@@ -121,6 +135,7 @@ class Simulation implements World {
   strikes(id: string): boolean {
     const node = this.#node(id);
     if (node === undefined || !this.#chaos || this.random.below(this.#strikeOneIn) > 0) return false;
+    if (this.images.isRecovering(node)) return false;
     this.#crash(node);
     return true;
   }
@@ -149,6 +164,7 @@ class Simulation implements World {
       this.#heal();
       const settled = this.#runUntil(HEAL_TICKS_MAX * TICK_UNITS, () => this.#isSettled());
       if (!settled) throw new Error('the cluster does not recover after the repairs');
+      if (this.bug === undefined) this.images.checkNoFalseAlarm();
       this.oracle.checkAcknowledged(Math.min(...this.#members().map((node) => node.applied)));
       return undefined;
     } catch (thrown) {
@@ -235,7 +251,7 @@ class Simulation implements World {
   #fault(): void {
     const { random } = this;
     const node = this.#pick(this.#nodes);
-    const kind = random.below(74);
+    const kind = random.below(this.#oldImages ? 130 : 74);
     if (kind < 16) this.#crash(this.#victim());
     else if (kind < 20) for (const each of this.#nodes) this.#crash(each);
     else if (kind < 34) this.#partition();
@@ -244,10 +260,12 @@ class Simulation implements World {
     else if (kind < 60) node.compact(random.below(20));
     else if (kind < 68) this.#transfer();
     else if (kind < 70) this.#leader()?.reportUnreachable(node.id);
-    else this.#network.weather = this.#drawWeather();
+    else if (kind < 74) this.#network.weather = this.#drawWeather();
+    else this.images.planSetBack(node);
   }
 
   #crash(node: SimNode): void {
+    if (this.images.isRecovering(node)) return;
     if (node.alive) this.counts.crashes += 1;
     node.crash();
     // Some restarts happen at once: within the leader's lease, or before its messages arrive.
@@ -280,6 +298,15 @@ class Simulation implements World {
     this.trace('partition', style, victim.id);
     if (this.random.below(2) === 0) {
       this.after(this.random.below(60 * TICK_UNITS), () => this.#network.heal());
+    }
+  }
+
+  /** Cuts off one node, and heals all other links. */
+  #isolate(victim: string): void {
+    this.#network.heal();
+    for (const { id } of this.#nodes) {
+      this.#network.cut(id, victim);
+      this.#network.cut(victim, id);
     }
   }
 

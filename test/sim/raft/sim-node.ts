@@ -2,14 +2,14 @@ import type { ServerId } from '../../../src/base/ids.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { mayPrecedePersistence } from '../../../src/core/raft/messages.ts';
 import { RawNode } from '../../../src/core/raft/raw-node.ts';
-import type { RaftRole, Ready } from '../../../src/core/raft/types.ts';
+import type { RaftCoreStatus, RaftRole, Ready } from '../../../src/core/raft/types.ts';
 import {
   EntryType,
   type RaftConfState,
   type RaftMessage,
   RaftMessageType,
 } from '../../../src/gen/ringfs/v1/raft.ts';
-import { SimDisk } from './disk.ts';
+import { SimDisk, type StoredLog } from './disk.ts';
 import { type SimSnapshot, TICK_UNITS, type World } from './world.ts';
 
 const ELECTION_TICKS = 10;
@@ -66,6 +66,18 @@ export class SimNode {
   }
   get term(): number {
     return this.#core?.status().term ?? 0;
+  }
+
+  get status(): RaftCoreStatus | undefined {
+    return this.#core?.status();
+  }
+  get stored(): StoredLog {
+    return this.#disk.log.value;
+  }
+
+  /** Copies the disk. The result puts the copy back, and must be called while the node is down. */
+  image(): () => void {
+    return this.#disk.image();
   }
 
   start(): void {

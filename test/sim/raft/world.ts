@@ -9,7 +9,8 @@ export type PlantedBug =
   | 'forget-vote'
   | 'skip-fsync'
   | 'read-without-lease'
-  | 'read-before-apply';
+  | 'read-before-apply'
+  | 'no-vote-floor';
 
 export interface RaftSimulationOptions {
   /** Ticks with faults before the repairs. Default 300. */
@@ -17,6 +18,8 @@ export interface RaftSimulationOptions {
   /** A node dies at one in this many writes, sends and applications. Default 1000. */
   readonly strikeOneIn?: number;
   readonly bug?: PlantedBug;
+  /** Nodes are set back to older images of their disks. */
+  readonly oldImages?: boolean;
   /** Called with every traced event, to debug a seed. */
   readonly onTrace?: (line: string) => void;
 }

@@ -47,6 +47,7 @@ const TURNS_MAX = 1_000;
 
 export class Transcript {
   readonly #members = new Map<string, Member>();
+  readonly #images = new Map<string, Disk>();
   #queue: RaftMessage[] = [];
   #out: string[] = [];
 
@@ -105,6 +106,16 @@ export class Transcript {
         confState: conf,
       },
     });
+  }
+
+  takeImage(id: string): void {
+    this.#images.set(id, { ...this.member(id).disk });
+  }
+
+  /** Restarts a node from the image of its disk. */
+  setBack(id: string): void {
+    Object.assign(this.member(id).disk, defined(this.#images.get(id), `an image of ${id}`));
+    this.restart(id);
   }
 
   /** Processes one Ready: persist, send, apply, advance. Returns false if there was none. */
@@ -268,6 +279,9 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   'read-index': (t, [id, context]) => t.member(id).node.readIndex(number(context)),
   compact: (t, [id = '', index]) => t.compact(id, number(index)),
   restart: (t, [id = '']) => t.restart(id),
+  /** image ID: copies the disk of a node, as a snapshot of its machine does. */
+  image: (t, [id = '']) => t.takeImage(id),
+  'set-back': (t, [id = '']) => t.setBack(id),
   status: (t, args) => {
     for (const id of t.ids(args)) t.say(showStatus(t.member(id).node));
   },
@@ -349,11 +363,16 @@ function showStatus(node: RawNode): string {
     lastIndex,
     confState: conf,
     progress,
+    lost,
   } = node.status();
   const peers = progress
     .filter((p) => p.id !== id)
-    .map((p) => ` ${p.id}:${p.state} match=${p.match} next=${p.next}`);
-  return `${id}: ${role} term=${term} leader=${leader ?? '-'} log=${firstIndex}..${lastIndex} commit=${commit} applied=${applied} members=${showConf(conf)}${peers.join(',')}`;
+    .map(
+      (p) =>
+        ` ${p.id}:${p.state} match=${p.match} next=${p.next}${p.lostMatch > 0 ? ` lost=${p.lostMatch}` : ''}`,
+    );
+  const loss = lost === undefined ? '' : ` ${lost.regained ? 'regained' : 'lost'}=${lost.acknowledged}`;
+  return `${id}: ${role} term=${term} leader=${leader ?? '-'} log=${firstIndex}..${lastIndex} commit=${commit} applied=${applied} members=${showConf(conf)}${loss}${peers.join(',')}`;
 }
 
 /**

@@ -90,6 +90,8 @@ export interface DumpRequest {
 /** Garbage as one server knows it. Unless `dry_run`, the server also collects some of it. */
 export interface GarbageRequest {
   dryRun: boolean;
+  /** Ends the grace period of the blocks that have been without references for this long. */
+  olderThanMs?: number | undefined;
 }
 
 export interface GarbageReply {
@@ -117,6 +119,8 @@ export interface GarbageOfCluster {
   /** Since the cluster was made; copies that are found later count again. */
   reclaimedBlocks: number;
   reclaimedBytes: number;
+  /** an operator has chosen grace_ms, so nothing shortens it */
+  graceChosen?: boolean | undefined;
 }
 
 export interface GarbageOfNode {
@@ -166,6 +170,31 @@ export interface ServerStatus {
     | undefined;
   /** on the leader: sums of all present sessions */
   clients?: ClientCounts | undefined;
+  choices?:
+    | ServerChoices
+    | undefined;
+  /** on the leader */
+  grace?: GraceStatus | undefined;
+}
+
+/** What the operator has asked of this server. An absent value was left to its default. */
+export interface ServerChoices {
+  gcGraceMs?: number | undefined;
+  replicas?:
+    | number
+    | undefined;
+  /** servers in --peers; 0 with --join */
+  peers: number;
+}
+
+/** The grace period of garbage collection. */
+export interface GraceStatus {
+  /** in force now */
+  graceMs: number;
+  /** by an operator */
+  chosen: boolean;
+  /** block nodes; they shorten a period that is not chosen */
+  nearlyFull: string[];
 }
 
 /** Totals of the tree, as this server has applied it. */
@@ -218,7 +247,21 @@ export interface RaftStatus {
   peers: RaftPeerProgress[];
   sessions: number;
   /** absent until the first comparison */
-  stateCheck?: StateCheckStatus | undefined;
+  stateCheck?:
+    | StateCheckStatus
+    | undefined;
+  /** found since the start of the process */
+  lostEntries?: LostEntriesStatus | undefined;
+}
+
+/** This server had lost entries, as when it starts from an older copy of its disk. */
+export interface LostEntriesStatus {
+  /** the last index that it had acknowledged */
+  acknowledged: number;
+  /** the end of its log when it found the loss */
+  lastIndex: number;
+  /** it has caught up since */
+  regained: boolean;
 }
 
 /** The last comparison of the replicas' states in which this server took part. */
@@ -239,6 +282,8 @@ export interface RaftPeerProgress {
   /** probe | replicate | snapshot */
   state: string;
   recentlyActive: boolean;
+  /** it has lacked a committed entry for at least this long */
+  lagMs?: number | undefined;
 }
 
 /** Returns the registry of block nodes, after the change if one is given. Only the leader answers. */
@@ -754,13 +799,16 @@ export const DumpRequest: MessageFns<DumpRequest> = {
 };
 
 function createBaseGarbageRequest(): GarbageRequest {
-  return { dryRun: false };
+  return { dryRun: false, olderThanMs: undefined };
 }
 
 export const GarbageRequest: MessageFns<GarbageRequest> = {
   encode(message: GarbageRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.dryRun !== false) {
       writer.uint32(8).bool(message.dryRun);
+    }
+    if (message.olderThanMs !== undefined) {
+      writer.uint32(16).uint64(message.olderThanMs);
     }
     return writer;
   },
@@ -784,6 +832,14 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
             }
 
             message.dryRun = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.olderThanMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -869,6 +925,7 @@ function createBaseGarbageOfCluster(): GarbageOfCluster {
     unreferencedBytes: 0,
     reclaimedBlocks: 0,
     reclaimedBytes: 0,
+    graceChosen: undefined,
   };
 }
 
@@ -906,6 +963,9 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
     }
     if (message.reclaimedBytes !== 0) {
       writer.uint32(88).uint64(message.reclaimedBytes);
+    }
+    if (message.graceChosen !== undefined) {
+      writer.uint32(160).bool(message.graceChosen);
     }
     return writer;
   },
@@ -1009,6 +1069,14 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
             }
 
             message.reclaimedBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 20: {
+            if (tag !== 160) {
+              break;
+            }
+
+            message.graceChosen = reader.bool();
             continue;
           }
         }
@@ -1157,6 +1225,8 @@ function createBaseServerStatus(): ServerStatus {
     requests: [],
     content: undefined,
     clients: undefined,
+    choices: undefined,
+    grace: undefined,
   };
 }
 
@@ -1218,6 +1288,12 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     if (message.clients !== undefined) {
       ClientCounts.encode(message.clients, writer.uint32(154).fork()).join();
+    }
+    if (message.choices !== undefined) {
+      ServerChoices.encode(message.choices, writer.uint32(242).fork()).join();
+    }
+    if (message.grace !== undefined) {
+      GraceStatus.encode(message.grace, writer.uint32(250).fork()).join();
     }
     return writer;
   },
@@ -1385,6 +1461,158 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.clients = ClientCounts.decode(reader, reader.uint32());
+            continue;
+          }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.choices = ServerChoices.decode(reader, reader.uint32());
+            continue;
+          }
+          case 31: {
+            if (tag !== 250) {
+              break;
+            }
+
+            message.grace = GraceStatus.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseServerChoices(): ServerChoices {
+  return { gcGraceMs: undefined, replicas: undefined, peers: 0 };
+}
+
+export const ServerChoices: MessageFns<ServerChoices> = {
+  encode(message: ServerChoices, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.gcGraceMs !== undefined) {
+      writer.uint32(8).uint64(message.gcGraceMs);
+    }
+    if (message.replicas !== undefined) {
+      writer.uint32(16).uint32(message.replicas);
+    }
+    if (message.peers !== 0) {
+      writer.uint32(24).uint32(message.peers);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ServerChoices {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseServerChoices();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.gcGraceMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.replicas = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.peers = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGraceStatus(): GraceStatus {
+  return { graceMs: 0, chosen: false, nearlyFull: [] };
+}
+
+export const GraceStatus: MessageFns<GraceStatus> = {
+  encode(message: GraceStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.graceMs !== 0) {
+      writer.uint32(8).uint64(message.graceMs);
+    }
+    if (message.chosen !== false) {
+      writer.uint32(16).bool(message.chosen);
+    }
+    for (const v of message.nearlyFull) {
+      writer.uint32(26).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GraceStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGraceStatus();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.graceMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.chosen = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.nearlyFull.push(reader.string());
             continue;
           }
         }
@@ -1697,6 +1925,7 @@ function createBaseRaftStatus(): RaftStatus {
     peers: [],
     sessions: 0,
     stateCheck: undefined,
+    lostEntries: undefined,
   };
 }
 
@@ -1737,6 +1966,9 @@ export const RaftStatus: MessageFns<RaftStatus> = {
     }
     if (message.stateCheck !== undefined) {
       StateCheckStatus.encode(message.stateCheck, writer.uint32(98).fork()).join();
+    }
+    if (message.lostEntries !== undefined) {
+      LostEntriesStatus.encode(message.lostEntries, writer.uint32(242).fork()).join();
     }
     return writer;
   },
@@ -1850,6 +2082,82 @@ export const RaftStatus: MessageFns<RaftStatus> = {
             message.stateCheck = StateCheckStatus.decode(reader, reader.uint32());
             continue;
           }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.lostEntries = LostEntriesStatus.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLostEntriesStatus(): LostEntriesStatus {
+  return { acknowledged: 0, lastIndex: 0, regained: false };
+}
+
+export const LostEntriesStatus: MessageFns<LostEntriesStatus> = {
+  encode(message: LostEntriesStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.acknowledged !== 0) {
+      writer.uint32(8).uint64(message.acknowledged);
+    }
+    if (message.lastIndex !== 0) {
+      writer.uint32(16).uint64(message.lastIndex);
+    }
+    if (message.regained !== false) {
+      writer.uint32(24).bool(message.regained);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LostEntriesStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLostEntriesStatus();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.acknowledged = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.lastIndex = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.regained = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1943,7 +2251,7 @@ export const StateCheckStatus: MessageFns<StateCheckStatus> = {
 };
 
 function createBaseRaftPeerProgress(): RaftPeerProgress {
-  return { id: "", matchIndex: 0, state: "", recentlyActive: false };
+  return { id: "", matchIndex: 0, state: "", recentlyActive: false, lagMs: undefined };
 }
 
 export const RaftPeerProgress: MessageFns<RaftPeerProgress> = {
@@ -1959,6 +2267,9 @@ export const RaftPeerProgress: MessageFns<RaftPeerProgress> = {
     }
     if (message.recentlyActive !== false) {
       writer.uint32(32).bool(message.recentlyActive);
+    }
+    if (message.lagMs !== undefined) {
+      writer.uint32(80).uint64(message.lagMs);
     }
     return writer;
   },
@@ -2006,6 +2317,14 @@ export const RaftPeerProgress: MessageFns<RaftPeerProgress> = {
             }
 
             message.recentlyActive = reader.bool();
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.lagMs = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -442,7 +442,11 @@ export interface RepairProgress {
     | number
     | undefined;
   /** such copies that the last walk found and kept */
-  excessReplicas?: number | undefined;
+  excessReplicas?:
+    | number
+    | undefined;
+  /** Copies of this node's blocks may be missing, and no walk has made them yet. */
+  unsettled?: boolean | undefined;
 }
 
 export interface ScrubStatus {
@@ -3355,6 +3359,7 @@ function createBaseRepairProgress(): RepairProgress {
     droppedBlocks: undefined,
     droppedBytes: undefined,
     excessReplicas: undefined,
+    unsettled: undefined,
   };
 }
 
@@ -3386,6 +3391,9 @@ export const RepairProgress: MessageFns<RepairProgress> = {
     }
     if (message.excessReplicas !== undefined) {
       writer.uint32(72).uint64(message.excessReplicas);
+    }
+    if (message.unsettled !== undefined) {
+      writer.uint32(80).bool(message.unsettled);
     }
     return writer;
   },
@@ -3473,6 +3481,14 @@ export const RepairProgress: MessageFns<RepairProgress> = {
             }
 
             message.excessReplicas = longToNumber(reader.uint64());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.unsettled = reader.bool();
             continue;
           }
         }

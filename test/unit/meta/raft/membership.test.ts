@@ -27,6 +27,7 @@ const peer = (id: string, change: Partial<PeerProgress> = {}): PeerProgress => (
   next: 1001,
   state: 'replicate',
   recentActive: true,
+  lostMatch: 0,
   learner: false,
   ...change,
 });
