@@ -85,7 +85,10 @@ export const ORPHAN_CHUNKS_PER_REAP_MAX = 128;
 export const ORPHAN_REAPS_IN_FLIGHT_MAX = 2;
 
 // Garbage collection ------------------------------------------------------------------------------
-/** The grace while a block node has less than GC_NEARLY_FULL_PART of its capacity left. */
+/**
+ * The grace while a block node has less than GC_NEARLY_FULL_PART of its capacity left, unless an
+ * operator has chosen one. It suffices for reads that are under way.
+ */
 export const GC_GRACE_FULL_MS = 10_000;
 export const GC_NEARLY_FULL_PART = 0.1;
 /**

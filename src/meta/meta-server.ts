@@ -6,6 +6,7 @@ import type {
   ClientsReply,
   ClientsRequest,
   GarbageOfCluster,
+  GraceStatus,
 } from '../gen/ringfs/v1/admin.ts';
 import type { ClientCounts, MetaReply, MetaRequest } from '../gen/ringfs/v1/meta.ts';
 import type { ClusterRow } from '../gen/ringfs/v1/rows.ts';
@@ -174,6 +175,11 @@ export class MetaServer {
     if (garbage === undefined) return undefined;
     if (collect) await garbage.pass();
     return garbage.summary();
+  }
+
+  /** The grace period in force. Undefined: this server does not lead. */
+  async grace(): Promise<GraceStatus | undefined> {
+    return await this.#leadership?.garbage?.grace();
   }
 
   /**

@@ -1,4 +1,5 @@
 import { toBinary } from '../../base/bytes.ts';
+import { GC_PACE_MS_MAX } from '../../base/limits.ts';
 import {
   type Condemned,
   listCondemned,
@@ -6,7 +7,7 @@ import {
   readReclaim,
   unknownBlocks,
 } from '../../core/namespace/read-reclaim.ts';
-import type { GarbageOfCluster } from '../../gen/ringfs/v1/admin.ts';
+import type { GarbageOfCluster, GraceStatus } from '../../gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import type { BlockCopy } from '../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
@@ -24,6 +25,7 @@ import {
 } from '../limits.ts';
 import { proposeCommand } from '../propose.ts';
 import { isTransient, NotLeaderError, type Replica } from '../replica.ts';
+import type { Retention } from '../retention.ts';
 import { IndexHistory } from './index-history.ts';
 
 /**
@@ -43,12 +45,15 @@ export interface GarbageCollectorComponents {
   readonly logger: Logger;
   readonly nodes: () => Promise<readonly BlockNodeState[]>;
   readonly deleteCopies: DeleteCopies;
-  /** Called in each round, with the log index of a grace period ago. */
+  /** Called in each round, with the log index up to which sparse packs may be rewritten. */
   readonly onRound?: (due: number) => void;
 }
 
 export interface GarbageCollectorOptions {
+  /** The grace period unless an operator has chosen one. */
   readonly graceMs: number;
+  /** Absent: no period is chosen, and each leader begins the grace period anew. */
+  readonly retention?: Pick<Retention, 'history' | 'chosenMs' | 'known' | 'releasedIndex'>;
 }
 
 /** Blocks that one command has marked. */
@@ -74,7 +79,7 @@ interface Batch {
  */
 export class GarbageCollector {
   readonly #c: GarbageCollectorComponents;
-  readonly #graceMs: number;
+  readonly #options: GarbageCollectorOptions;
   readonly #history: IndexHistory;
   readonly #batches = new Map<number, Batch>();
   readonly #abort = new AbortController();
@@ -87,8 +92,28 @@ export class GarbageCollector {
 
   constructor(components: GarbageCollectorComponents, options: GarbageCollectorOptions) {
     this.#c = components;
-    this.#graceMs = options.graceMs;
-    this.#history = new IndexHistory(options.graceMs * GC_UNREFERENCED_GRACES);
+    this.#options = options;
+    this.#history = options.retention?.history ?? new IndexHistory();
+  }
+
+  get #graceMs(): number {
+    return this.#options.retention?.chosenMs ?? this.#options.graceMs;
+  }
+
+  /** The grace period in force. A nearly full node shortens only a period that is not chosen. */
+  async grace(): Promise<GraceStatus> {
+    const nearlyFull = (await this.#c.nodes()).flatMap(({ info, alive }) => {
+      if (!alive || info === undefined) return [];
+      const left = info.availableBytes ?? info.capacityBytes - info.usedBytes;
+      return left < GC_NEARLY_FULL_PART * info.capacityBytes ? [info.id] : [];
+    });
+    const chosen = this.#options.retention?.chosenMs !== undefined;
+    const shortened = !chosen && nearlyFull.length > 0;
+    return {
+      graceMs: shortened ? Math.min(this.#graceMs, GC_GRACE_FULL_MS) : this.#graceMs,
+      chosen,
+      nearlyFull,
+    };
   }
 
   start(): void {
@@ -108,11 +133,11 @@ export class GarbageCollector {
 
   /**
    * Condemns the copies that have no row, if their upload is GC_UNREFERENCED_GRACES grace periods
-   * ago. Returns the number of blocks. Throws what propose throws.
+   * ago, each of at most GC_PACE_MS_MAX. Returns the number of blocks. Throws what propose throws.
    */
   async reconcile(copies: readonly BlockCopy[]): Promise<number> {
     const { replica, timers } = this.#c;
-    const age = this.#graceMs * GC_UNREFERENCED_GRACES;
+    const age = Math.min(this.#graceMs, GC_PACE_MS_MAX) * GC_UNREFERENCED_GRACES;
     const old = this.#history.before(timers.nowMs() - age);
     if (old === undefined) return 0;
     const due = copies.filter((copy) => copy.uploadedAt <= old);
@@ -138,7 +163,8 @@ export class GarbageCollector {
   /** Counts condemned blocks by their state. It reads all condemned rows. */
   async summary(): Promise<GarbageOfCluster> {
     const { state } = this.#c.replica;
-    const due = this.#dueIndex(await this.#currentGraceMs());
+    const { graceMs, chosen } = await this.grace();
+    const due = this.#dueIndex(graceMs);
     const sums = { grace: [0, 0], due: [0, 0], deleting: [0, 0] } satisfies Record<string, [number, number]>;
     for (let after: Condemned | undefined; ; ) {
       const page = await listCondemned(state, after, 8 * GC_BATCH_BLOCKS);
@@ -153,7 +179,8 @@ export class GarbageCollector {
     }
     const { droppedBlocks, droppedBytes } = await readReclaim(state);
     return {
-      graceMs: this.#graceMs,
+      graceMs,
+      graceChosen: chosen,
       inGraceBlocks: sums.grace[0],
       inGraceBytes: sums.grace[1],
       dueBlocks: sums.due[0],
@@ -194,8 +221,10 @@ export class GarbageCollector {
     const { signal } = this.#abort;
     signal.throwIfAborted();
     this.#history.note(timers.nowMs(), replica.appliedIndex());
-    const due = this.#dueIndex(await this.#currentGraceMs());
-    this.#c.onRound?.(due);
+    const { graceMs } = await this.grace();
+    const due = this.#dueIndex(graceMs);
+    // A pack that is rewritten gets the whole grace period afterwards.
+    this.#c.onRound?.(this.#dueIndex(Math.min(graceMs, GC_PACE_MS_MAX)));
     try {
       await this.#takeBatches(due);
     } catch (error) {
@@ -209,17 +238,9 @@ export class GarbageCollector {
 
   /** The grace period is over for blocks that were condemned up to this index. -1: for none. */
   #dueIndex(graceMs: number): number {
-    return this.#history.before(this.#c.timers.nowMs() - graceMs) ?? -1;
-  }
-
-  async #currentGraceMs(): Promise<number> {
-    const nodes = await this.#c.nodes();
-    const full = nodes.some(({ info, alive }) => {
-      if (!alive || info === undefined) return false;
-      const left = info.availableBytes ?? info.capacityBytes - info.usedBytes;
-      return left < GC_NEARLY_FULL_PART * info.capacityBytes;
-    });
-    return full ? Math.min(this.#graceMs, GC_GRACE_FULL_MS) : this.#graceMs;
+    const { known = true, releasedIndex = -1 } = this.#options.retention ?? {};
+    const due = known ? this.#history.before(this.#c.timers.nowMs() - graceMs) : undefined;
+    return Math.max(due ?? -1, releasedIndex);
   }
 
   /** Marks blocks that are due, and adds marked ones, until there are GC_BATCHES_MAX batches. */
