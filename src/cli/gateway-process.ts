@@ -3,10 +3,12 @@ import { Gateway } from '../gateway/gateway.ts';
 import { gatewayMetrics } from '../gateway/gateway-metrics.ts';
 import { S3Service } from '../gateway/s3/s3-service.ts';
 import type { ClientState } from '../gen/ringfs/v1/admin.ts';
-import { HttpServer } from '../io/http/http-server.ts';
+import { type Certificate, HttpServer } from '../io/http/http-server.ts';
 import { AuditLog } from '../io/log/audit-log.ts';
 import { systemRandom } from '../io/os/system-random.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
+import { SocketOwners } from '../io/tcp/socket-owners.ts';
+import { UserGate } from '../io/tcp/user-gate.ts';
 import { KeyError } from '../io/tls/key-error.ts';
 import type { KeyRing } from '../io/tls/key-ring.ts';
 import { NoServersError, TreeClient } from '../library/tree-client.ts';
@@ -41,6 +43,15 @@ export interface S3Options {
   readonly keysFile: string | undefined;
 }
 
+export type Door = 'http' | 's3' | 'redis';
+
+/** The setting that gives a door a login. */
+const LOGINS: Readonly<Record<Door, string>> = {
+  http: '--http-login',
+  s3: '--http-login',
+  redis: '--redis-password-file',
+};
+
 export interface GatewayProcessOptions {
   readonly id: string;
   readonly version: string;
@@ -50,6 +61,11 @@ export interface GatewayProcessOptions {
   readonly listen: string | undefined;
   /** Of HTTPS. Undefined: HTTP without encryption. */
   readonly certificate?: CertificateFiles | undefined;
+  /** Whether these doors have TLS too, with `certificate`. */
+  readonly tls: { readonly s3: boolean; readonly redis: boolean };
+  /** The doors that serve only root, the user of this process, and `localUids`. */
+  readonly guarded: readonly Door[];
+  readonly localUids: readonly number[];
   /** Prove the tokens of clients. Undefined: HTTP has no login. */
   readonly tokenKeys?: KeyRing | undefined;
   readonly s3: S3Options | undefined;
@@ -73,6 +89,7 @@ export class GatewayProcess implements MetricsSource {
   readonly #logger: Logger;
   readonly #timers = new SystemTimers();
   readonly #audit: AuditLog;
+  readonly #owners = new SocketOwners();
   readonly #gateway: Gateway;
   readonly #tokens: ClientTokens | undefined;
   readonly #history: ClusterHistory;
@@ -119,15 +136,33 @@ export class GatewayProcess implements MetricsSource {
     );
     this.#certificate = options.certificate && new HttpCertificate(options.certificate);
     const certificate = this.#certificate?.current;
-    this.#http = new HttpServer({ logger, timers: this.#timers }, this.#gateway, certificate);
-    this.#certificate?.watch(this.#timers, logger, (next) => this.#http.setCertificate(next));
+    this.#http = new HttpServer(
+      { logger, timers: this.#timers, gate: this.#gateOf('http') },
+      this.#gateway,
+      certificate,
+    );
+    this.#certificate?.watch(this.#timers, logger, (next) => this.#setCertificate(next));
     const { redis, version } = options;
     if (redis !== undefined) {
       this.#redis = new RedisDoor(
-        { logger, timers: this.#timers },
+        { logger, timers: this.#timers, gate: this.#gateOf('redis') },
         { ...redis, owner: { uid, gid }, version },
+        options.tls.redis ? certificate : undefined,
       );
     }
+  }
+
+  #gateOf(door: Door): UserGate | undefined {
+    const { guarded, localUids: uids } = this.#options;
+    if (!guarded.includes(door)) return undefined;
+    return new UserGate({ owners: this.#owners, audit: this.#audit }, { uids, door, login: LOGINS[door] });
+  }
+
+  #setCertificate(certificate: Certificate): void {
+    const { tls } = this.#options;
+    this.#http.setCertificate(certificate);
+    if (tls.s3) this.#s3?.setCertificate(certificate);
+    if (tls.redis) this.#redis?.setCertificate(certificate);
   }
 
   /**
@@ -160,7 +195,8 @@ export class GatewayProcess implements MetricsSource {
     const keys = this.#tokens === undefined ? inFile : new S3ClientKeys(this.#tokens, inFile);
     const components = { logger, timers, random: systemRandom, keys };
     this.#objects = new S3Service(components, this.#gateway.context, root);
-    return new HttpServer({ logger, timers }, this.#objects);
+    const certificate = this.#options.tls.s3 ? this.#certificate?.current : undefined;
+    return new HttpServer({ logger, timers, gate: this.#gateOf('s3') }, this.#objects, certificate);
   }
 
   async #connect(): Promise<void> {

@@ -3,7 +3,7 @@ import { createSecureContext } from 'node:tls';
 import type { Certificate } from '../io/http/http-server.ts';
 import type { TimerHandle, Timers } from '../ports/clock.ts';
 import type { Logger } from '../ports/logger.ts';
-import { CliError } from './cli-error.ts';
+import { CliError, usageError } from './cli-error.ts';
 import { HTTP_CERTIFICATE_CHECK_MS } from './limits.ts';
 
 export interface CertificateFiles {
@@ -12,7 +12,18 @@ export interface CertificateFiles {
   readonly key: string;
 }
 
-/** The certificate of HTTPS, from files that another program may replace. */
+/** Undefined: no TLS. Throws CliError. */
+export function certificateFilesOf(flags: {
+  readonly httpCert?: string | undefined;
+  readonly httpKey?: string | undefined;
+}): CertificateFiles | undefined {
+  const { httpCert: cert, httpKey: key } = flags;
+  if (cert !== undefined && key !== undefined) return { cert, key };
+  if (cert === undefined && key === undefined) return undefined;
+  throw usageError('HTTPS needs a certificate and its private key', 'give both --http-cert and --http-key');
+}
+
+/** The certificate of HTTPS and of the other doors with TLS, from files that another program may replace. */
 export class HttpCertificate {
   readonly #files: CertificateFiles;
   #current: Certificate;

@@ -1,12 +1,25 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import {
+  createServer,
+  type IncomingMessage,
+  type RequestListener,
+  type Server,
+  type ServerResponse,
+} from 'node:http';
+import { createServer as createHttpsServer } from 'node:https';
 import type { McpServer } from '@modelcontextprotocol/sdk/server/mcp.js';
 import { StreamableHTTPServerTransport } from '@modelcontextprotocol/sdk/server/streamableHttp.js';
 import type { Transport } from '@modelcontextprotocol/sdk/shared/transport.js';
 import { isLoopback } from '../base/address.ts';
 import { splitAddress } from '../io/http/split-address.ts';
+import { AuditLog } from '../io/log/audit-log.ts';
+import { SocketOwners } from '../io/tcp/socket-owners.ts';
+import { UserGate } from '../io/tcp/user-gate.ts';
+import type { Timers } from '../ports/clock.ts';
 import type { Logger } from '../ports/logger.ts';
 import { CliError, usageError } from './cli-error.ts';
+import { type CertificateFiles, HttpCertificate } from './http-certificate.ts';
 import { listenReason } from './listen-reasons.ts';
+import type { LocalUsers } from './local-users.ts';
 import { sameSecret } from './same-secret.ts';
 
 const PATH = '/mcp';
@@ -20,16 +33,31 @@ interface Refusal {
   readonly reason: string;
 }
 
+interface McpListenerComponents {
+  readonly logger: Logger;
+  readonly timers: Timers;
+  readonly newServer: () => McpServer;
+}
+
+export interface McpListenerOptions {
+  readonly address: string;
+  readonly token: string | undefined;
+  /** Who is served without a token. */
+  readonly localUsers: LocalUsers;
+  /** Undefined: no TLS. */
+  readonly certificate: CertificateFiles | undefined;
+}
+
 /**
  * Serves MCP over streamable HTTP at /mcp. Each request stands alone, so clients leave nothing
- * behind. Without a token, only programs of this machine are served: browsers are kept out, because
- * a foreign web page could ask them to send requests. Throws CliError.
+ * behind. Without a token, only programs of some users of this machine are served. Browsers are kept
+ * out, because a foreign web page could ask them to send requests. Throws CliError.
  */
 export async function listenForMcp(
-  { logger, newServer }: { readonly logger: Logger; readonly newServer: () => McpServer },
-  address: string,
-  token: string | undefined,
+  components: McpListenerComponents,
+  { address, token, localUsers, certificate }: McpListenerOptions,
 ): Promise<Server> {
+  const { logger, newServer } = components;
   const { host, port } = splitAddress(address);
   if (token === undefined && !isLoopback(host)) {
     throw usageError(
@@ -37,13 +65,22 @@ export async function listenForMcp(
       'listen on 127.0.0.1, or name a file with a token: --token-file FILE',
     );
   }
-  const server = createServer((request, response) => {
-    serve(newServer, request, response, token).catch((error: unknown) => {
+  const audit = new AuditLog(components);
+  const gate =
+    token === undefined && localUsers !== 'all'
+      ? new UserGate(
+          { owners: new SocketOwners(), audit },
+          { uids: localUsers, door: 'mcp', login: '--token-file' },
+        )
+      : undefined;
+  const server = serverFor(components, certificate, (request, response) => {
+    serve(newServer, request, response, { token, gate }).catch((error: unknown) => {
       logger.warn({ err: error }, 'an MCP request failed');
       if (response.headersSent) response.destroy();
       else refuse(response, { status: 500, reason: 'the request failed; see the log of ringfs mcp' });
     });
   });
+  server.once('close', () => audit.close());
   server.maxConnections = CONNECTIONS_MAX;
   server.requestTimeout = REQUEST_TIMEOUT_MS;
   await new Promise<void>((resolve, reject) => {
@@ -55,13 +92,30 @@ export async function listenForMcp(
   return server;
 }
 
+/** Throws CliError. */
+function serverFor(
+  { logger, timers }: McpListenerComponents,
+  files: CertificateFiles | undefined,
+  onRequest: RequestListener,
+): Server {
+  if (files === undefined) return createServer(onRequest);
+  const certificate = new HttpCertificate(files);
+  const server = createHttpsServer(
+    { ...certificate.current, handshakeTimeout: REQUEST_TIMEOUT_MS },
+    onRequest,
+  );
+  server.once('listening', () => certificate.watch(timers, logger, (next) => server.setSecureContext(next)));
+  return server.once('close', () => certificate.close());
+}
+
 async function serve(
   newServer: () => McpServer,
   request: IncomingMessage,
   response: ServerResponse,
-  token: string | undefined,
+  { token, gate }: { readonly token: string | undefined; readonly gate: UserGate | undefined },
 ): Promise<void> {
-  const refusal = refusalOf(request, token);
+  const reason = await gate?.refusalOf(request.socket);
+  const refusal = reason === undefined ? refusalOf(request, token) : { status: 403, reason };
   if (refusal !== undefined) {
     refuse(response, refusal);
     return;

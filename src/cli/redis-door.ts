@@ -1,7 +1,9 @@
 import { readFileSync, statSync } from 'node:fs';
 import type { Tree } from '../files/tree.ts';
+import type { Certificate } from '../io/http/http-server.ts';
 import { systemRandom } from '../io/os/system-random.ts';
 import { TcpServer } from '../io/tcp/tcp-server.ts';
+import type { UserGate } from '../io/tcp/user-gate.ts';
 import type { BlockService } from '../ports/block-service.ts';
 import type { Timers } from '../ports/clock.ts';
 import type { Logger } from '../ports/logger.ts';
@@ -28,11 +30,18 @@ export interface RedisDoorOptions {
   readonly staleMsMax: number;
 }
 
+interface RedisDoorComponents {
+  readonly logger: Logger;
+  readonly timers: Timers;
+  /** Undefined: every user may connect. */
+  readonly gate: UserGate | undefined;
+}
+
 const LOADING = new TextEncoder().encode('-LOADING the gateway is looking for its cluster\r\n');
 
 /** The key-value store of a gateway, with the adapters of this machine. */
 export class RedisDoor {
-  readonly #c: { readonly logger: Logger; readonly timers: Timers };
+  readonly #c: RedisDoorComponents;
   readonly #options: RedisDoorOptions & { readonly owner: Owner; readonly version: string };
   readonly #server: TcpServer;
   #authenticator: Authenticator = NO_AUTHENTICATION;
@@ -40,13 +49,19 @@ export class RedisDoor {
   #sweep: Sweep | undefined;
 
   constructor(
-    components: { readonly logger: Logger; readonly timers: Timers },
+    components: RedisDoorComponents,
     options: RedisDoorOptions & { readonly owner: Owner; readonly version: string },
+    certificate: Certificate | undefined,
   ) {
     this.#c = components;
     this.#options = options;
     const handler = (connection: ByteConnection): Promise<void> => this.#accept(connection);
-    this.#server = new TcpServer(components, handler, { connectionsMax: REDIS_CONNECTIONS_MAX });
+    this.#server = new TcpServer(components, handler, { connectionsMax: REDIS_CONNECTIONS_MAX, certificate });
+  }
+
+  /** For new connections of a door that was made with a certificate. */
+  setCertificate(certificate: Certificate): void {
+    this.#server.setCertificate(certificate);
   }
 
   /** Throws CliError. */
@@ -93,6 +108,9 @@ export class RedisDoor {
   }
 
   async #accept(connection: ByteConnection): Promise<void> {
+    // Redis refuses with this word in its protected mode.
+    if (connection.refusal !== undefined)
+      return await connection.write([Buffer.from(`-DENIED ${connection.refusal}\r\n`)]);
     if (this.#service === undefined) return await connection.write([LOADING]);
     await this.#service.serve(connection);
   }

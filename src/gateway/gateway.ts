@@ -140,7 +140,7 @@ export class Gateway implements HttpService {
       route('/v1/uploads/', ['DELETE'], deleteUpload),
       route('/v1/cluster', ['GET', 'HEAD'], () => this.#cluster()),
       route('/v1/activity', ['GET', 'HEAD'], (_context, request) => this.#activity(request)),
-      { path: '/healthz', methods: ['GET', 'HEAD'], handle: () => this.#health() },
+      { path: '/healthz', methods: ['GET', 'HEAD'], forEverybody: true, handle: () => this.#health() },
     ];
   }
 

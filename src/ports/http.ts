@@ -48,6 +48,8 @@ export interface HttpRoute {
    * every path.
    */
   readonly path: string;
+  /** Also for users of the machine whom the server refuses otherwise. */
+  readonly forEverybody?: boolean;
   handle(request: HttpRequest): Promise<HttpReply>;
 }
 

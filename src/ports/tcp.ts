@@ -2,6 +2,8 @@
 export interface ByteConnection {
   /** host:port of the client, for the log. */
   readonly peer: string;
+  /** Present if the user who has connected may not use the port. The text is for that user. */
+  readonly refusal?: string | undefined;
   /** Ends when the client has closed its side. No more is read while the handler works. */
   readonly input: AsyncIterable<Uint8Array>;
   /**

@@ -2,13 +2,13 @@ import { isLoopback } from '../../base/address.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
 import type { KeyRing } from '../../io/tls/key-ring.ts';
 import { usageError } from '../cli-error.ts';
-import type { GatewayProcessOptions, S3Options } from '../gateway-process.ts';
-import type { CertificateFiles } from '../http-certificate.ts';
+import type { Door, GatewayProcessOptions, S3Options } from '../gateway-process.ts';
+import { certificateFilesOf } from '../http-certificate.ts';
 import type { RedisDoorOptions } from '../redis-door.ts';
 import type { ServerOptions } from '../server/server-options.ts';
 import type { ServerValues } from './server-settings.ts';
 
-/** Only this machine can connect. So a login is not needed. */
+/** Only this machine can connect, and the kernel tells which user does. So a login is not needed. */
 const HTTP_LISTEN_DEFAULT = '127.0.0.1:8080';
 const HTTP_CACHE_BYTES_DEFAULT = 256 * 2 ** 20;
 
@@ -16,6 +16,7 @@ const REDIS_ROOT_DEFAULT = '/.redis';
 
 const ONLY_GATEWAY = [
   'servers',
+  'localUsers',
   'httpListen',
   'httpLogin',
   'httpCert',
@@ -27,8 +28,10 @@ const ONLY_GATEWAY = [
   's3Listen',
   's3Root',
   's3Keys',
+  's3Tls',
   'redisListen',
   'redisPasswordFile',
+  'redisTls',
   'redisRoot',
   'redisMaxmemory',
   'redisMaxStaleness',
@@ -74,7 +77,9 @@ export function gatewayOptionsOf(
     version,
     addresses: addressesOf(values, server),
     listen: listen === 'none' ? undefined : listen,
-    certificate: certificateOf(values),
+    certificate: certificateFilesOf(values),
+    tls: tlsOf(values),
+    ...guardsOf(values, listen),
     tokenKeys: values.httpLogin === true ? keys : undefined,
     s3,
     redis,
@@ -88,10 +93,42 @@ export function gatewayOptionsOf(
 }
 
 /** Throws CliError. */
-function certificateOf({ httpCert: cert, httpKey: key }: ServerValues): CertificateFiles | undefined {
-  if (cert !== undefined && key !== undefined) return { cert, key };
-  if (cert === undefined && key === undefined) return undefined;
-  throw usageError('HTTPS needs a certificate and its private key', 'give both --http-cert and --http-key');
+function tlsOf(values: ServerValues): GatewayProcessOptions['tls'] {
+  const tls = { s3: values.s3Tls === true, redis: values.redisTls === true };
+  for (const door of ['s3', 'redis'] as const) {
+    if (!tls[door]) continue;
+    if (values[`${door}Listen`] === undefined) {
+      throw usageError(`--${door}-listen is missing`, `name the address, or leave --${door}-tls out`);
+    }
+    if (values.httpCert === undefined) {
+      throw usageError(`--${door}-tls needs a certificate`, 'name its files with --http-cert and --http-key');
+    }
+  }
+  return tls;
+}
+
+/**
+ * A door on loopback without a login serves only some users. --insecure opens it to all, unless
+ * --local-users names some. Throws CliError.
+ */
+function guardsOf(values: ServerValues, http: string): Pick<GatewayProcessOptions, 'guarded' | 'localUids'> {
+  const { httpLogin = false, insecure = false, localUsers = insecure ? 'all' : [] } = values;
+  if (localUsers === 'all') return { guarded: [], localUids: [] };
+  const withoutLogin: readonly (readonly [Door, string | undefined])[] = [
+    ['http', httpLogin || http === 'none' ? undefined : http],
+    ['s3', httpLogin || values.s3Keys !== undefined ? undefined : values.s3Listen],
+    ['redis', values.redisPasswordFile === undefined ? values.redisListen : undefined],
+  ];
+  const guarded = withoutLogin.flatMap(([door, listen]) =>
+    listen !== undefined && isLoopback(listen) ? [door] : [],
+  );
+  if (values.localUsers !== undefined && http !== 'none' && !httpLogin && !guarded.includes('http')) {
+    throw usageError(
+      `--local-users cannot guard ${http}, which other machines reach`,
+      'listen on 127.0.0.1, or add --http-login',
+    );
+  }
+  return { guarded, localUids: localUsers };
 }
 
 /** Throws CliError. */

@@ -9,13 +9,15 @@ import { createLogger } from '../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { connect, NoServersError, type RingFs } from '../../library/index.ts';
 import { mcpServer } from '../../mcp/mcp-server.ts';
-import { CliError } from '../cli-error.ts';
+import { CliError, usageError } from '../cli-error.ts';
 import { DEFAULT_DATA } from '../cluster-choice.ts';
 import { clusterReport } from '../cluster-report.ts';
 import { findServers } from '../find-servers.ts';
+import { certificateFilesOf } from '../http-certificate.ts';
 import { keyFileInUse } from '../keys.ts';
 import { StartedCluster } from '../local-cluster.ts';
-import { listenForMcp } from '../mcp-listener.ts';
+import type { LocalUsers } from '../local-users.ts';
+import { listenForMcp, type McpListenerOptions } from '../mcp-listener.ts';
 
 /** The token of HTTP clients. It is no flag, because every user can see the flags of a process. */
 const TOKEN_VARIABLE = 'RINGFS_MCP_TOKEN';
@@ -27,6 +29,9 @@ export interface McpFlags {
   readonly scenarios?: boolean;
   readonly listen?: string;
   readonly tokenFile?: string;
+  readonly localUsers?: LocalUsers;
+  readonly httpCert?: string;
+  readonly httpKey?: string;
 }
 
 /**
@@ -39,7 +44,7 @@ export async function runMcp(
   { version, stopSignal }: { readonly version: string; readonly stopSignal: () => Promise<string> },
 ): Promise<void> {
   const targets = findServers({ servers: addresses, data: flags.data });
-  const token = tokenOf(flags.tokenFile);
+  const http = listenerOptionsOf(flags);
   const local =
     flags.scenarios === true
       ? new StartedCluster(path.resolve(flags.data ?? DEFAULT_DATA), new SystemTimers())
@@ -50,11 +55,20 @@ export async function runMcp(
   const newServer = (): McpServer =>
     mcpServer({ files, cluster, local }, { version, readOnly: flags.readOnly === true });
   try {
-    if (flags.listen === undefined) await serveStdio(newServer(), stopSignal());
-    else await serveHttp(newServer, flags.listen, token, stopSignal());
+    if (http === undefined) await serveStdio(newServer(), stopSignal());
+    else await serveHttp(newServer, http, stopSignal());
   } finally {
     local?.close();
   }
+}
+
+/** Undefined: standard input and output. Throws CliError. */
+function listenerOptionsOf(flags: McpFlags): McpListenerOptions | undefined {
+  const { listen: address, localUsers } = flags;
+  const [token, certificate] = [tokenOf(flags.tokenFile), certificateFilesOf(flags)];
+  if (address !== undefined) return { address, token, localUsers: localUsers ?? [], certificate };
+  if ((certificate ?? localUsers) === undefined) return undefined;
+  throw usageError('--listen is missing', 'name an address, or leave the options of HTTP out');
 }
 
 async function connected(servers: readonly string[]): Promise<RingFs> {
@@ -84,13 +98,12 @@ async function serveStdio(server: McpServer, stopped: Promise<string>): Promise<
 
 async function serveHttp(
   newServer: () => McpServer,
-  address: string,
-  token: string | undefined,
+  options: McpListenerOptions,
   stopped: Promise<string>,
 ): Promise<void> {
   const logger = createLogger({ level: 'info', format: 'auto' });
-  const http = await listenForMcp({ logger, newServer }, address, token);
-  process.stdout.write(`ready: MCP at http://${address}/mcp\n`);
+  const http = await listenForMcp({ logger, timers: new SystemTimers(), newServer }, options);
+  process.stdout.write(`ready: MCP at ${options.certificate ? 'https' : 'http'}://${options.address}/mcp\n`);
   await stopped;
   http.close();
   http.closeAllConnections();

@@ -8,6 +8,7 @@ import {
   VIRTUAL_NODES_MAX,
 } from '../../base/limits.ts';
 import { SCRUB_BYTES_PER_SECOND_MIN } from '../limits.ts';
+import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../local-users.ts';
 import { KEY_VARIABLE, setting, type Values, withDefault } from '../settings.ts';
 import {
   integer,
@@ -95,7 +96,7 @@ export const SERVER_SETTINGS = {
   ),
   insecure: setting(
     '--insecure [yes|no]',
-    'serve other machines without a key, or HTTP without a login: everybody who reaches the port may then do everything',
+    'serve other machines without a key, or HTTP without a login: everybody who reaches the port may then do everything; implies --local-users all',
     parseSwitch,
   ),
   replicas: withDefault(
@@ -147,6 +148,7 @@ export const SERVER_SETTINGS = {
     'gateway: meta servers of its cluster (default: those of --peers or --join)',
     parseAddresses,
   ),
+  localUsers: setting(LOCAL_USERS_FLAG, `gateway: ${LOCAL_USERS_HELP}`, parseLocalUsers),
   httpListen: setting(
     '--http-listen <host:port>',
     'gateway: address of HTTP, or none (default: 127.0.0.1:8080)',
@@ -177,6 +179,11 @@ export const SERVER_SETTINGS = {
     'gateway: file with the password for Redis clients; required to listen for other machines',
     text,
   ),
+  redisTls: setting(
+    '--redis-tls [yes|no]',
+    'gateway: TLS for Redis clients, with the certificate of --http-cert (default: no)',
+    parseSwitch,
+  ),
   redisRoot: setting(
     '--redis-root <path>',
     'gateway: directory of the tree that has the keys (default: /.redis)',
@@ -200,8 +207,13 @@ export const SERVER_SETTINGS = {
   ),
   s3Keys: setting(
     '--s3-keys <file>',
-    'gateway: access keys of S3; without them, S3 serves only this machine, and everything',
+    'gateway: access keys of S3; without them, S3 serves only this machine: see --local-users',
     text,
+  ),
+  s3Tls: setting(
+    '--s3-tls [yes|no]',
+    'gateway: HTTPS for S3, with the certificate of --http-cert (default: no)',
+    parseSwitch,
   ),
   metricsListen: setting(
     '--metrics-listen <host:port>',

@@ -10,7 +10,7 @@ import { FAILPOINT_VARIABLE, parseFailpoint } from '../server/failpoint.ts';
 import { StartStoppedError } from '../server/first-start.ts';
 import { isMember, isUnused, storedIdentity } from '../server/identity.ts';
 import { clusterToJoin } from '../server/join.ts';
-import { serverKeys } from '../server/server-keys.ts';
+import { serverKeys, warnOfContentKey } from '../server/server-keys.ts';
 import type { ServerOptions } from '../server/server-options.ts';
 import { ServerProcess } from '../server/server-process.ts';
 import type { StatusCalls } from '../server-statuses.ts';
@@ -121,6 +121,7 @@ export async function runServer(
   });
   const auditLogger = auditLoggerOf(values, id);
   keys?.watch(new SystemTimers(), logger);
+  if (keys !== undefined && gatewayOptions === undefined) warnOfContentKey(keys, logger);
   const metrics = await listenForMetrics(values.metricsListen, logger);
   try {
     const server = options && (await startServer(options, { logger, auditLogger }, stopSignal));
@@ -240,8 +241,12 @@ function tellReady(
       ...(gateway?.listen === undefined
         ? []
         : [`serves ${gateway.certificate ? 'https' : 'http'}://${gateway.listen}`]),
-      ...(gateway?.s3 === undefined ? [] : [`serves S3 at http://${gateway.s3.listen}`]),
-      ...(gateway?.redis === undefined ? [] : [`serves redis://${gateway.redis.listen}`]),
+      ...(gateway?.s3 === undefined
+        ? []
+        : [`serves S3 at ${gateway.tls.s3 ? 'https' : 'http'}://${gateway.s3.listen}`]),
+      ...(gateway?.redis === undefined
+        ? []
+        : [`serves ${gateway.tls.redis ? 'rediss' : 'redis'}://${gateway.redis.listen}`]),
     ];
     process.stdout.write(`ready: server ${id} (${roles.join(', ')}) ${does.join(' and ')}\n`);
   }

@@ -2,6 +2,7 @@ import path from 'node:path';
 import { REPLICAS_DEFAULT } from '../../base/limits.ts';
 import type { LogLevel } from '../../io/log/pino-logger.ts';
 import { CliError, usageError } from '../cli-error.ts';
+import type { LocalUsers } from '../local-users.ts';
 import { type ClusterFile, readCluster, writeCluster } from '../run-state.ts';
 import type { DriverChoice } from '../values.ts';
 import { hasContentKey } from './key.ts';
@@ -22,6 +23,9 @@ export interface UpFlags {
   readonly encrypt?: boolean;
   readonly redisPort?: number;
   readonly s3Port?: number;
+  readonly localUsers?: LocalUsers;
+  readonly httpLogin?: boolean;
+  readonly redisPasswordFile?: string;
   readonly detach?: boolean;
   readonly json?: boolean;
   readonly logLevel: LogLevel;
@@ -45,6 +49,8 @@ export interface UpOptions {
   readonly http: string | undefined;
   readonly s3: string | undefined;
   readonly redis: string | undefined;
+  /** Flags of the gateway that say whom it serves. */
+  readonly access: readonly string[];
   /**
    * Metrics addresses of the servers, the mount and the gateway, in this order. Empty: no metrics.
    */
@@ -88,8 +94,32 @@ export function upOptions(flags: UpFlags, newClusterId: () => string): UpOptions
     http: flags.httpPort === undefined ? undefined : `${HOST}:${flags.httpPort}`,
     s3: flags.s3Port === undefined ? undefined : `${HOST}:${flags.s3Port}`,
     redis: flags.redisPort === undefined ? undefined : `${HOST}:${flags.redisPort}`,
+    access: accessFlags(flags),
     metrics: metricsAddresses(flags, cluster.servers.length),
   };
+}
+
+/** Throws CliError. */
+function accessFlags(flags: UpFlags): readonly string[] {
+  const {
+    httpLogin = false,
+    insecure = false,
+    redisPasswordFile,
+    localUsers = insecure ? 'all' : undefined,
+  } = flags;
+  if (httpLogin && insecure)
+    throw usageError('--http-login needs keys', 'leave out --insecure or --http-login');
+  if (httpLogin && (flags.httpPort ?? flags.s3Port) === undefined) {
+    throw usageError('--http-login is for HTTP and S3', 'add --http-port or --s3-port');
+  }
+  if (redisPasswordFile !== undefined && flags.redisPort === undefined) {
+    throw usageError('--redis-password-file is for the key-value store', 'add --redis-port');
+  }
+  return [
+    ...(localUsers === undefined ? [] : ['--local-users', String(localUsers)]),
+    ...(httpLogin ? ['--http-login=yes'] : []),
+    ...(redisPasswordFile === undefined ? [] : ['--redis-password-file', path.resolve(redisPasswordFile)]),
+  ];
 }
 
 function newCluster(flags: UpFlags, clusterId: string): ClusterFile {

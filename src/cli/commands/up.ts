@@ -233,7 +233,7 @@ function gatewaySpec(options: UpOptions): ChildSpec {
   });
   return {
     name: 'gateway',
-    args: ['server', ...flags],
+    args: ['server', ...flags, ...options.access],
     logFile: path.join(data, 'logs', 'gateway.log'),
     readyTimeoutMs: MOUNT_READY_TIMEOUT_MS,
   };

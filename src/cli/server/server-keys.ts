@@ -4,6 +4,7 @@ import type { KeyRing } from '../../io/tls/key-ring.ts';
 import { setProcessKeys } from '../../io/tls/process-keys.ts';
 import type { Audit } from '../../ports/audit.ts';
 import type { Clock } from '../../ports/clock.ts';
+import type { Logger } from '../../ports/logger.ts';
 import type { TransportKeys } from '../../ports/transport-keys.ts';
 import { usageError } from '../cli-error.ts';
 import type { ServerValues } from '../commands/server-settings.ts';
@@ -35,6 +36,23 @@ export function noteKeys(keys: TransportKeys, audit: Audit): void {
   };
   note();
   keys.onChange(note);
+}
+
+/** For a server without a gateway. Warns now, and whenever the content key comes back. */
+export function warnOfContentKey(keys: Pick<TransportKeys, 'contentKey' | 'onChange'>, logger: Logger): void {
+  let had = false;
+  const check = (): void => {
+    const has = keys.contentKey !== undefined;
+    if (has && !had) {
+      logger.warn(
+        {},
+        'the key file has the content key, so this server can read all files; it needs that key only for the first start of the cluster: see ringfs key for-servers',
+      );
+    }
+    had = has;
+  };
+  check();
+  keys.onChange(check);
 }
 
 /**

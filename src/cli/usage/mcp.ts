@@ -1,11 +1,12 @@
 import type { Command } from 'commander';
 import type { McpFlags } from '../commands/mcp.ts';
+import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../local-users.ts';
 import { parseAddress, parseAddresses } from '../values.ts';
 import { commands, ofCluster, SERVERS_HELP, stopSignal } from './common.ts';
 
 const MCP_HELP = `
 The server speaks over standard input and output, or with --listen over HTTP at /mcp.
-Beyond this machine, HTTP needs a token, from --token-file or RINGFS_MCP_TOKEN.
+Other users and other machines need a token, from --token-file or RINGFS_MCP_TOKEN.
 
 Example for the configuration of a client:
   "ringfs": { "command": "ringfs", "args": ["mcp", "10.0.0.1:7400", "--root", "/projects"] }`;
@@ -18,6 +19,9 @@ export function addMcp(root: Command, version: string): void {
     .option('--read-only', 'offer no tool that changes files')
     .option('--listen <host:port>', 'serve HTTP instead of standard input and output', parseAddress)
     .option('--token-file <file>', 'file with the token that HTTP clients must send')
+    .option(LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers)
+    .option('--http-cert <file>', 'certificate of HTTPS, as PEM (default: HTTP)')
+    .option('--http-key <file>', 'private key of that certificate, as PEM')
     .option('--scenarios', 'offer tools that break servers, to learn from it; only for ringfs up')
     .addHelpText('after', MCP_HELP)
     .action(async (addresses: readonly string[] | undefined, flags: McpFlags) =>

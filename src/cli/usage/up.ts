@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { parseMode } from '../commands/up-mode.ts';
 import type { UpFlags } from '../commands/up-options.ts';
 import { detach } from '../detach.ts';
+import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../local-users.ts';
 import { integer, parseDriver, parseLogLevel, parsePort, REPLICAS_MAX } from '../values.ts';
 import { commands, data, json, lazily, mountOptions, stopSignal } from './common.ts';
 
@@ -53,6 +54,12 @@ export function addUp(root: Command): void {
       'port of 127.0.0.1 for S3: directories of the tree as buckets (default: no S3)',
       parsePort,
     )
+    .option(LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers)
+    .option(
+      '--http-login',
+      'demand a token at the web page, HTTP and S3, from every user: see ringfs client add --token',
+    )
+    .option('--redis-password-file <file>', 'file with a password that every client of Redis must give')
     .option('--detach', 'return when the cluster is ready; stop it with: ringfs down; log: DATA/logs/up.log')
     .option('--json', 'print the ready line as: ready {json}')
     .option('--log-level <level>', 'trace, debug, info, warn, error, fatal or silent', parseLogLevel, 'info')

@@ -17,6 +17,7 @@ import {
   GATEWAY_LINGER_BYTES_MAX,
   GATEWAY_LINGER_MS,
 } from '../limits.ts';
+import type { UserGate } from '../tcp/user-gate.ts';
 import { splitAddress } from './split-address.ts';
 
 export interface HttpStats {
@@ -34,6 +35,13 @@ export interface Certificate {
   readonly key: string;
 }
 
+interface HttpServerComponents {
+  readonly logger: Logger;
+  readonly timers: Timers;
+  /** Undefined: every connection is served. */
+  readonly gate?: UserGate | undefined;
+}
+
 /** The client closed the connection before it had the reply. nginx uses this number too. */
 const CLIENT_GONE = '499';
 
@@ -42,6 +50,7 @@ export class HttpServer {
   readonly #service: HttpService;
   readonly #logger: Logger;
   readonly #timers: Timers;
+  readonly #gate: UserGate | undefined;
   readonly #app: FastifyInstance;
   readonly #stats = new RequestStats();
   #receivedBytes = 0;
@@ -50,13 +59,14 @@ export class HttpServer {
   #closing: Promise<void> | undefined;
 
   constructor(
-    { logger, timers }: { readonly logger: Logger; readonly timers: Timers },
+    { logger, timers, gate }: HttpServerComponents,
     service: HttpService,
     certificate?: Certificate,
   ) {
     this.#service = service;
     this.#logger = logger;
     this.#timers = timers;
+    this.#gate = gate;
     const limits = { maxHeaderSize: GATEWAY_HEADER_BYTES_MAX, headersTimeout: GATEWAY_HEADERS_TIMEOUT_MS };
     const options = {
       exposeHeadRoutes: false,
@@ -129,12 +139,13 @@ export class HttpServer {
     limit.cancel();
   }
 
-  #add({ path, methods, handle }: HttpRoute): void {
+  #add(route: HttpRoute): void {
+    const { path, methods } = route;
     this.#app.route({
       method: [...methods],
       url: path.endsWith('/') && path !== '/' ? `${path}*` : path,
       handler: async (request, reply) => {
-        this.#send(reply, await this.#answer(request, reply, handle));
+        this.#send(reply, await this.#answer(request, reply, route));
         return reply;
       },
     });
@@ -143,12 +154,16 @@ export class HttpServer {
   async #answer(
     request: FastifyRequest,
     reply: FastifyReply,
-    handle: HttpRoute['handle'],
+    { handle, forEverybody = false }: HttpRoute,
   ): Promise<HttpReply> {
     const gone = new AbortController();
     reply.raw.once('close', () => gone.abort());
     try {
       const asked = this.#requestOf(request, gone.signal);
+      if (this.#gate !== undefined && !forEverybody) {
+        const refusal = await this.#gate.refusalOf(request.raw.socket);
+        if (refusal !== undefined) throw new FsError('EACCES', refusal);
+      }
       this.#service.admit(asked);
       return await handle(asked);
     } catch (thrown) {

@@ -9,6 +9,11 @@ import { withHttpPort } from '../../../src/cli/commands/up-http-port.ts';
 import { upOptions } from '../../../src/cli/commands/up-options.ts';
 import { refusedLine, serverValues, upFlags } from '../../support/cli/command-line.ts';
 
+const DOORS = ['--s3-listen=127.0.0.1:9000', '--redis-listen=localhost:6379'];
+
+const aloneWith = (...args: string[]): ReturnType<typeof gatewayOptionsOf> =>
+  gatewayOptionsOf(serverValues(['--id=g1', '--roles=gateway', '--servers=h1:1', ...args]), '1', undefined);
+
 describe('the settings of a gateway', () => {
   let dir = '';
   before(() => {
@@ -59,6 +64,48 @@ describe('the settings of a gateway', () => {
     assert.throws(() => gateway('--http-cert=c'), /HTTPS needs a certificate/);
     assert.deepEqual(gateway('--http-cert=c', '--http-key=k')?.certificate, { cert: 'c', key: 'k' });
     assert.equal(gateway()?.tokenKeys, undefined);
+  });
+
+  it('each door on loopback without a login is guarded, unless a flag opens it', () => {
+    const guarded = (...args: string[]): unknown => aloneWith(...DOORS, ...args)?.guarded;
+    assert.deepEqual(guarded(), ['http', 's3', 'redis']);
+    assert.deepEqual(guarded('--s3-keys=k'), ['http', 'redis']);
+    assert.deepEqual(guarded('--redis-password-file=p', '--http-listen=none'), ['s3']);
+    assert.deepEqual(guarded('--local-users=all'), []);
+    assert.deepEqual(guarded('--insecure', '--http-listen=0.0.0.0:80'), []);
+    assert.deepEqual(guarded('--insecure', '--local-users=7'), ['http', 's3', 'redis']);
+    assert.throws(() => guarded('--insecure', '--local-users=7', '--http-listen=0.0.0.0:80'), /cannot guard/);
+    assert.deepEqual(aloneWith('--local-users=7,root')?.localUids, [7, 0]);
+    for (const wrong of ['', '7,', 'no such user', '--help']) {
+      assert.throws(() => aloneWith(`--local-users=${wrong}`), refusedLine(/There is no user/));
+    }
+  });
+
+  it('S3 and Redis have TLS only if their own switch says so', () => {
+    const files = ['--http-cert=c', '--http-key=k'];
+    assert.deepEqual(aloneWith(...DOORS, ...files)?.tls, { s3: false, redis: false });
+    assert.deepEqual(aloneWith(...DOORS, ...files, '--redis-tls')?.tls, { s3: false, redis: true });
+    assert.throws(() => aloneWith(...DOORS, '--s3-tls'), /--s3-tls needs a certificate/);
+    assert.throws(() => aloneWith(...files, '--redis-tls'), /--redis-listen is missing/);
+  });
+
+  it('ringfs up tells its gateway whom to serve', () => {
+    const access = (...args: string[]): unknown =>
+      upOptions(upFlags('--data', dir, ...args), () => 'c').access;
+    assert.deepEqual(access('--http-port=8080'), []);
+    assert.deepEqual(access('--http-port=8080', '--insecure'), ['--local-users', 'all']);
+    assert.deepEqual(access('--s3-port=9000', '--local-users=7,8', '--http-login'), [
+      '--local-users',
+      '7,8',
+      '--http-login=yes',
+    ]);
+    assert.deepEqual(access('--redis-port=6379', '--redis-password-file=/p'), [
+      '--redis-password-file',
+      '/p',
+    ]);
+    assert.throws(() => access('--http-port=8080', '--insecure', '--http-login'), /needs keys/);
+    assert.throws(() => access('--redis-port=6379', '--http-login'), /is for HTTP and S3/);
+    assert.throws(() => access('--redis-password-file=/p'), /is for the key-value store/);
   });
 
   it('S3: it needs keys, unless only this machine reaches it', () => {

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,18 +9,10 @@ import { HttpCertificate } from '../../../src/cli/http-certificate.ts';
 import { HTTP_CERTIFICATE_CHECK_MS } from '../../../src/cli/limits.ts';
 import { type Certificate, HttpServer } from '../../../src/io/http/http-server.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
-import { issueCertificate } from '../../../src/io/tls/certificate.ts';
 import type { HttpService } from '../../../src/ports/http.ts';
 import { SteppedTimers } from '../../support/clock/stepped-timers.ts';
+import { certificateFor } from '../../support/net/test-certificate.ts';
 import { RecordingLogger } from '../../support/output/recording-logger.ts';
-
-function certificateFor(subject: string): Certificate {
-  const { privateKey, publicKey } = generateKeyPairSync('ed25519');
-  const [notBefore, notAfter] = [new Date('2020-01-01'), new Date('2099-01-01')];
-  const content = { subject, publicKey, notBefore, notAfter, uri: 'test:' };
-  const key = privateKey.export({ format: 'pem', type: 'pkcs8' }).toString();
-  return { cert: issueCertificate({ name: subject, key: privateKey }, content), key };
-}
 
 const service: HttpService = {
   routes: [],

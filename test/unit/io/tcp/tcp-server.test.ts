@@ -1,0 +1,32 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect as connectPlain } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { it } from 'node:test';
+import { connect } from 'node:tls';
+import { SystemTimers } from '../../../../src/io/os/system-timers.ts';
+import { TcpServer } from '../../../../src/io/tcp/tcp-server.ts';
+import type { ByteConnection } from '../../../../src/ports/tcp.ts';
+import { certificateFor } from '../../../support/net/test-certificate.ts';
+import { RecordingLogger } from '../../../support/output/recording-logger.ts';
+
+it('a server with TLS takes a new certificate, serves no plain client, and ends unfinished handshakes', async () => {
+  const [first, second] = [certificateFor('first'), certificateFor('second')];
+  let served = 0;
+  const echo = async ({ input, write }: ByteConnection): Promise<void> => {
+    served++;
+    for await (const data of input) await write([data]);
+  };
+  const components = { logger: new RecordingLogger(), timers: new SystemTimers() };
+  const server = new TcpServer(components, echo, { connectionsMax: 10, certificate: first });
+  const port = await server.listen('127.0.0.1:0');
+  const ask = (servername: string, ca: string): Promise<string> =>
+    text(connect({ host: '127.0.0.1', port, servername, ca }).end('hello'));
+  const silent = connectPlain(port, '127.0.0.1').resume();
+  assert.equal(await ask('first', first.cert), 'hello');
+  server.setCertificate(second);
+  assert.equal(await ask('second', second.cert), 'hello');
+  await once(connectPlain(port, '127.0.0.1').end('PING\r\n').resume(), 'close');
+  assert.equal(served, 2);
+  await Promise.all([server.close(), once(silent, 'close')]);
+});
