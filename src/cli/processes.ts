@@ -4,14 +4,29 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { processState } from '../io/os/process-state.ts';
 
+/** The entry points of all releases. A later release must be able to stop an earlier one. */
+const ENTRY_POINT = /(^|\/)dist\/(src\/)?cli\/main\.js$/;
+
 /**
- * True if node runs the entry point of ringfs. `commandLine` is the content of /proc/PID/cmdline.
+ * The arguments of ringfs, if node runs its entry point. `commandLine` is the content of
+ * /proc/PID/cmdline.
  */
-export function isRingfsCommand(commandLine: string): boolean {
-  const [program = '', ...args] = commandLine.split('\0');
-  const isNode = /^node(js)?$/.test(path.basename(program)) || program === process.execPath;
-  const script = args.find((arg) => !arg.startsWith('-')) ?? '';
-  return isNode && /(^|\/)dist\/cli\/main\.js$/.test(script);
+export function ringfsArguments(commandLine: string): readonly string[] | undefined {
+  const [program = '', ...args] = commandLine.replace(/\0$/, '').split('\0');
+  const isNode = /^node(js)?[-.\d]*$/.test(path.basename(program)) || program === process.execPath;
+  const script = args.findIndex((arg) => !arg.startsWith('-'));
+  return isNode && ENTRY_POINT.test(args[script] ?? '') ? args.slice(script + 1) : undefined;
+}
+
+export const isRingfsCommand = (commandLine: string): boolean => ringfsArguments(commandLine) !== undefined;
+
+/** False if the process belongs to another user. */
+export function maySignal(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== 'EPERM';
+  }
 }
 
 /**

@@ -18,6 +18,7 @@ describe('the command line of a ringfs process', () => {
       ['node', '/opt/ringfs/dist/cli/main.js', 'up'],
       ['/usr/bin/node', '--max-old-space-size=512', '/home/u/ring fs/dist/cli/main.js', 'server'],
       [process.execPath, 'dist/cli/main.js'],
+      ['/usr/bin/node-20', '--always-sparkplug', '/opt/ringfs/dist/src/cli/main.js', 'up'],
     ]) {
       assert.ok(isRingfsCommand(line(...args)), args.join(' '));
     }
