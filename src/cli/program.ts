@@ -11,6 +11,7 @@ import { addFiles } from './usage/files.ts';
 import { addClient, addKey } from './usage/key.ts';
 import { addMcp } from './usage/mcp.ts';
 import { addMeta } from './usage/meta.ts';
+import { addMigrate } from './usage/migrate.ts';
 import { addMount } from './usage/mount.ts';
 import { addServer } from './usage/server.ts';
 import { addSync } from './usage/sync.ts';
@@ -47,6 +48,7 @@ export function program(): Command {
   addCluster(root);
   addNode(root);
   addMeta(root);
+  addMigrate(root);
   addKey(root);
   addClient(root);
   addMcp(root, version);

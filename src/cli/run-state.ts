@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { ReadableVersions } from '../base/format-version.ts';
 import { processState } from '../io/os/process-state.ts';
 import { CliError } from './cli-error.ts';
+import { clusterRefusal, migrationRefusal } from './migrate/refusals.ts';
 import { isRingfsProcess } from './processes.ts';
 import { refuseVersion } from './versions.ts';
 
@@ -106,7 +107,12 @@ export function serversIn(
   hint: string,
 ): readonly { readonly id: string; readonly address: string }[] {
   const dir = path.resolve(data);
-  const servers = readRun(dir)?.servers ?? readCluster(dir)?.servers;
+  const run = readRun(dir);
+  const servers = run?.servers ?? readCluster(dir)?.servers;
+  // Servers of the old release can be asked while they run.
+  const runs = run !== undefined && runningProcesses(run).length > 0;
+  const unmigrated = runs ? undefined : (clusterRefusal(dir, servers ?? []) ?? migrationRefusal(dir));
+  if (unmigrated !== undefined) throw unmigrated;
   if (servers === undefined) throw new CliError(`there is no cluster in ${dir}`, hint);
   return servers;
 }

@@ -6,11 +6,16 @@ import type { SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
 import { syncDirectory } from '../../io/os/sync-directory.ts';
 import { decodeDump } from '../../meta/maintenance/dump-format.ts';
 import { CliError } from '../cli-error.ts';
+import { refusingOldDump } from '../migrate/refusals.ts';
 
 const READ_BYTES = 1 << 20;
 
+/** As readDumpParts(). Reading throws CliError if the dump needs a migration. */
+export const readDumpFile = (file: string): AsyncIterableIterator<SnapshotPart> =>
+  refusingOldDump(file, readDumpParts(file));
+
 /** `-` is standard input. Reading throws MaintenanceError if the dump is damaged or incomplete. */
-export function readDumpFile(file: string): AsyncIterableIterator<SnapshotPart> {
+export function readDumpParts(file: string): AsyncIterableIterator<SnapshotPart> {
   if (file === '-') return decodeDump(process.stdin);
   if (!existsSync(file)) {
     throw new CliError(`there is no ${file}`, 'name a file that ringfs meta dump has written');

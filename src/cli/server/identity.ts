@@ -17,6 +17,7 @@ import type { ReadableVersions } from '../../base/format-version.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { CliError } from '../cli-error.ts';
+import { IDENTITY_FILE, migrationRefusal } from '../migrate/refusals.ts';
 import { refuseVersion } from '../versions.ts';
 
 /**
@@ -24,9 +25,9 @@ import { refuseVersion } from '../versions.ts';
  * data.
  */
 
+/** The next format is 3: RingFS 0.1.0 has used 2 for what came before this one. */
 const FORMAT = 1;
 const VERSIONS: ReadableVersions = { oldest: FORMAT, newest: FORMAT };
-const FILE = 'ringfs.json';
 const INSTANCE_BYTES = 16;
 const PRIVATE_MODE = 0o700;
 /** Folders of the roles. */
@@ -58,7 +59,7 @@ const schema = z.strictObject({
 
 /** The owner of `dir`; undefined if it is unclaimed. Throws CliError. */
 export function storedIdentity(dir: string): StoredIdentity | undefined {
-  const file = path.join(dir, FILE);
+  const file = path.join(dir, IDENTITY_FILE);
   return existsSync(file) ? read(file) : undefined;
 }
 
@@ -80,7 +81,7 @@ const holds = (dir: string, name: string): boolean => existsSync(path.join(dir, 
 
 /** Claims an empty directory, or checks that it belongs to this server. Throws CliError. */
 export function claimDataDirectory(dir: string, { clusterId, serverId }: Identity): StoredIdentity {
-  const file = path.join(dir, FILE);
+  const file = path.join(dir, IDENTITY_FILE);
   makePrivate(dir);
   if (!existsSync(file)) {
     if (CONTENTS.some((name) => holds(dir, name))) {
@@ -121,7 +122,7 @@ function makePrivate(dir: string): void {
 /** Starts a new instance, which no cluster knows. The directory must not have metadata. */
 export function createInstance(dir: string, { clusterId, serverId }: Identity): StoredIdentity {
   const claimed = { clusterId, serverId, instanceId: newInstanceId(), initialMembers: undefined };
-  store(dir, claimed);
+  storeIdentity(dir, claimed);
   return claimed;
 }
 
@@ -132,15 +133,18 @@ export function recordInitialMembers(
   initialMembers: InitialMembers,
 ): StoredIdentity {
   const recorded = { ...claimed, initialMembers };
-  store(dir, recorded);
+  storeIdentity(dir, recorded);
   return recorded;
 }
 
-const newInstanceId = (): string => toHex(systemRandom.bytes(INSTANCE_BYTES));
+export const newInstanceId = (): string => toHex(systemRandom.bytes(INSTANCE_BYTES));
 
 /** Durable when it returns, so that data never lies in an unclaimed directory. */
-function store(dir: string, { clusterId, serverId, instanceId, initialMembers }: StoredIdentity): void {
-  const file = path.join(dir, FILE);
+export function storeIdentity(
+  dir: string,
+  { clusterId, serverId, instanceId, initialMembers }: StoredIdentity,
+): void {
+  const file = path.join(dir, IDENTITY_FILE);
   const content = {
     format: FORMAT,
     clusterId,
@@ -160,12 +164,14 @@ function store(dir: string, { clusterId, serverId, instanceId, initialMembers }:
 }
 
 /** Without a checksum, a damaged instance id would look like another instance. */
-function checksumOf(content: object): string {
+export function checksumOf(content: object): string {
   const text = new TextEncoder().encode(JSON.stringify(content));
   return crc32(text).toString(16).padStart(8, '0');
 }
 
 function read(file: string): StoredIdentity {
+  const unmigrated = migrationRefusal(path.dirname(file));
+  if (unmigrated !== undefined) throw unmigrated;
   let text: string;
   try {
     text = readFileSync(file, 'utf8');

@@ -230,8 +230,10 @@ describe('the identity of a data directory', () => {
     for (const [text, pattern] of [
       ['', /ringfs\.json is damaged/],
       ['{}', /ringfs\.json is damaged/],
-      ['{"format":1,"clusterId":"c1","serverId":"s1"}', /ringfs\.json is damaged/],
-      ['{"format":2,"clusterId":"c1","serverId":"s1"}', /version 2[\s\S]*newer/],
+      ['{"format":1,"clusterId":"c1","serverId":"s1","instanceId":"00"}', /ringfs\.json is damaged/],
+      ['{"format":1,"clusterId":"c1","serverId":"s1"}', /bfeb8cb[\s\S]*ringfs migrate --data/],
+      ['{"format":2,"clusterId":"c1","serverId":"s1"}', /bfeb8cb[\s\S]*ringfs migrate --data/],
+      ['{"format":3,"clusterId":"c1","serverId":"s1"}', /version 3[\s\S]*newer/],
     ] as const) {
       writeFileSync(file, text);
       assert.throws(() => claimDataDirectory(dir, identity), cliError(pattern), text);

@@ -1,0 +1,66 @@
+import { decodeCommand } from '../../core/namespace/apply.ts';
+import { LEVEL, rowsVersionOf } from '../../core/namespace/level.ts';
+import { RowView } from '../../core/namespace/row-view.ts';
+import { ATTR, CHUNK } from '../../core/namespace/rows.ts';
+import type { RowCodec } from '../../core/namespace/types.ts';
+import { changedConfState, decodeConfChange } from '../../core/raft/conf-change.ts';
+import type { Attr, Command } from '../../gen/ringfs/v1/namespace.ts';
+import { EntryType, type RaftConfState, type RaftEntry } from '../../gen/ringfs/v1/raft.ts';
+import { ROW_CACHE_BYTES_MAX } from '../../meta/limits.ts';
+import { applyLoading, carriesCommand } from '../../meta/raft/applier.ts';
+import type { KvStore } from '../../ports/kv-store.ts';
+
+/**
+ * Rows whose versions are log indexes, as in the old release. Today's state machine counts changes
+ * instead. Later entries of the log name these versions in their preconditions.
+ */
+class IndexVersionedRows extends RowView {
+  /** The entry that is being applied. */
+  index = 0;
+
+  override write<T extends object>(key: Uint8Array, codec: RowCodec<T>, value: T): void {
+    const version = this.index;
+    if (Object.is(codec, ATTR)) {
+      const { dataVersion } = value as Attr;
+      const hasSameData = this.read(key, ATTR)?.dataVersion === dataVersion;
+      super.write(key, codec, { ...value, version, dataVersion: hasSameData ? dataVersion : version });
+    } else {
+      super.write(key, codec, Object.is(codec, CHUNK) ? { ...value, version } : value);
+    }
+  }
+}
+
+/**
+ * Applies entries of an old log to old rows. Returns the members after the last one.
+ *
+ * The commands of the old release are a subset of today's, with the same numbers on the wire. Apart
+ * from versions, they have the same effect on names, attributes and content.
+ */
+export async function replay(
+  entries: readonly RaftEntry[],
+  rows: KvStore,
+  members: RaftConfState,
+): Promise<RaftConfState> {
+  const view = new IndexVersionedRows({ cacheBytesMax: ROW_CACHE_BYTES_MAX });
+  const load = async (keys: readonly Uint8Array[]): Promise<void> => {
+    const values = await rows.getMany(keys);
+    for (const [at, key] of keys.entries()) view.load(key, values[at]);
+  };
+  let confState = members;
+  for (const entry of entries) {
+    const change = entry.type === EntryType.CONF_CHANGE ? decodeConfChange(entry.data) : undefined;
+    if (change !== undefined) confState = changedConfState(confState, change) ?? confState;
+    if (!carriesCommand(entry)) continue;
+    view.index = entry.index;
+    await applyLoading(view, entry, acceptable(decodeCommand(entry.data)), load, LEVEL.base);
+    await rows.write(view.takeWrites(), { sync: false });
+  }
+  return confState;
+}
+
+/** Today's state machine makes no cluster with the old format of rows. */
+function acceptable(command: Command): Command {
+  const { body } = command;
+  if (body?.$case !== 'initCluster') return command;
+  return { body: { ...body, value: { ...body.value, formatVersion: rowsVersionOf(LEVEL.base) } } };
+}
