@@ -1,17 +1,52 @@
-import { isKeyProblem } from '../io/grpc/connection-problem.ts';
+import { type ProblemKind, problemKind } from '../io/grpc/connection-problem.ts';
+import type { NoServersError } from '../library/tree-client.ts';
 import { CliError } from './cli-error.ts';
 
-/**
- * The advice of a command that no server answers. `reason` is that of the first server. Starting
- * servers does not help against a wrong key.
- */
-export const noServersAdvice = (reason: string | undefined): string =>
-  reason !== undefined && isKeyProblem(reason)
-    ? 'ringfs up keeps the key in its data directory; --data DIR finds the servers and the key'
-    : 'start the cluster with: ringfs up, or name other servers: --servers HOST:PORT[,HOST:PORT...]';
+const ADVICE: Readonly<Record<ProblemKind, string>> = {
+  key: 'ringfs up keeps the key in its data directory; --data DIR finds the servers and the key',
+  clock: 'compare `date -u` here and on the server, and correct the wrong clock',
+  dns: 'check the name with: getent hosts NAME, or name the servers by IP address',
+};
 
-/** The failure of a command that reaches none of its servers. */
-export function noServersError(addresses: readonly string[], reason: string | undefined): CliError {
-  const detail = reason === undefined || reason === '' ? '' : ` (${reason})`;
+const NEW_KEY = 'an administrator makes a new key with: ringfs client add NAME';
+const START = 'start the cluster with: ringfs up, or name other servers: --servers HOST:PORT[,HOST:PORT...]';
+
+/** What to do about a failed connection. `otherwise` is the advice for servers that are down. */
+export function noServersAdvice(reason = '', otherwise = START): string {
+  const kind = problemKind(reason);
+  return kind === undefined ? otherwise : ADVICE[kind];
+}
+
+/** What to do after a client could not connect. `otherwise` is the advice for servers that are down. */
+export function contactAdvice({ message, refused }: NoServersError, otherwise?: string): string {
+  return noServersAdvice(message, refused ? NEW_KEY : otherwise);
+}
+
+/** Whether the server runs, but has not accepted the connection. Waiting does not help then. */
+export const isRejection = (reason: string): boolean => {
+  const kind = problemKind(reason);
+  return kind === 'key' || kind === 'clock';
+};
+
+/** The failure of a command that reaches none of its servers. Each has a reason in `reasons`. */
+export function noServersError(addresses: readonly string[], reasons: readonly string[]): CliError {
+  const rejection = reasons.find(isRejection);
+  if (rejection !== undefined)
+    return new CliError(`cannot connect to ${rejection}`, noServersAdvice(rejection));
+  const reason = reasons.find((each) => problemKind(each) !== undefined) ?? reasons[0] ?? '';
+  const detail = reason === '' ? '' : ` (${reason})`;
   return new CliError(`no server answers at ${addresses.join(', ')}${detail}`, noServersAdvice(reason));
 }
+
+/** The same for the servers of a report. */
+export const allDownError = (
+  servers: readonly { readonly address: string; readonly detail: string }[],
+): CliError =>
+  noServersError(
+    servers.map(({ address }) => address),
+    servers.map(({ detail }) => detail),
+  );
+
+/** A command for administrators was run with the key of a client. */
+export const deniedError = (reason: string): CliError =>
+  new CliError(`refused: ${reason}`, 'this command needs the key of the cluster: --key FILE');

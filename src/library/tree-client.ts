@@ -1,4 +1,3 @@
-import { FsError } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
 import { addressesOf, livingOf } from '../client/blocks/block-addresses.ts';
 import { BlockClient } from '../client/blocks/block-client.ts';
@@ -17,6 +16,7 @@ import type { LeafCache } from '../ports/leaf-cache.ts';
 import type { Logger } from '../ports/logger.ts';
 import type { ContentKey, TransportKeys } from '../ports/transport-keys.ts';
 import { Vfs } from '../vfs/vfs.ts';
+import { FirstContact } from './first-contact.ts';
 import { rooted } from './rooted.ts';
 import { squashed } from './squashed.ts';
 
@@ -42,6 +42,13 @@ const CONNECT_TIMEOUT_MS_MAX = 60_000;
 
 export class NoServersError extends Error {
   override readonly name = 'NoServersError';
+  /** The servers run, but the key is missing, revoked or of another cluster. */
+  readonly refused: boolean;
+
+  constructor(message?: string, options?: ErrorOptions & { readonly refused?: boolean }) {
+    super(message, options);
+    this.refused = options?.refused ?? false;
+  }
 }
 
 /**
@@ -107,18 +114,16 @@ export class TreeClient {
     signal?: AbortSignal,
   ): Promise<TreeClient> {
     const { addresses, clientName, timeoutMs, cacheBytes, followers, worksAhead, staleMsMax = 0 } = options;
+    const contact = new FirstContact(metaConnector(keys), addresses);
     const meta = new MetaClient(
-      { connector: metaConnector(keys), timers, random: systemRandom, logger },
+      { connector: contact.connector, timers, random: systemRandom, logger },
       { addresses, clientName, operationTimeoutMs: timeoutMs, followers, worksAhead, staleMsMax },
     );
-    try {
-      const timeout = AbortSignal.timeout(Math.min(timeoutMs, CONNECT_TIMEOUT_MS_MAX));
-      await meta.statfs(signal === undefined ? timeout : AbortSignal.any([timeout, signal]));
-    } catch (error) {
-      const late = error instanceof FsError && error.code === 'EINTR';
-      const reason = late ? (meta.connectionProblem ?? 'no answer in time') : (error as Error).message;
+    const timeout = AbortSignal.timeout(Math.min(timeoutMs, CONNECT_TIMEOUT_MS_MAX));
+    const failure = await contact.wait(meta, signal === undefined ? [timeout] : [timeout, signal]);
+    if (failure !== undefined) {
       await meta.close();
-      throw new NoServersError(`no metadata server answers at ${addresses.join(', ')}: ${reason}`);
+      throw new NoServersError(failure.message, { refused: failure.refused });
     }
     const topology = await meta.topology();
     const { replicas, clusterId } = topology;

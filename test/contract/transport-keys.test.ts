@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { noServersError } from '../../src/cli/no-servers.ts';
 import type { PeerRole, Principal } from '../../src/core/rules/access.ts';
 import type { BlockReply, BlockRequest } from '../../src/gen/ringfs/v1/block.ts';
 import { blockConnector } from '../../src/io/grpc/connectors.ts';
@@ -11,6 +14,7 @@ import { SystemTimers } from '../../src/io/os/system-timers.ts';
 import { formatClientKey, issueClientKey } from '../../src/io/tls/client-key.ts';
 import { ClusterKey, formatClusterKey } from '../../src/io/tls/cluster-key.ts';
 import { KeyRing } from '../../src/io/tls/key-ring.ts';
+import { connect } from '../../src/library/index.ts';
 import type { Clock } from '../../src/ports/clock.ts';
 import type { RpcAcceptor, RpcPeer } from '../../src/ports/rpc.ts';
 import { RecordingLogger } from '../support/output/recording-logger.ts';
@@ -84,7 +88,99 @@ async function reaches(address: string, keys: KeyRing | undefined): Promise<bool
   }
 }
 
+const problem = (address: string, keys: KeyRing | undefined): Promise<string> =>
+  blockConnector(keys)
+    .connect(address, PATIENT)
+    .then(
+      (connection) => {
+        connection.close();
+        return 'connected';
+      },
+      (error: unknown) => (error as Error).message,
+    );
+
+const clockAhead = (days: () => number): Clock => ({
+  nowMs: () => 0,
+  wallTime: () => ({ sec: Math.floor(Date.now() / 1000) + days() * DAY_SEC, nsec: 0 }),
+});
+
+describe('a certificate from a wrong clock', () => {
+  for (const [serverDays, clientDays, expected] of [
+    [2, 0, /clocks .* differ.*certificate of the server is not yet valid/],
+    [-100, 0, /clocks .* differ.*certificate of the server has expired/],
+    [0, 2, /has refused a certificate that is valid from .* clocks/],
+    [0, -100, /has refused a certificate that is valid from .* clocks/],
+  ] as const) {
+    it(`is named, with ${serverDays} days at the server and ${clientDays} at the client`, async () => {
+      await withServer(
+        ringOf(
+          OLD,
+          'server',
+          's1',
+          clockAhead(() => serverDays),
+        ),
+        {},
+        async ({ address }) => {
+          const reason = await problem(
+            address,
+            ringOf(
+              OLD,
+              'admin',
+              'a',
+              clockAhead(() => clientDays),
+            ),
+          );
+          const { message, hint } = noServersError(['down:1', address], ['down:1: not reachable', reason]);
+          assert.match(message, expected);
+          assert.match(hint ?? '', /correct the wrong clock/);
+        },
+      );
+    });
+  }
+
+  for (const wrongDays of [2, 400, -100]) {
+    it(`is replaced when an error of ${wrongDays} days is corrected`, async () => {
+      let days = wrongDays;
+      const keys = ringOf(
+        OLD,
+        'server',
+        's1',
+        clockAhead(() => days),
+      );
+      await withServer(keys, {}, async ({ address }) => {
+        days = 0;
+        keys.refresh(new RecordingLogger());
+        assert.equal(await problem(address, ringOf(OLD, 'admin', 'a')), 'connected');
+      });
+    });
+  }
+});
+
 describe('the keys of a cluster', () => {
+  it('that do not fit end the search for a leader, and the advice is about the key', async () => {
+    await withServer(ringOf(OLD, 'server', 's1'), {}, async ({ address }) => {
+      const options = { servers: address, keyFile: keyFile(NEW), connectTimeoutMs: 600_000 };
+      await assert.rejects(connect(options), {
+        name: 'NoServersError',
+        refused: true,
+        message: /another cluster/,
+      });
+      const { message, hint } = noServersError([address], [await problem(address, undefined)]);
+      assert.match(message, /^cannot connect to \S+ the server expects a key/);
+      assert.match(hint ?? '', /--data DIR finds the servers and the key/);
+    });
+  });
+
+  it('are not blamed if a proxy closes the connection', async (t) => {
+    const proxy = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+    t.after(() => proxy.close());
+    await once(proxy, 'listening');
+    const address = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+    for (const keys of [undefined, ringOf(OLD, 'admin', 'a')]) {
+      assert.equal(await problem(address, keys), `${address}: not reachable`);
+    }
+  });
+
   it('let servers, administrators and clients connect, and name them', async () => {
     const client = issueClientKey(ClusterKey.parse(OLD), 'alice', Date.now());
     await withServer(ringOf(OLD, 'server', 's1'), {}, async ({ address, peers }) => {
@@ -108,13 +204,6 @@ describe('the keys of a cluster', () => {
   });
 
   it('that do not fit are named in the error', async () => {
-    const problem = (address: string, keys: KeyRing | undefined): Promise<string> =>
-      blockConnector(keys)
-        .connect(address, PATIENT)
-        .then(
-          () => 'connected',
-          (error: unknown) => (error as Error).message,
-        );
     await withServer(ringOf(OLD, 'server', 's1'), {}, async ({ address }) => {
       assert.match(await problem(address, undefined), /the server expects a key/);
       assert.match(await problem(address, ringOf(NEW, 'admin', 'a')), /the key of another cluster/);

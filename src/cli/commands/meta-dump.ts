@@ -2,10 +2,11 @@ import path from 'node:path';
 import { defined } from '../../base/assert.ts';
 import { toHex } from '../../base/bytes.ts';
 import type { SnapshotHeader, SnapshotPart, SnapshotTrailer } from '../../gen/ringfs/v1/raft.ts';
-import { fetchDump } from '../../io/grpc/admin-client.ts';
+import { CallDenied, fetchDump } from '../../io/grpc/admin-client.ts';
 import { encodeDump } from '../../meta/maintenance/dump-format.ts';
 import { offlineDump } from '../../meta/maintenance/offline-dump.ts';
 import { CliError } from '../cli-error.ts';
+import { deniedError } from '../no-servers.ts';
 import { holdsMetadata } from '../server/identity.ts';
 import { type ClusterFlags, clientOf } from './cluster.ts';
 import { writeDumpFile } from './dump-file.ts';
@@ -46,6 +47,7 @@ async function* runningParts(flags: DumpFlags): AsyncIterableIterator<SnapshotPa
   try {
     yield* fetchDump(server.address);
   } catch (error) {
+    if (error instanceof CallDenied) throw deniedError(error.message);
     throw new CliError(`the dump was not finished: ${(error as Error).message}`, 'try again');
   }
 }

@@ -11,7 +11,7 @@ import { CliError, usageError } from '../cli-error.ts';
 import type { ClusterChoice } from '../cluster-choice.ts';
 import { findServers } from '../find-servers.ts';
 import { keyFileInUse } from '../keys.ts';
-import { noServersError } from '../no-servers.ts';
+import { contactAdvice, noServersError } from '../no-servers.ts';
 import { formatBytes, numbered, printJson } from '../output.ts';
 import { ProgressBar } from '../progress-bar.ts';
 import { askServers } from '../server-statuses.ts';
@@ -39,7 +39,7 @@ export async function runSync(
   }
   const addresses = findServers(flags).map(({ address }) => address);
   const { statuses, failures } = await askServers(addresses);
-  if (statuses.length === 0) throw noServersError(addresses, failures[0]);
+  if (statuses.length === 0) throw noServersError(addresses, failures);
   const bar = new ProgressBar({ quiet: flags.json === true || flags.dryRun === true, lines: false });
   const options: SyncedFolderOptions = {
     readOnly: flags.dryRun === true,
@@ -168,7 +168,8 @@ function withAdvice(thrown: unknown, local: string): unknown {
   if (thrown instanceof DamagedMap) {
     return new CliError(thrown.message, 'delete this file; the next sync compares all contents');
   }
-  if (thrown instanceof NoServersError) return new CliError(thrown.message, 'see: ringfs status');
+  if (thrown instanceof NoServersError)
+    return new CliError(thrown.message, contactAdvice(thrown, 'see: ringfs status'));
   const { code, message } = thrown as NodeJS.ErrnoException;
   if (thrown instanceof FsError || code !== undefined) {
     return new CliError(`the sync has stopped: ${message}`, 'run it again to go on');

@@ -11,6 +11,7 @@ import { SystemTimers } from '../../io/os/system-timers.ts';
 import { NoServersError, TreeClient } from '../../library/tree-client.ts';
 import { CliError } from '../cli-error.ts';
 import { administratorName, useKeys } from '../keys.ts';
+import { contactAdvice } from '../no-servers.ts';
 import { formatBytes } from '../output.ts';
 import { ProgressBar } from '../progress-bar.ts';
 
@@ -57,7 +58,10 @@ export async function runWarmup(paths: readonly string[], flags: WarmupFlags): P
     },
   ).catch((error: unknown) => {
     if (!(error instanceof NoServersError)) throw error;
-    throw new CliError(error.message, 'check the servers with: ringfs status HOST:PORT');
+    throw new CliError(
+      error.message,
+      contactAdvice(error, 'check the servers with: ringfs status HOST:PORT'),
+    );
   });
   try {
     await warm(client, files, (bytes) => bar.show(bytes, total, formatBytes(total)));

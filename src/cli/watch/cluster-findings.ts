@@ -1,5 +1,5 @@
 import type { ClusterReport, ServerReport } from '../cluster-report.ts';
-import { noServersError } from '../no-servers.ts';
+import { allDownError } from '../no-servers.ts';
 import { formatBytes } from '../output.ts';
 import { type Finding, failure, ok, warning } from './finding.ts';
 
@@ -15,10 +15,7 @@ export const NO_LEADER = failure(
 export function clusterFindings({ servers, leader }: ClusterReport, version: string): readonly Finding[] {
   const answering = servers.filter(({ health }) => health !== 'down');
   if (answering.length === 0) {
-    const { message, hint } = noServersError(
-      servers.map(({ address }) => address),
-      servers[0]?.detail,
-    );
+    const { message, hint } = allDownError(servers);
     return [failure(message, hint ?? '')];
   }
   return [

@@ -1,4 +1,4 @@
-import type { MethodDefinition, ServiceError } from '@grpc/grpc-js';
+import { type MethodDefinition, type ServiceError, status } from '@grpc/grpc-js';
 import {
   BlockNodesReply,
   BlockNodesRequest,
@@ -17,8 +17,13 @@ import {
 import { SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
 import { AdminService } from '../../gen/ringfs/v1/service.ts';
 import { deserializer, type MessageCodec, serializer } from './codec.ts';
-import { connectionProblem } from './connection-problem.ts';
-import { openClient } from './open-client.ts';
+import { type OpenClient, openClient } from './open-client.ts';
+import { endpointsOf, targetOf } from './resolved-target.ts';
+
+/** The key of this process lacks the right to make a call. Another attempt is useless. */
+export class CallDenied extends Error {
+  override readonly name = 'CallDenied';
+}
 
 interface UnaryCall<Request, Reply> {
   readonly method: Pick<MethodDefinition<Request, Reply>, 'path'>;
@@ -59,9 +64,9 @@ export function requestMemberChange(
  * error of the server or of the connection.
  */
 export async function* fetchDump(address: string): AsyncIterableIterator<SnapshotPart> {
-  const { client, destroy } = openClient(address);
+  const opened = await open(address);
   try {
-    const stream = client.makeServerStreamRequest(
+    const stream = opened.client.makeServerStreamRequest(
       AdminService.dump.path,
       serializer(DumpRequest),
       deserializer(SnapshotPart),
@@ -69,11 +74,11 @@ export async function* fetchDump(address: string): AsyncIterableIterator<Snapsho
     );
     for await (const part of stream as AsyncIterable<SnapshotPart>) yield part;
   } catch (error) {
-    throw new Error(`${address}: ${(error as Partial<ServiceError>).details ?? (error as Error).message}`, {
-      cause: error,
-    });
+    const { code, details, message } = error as Error & Partial<ServiceError>;
+    if (code === status.PERMISSION_DENIED) throw new CallDenied(details, { cause: error });
+    throw new Error(`${address}: ${details ?? message}`, { cause: error });
   } finally {
-    destroy();
+    opened.destroy();
   }
 }
 
@@ -143,23 +148,34 @@ async function call<Request, Reply>(
   timeoutMs: number,
   { method, requestCodec, replyCodec, request }: UnaryCall<Request, Reply>,
 ): Promise<Reply> {
-  const { client, destroy } = openClient(address);
+  const opened = await open(address);
+  const failed = (problem: string): Error => new Error(`${address}: ${problem}`);
   try {
     return await new Promise<Reply>((resolve, reject) => {
-      client.makeUnaryRequest(
+      opened.client.makeUnaryRequest(
         method.path,
         serializer(requestCodec),
         deserializer(replyCodec),
         request,
         { deadline: Date.now() + timeoutMs },
         (error, reply) => {
-          if (error !== null) reject(new Error(`${address}: ${connectionProblem(error)}`));
-          else if (reply === undefined) reject(new Error(`${address}: empty answer`));
+          if (error?.code === status.PERMISSION_DENIED) reject(new CallDenied(error.details));
+          else if (error !== null) opened.problem(error).then((problem) => reject(failed(problem)), reject);
+          else if (reply === undefined) reject(failed('empty answer'));
           else resolve(reply);
         },
       );
     });
   } finally {
-    destroy();
+    opened.destroy();
+  }
+}
+
+/** The look-up of a host name does not count against the time limit of a call. */
+async function open(address: string): Promise<OpenClient> {
+  try {
+    return openClient(targetOf(await endpointsOf(address)));
+  } catch (error) {
+    throw new Error(`${address}: ${(error as Error).message}`, { cause: error });
   }
 }

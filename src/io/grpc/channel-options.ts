@@ -21,6 +21,8 @@ const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.keepalive_time_ms': CONNECTION_PING_INTERVAL_MS,
   'grpc.keepalive_timeout_ms': 60_000,
   'grpc.keepalive_permit_without_calls': 1,
+  // Otherwise grpc-js asks DNS for TXT records of each name, also of the one that a server binds.
+  'grpc.service_config_disable_resolution': 1,
 };
 
 export const SERVER_OPTIONS: ChannelOptions = {

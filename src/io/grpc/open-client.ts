@@ -1,8 +1,10 @@
 import type { Socket } from 'node:net';
-import { type ChannelCredentials, Client } from '@grpc/grpc-js';
+import { TLSSocket } from 'node:tls';
+import { type ChannelCredentials, Client, type ServiceError } from '@grpc/grpc-js';
 import type { TransportKeys } from '../../ports/transport-keys.ts';
 import { processKeys } from '../tls/process-keys.ts';
 import { CLIENT_OPTIONS } from './channel-options.ts';
+import { connectionProblem } from './connection-problem.ts';
 import { channelCredentials } from './credentials.ts';
 import type { Traffic } from './pending-calls.ts';
 import { endWhenSilent } from './socket-silence.ts';
@@ -10,31 +12,41 @@ import { endWhenSilent } from './socket-silence.ts';
 export interface OpenClient {
   readonly client: Client;
   readonly traffic: () => Traffic;
+  /** Why a call has failed with `error`, in a few words. */
+  problem(error: ServiceError): Promise<string>;
   /** Closes the client and all of its sockets. */
   destroy(): void;
 }
 
 /**
- * A client of one address, which can destroy its sockets. If a peer accepts a connection and then
+ * A client of one server, which can destroy its sockets. If a peer accepts a connection and then
  * stays silent, as a stopped process does, grpc-js leaves the socket open when the client is
  * closed. Each attempt would leave one more. grpc-js passes each socket through the credentials, so
  * these note it here.
  */
-export function openClient(address: string, keys = processKeys()): OpenClient {
+export function openClient(target: string, keys = processKeys()): OpenClient {
   const sockets = new Set<Socket>();
   let destroyed = false;
-  const client = new Client(
-    address,
-    watchedCredentials((socket) => {
-      if (destroyed) socket.destroy();
-      sockets.add(socket);
-      endWhenSilent(socket);
-      socket.once('close', () => sockets.delete(socket));
-    }, keys),
-    CLIENT_OPTIONS,
-  );
+  let reached: string | undefined;
+  let serverValidFromMs: number | undefined;
+  const onSocket = (socket: Socket): void => {
+    const { remoteAddress, remotePort } = socket;
+    reached = remoteAddress && `[${remoteAddress}]:${remotePort}`;
+    serverValidFromMs = undefined;
+    if (destroyed) socket.destroy();
+    sockets.add(socket);
+    endWhenSilent(socket);
+    socket.once('close', () => sockets.delete(socket));
+  };
+  const onSecured = (socket: TLSSocket): void => {
+    // A socket that is closed already has no certificate any more.
+    const validFromMs = Date.parse(socket.getPeerX509Certificate()?.validFrom ?? '');
+    serverValidFromMs = Number.isNaN(validFromMs) ? undefined : validFromMs;
+  };
+  const client = new Client(target, watchedCredentials({ onSocket, onSecured }, keys), CLIENT_OPTIONS);
   return {
     client,
+    problem: (error) => connectionProblem(error, { keys, reached, serverValidFromMs }),
     traffic: () => {
       let sentBytes = 0;
       let receivedBytes = 0;
@@ -52,9 +64,15 @@ export function openClient(address: string, keys = processKeys()): OpenClient {
   };
 }
 
+interface SocketHooks {
+  readonly onSocket: (socket: Socket) => void;
+  /** This side has accepted the certificate of the server. */
+  readonly onSecured: (socket: TLSSocket) => void;
+}
+
 /** A client that connects again uses the keys of that time. */
 function watchedCredentials(
-  onSocket: (socket: Socket) => void,
+  { onSocket, onSecured }: SocketHooks,
   keys: TransportKeys | undefined,
 ): ChannelCredentials {
   const credentials = channelCredentials(keys);
@@ -62,11 +80,13 @@ function watchedCredentials(
   credentials._createSecureConnector = (...args) => {
     const connector = create(...args);
     return {
-      connect: (socket) => {
+      connect: async (socket) => {
         onSocket(socket);
-        return channelCredentials(keys)
+        const result = await channelCredentials(keys)
           ._createSecureConnector(...args)
           .connect(socket);
+        if (result.socket instanceof TLSSocket) onSecured(result.socket);
+        return result;
       },
       waitForReady: () => connector.waitForReady(),
       getCallCredentials: () => connector.getCallCredentials(),

@@ -1,25 +1,13 @@
 import { once } from 'node:events';
-import type { Client, ClientDuplexStream, ClientWritableStream } from '@grpc/grpc-js';
+import type { Client, ClientWritableStream } from '@grpc/grpc-js';
 import { assert } from '../../base/assert.ts';
 import { raceAbort } from '../../base/async.ts';
 import type { ServerId } from '../../base/ids.ts';
-import {
-  RaftAck,
-  RaftEnvelope,
-  type RaftMessage,
-  SnapshotDone,
-  SnapshotPart,
-} from '../../gen/ringfs/v1/raft.ts';
+import { type RaftMessage, SnapshotDone, SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
 import { RaftService } from '../../gen/ringfs/v1/service.ts';
-import type { Logger } from '../../ports/logger.ts';
 import type { RaftTransport } from '../../ports/raft-transport.ts';
 import { deserializer, serializer } from './codec.ts';
-import { type OpenClient, openClient } from './open-client.ts';
-
-/** Envelopes that wait in the stream of one peer. More are dropped, which Raft allows. */
-const QUEUED_ENVELOPES_MAX = 256;
-const RECONNECT_DELAY_MS_MIN = 50;
-const RECONNECT_DELAY_MS_MAX = 500;
+import { type PeerComponents, PeerStream } from './raft-peer-stream.ts';
 
 export interface GrpcRaftTransportOptions {
   readonly id: ServerId;
@@ -28,87 +16,12 @@ export interface GrpcRaftTransportOptions {
   readonly clusterId: string;
 }
 
-interface Components {
-  readonly logger: Logger;
-  /** Called when the stream of a peer breaks or is full, so that Raft probes the peer first. */
-  readonly onUnreachable?: (id: ServerId) => void;
-}
-
-/** The outgoing stream to one peer. It reconnects until it is closed. */
-class PeerStream {
-  readonly #id: ServerId;
-  readonly #components: Components;
-  readonly #connection: OpenClient;
-  #stream: ClientDuplexStream<RaftEnvelope, RaftAck> | undefined;
-  #timer: NodeJS.Timeout | undefined;
-  #delayMs = RECONNECT_DELAY_MS_MIN;
-  #ready = false;
-  #closed = false;
-
-  constructor(id: ServerId, address: string, components: Components) {
-    this.#id = id;
-    this.#components = components;
-    this.#connection = openClient(address);
-    this.#connect();
-  }
-
-  get client(): Client {
-    return this.#connection.client;
-  }
-
-  send(envelope: RaftEnvelope): void {
-    if (!this.#ready || this.#stream === undefined) return;
-    if (this.#stream.writableLength >= QUEUED_ENVELOPES_MAX) {
-      this.#components.onUnreachable?.(this.#id);
-      return;
-    }
-    this.#stream.write(envelope);
-  }
-
-  close(): void {
-    this.#closed = true;
-    clearTimeout(this.#timer);
-    this.#stream?.cancel();
-    this.#connection.destroy();
-  }
-
-  #connect(): void {
-    if (this.#closed) return;
-    const stream = this.client.makeBidiStreamRequest(
-      RaftService.messages.path,
-      serializer(RaftEnvelope),
-      deserializer(RaftAck),
-    );
-    this.#stream = stream;
-    stream.on('metadata', () => {
-      this.#ready = true;
-      this.#delayMs = RECONNECT_DELAY_MS_MIN;
-    });
-    stream.on('data', () => {});
-    stream.on('error', () => this.#broken(stream));
-    stream.on('end', () => this.#broken(stream));
-  }
-
-  #broken(stream: ClientDuplexStream<RaftEnvelope, RaftAck>): void {
-    if (this.#stream !== stream) return;
-    this.#stream = undefined;
-    stream.cancel();
-    const wasReady = this.#ready;
-    this.#ready = false;
-    if (this.#closed) return;
-    if (wasReady) this.#components.onUnreachable?.(this.#id);
-    this.#timer = setTimeout(() => this.#connect(), this.#delayMs);
-    this.#timer.unref();
-    this.#delayMs = Math.min(this.#delayMs * 2, RECONNECT_DELAY_MS_MAX);
-  }
-}
-
 export class GrpcRaftTransport implements RaftTransport {
-  readonly #components: Components;
+  readonly #components: PeerComponents;
   readonly #options: GrpcRaftTransportOptions;
   readonly #peers = new Map<ServerId, { address: string; stream: PeerStream }>();
 
-  constructor(components: Components, options: GrpcRaftTransportOptions) {
+  constructor(components: PeerComponents, options: GrpcRaftTransportOptions) {
     this.#components = components;
     this.#options = options;
   }
@@ -118,12 +31,7 @@ export class GrpcRaftTransport implements RaftTransport {
     const known = this.#peers.get(id);
     if (known?.address === address) return;
     this.removePeer(id);
-    try {
-      this.#peers.set(id, { address, stream: new PeerStream(id, address, this.#components) });
-    } catch (error) {
-      // grpc-js throws if it cannot parse an address. Such a peer counts as silent.
-      this.#components.logger.error({ err: error, id, address }, 'the address of a server is invalid');
-    }
+    this.#peers.set(id, { address, stream: new PeerStream(id, address, this.#components) });
   }
 
   removePeer(id: ServerId): void {
@@ -149,7 +57,7 @@ export class GrpcRaftTransport implements RaftTransport {
     signal.throwIfAborted();
     const peer = this.#peers.get(to);
     assert(peer !== undefined, `no peer ${to}`);
-    const { call, done } = startSnapshot(peer.stream.client, to);
+    const { call, done } = startSnapshot(await raceAbort(peer.stream.client(), signal), to);
     try {
       const installed = Promise.race([writeParts(call, parts), done]).then(() => done);
       await raceAbort(installed, signal);

@@ -12,10 +12,10 @@ import { RpcError } from '../../ports/rpc.ts';
 import type { TransportKeys } from '../../ports/transport-keys.ts';
 import { SystemTimers } from '../os/system-timers.ts';
 import { deserializer, type MessageCodec, serializer } from './codec.ts';
-import { connectionProblem } from './connection-problem.ts';
 import { type OpenClient, openClient } from './open-client.ts';
 import { PendingCalls } from './pending-calls.ts';
 import { PROGRESS_HEADER } from './progress-header.ts';
+import { endpointsOf, targetOf } from './resolved-target.ts';
 
 const CONNECT_TIMEOUT_MS = 2_000;
 
@@ -115,8 +115,12 @@ export class GrpcConnector<Req extends StreamMessage, Res extends StreamMessage>
     this.#deserialize = deserializer(reply);
   }
 
-  connect(address: string, options: RpcConnectOptions<Res> = {}): Promise<RpcConnection<Req, Res>> {
-    const opened = openClient(address, this.#keys);
+  /** The look-up of a host name does not count against the time limit of the connection. */
+  async connect(address: string, options: RpcConnectOptions<Res> = {}): Promise<RpcConnection<Req, Res>> {
+    const endpoints = await endpointsOf(address).catch((error: unknown) => {
+      throw new RpcError('unavailable', `${address}: ${(error as Error).message}`, { cause: error });
+    });
+    const opened = openClient(targetOf(endpoints), this.#keys);
     const headers = new Metadata();
     headers.set(PROGRESS_HEADER, '1');
     const stream = opened.client.makeBidiStreamRequest(
@@ -125,18 +129,21 @@ export class GrpcConnector<Req extends StreamMessage, Res extends StreamMessage>
       this.#deserialize,
       headers,
     );
-    return new Promise((resolve, reject) => {
-      const fail = (message: string, cause?: unknown): void => {
+    return await new Promise((resolve, reject) => {
+      const fail = (problem: string | Promise<string>, cause?: unknown): void => {
         clearTimeout(timer);
         stream.removeAllListeners();
         stream.on('error', () => {}); // the cancellation below surfaces as an error event
         stream.cancel();
         opened.destroy();
-        reject(new RpcError('unavailable', `${address}: ${message}`, { cause }));
+        Promise.resolve(problem).then(
+          (message) => reject(new RpcError('unavailable', `${address}: ${message}`, { cause })),
+          reject,
+        );
       };
       const timeoutMs = options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS;
       const timer = setTimeout(() => fail(`no connection within ${timeoutMs} ms`), timeoutMs);
-      stream.once('error', (error: ServiceError) => fail(connectionProblem(error, this.#keys), error));
+      stream.once('error', (error: ServiceError) => fail(opened.problem(error), error));
       stream.once('end', () => fail('the server ended the stream'));
       stream.once('metadata', () => {
         clearTimeout(timer);

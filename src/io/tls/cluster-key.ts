@@ -24,7 +24,7 @@ const PKCS8_HEADER = Buffer.from('302e020100300506032b657004220420', 'hex');
 
 const DAY_MS = 86_400_000;
 /** Clocks of other machines may be behind. */
-const BACKDATED_MS = DAY_MS;
+export const BACKDATED_MS = DAY_MS;
 /** Fixed, so that all servers make the same certificate. */
 const AUTHORITY_FROM = new Date('2020-01-01T00:00:00Z');
 /** Means "no end" (RFC 5280, 4.1.2.5). */

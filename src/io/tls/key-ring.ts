@@ -12,7 +12,9 @@ import { KeyError } from './key-error.ts';
 const DAY_MS = 86_400_000;
 /** Certificates that a process issues to itself. */
 const OWN_CERTIFICATE_MS = 90 * DAY_MS;
-const RENEWAL_AGE_MS = 30 * DAY_MS;
+export const RENEWAL_AGE_MS = 30 * DAY_MS;
+/** If the clock is set back by more, the certificate is issued anew: it may not be valid yet. */
+const SET_BACK_MS_MAX = 3_600_000;
 /** Interval of looks at the key file, and at the age of the certificate. */
 const KEY_CHECK_MS = 5_000;
 /** Permission bits of users other than the owner and the group. */
@@ -105,7 +107,8 @@ export class KeyRing implements TransportKeys {
     try {
       const text = readKeyFile(this.#file);
       const { renewMs, fingerprint } = this.#loaded;
-      const due = renewMs !== undefined && this.#nowMs() >= renewMs;
+      const leftMs = renewMs === undefined ? undefined : renewMs - this.#nowMs();
+      const due = leftMs !== undefined && (leftMs <= 0 || leftMs > RENEWAL_AGE_MS + SET_BACK_MS_MAX);
       this.#problem = undefined;
       if (text === this.#loaded.text && !due) return;
       this.#loaded = this.#load(text);

@@ -1,26 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { status } from '@grpc/grpc-js';
 import type { Command } from 'commander';
 import { namesServers } from '../../../src/cli/find-servers.ts';
 import { noServersError } from '../../../src/cli/no-servers.ts';
 import { program } from '../../../src/cli/program.ts';
-import { connectionProblem } from '../../../src/io/grpc/connection-problem.ts';
 
 describe('a command that reaches no server', () => {
   it('advises to start the cluster', () => {
-    const { message, hint } = noServersError(['a:1', 'b:2'], 'a:1: ECONNREFUSED');
+    const { message, hint } = noServersError(['a:1', 'b:2'], ['a:1: ECONNREFUSED', 'b:2: ECONNREFUSED']);
     assert.equal(message, 'no server answers at a:1, b:2 (a:1: ECONNREFUSED)');
     assert.match(hint ?? '', /^start the cluster/);
-  });
-
-  it('advises about the key if the servers run, but expect one', () => {
-    const refused = Object.assign(new Error('x'), { code: status.UNAVAILABLE, details: 'Failed to connect' });
-    const reason = connectionProblem(refused as never, undefined);
-    assert.match(
-      noServersError(['a:1'], `a:1: ${reason}`).hint ?? '',
-      /--data DIR finds the servers and the key/,
-    );
   });
 });
 

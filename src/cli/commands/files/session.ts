@@ -8,7 +8,7 @@ import { NoServersError, TreeClient } from '../../../library/tree-client.ts';
 import { CliError } from '../../cli-error.ts';
 import type { ClusterChoice } from '../../cluster-choice.ts';
 import { findServers } from '../../find-servers.ts';
-import { noServersError } from '../../no-servers.ts';
+import { contactAdvice, noServersError } from '../../no-servers.ts';
 import { askServers, leaderAmong, membersKnownTo } from '../../server-statuses.ts';
 
 /** Flags of all commands that work with files of the cluster. */
@@ -43,7 +43,7 @@ export async function withFiles(flags: FileFlags, work: (session: Session) => Pr
 /** Fails at once if no server answers, instead of waiting for the timeout. */
 async function connect(addresses: readonly string[], timeoutMs: number): Promise<TreeClient> {
   const { statuses, failures } = await askServers(addresses);
-  if (statuses.length === 0) throw noServersError(addresses, failures[0]);
+  if (statuses.length === 0) throw noServersError(addresses, failures);
   const components = {
     timers: new SystemTimers(),
     logger: createLogger({ level: 'error', format: 'auto' }),
@@ -65,15 +65,17 @@ async function connect(addresses: readonly string[], timeoutMs: number): Promise
       clientName: `${hostname()}:${process.pid}:cli`,
     });
   } catch (error) {
-    if (error instanceof NoServersError) throw await withoutMajority(addresses);
-    throw error;
+    if (!(error instanceof NoServersError)) throw error;
+    throw error.refused
+      ? new CliError(error.message, contactAdvice(error))
+      : await withoutMajority(addresses);
   }
 }
 
 /** Servers answer, but files need a leader, and a leader needs a majority. */
 async function withoutMajority(addresses: readonly string[]): Promise<CliError> {
   const { statuses, failures } = await askServers(addresses);
-  if (statuses.length === 0) return noServersError(addresses, failures[0]);
+  if (statuses.length === 0) return noServersError(addresses, failures);
   const members = membersKnownTo(statuses);
   const all = await askServers(members);
   if (leaderAmong(all.statuses) !== undefined) {

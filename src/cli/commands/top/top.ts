@@ -3,7 +3,7 @@ import { SystemTimers } from '../../../io/os/system-timers.ts';
 import type { ClusterChoice } from '../../cluster-choice.ts';
 import { clusterReport, type Target } from '../../cluster-report.ts';
 import { findServers } from '../../find-servers.ts';
-import { noServersError } from '../../no-servers.ts';
+import { allDownError } from '../../no-servers.ts';
 import { write } from '../../output.ts';
 import { eventsBetween } from '../../watch/events.ts';
 import { lineOf } from '../../watch/finding.ts';
@@ -46,8 +46,7 @@ async function sample(targets: readonly Target[]): Promise<Sample> {
 async function showOnce(targets: readonly Target[], { interval }: TopFlags): Promise<void> {
   const before = await sample(targets);
   if (before.report.servers.every(({ health }) => health === 'down')) {
-    const addresses = targets.map(({ address }) => address);
-    throw noServersError(addresses, before.report.servers[0]?.detail);
+    throw allDownError(before.report.servers);
   }
   await timers.sleep(interval * 1000);
   const { columns = Number.POSITIVE_INFINITY, isTTY } = process.stdout;

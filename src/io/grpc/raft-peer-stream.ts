@@ -1,0 +1,156 @@
+import type { Client, ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
+import type { ServerId } from '../../base/ids.ts';
+import { RaftAck, RaftEnvelope } from '../../gen/ringfs/v1/raft.ts';
+import { RaftService } from '../../gen/ringfs/v1/service.ts';
+import type { Logger } from '../../ports/logger.ts';
+import { deserializer, serializer } from './codec.ts';
+import { problemKind } from './connection-problem.ts';
+import { type OpenClient, openClient } from './open-client.ts';
+import { type Endpoints, endpointsOf, targetOf } from './resolved-target.ts';
+
+/** Envelopes that wait in the stream of one peer. More are dropped, which Raft allows. */
+const QUEUED_ENVELOPES_MAX = 256;
+const RECONNECT_DELAY_MS_MIN = 50;
+const RECONNECT_DELAY_MS_MAX = 500;
+/**
+ * An open stream is compared with DNS this often. The old IP address of a peer can have gone to
+ * another server of the cluster, which accepts the stream.
+ */
+const NAME_CHECK_INTERVAL_MS = 10_000;
+/** A lasting failure is examined and logged this often. */
+const PROBLEM_INTERVAL_MS = 60_000;
+
+type Stream = ClientDuplexStream<RaftEnvelope, RaftAck>;
+
+export interface PeerComponents {
+  readonly logger: Logger;
+  /** Called when the stream of a peer breaks or is full, so that Raft probes the peer first. */
+  readonly onUnreachable?: (id: ServerId) => void;
+}
+
+/** The outgoing stream to one peer. It reconnects until it is closed, and follows the peer's name. */
+export class PeerStream {
+  readonly #id: ServerId;
+  readonly #address: string;
+  readonly #components: PeerComponents;
+  readonly #nameCheck: NodeJS.Timeout;
+  #connection: OpenClient | undefined;
+  #endpoints: Endpoints = [];
+  #stream: Stream | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #delayMs = RECONNECT_DELAY_MS_MIN;
+  #quietUntilMs = 0;
+  #ready = false;
+  #closed = false;
+
+  constructor(id: ServerId, address: string, components: PeerComponents) {
+    this.#id = id;
+    this.#address = address;
+    this.#components = components;
+    this.#nameCheck = setInterval(() => void this.#checkName(), NAME_CHECK_INTERVAL_MS).unref();
+    void this.#connect();
+  }
+
+  /** The client for other calls to the peer. Rejects if the peer has no IP address. */
+  async client(): Promise<Client> {
+    return (this.#connection ?? (await this.#open())).client;
+  }
+
+  send(envelope: RaftEnvelope): void {
+    if (!this.#ready || this.#stream === undefined) return;
+    if (this.#stream.writableLength >= QUEUED_ENVELOPES_MAX) {
+      this.#components.onUnreachable?.(this.#id);
+      return;
+    }
+    this.#stream.write(envelope);
+  }
+
+  close(): void {
+    this.#closed = true;
+    clearTimeout(this.#timer);
+    clearInterval(this.#nameCheck);
+    this.#stream?.cancel();
+    this.#connection?.destroy();
+  }
+
+  /** The connection to the IP addresses that the peer has now. */
+  async #open(): Promise<OpenClient> {
+    const endpoints = await endpointsOf(this.#address);
+    if (this.#closed) throw new Error(`the connection to ${this.#id} is closed`);
+    const same =
+      endpoints.length === this.#endpoints.length && endpoints.every((e) => this.#endpoints.includes(e));
+    if (this.#connection !== undefined && same) return this.#connection;
+    const connection = openClient(targetOf(endpoints));
+    this.#connection?.destroy();
+    this.#connection = connection;
+    this.#endpoints = endpoints;
+    return connection;
+  }
+
+  async #connect(): Promise<void> {
+    try {
+      const connection = await this.#open();
+      if (!this.#closed) this.#begin(connection);
+    } catch (error) {
+      if (this.#closed) return;
+      this.#warn((error as Error).message);
+      this.#connectLater();
+    }
+  }
+
+  #begin(connection: OpenClient): void {
+    const stream = connection.client.makeBidiStreamRequest(
+      RaftService.messages.path,
+      serializer(RaftEnvelope),
+      deserializer(RaftAck),
+    );
+    this.#stream = stream;
+    stream.on('metadata', () => {
+      this.#ready = true;
+      this.#delayMs = RECONNECT_DELAY_MS_MIN;
+    });
+    stream.on('data', () => {});
+    stream.on('error', (error: ServiceError) => {
+      if (!this.#ready && !this.#closed) void this.#explain(connection, error);
+      this.#broken(stream);
+    });
+    stream.on('end', () => this.#broken(stream));
+  }
+
+  /** A peer that is only down needs no line: Raft reports silent peers. */
+  async #explain(connection: OpenClient, error: ServiceError): Promise<void> {
+    if (performance.now() < this.#quietUntilMs) return;
+    const problem = await connection.problem(error);
+    if (problemKind(problem) !== undefined) this.#warn(problem);
+  }
+
+  #warn(problem: string): void {
+    if (performance.now() < this.#quietUntilMs) return;
+    this.#quietUntilMs = performance.now() + PROBLEM_INTERVAL_MS;
+    const fields = { peer: this.#id, address: this.#address, problem };
+    this.#components.logger.warn(fields, 'cannot connect to a metadata server');
+  }
+
+  async #checkName(): Promise<void> {
+    const stream = this.#stream;
+    if (stream === undefined || !this.#ready) return;
+    const endpoints = await endpointsOf(this.#address).catch(() => this.#endpoints);
+    if (!endpoints.some((endpoint) => this.#endpoints.includes(endpoint))) this.#broken(stream);
+  }
+
+  #broken(stream: Stream): void {
+    if (this.#stream !== stream) return;
+    this.#stream = undefined;
+    stream.cancel();
+    const wasReady = this.#ready;
+    this.#ready = false;
+    if (this.#closed) return;
+    if (wasReady) this.#components.onUnreachable?.(this.#id);
+    this.#connectLater();
+  }
+
+  #connectLater(): void {
+    this.#timer = setTimeout(() => void this.#connect(), this.#delayMs).unref();
+    this.#delayMs = Math.min(this.#delayMs * 2, RECONNECT_DELAY_MS_MAX);
+  }
+}
