@@ -14,6 +14,7 @@ import { textOf } from '../core/rules/rule.ts';
 import { BlockErrorCode, type BlockReply, type BlockRequest, type NodeInfo } from '../gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode, type DrainProgress } from '../gen/ringfs/v1/namespace.ts';
+import { virtualPositions } from '../hash/virtual-positions.ts';
 import { BlockNodePool } from '../pool/block-node-pool.ts';
 import type { BlockStore } from '../ports/block-store.ts';
 import type { Timers } from '../ports/clock.ts';
@@ -38,7 +39,6 @@ import { Repair } from './repair.ts';
 import { Replication } from './replication.ts';
 import { RingDriver } from './ring-driver.ts';
 import { Scrub } from './scrub.ts';
-import { virtualPositions } from './virtual-positions.ts';
 import { errorReply, expectedErrorReply, outcomeOf, type ReplyBody, type RequestBody } from './wire.ts';
 
 export interface BlockServerComponents {

@@ -1,8 +1,8 @@
 import { type Placement, placementOf } from '../core/chord/placement.ts';
 import { takesBlocks } from '../core/namespace/block-nodes.ts';
 import type { BlockNodeState } from '../gen/ringfs/v1/meta.ts';
+import { virtualPositions } from '../hash/virtual-positions.ts';
 import type { Logger } from '../ports/logger.ts';
-import { virtualPositions } from './virtual-positions.ts';
 
 export interface RegistryViewOptions {
   readonly nodeId: string;

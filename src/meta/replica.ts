@@ -92,6 +92,8 @@ export interface Replica {
   members(): readonly MetaMember[];
   /** The highest cluster level that a member knows. Undefined if it has sent nothing yet. */
   levelMaxOf(id: string): number | undefined;
+  /** At the leader: bytes by which the metadata may grow on the fullest disk. May be negative. */
+  roomBytes(): number;
   appliedIndex(): number;
   /**
    * Resolves once reads of `state` see the entry at `index`. Throws NotLeaderError if this replica

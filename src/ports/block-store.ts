@@ -25,6 +25,8 @@ export interface BlockStoreStats {
   readonly deadBytes: number;
   readonly capacityBytes: number;
   readonly availableBytes: number;
+  /** Room for blocks on the disk, whatever the capacity. Undefined: the store has no disk. */
+  readonly diskAvailableBytes?: number;
   /** Damaged files that were set aside. The other figures do not include them. */
   readonly quarantinedSegments: number;
   readonly quarantinedBytes: number;

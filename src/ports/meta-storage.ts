@@ -1,3 +1,4 @@
+import type { DiskUse } from '../core/space/budget.ts';
 import type { KvStore } from './kv-store.ts';
 
 /**
@@ -20,4 +21,11 @@ export interface MetaStorage {
   switchTo(name: string): Promise<void>;
   /** Removes a state that is neither live nor open. Idempotent. */
   removeState(name: string): Promise<void>;
+  /** Measures the disk, and what the open stores take of it. */
+  use(): Promise<DiskUse>;
+  /**
+   * Gives the space of deleted rows and entries back, if that is worth the work now. `urgent`: the
+   * disk is nearly full. Call it a few times a second, also while an earlier call runs.
+   */
+  reclaim(urgent: boolean): Promise<void>;
 }

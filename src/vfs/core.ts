@@ -131,11 +131,11 @@ export class VfsCore {
     throw new FsError('EIO', 'an earlier change was lost', { cause: loss });
   }
 
-  /** Whether the cluster has had room for `bytes` within the last VFS_FREE_SPACE_MS. */
+  /** Whether the cluster may have had room for `bytes` within the last VFS_FREE_SPACE_MS. */
   async hasRoom(bytes: number, signal?: AbortSignal): Promise<boolean> {
     if (bytes > this.#freeSpace.bytes || this.timers.nowMs() >= this.#freeSpace.untilMs) {
-      const { availableBytes } = await this.meta.statfs(signal);
-      this.#freeSpace = { bytes: availableBytes, untilMs: this.timers.nowMs() + VFS_FREE_SPACE_MS };
+      const { availableBytes, possibleBytes = availableBytes } = await this.meta.statfs(signal);
+      this.#freeSpace = { bytes: possibleBytes, untilMs: this.timers.nowMs() + VFS_FREE_SPACE_MS };
     }
     return bytes <= this.#freeSpace.bytes;
   }

@@ -71,14 +71,19 @@ export class BlockRole {
    * directory.
    */
   static async open(components: RoleComponents, options: ServerOptions): Promise<BlockRole> {
-    const { timers, logger, fail } = components;
+    const { timers, logger, fail, blockDisk } = components;
     const { id, clusterId, data, capacityBytes } = options;
     const onIndexDamaged = (reason: string): void =>
       fail(`the index of the blocks is damaged; the next start rebuilds it: ${reason}`);
     const store = await openBlockStore(
       path.join(data, 'block'),
       { timers, random: systemRandom, logger, onIndexDamaged },
-      { clusterId, nodeId: id, ...(capacityBytes === undefined ? {} : { capacityBytes }) },
+      {
+        clusterId,
+        nodeId: id,
+        keptBytes: blockDisk.keptBytes,
+        ...(capacityBytes === undefined ? {} : { capacityBytes }),
+      },
     );
     return new BlockRole(components, options, store);
   }
@@ -179,7 +184,8 @@ export class BlockRole {
 
   async #report(): Promise<void> {
     const { id, advertise, virtualNodes, replicas, domain } = this.#options;
-    const { fileBytes, capacityBytes, availableBytes } = await this.#store.stats();
+    const { fileBytes, capacityBytes, availableBytes, diskAvailableBytes } = await this.#store.stats();
+    const disk = { id: this.#components.blockDisk.id, availableBytes: diskAvailableBytes ?? availableBytes };
     const reply = await this.#observer.report(
       {
         id,
@@ -190,7 +196,7 @@ export class BlockRole {
         availableBytes,
         domain,
       },
-      { ...(await this.#server.registryDetails()), clientsVersion: this.#clients?.list.version },
+      { ...(await this.#server.registryDetails()), disk, clientsVersion: this.#clients?.list.version },
     );
     if (reply.clients !== undefined) this.#clients = new ClientTable(reply.clients);
     const mismatch = replicasMismatch(replicas, reply.replicas);

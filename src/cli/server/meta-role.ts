@@ -2,11 +2,13 @@ import path from 'node:path';
 import type { ServerId } from '../../base/ids.ts';
 import { ReadPoints } from '../../client/meta/read-points.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
+import { diskBudget } from '../../core/space/budget.ts';
 import { blockConnector, metaConnector } from '../../io/grpc/connectors.ts';
 import { GrpcRaftTransport } from '../../io/grpc/raft-transport.ts';
 import { openMetaStorage } from '../../io/rocksdb/meta-storage.ts';
 import { Dumps, dumpOf } from '../../meta/maintenance/dumps.ts';
 import { MetaServer } from '../../meta/meta-server.ts';
+import { logLimitsOf } from '../../meta/raft/compactor.ts';
 import type { Failpoint } from '../../meta/raft/failpoint.ts';
 import { RaftReplica } from '../../meta/raft/raft-replica.ts';
 import { BlockNodePool } from '../../pool/block-node-pool.ts';
@@ -80,6 +82,7 @@ export class MetaRole {
         rootOwner,
         contentKey,
         restarts: firstStart.restarts,
+        logLimits: logLimitsOf(diskBudget((await storage.use()).totalBytes)),
         members: peers.map((peer) => ({ id: peer.id as ServerId, address: peer.address })),
       },
     );

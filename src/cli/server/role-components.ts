@@ -9,6 +9,8 @@ export interface RoleComponents {
   readonly random: Random;
   readonly logger: Logger;
   readonly audit: Audit;
+  /** The file system of the blocks, and the free bytes that the metadata needs there. */
+  readonly blockDisk: { readonly id: string; readonly keptBytes: () => number };
   /** Ends the process, which can do nothing useful any more. */
   readonly fail: (reason: string) => void;
 }

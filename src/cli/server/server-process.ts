@@ -26,6 +26,7 @@ import { BlockRole } from './block-role.ts';
 import { FirstStart } from './first-start.ts';
 import { MetaRole } from './meta-role.ts';
 import type { RoleComponents } from './role-components.ts';
+import { ServerDisks } from './server-disks.ts';
 import { keyProblem, noteKeys } from './server-keys.ts';
 import { serverMetrics } from './server-metrics.ts';
 import type { ServerOptions } from './server-options.ts';
@@ -47,6 +48,7 @@ export class ServerProcess implements MetricsSource {
   readonly #random = jitterRandom();
   readonly #eventLoop: IntervalHistogram = monitorEventLoopDelay({ resolution: 10 });
   readonly #grpc: GrpcServer;
+  readonly #disks: ServerDisks;
   readonly #startedMs: number;
   #firstStart: FirstStart | undefined;
   #listening = false;
@@ -62,6 +64,7 @@ export class ServerProcess implements MetricsSource {
     this.#options = options;
     this.#logger = logger;
     this.#audit = new AuditLog({ timers: this.#timers, logger: auditLogger });
+    this.#disks = new ServerDisks({ timers: this.#timers, logger });
     this.failed = new Promise((resolve) => {
       this.#fail = resolve;
     });
@@ -98,12 +101,18 @@ export class ServerProcess implements MetricsSource {
   }
 
   async #openRoles(firstStart: FirstStart, initialMembers: InitialMembers): Promise<void> {
-    const { roles } = this.#options;
+    const { roles, data } = this.#options;
+    const disks = this.#disks;
+    await disks.start(data, roles);
     const components: RoleComponents = {
       timers: this.#timers,
       random: this.#random,
       logger: this.#logger,
       audit: this.#audit,
+      blockDisk: {
+        id: disks.blockDiskId,
+        keptBytes: () => (disks.blocksShareMetadataDisk ? (this.#meta?.replica.disk?.keptBytes ?? 0) : 0),
+      },
       fail: (reason) => this.#fail(reason),
     };
     if (roles.includes('meta')) {
@@ -295,6 +304,7 @@ export class ServerProcess implements MetricsSource {
     await this.#block?.stop();
     await this.#meta?.close();
     await this.#block?.close();
+    await this.#disks.stop();
     this.#grpc.close();
     this.#audit.close();
     this.#eventLoop.disable();

@@ -54,7 +54,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
       message({ changesLost: free, bytesLost: free, blockReads: free, memoryHits: free, diskHits: free }),
     ),
   }),
-  commit: message({ command: bytesUpTo(COMMAND_BYTES_MAX) }),
+  commit: message({ command: bytesUpTo(COMMAND_BYTES_MAX), answered: free }),
   lookup: message({ parent: judgedLater, name }),
   getAttr: message({ ino: judgedLater }),
   // The handler cuts `limit` to its own maximum.
@@ -79,6 +79,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     placedAt: optional(logIndex),
     drain: optional(drainProgress),
     clientsVersion: optional(logIndex),
+    disk: optional(message({ id: clusterId, availableBytes: free })),
   }),
   recallAck: message({ recallId: free }),
   openInodesReply: message({ queryId: free, open: listOf(free, ORPHAN_BATCH_MAX) }),

@@ -69,6 +69,7 @@ export const raftMessage: Rule<RaftMessage> = message({
   silence: optional(
     message({ sessions: listOf(message({ session: logIndex, silentMs: free }), SESSIONS_SILENT_TOLD_MAX) }),
   ),
+  room: optional(message({ bytes: free, index: logIndex, displaced: free })),
   sender: optional(message({ levelMax: free, identity: optional(historyId), epoch: optional(historyId) })),
 });
 

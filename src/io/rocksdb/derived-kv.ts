@@ -1,8 +1,10 @@
 import { mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { FsError } from '../../base/errno.ts';
+import { diskBudget } from '../../core/space/budget.ts';
 import type { KvRange, KvStore, KvWrite } from '../../ports/kv-store.ts';
 import type { Logger } from '../../ports/logger.ts';
+import { fileSystemSpace } from '../os/disk-usage.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 import { StoreUnusableError } from './rocks-error.ts';
 import { openRocksKv } from './rocks-kv.ts';
@@ -15,6 +17,8 @@ export interface DerivedKvComponents {
 
 type Pair = readonly [key: Uint8Array, value: Uint8Array];
 
+/** Size of a memtable, unless the disk is small. */
+const WRITE_BUFFER_BYTES_MAX = 8 * 1024 * 1024;
 /** Failed starts in a row that mean damage. One can also be a power failure or a kill. */
 const FAILED_STARTS_MAX = 2;
 /** Errors that say nothing about the files of the store. */
@@ -43,11 +47,13 @@ export async function openDerivedKv(directory: string, components: DerivedKvComp
     await setAside(directory);
   }
   try {
-    const kv = await openRocksKv(directory).catch(async (error: unknown) => {
+    const budget = diskBudget((await fileSystemSpace(path.dirname(directory))).totalBytes);
+    const options = { writeBufferBytes: Math.min(budget.writeBufferBytes, WRITE_BUFFER_BYTES_MAX) };
+    const kv = await openRocksKv(directory, options).catch(async (error: unknown) => {
       if (!isDamage(error)) throw error;
       logger.error({ err: error, directory }, 'a store is damaged: it is set aside and built again');
       await setAside(directory);
-      return await openRocksKv(directory);
+      return await openRocksKv(directory, options);
     });
     return new DerivedKv(kv, directory, components);
   } catch (error) {

@@ -2,12 +2,17 @@ import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { assert } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
+import { type DiskUse, diskBudget, roomBytes } from '../../core/space/budget.ts';
 import type { KvDamagedError, KvStore } from '../../ports/kv-store.ts';
 import type { MetaStorage } from '../../ports/meta-storage.ts';
+import { fileSystemSpace, folderBytes, isDiskFull } from '../os/disk-usage.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
-import { openRocksKv } from './rocks-kv.ts';
+import { Reclaimer } from './reclaimer.ts';
+import { openRocksKv, type RocksKvOptions, type RocksStore } from './rocks-kv.ts';
 
-const MIB = 1024 * 1024;
+/** With more room than this, the files are not counted. A large state has thousands. */
+const COUNTED_BELOW_BYTES = 2 ** 30;
+const LOG = 'log';
 const STATE_NAME = /^state-\d+$/;
 /** Folder names. `rows-<n>` has a checksum in each row, the older `state-<n>` has none. */
 const SEALED = 'rows-';
@@ -31,38 +36,73 @@ export async function openMetaStorage(
   try {
     const made = await mkdir(directory, { recursive: true });
     if (made !== undefined) await syncDirectory(dirname(made));
+    const { totalBytes } = await fileSystemSpace(directory);
+    return new RocksMetaStorage(directory, options, diskBudget(totalBytes).writeBufferBytes);
   } catch (error) {
     throw mapFileError(error);
   }
-  return new RocksMetaStorage(directory, options);
+}
+
+interface OpenStore {
+  readonly store: RocksStore;
+  readonly reclaimer: Reclaimer;
 }
 
 class RocksMetaStorage implements MetaStorage {
   readonly location: string;
   readonly #options: MetaStorageOptions;
+  readonly #writeBufferBytes: number;
+  /** By the name of the folder. */
+  readonly #open = new Map<string, OpenStore>();
 
-  constructor(directory: string, options: MetaStorageOptions) {
+  constructor(directory: string, options: MetaStorageOptions, writeBufferBytes: number) {
+    this.#writeBufferBytes = writeBufferBytes;
     this.location = directory;
     this.#options = options;
   }
 
   openLog(): Promise<KvStore> {
     // Entries are written once, read at the next start, and deleted. Compression would not pay.
-    return openRocksKv(join(this.location, 'log'), {
-      writeBufferBytes: 16 * MIB,
-      openFilesMax: 64,
-      compression: false,
-    });
+    return this.#openStore(LOG, { openFilesMax: 64, compression: false });
   }
 
   async openState(name: string): Promise<KvStore> {
     const folder = await this.#folder(name);
-    return await openRocksKv(join(this.location, folder), {
-      writeBufferBytes: 16 * MIB,
+    return await this.#openStore(folder, {
       openFilesMax: 256,
       sealed: folder.startsWith(SEALED),
       ...this.#options,
     });
+  }
+
+  async #openStore(folder: string, options: RocksKvOptions): Promise<KvStore> {
+    const store = await openRocksKv(join(this.location, folder), {
+      ...options,
+      writeBufferBytes: this.#writeBufferBytes,
+      onClosing: () => void this.#open.delete(folder),
+    });
+    this.#open.set(folder, { store, reclaimer: new Reclaimer(store, () => performance.now()) });
+    return store;
+  }
+
+  use(): Promise<DiskUse> {
+    return this.#files(async () => {
+      const { totalBytes, availableBytes } = await fileSystemSpace(this.location);
+      // While a snapshot is installed, the smaller state is the second copy.
+      const states = [...this.#open].filter(([folder]) => folder !== LOG);
+      const stateBytes = Math.max(0, ...states.map(([, { store }]) => store.sizes().bytes));
+      const rough = { totalBytes, freeBytes: availableBytes, folderBytes: stateBytes, stateBytes };
+      if (roomBytes(rough) > COUNTED_BELOW_BYTES) return rough;
+      const counted = await folderBytes(this.location);
+      // A file that was deleted before it was counted shows in the second answer.
+      const freeBytes = Math.max(availableBytes, (await fileSystemSpace(this.location)).availableBytes);
+      return { ...rough, freeBytes, folderBytes: counted };
+    });
+  }
+
+  async reclaim(urgent: boolean): Promise<void> {
+    const freeBytes = async (): Promise<number> => (await fileSystemSpace(this.location)).availableBytes;
+    await Promise.all([...this.#open.values()].map(({ reclaimer }) => reclaimer.consider(urgent, freeBytes)));
   }
 
   async states(): Promise<readonly string[]> {
@@ -131,7 +171,5 @@ const nameOf = (folder: string): string => folder.replace(SEALED, UNSEALED);
 
 function mapFileError(thrown: unknown): FsError {
   if (thrown instanceof FsError) return thrown;
-  const error = thrown as NodeJS.ErrnoException;
-  const code = error.code === 'ENOSPC' || error.code === 'EDQUOT' ? 'ENOSPC' : 'EIO';
-  return new FsError(code, error.message, { cause: thrown });
+  return new FsError(isDiskFull(thrown) ? 'ENOSPC' : 'EIO', (thrown as Error).message, { cause: thrown });
 }

@@ -3,6 +3,7 @@ import { RocksDatabase } from 'rocksdb';
 import { toHex } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import { KvDamagedError, type KvRange, type KvStore, type KvWrite } from '../../ports/kv-store.ts';
+import type { CompactedStore, StoreSizes } from './reclaimer.ts';
 import { inUseError, mapRocksError, StoreUnusableError } from './rocks-error.ts';
 import { type Pair, plain, RocksScan } from './rocks-scan.ts';
 import { RocksWriter } from './rocks-writer.ts';
@@ -19,7 +20,11 @@ export interface RocksKvOptions {
   readonly sealed?: boolean;
   /** Called when a read finds damage. The read then rejects with KvDamagedError. */
   readonly onDamaged?: (error: KvDamagedError) => void;
+  /** Called when the store begins to refuse calls. */
+  readonly onClosing?: () => void;
 }
+
+export type RocksStore = KvStore & CompactedStore;
 
 const MIB = 1024 * 1024;
 
@@ -50,7 +55,7 @@ const keyEncoder = {
 };
 
 /** Opens or creates the database in `path`. Throws StoreUnusableError if in use or corrupt. */
-export async function openRocksKv(path: string, options: RocksKvOptions = {}): Promise<KvStore> {
+export async function openRocksKv(path: string, options: RocksKvOptions = {}): Promise<RocksStore> {
   await mkdir(path, { recursive: true });
   const directory = await realpath(path);
   if (openDirectories.has(directory)) throw inUseError(path);
@@ -74,7 +79,7 @@ export async function openRocksKv(path: string, options: RocksKvOptions = {}): P
   }
 }
 
-class RocksKv implements KvStore {
+class RocksKv implements RocksStore {
   readonly #db: RocksDatabase;
   readonly #writer: RocksWriter;
   readonly #path: string;
@@ -82,6 +87,10 @@ class RocksKv implements KvStore {
   readonly #onClosed: () => void;
   readonly #scans = new Set<RocksScan>();
   #inFlight = 0;
+  #writes = 0;
+  #deletes = 0;
+  /** A write has failed for lack of space, and RocksDB takes no more until it has recovered. */
+  #stalled = false;
   #onIdle: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
@@ -106,7 +115,47 @@ class RocksKv implements KvStore {
 
   write(batch: readonly KvWrite[], options: { readonly sync: boolean }): Promise<void> {
     const sealed = this.#options.sealed === true ? batch.map(sealWrite) : batch;
-    return this.#call(() => this.#writer.write(sealed, options));
+    this.#writes++;
+    for (const { type } of batch) if (type === 'del') this.#deletes++;
+    return this.#call(() => {
+      if (this.#stalled) this.#resume();
+      return this.#writer.write(sealed, options);
+    });
+  }
+
+  /**
+   * RocksDB flushes its memtables and starts a new log, so nothing follows a torn record. The store
+   * stays open meanwhile: closing would need the same space, and reads go on.
+   */
+  #resume(): void {
+    this.#stalled = false;
+    try {
+      this.#db.resume();
+    } catch {
+      // The disk is still full, or RocksDB is recovering by itself. The write reports the cause.
+    }
+  }
+
+  sizes(): StoreSizes {
+    const property = (name: string): number =>
+      this.#closing === undefined ? (this.#db.getDBIntProperty(`rocksdb.${name}`) ?? 0) : 0;
+    const blobBytes = property('live-blob-file-size');
+    return {
+      bytes: property('live-sst-files-size') + blobBytes + property('cur-size-all-mem-tables'),
+      blobBytes,
+      garbageBytes: property('live-blob-file-garbage-size'),
+      keys: property('estimate-num-keys'),
+      writes: this.#writes,
+      deletes: this.#deletes,
+    };
+  }
+
+  /** It can take minutes. So `close` does not wait for it, and the binding cancels it. */
+  async compact({ blobs }: { readonly blobs: boolean }): Promise<void> {
+    if (this.#closing !== undefined) return;
+    await this.#db.compact({ bottommost: blobs }).catch((error: unknown) => {
+      if (this.#closing === undefined) throw this.#failure(error);
+    });
   }
 
   scan(range: KvRange): AsyncIterableIterator<Pair> {
@@ -164,12 +213,15 @@ class RocksKv implements KvStore {
   }
 
   async #close(): Promise<void> {
+    this.#options.onClosing?.();
     for (const scan of this.#scans) scan.abandon();
     if (this.#inFlight > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
     try {
       this.#db.close();
     } catch (error) {
-      throw mapRocksError(error, this.#path);
+      // Closing flushes the memtables. Their content is in RocksDB's log too, so nothing is lost.
+      const mapped = mapRocksError(error, this.#path);
+      if (!isNoSpace(mapped)) throw mapped;
     } finally {
       this.#onClosed();
     }
@@ -199,6 +251,7 @@ class RocksKv implements KvStore {
         ? new KvDamagedError(mapped.message, { cause: thrown })
         : mapped;
     if (damaged instanceof KvDamagedError) onDamaged?.(damaged);
+    if (isNoSpace(damaged)) this.#stalled = true;
     return damaged;
   }
 
@@ -219,6 +272,8 @@ class RocksKv implements KvStore {
     }
   }
 }
+
+const isNoSpace = (error: Error): boolean => error instanceof FsError && error.code === 'ENOSPC';
 
 function sealWrite(write: KvWrite): KvWrite {
   return write.type === 'put' ? { ...write, value: sealRow(write.key, write.value) } : write;

@@ -1,3 +1,4 @@
+import { diskBudget } from '../../core/space/budget.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { SegmentFiles } from './files.ts';
 
@@ -8,8 +9,10 @@ const SPACE_LOW_BYTES = 256 * 1024 * 1024;
 export interface DiskSpaceOptions {
   /** Bytes that all segments together may take. Undefined: the size of the disk. */
   readonly capacityBytes: number | undefined;
-  /** Bytes to leave free on the disk, for the index and for others. */
-  readonly reserveBytes: number;
+  /** Bytes to leave free on the disk, for the index and for others. Undefined: by its size. */
+  readonly reserveBytes: number | undefined;
+  /** Free bytes that puts must leave, if that is more. Another store on this disk needs them. */
+  readonly keptBytes: (() => number) | undefined;
   /** More free bytes, which only deletes and compaction may use. So a full store can make room. */
   readonly headroomBytes: number;
 }
@@ -46,29 +49,52 @@ export class DiskSpace {
    * Throws errors of the disk.
    */
   async available(needed: number): Promise<number> {
-    return Math.max(0, (await this.#beforeHeadroom(needed)) - this.#options.headroomBytes);
+    await this.#refresh(needed);
+    return Math.max(0, this.#forPuts());
+  }
+
+  /** Like `available` after its last call, but without regard to the capacity. */
+  get availableOnDisk(): number {
+    return Math.max(0, this.#onDisk(this.#putsLeave()) - this.#options.headroomBytes);
   }
 
   /** Bytes that compaction may write. */
   async forCompaction(): Promise<number> {
-    return Math.max(0, await this.#beforeHeadroom(0));
+    await this.#refresh(0);
+    // Compaction frees more than it writes, so it may use most of what puts leave.
+    const reserveBytes = this.#options.reserveBytes ?? diskBudget(this.#last.totalBytes).workingBytes / 2;
+    return Math.max(0, this.#estimate(reserveBytes));
   }
 
-  async #beforeHeadroom(needed: number): Promise<number> {
+  async #refresh(needed: number): Promise<void> {
     const { files, clock, fileBytes } = this.#components;
     const now = clock.nowMs();
     const old = now - this.#last.atMs > SPACE_TTL_MS;
-    if (old || this.#estimate() < needed + this.#options.headroomBytes + SPACE_LOW_BYTES) {
+    if (old || this.#forPuts() < needed + SPACE_LOW_BYTES) {
       const bytes = fileBytes();
       this.#last = { ...(await files.space()), fileBytes: bytes, atMs: now };
     }
-    return this.#estimate();
   }
 
-  #estimate(): number {
-    const written = this.#components.fileBytes();
-    const { capacityBytes, reserveBytes } = this.#options;
-    const onDisk = this.#last.availableBytes - (written - this.#last.fileBytes) - reserveBytes;
-    return capacityBytes === undefined ? onDisk : Math.min(onDisk, capacityBytes - written);
+  #forPuts(): number {
+    return this.#estimate(this.#putsLeave()) - this.#options.headroomBytes;
+  }
+
+  #putsLeave(): number {
+    const { workingBytes, spareBytes } = diskBudget(this.#last.totalBytes);
+    const { reserveBytes = workingBytes + spareBytes, keptBytes } = this.#options;
+    return Math.max(reserveBytes, keptBytes?.() ?? 0);
+  }
+
+  #estimate(reserveBytes: number): number {
+    const { capacityBytes } = this.#options;
+    const onDisk = this.#onDisk(reserveBytes);
+    return capacityBytes === undefined
+      ? onDisk
+      : Math.min(onDisk, capacityBytes - this.#components.fileBytes());
+  }
+
+  #onDisk(reserveBytes: number): number {
+    return this.#last.availableBytes - (this.#components.fileBytes() - this.#last.fileBytes) - reserveBytes;
   }
 }

@@ -1,5 +1,6 @@
-import { type FileHandle, mkdir, open, readdir, rename, stat, statfs, unlink } from 'node:fs/promises';
+import { type FileHandle, mkdir, open, readdir, rename, stat, unlink } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { fileSystemSpace } from '../os/disk-usage.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 import { FileWrites, openDirect } from './file-writes.ts';
 
@@ -91,10 +92,7 @@ export function localSegmentFiles(folder: string): SegmentFiles {
       }
       return found;
     },
-    async space() {
-      const s = await statfs(directory);
-      return { totalBytes: s.blocks * s.bsize, availableBytes: s.bavail * s.bsize };
-    },
+    space: () => fileSystemSpace(directory),
   };
 }
 

@@ -58,8 +58,10 @@ export interface SegmentStoreOptions {
   readonly nodeId: string;
   /** Bytes that all segments together may take. Default: the size of the disk. */
   readonly capacityBytes?: number;
-  /** Bytes to leave free on the disk, for the index and for others. Default 64 MiB. */
+  /** Bytes to leave free on the disk, for the index and for others. Default: by its size. */
   readonly reserveBytes?: number;
+  /** Free bytes that puts must leave, if that is more. Another store on this disk needs them. */
+  readonly keptBytes?: (() => number) | undefined;
   /** Default: a small part of the capacity, because compaction needs free space for one segment. */
   readonly segmentSizeBytesMax?: number;
   /** Content at the end of the segments that a rebuild of the index hashes. Default 512 MiB. */
@@ -68,7 +70,6 @@ export interface SegmentStoreOptions {
 
 /** Bytes that are written between two checkpoints. A start reads and hashes about as much. */
 const CHECKPOINT_INTERVAL_BYTES = 64 * 1024 * 1024;
-const RESERVE_BYTES_DEFAULT = 64 * 1024 * 1024;
 /** Part of the capacity that stays free for compaction. */
 const HEADROOM_PART = 1 / 16;
 const SEGMENT_SIZE_BYTES_MIN = 8 * 1024 * 1024;
@@ -104,7 +105,8 @@ export async function openSegmentStore(
     { files, clock: timers, fileBytes: () => writer.fileBytes },
     {
       capacityBytes: options.capacityBytes,
-      reserveBytes: options.reserveBytes ?? RESERVE_BYTES_DEFAULT,
+      reserveBytes: options.reserveBytes,
+      keptBytes: options.keptBytes,
       headroomBytes: Math.min(segmentSizeBytesMax, Math.floor(roomBytes)),
     },
   );
@@ -350,6 +352,7 @@ class SegmentStore implements BlockStore {
         deadBytes: this.#usage.complete ? Math.max(0, fileBytes - headerBytes - this.#usage.liveBytes) : 0,
         capacityBytes: this.#space.capacityBytes,
         availableBytes,
+        diskAvailableBytes: this.#space.availableOnDisk,
         quarantinedSegments: quarantined.length,
         quarantinedBytes: quarantined.reduce((sum, { bytes }) => sum + bytes, 0),
       };

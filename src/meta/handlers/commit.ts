@@ -19,12 +19,20 @@ import type { Applied } from '../replica.ts';
 
 /**
  * Puts a commit or a batch into the log, as the client encoded it. Answers once it is applied and
- * no other client uses the state before it. Throws FsError EINVAL, AccessError, and what
+ * no other client uses the state before it. Throws FsError EINVAL, ENOSPC, AccessError, and what
  * Replica.propose throws.
  */
 export async function commit(ctx: SessionContext, request: CommitRequest): Promise<CommitResult> {
+  const decoded = checkCommand(request.command, ctx.session.id);
+  return await ctx.lead.space.admit(request, decoded.value, () => commitAdmitted(ctx, request, decoded));
+}
+
+async function commitAdmitted(
+  ctx: SessionContext,
+  request: CommitRequest,
+  decoded: Changes,
+): Promise<CommitResult> {
   const { lead, session } = ctx;
-  const decoded = checkCommand(request.command, session.id);
   const first = await permitted(ctx, decoded, request.command);
   if (decoded.$case === 'commit') {
     const { ops, preconditions } = decoded.value;

@@ -1,14 +1,14 @@
 import { FsError } from '../../base/errno.ts';
 import { BLOCK_NODES_MAX, VIRTUAL_NODES_MAX, VIRTUAL_NODES_OF_ALL_MAX } from '../../base/limits.ts';
-import { addSaturating } from '../../base/saturate.ts';
-import { decidedRow, reportedRow } from '../../core/namespace/block-nodes.ts';
+import { decidedRow, reportedRow, takesBlocks } from '../../core/namespace/block-nodes.ts';
 import type { RegistryRow } from '../../core/namespace/read.ts';
-import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
+import type { BlockNodeDisk, BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import { type BlockNodeInfo, BlockNodeMode, type DrainProgress } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
 import { BLOCK_NODE_ALIVE_MS, BLOCK_NODE_USED_CHANGE_BYTES } from '../limits.ts';
 import { proposeCommand } from '../propose.ts';
 import type { Replica } from '../replica.ts';
+import { availableBytes, type Capacity, CapacityMeter } from './capacity.ts';
 
 export interface BlockNodeRegistryComponents {
   readonly replica: Replica;
@@ -22,6 +22,7 @@ export interface ReportDetails {
   /** Highest `placed_at` of the registry rows that the node places blocks by. */
   readonly placedAt: number;
   readonly drain: DrainProgress | undefined;
+  readonly disk?: BlockNodeDisk | undefined;
 }
 
 interface Report extends ReportDetails {
@@ -43,6 +44,7 @@ export class BlockNodeRegistry {
   /** Nodes whose row is being rewritten. */
   readonly #registering = new Map<string, Promise<void>>();
   readonly #sinceMs: number;
+  readonly #meter = new CapacityMeter();
 
   constructor(components: BlockNodeRegistryComponents) {
     this.#c = components;
@@ -116,27 +118,16 @@ export class BlockNodeRegistry {
     return living.every((report) => report.placedAt >= placedAt);
   }
 
-  /** Bytes of content that fit on the block nodes, if each is stored `replicas` times. */
-  async capacity(replicas: number): Promise<{ capacityBytes: number; availableBytes: number }> {
+  /** What fits on the block nodes, if each block is stored `replicas` times. */
+  async capacity(replicas: number): Promise<Capacity> {
     // A new leader uses the rows until all nodes have had time to report.
     const fresh = this.#c.timers.nowMs() - this.#sinceMs <= BLOCK_NODE_ALIVE_MS;
-    let nodes = 0;
-    let capacity = 0;
-    let available = 0;
-    for (const { info, alive, mode } of await this.states()) {
-      if (mode !== undefined && mode !== BlockNodeMode.UNSPECIFIED) continue;
-      if (info === undefined || !(alive || (fresh && !this.#reports.has(info.id)))) continue;
-      nodes++;
-      const free = availableBytes(info);
-      capacity = addSaturating(capacity, info.usedBytes + free);
-      available = addSaturating(available, free);
-    }
-    // A ring with fewer than `replicas` nodes stores one copy on each.
-    const copies = Math.max(1, Math.min(replicas, nodes));
-    return {
-      capacityBytes: Math.floor(capacity / copies),
-      availableBytes: Math.floor(available / copies),
-    };
+    const nodes = (await this.states()).filter(takesBlocks).flatMap(({ info, alive }) => {
+      if (info === undefined) return [];
+      const report = this.#reports.get(info.id);
+      return [{ info, alive: alive || (fresh && report === undefined), disk: report?.disk }];
+    });
+    return this.#meter.measure(nodes, replicas);
   }
 
   #load(): Promise<Map<string, RegistryRow>> {
@@ -191,14 +182,6 @@ function checkVirtualNodes(rows: ReadonlyMap<string, RegistryRow>, info: BlockNo
 /** The state of a node according to its row. */
 export function stateOf({ node, mode, placedAt }: RegistryRow): Omit<BlockNodeState, 'alive'> {
   return { info: node, mode: mode ?? BlockNodeMode.UNSPECIFIED, placedAt: placedAt ?? 0 };
-}
-
-/**
- * The disk can have less space left than the configured capacity. Other programs use the disk too,
- * and deleted blocks take space until compaction.
- */
-function availableBytes({ capacityBytes, usedBytes, availableBytes: onDisk }: BlockNodeInfo): number {
-  return Math.max(0, Math.min(capacityBytes - usedBytes, onDisk ?? Number.POSITIVE_INFINITY));
 }
 
 /** Whether `info` differs from the row in a value that readers of the row need. */

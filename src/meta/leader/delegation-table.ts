@@ -31,6 +31,8 @@ export interface DelegationComponents {
   readonly logger: Logger;
   readonly leases: LeaseTable;
   readonly sessions: SessionTable;
+  /** Whether the disks have room for changes that mounts answer ahead. */
+  readonly hasRoom: () => boolean;
   readonly listGrants: () => Promise<readonly SessionGrants[]>;
   readonly listSubdirectories: (directory: number) => Promise<readonly number[]>;
   /** The directory whose delegation would cover the inode. */
@@ -244,6 +246,11 @@ export class DelegationTable {
     await Promise.all(waits);
   }
 
+  /** Begins to recall all delegations. */
+  recallAll(): void {
+    if (!this.#closed && this.#holders.size > this.#recalls.size) void this.recall([...this.#holders.keys()]);
+  }
+
   /**
    * Proposes to delegate a directory to a session that has changed its entries. More changes are
    * likely to follow.
@@ -255,7 +262,7 @@ export class DelegationTable {
    */
   proposeGrant(session: number, { ino, parent }: Pick<Attr, 'ino' | 'parent'>): void {
     if (this.#closed || !this.#isLoaded || !this.#mayGrant(session, ino)) return;
-    if (this.#c.sessions.get(session)?.worksAhead !== true) return;
+    if (this.#c.sessions.get(session)?.worksAhead !== true || !this.#c.hasRoom()) return;
     this.#grantsProposed.add(ino);
     const before = this.#walks.peek(parent);
     const changed = before?.session === session ? before.changed + 1 : 1;

@@ -27,6 +27,7 @@ import { LeaseTable, type SessionChange } from './leases.ts';
 import { OrphanReaper } from './orphan-reaper.ts';
 import { Repacker } from './repacker.ts';
 import { SessionTable } from './sessions.ts';
+import { SpaceAdmission } from './space-admission.ts';
 
 export interface LeadershipComponents {
   readonly replica: Replica;
@@ -61,6 +62,7 @@ export class Leadership {
   readonly parents: DirectoryParents;
   readonly reaper: OrphanReaper;
   readonly registry: BlockNodeRegistry;
+  readonly space: SpaceAdmission;
   readonly garbage: GarbageCollector | undefined;
   readonly #c: LeadershipComponents;
   readonly #abort = new AbortController();
@@ -97,7 +99,13 @@ export class Leadership {
         },
       },
     );
+    this.space = new SpaceAdmission({
+      ...components,
+      mounts: () => this.sessions.workingAhead,
+      recallDelegations: () => this.delegations.recallAll(),
+    });
     this.delegations = new DelegationTable({
+      hasRoom: () => this.space.allowsDelegations,
       replica,
       timers,
       logger,
@@ -161,6 +169,7 @@ export class Leadership {
    */
   start(): void {
     this.garbage?.start();
+    this.space.start();
     this.#loadDelegations();
     this.sessions.load().then(
       (ids) => {
@@ -253,6 +262,7 @@ export class Leadership {
     this.#active = false;
     this.#abort.abort(new NotLeaderError(undefined));
     this.reaper.close();
+    this.space.close();
     this.garbage?.close();
     this.delegations.close();
     this.sessions.close();

@@ -108,6 +108,13 @@ export class SessionTable {
     this.#scheduleSweep();
   }
 
+  /** The number of sessions that take delegations. */
+  get workingAhead(): number {
+    let count = 0;
+    for (const { worksAhead } of this.#sessions.values()) if (worksAhead) count++;
+    return count;
+  }
+
   get size(): number {
     return this.#sessions.size;
   }

@@ -181,7 +181,7 @@ export class Applier {
     const { state, faults } = this.#c;
     const applied = { ...this.#mark, stateHash: await this.#stateHash() };
     const rows = this.#view.takeWrites();
-    await faults.writeUntilSpace('state', state, () => state.write(rows, applied));
+    await faults.writeUntilSpace('state', () => state.write(rows, applied));
   }
 
   /** Continues with a state that was installed from a snapshot. */

@@ -1,4 +1,5 @@
 import type { RawNode } from '../../core/raft/raw-node.ts';
+import type { DiskBudget } from '../../core/space/budget.ts';
 import type { Logger } from '../../ports/logger.ts';
 import {
   RAFT_LOG_BYTES_HELD_MAX,
@@ -24,6 +25,12 @@ export const LOG_LIMITS: LogLimits = {
   entriesKept: RAFT_LOG_ENTRIES_KEPT,
   bytesHeldMax: RAFT_LOG_BYTES_HELD_MAX,
 };
+
+/** A small disk has a shorter log. */
+export function logLimitsOf({ logBytesMax }: DiskBudget): LogLimits {
+  const part = Math.min(1, logBytesMax / RAFT_LOG_BYTES_MAX);
+  return { ...LOG_LIMITS, bytesMax: RAFT_LOG_BYTES_MAX * part, bytesHeldMax: RAFT_LOG_BYTES_HELD_MAX * part };
+}
 
 export interface CompactorComponents {
   readonly core: RawNode;

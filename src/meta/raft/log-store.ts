@@ -39,7 +39,7 @@ export interface LoadedLog {
  */
 export class RaftLogStore {
   readonly #storage: MetaStorage;
-  #kv: KvStore;
+  readonly #kv: KvStore;
   /** Index before the first stored entry. */
   #start = 0;
   /** Stored bytes of each entry from #start + 1 on. */
@@ -66,6 +66,13 @@ export class RaftLogStore {
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** Stored bytes of the entries after `index`. */
+  bytesAfter(index: number): number {
+    let bytes = 0;
+    for (let at = Math.max(0, index - this.#start); at < this.#sizes.length; at++) bytes += this.#sizes[at]!;
+    return bytes;
   }
 
   /** The hard state as last written. */
@@ -212,26 +219,6 @@ export class RaftLogStore {
       index--;
     }
     return index;
-  }
-
-  /**
-   * Closes and reopens the store after a failed write. The store's own log may end in a torn
-   * record, and nothing may be written after that. Opening the store again starts a new file.
-   * Throws DataDirectoryError if synced data is missing afterwards.
-   */
-  async reopen(): Promise<void> {
-    await this.#kv.close();
-    this.#kv = await this.#storage.openLog();
-    const hardState = await this.#row(HARD_STATE_KEY, decodeHardState, 'hard state');
-    if ((hardState?.term ?? 0) < this.#hardState.term) {
-      throw this.#damaged('the term in the hard state went back');
-    }
-    if (this.#sizes.length > 0) {
-      const key = entryKey(this.lastIndex);
-      const value = await this.#kv.get(key);
-      if (value === undefined) throw this.#damaged(`entry ${this.lastIndex} was synced and is gone`);
-      this.#decode(key, value, decodeEntry, `entry ${this.lastIndex}`);
-    }
   }
 
   close(): Promise<void> {

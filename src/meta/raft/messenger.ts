@@ -6,6 +6,7 @@ import { type RaftConfState, type RaftMessage, RaftMessageType } from '../../gen
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { RaftReceiver, RaftTransport } from '../../ports/raft-transport.ts';
+import type { DiskRoom } from './disk-room.ts';
 import { RaftMessageRefusedError } from './errors.ts';
 import type { Leadership } from './leadership.ts';
 import { LeaseClock } from './lease-clock.ts';
@@ -29,6 +30,7 @@ export interface MessengerComponents {
   readonly checks: StateChecks;
   readonly snapshots: SnapshotTransfers;
   readonly gate: PeerGate;
+  readonly disk: DiskRoom;
 }
 
 const isVoteRequest = ({ type }: RaftMessage): boolean =>
@@ -36,7 +38,8 @@ const isVoteRequest = ({ type }: RaftMessage): boolean =>
 
 /**
  * Carries messages between the core and the other replicas. Heartbeats and their answers also carry
- * the lease, the report of silent sessions, and the comparison of the replicas.
+ * the lease, the report of silent sessions, the comparison of the replicas, and the room on
+ * their disks.
  */
 export class Messenger {
   readonly members: Members;
@@ -74,12 +77,12 @@ export class Messenger {
 
   /** Sends the messages of a Ready. Some appends are held for a while; see ThriftySender. */
   send(messages: readonly RaftMessage[]): void {
-    const { timers, checks, snapshots } = this.#c;
+    const { timers, checks, snapshots, disk } = this.#c;
     const others = messages.filter((m) => m.type !== RaftMessageType.SNAPSHOT);
     if (others.length > 0) {
       // The lease counts from before the sending.
       this.#lease.onSend(others, timers.nowMs());
-      this.#sender.send(this.silence.outgoing(checks.outgoing(others)));
+      this.#sender.send(this.silence.outgoing(checks.outgoing(disk.outgoing(others))));
     }
     for (const { type, to } of messages) {
       if (type === RaftMessageType.SNAPSHOT) snapshots.send(to as ServerId);
@@ -100,7 +103,7 @@ export class Messenger {
     from: Parameters<RaftReceiver['onMessages']>[1],
     congested: boolean,
   ): void {
-    const { core, state, leadership, logger, checks, gate } = this.#c;
+    const { core, state, leadership, logger, checks, gate, disk } = this.#c;
     const { id, address, clusterId } = from;
     if (clusterId !== this.#clusterId) {
       logger.warn({ from: id, cluster: clusterId }, 'dropped messages of another cluster');
@@ -132,6 +135,7 @@ export class Messenger {
       core.step(message);
       if (!joining) this.#termDistance.onReceive(message, term);
       checks.onReceive(message);
+      disk.onReceive(message);
       if (message.term >= term) this.silence.onReceive(message);
       this.#lease.onReceive(message);
       this.#sender.onReceive(message);

@@ -30,6 +30,7 @@ import {
 import { Applier } from './applier.ts';
 import { ApplyLoop } from './apply-loop.ts';
 import { Compactor, LOG_LIMITS, type LogLimits } from './compactor.ts';
+import { DiskRoom } from './disk-room.ts';
 import { ReplicaStoppedError, SnapshotRefusedError, StateDivergedError } from './errors.ts';
 import { type Failpoint, noFailpoint } from './failpoint.ts';
 import { firstCommand, type NewClusterOptions } from './first-commands.ts';
@@ -91,6 +92,7 @@ interface Running {
   readonly state: StateStore;
   readonly faults: StorageFaults;
   readonly gate: PeerGate;
+  readonly disk: DiskRoom;
   readonly leadership: Leadership;
   readonly reads: ReadRounds;
   readonly checks: StateChecks;
@@ -161,6 +163,7 @@ export class RaftReplica implements Replica, RaftReceiver {
     const recovered = await recover(storage, this.#options, this.#logger, () => this.#beforeTakingPart());
     const { state } = recovered;
     const running = this.#assemble(recovered);
+    await running.disk.measure();
     this.#running = running;
     running.messenger.configure(state.applied.confState);
     // stop() was called meanwhile. It closes the stores.
@@ -179,13 +182,14 @@ export class RaftReplica implements Replica, RaftReceiver {
   }
 
   #assemble({ log, state, initial, cluster }: Recovered): Running {
-    const { timers, transport, random } = this.#components;
+    const { timers, transport, random, storage } = this.#components;
     const { id, clusterId, logLimits = LOG_LIMITS, stateChecks = STATE_CHECK_LIMITS } = this.#options;
     const core = new RawNode({ ...CORE_LIMITS, id, random }, initial);
     const gate = new PeerGate(this.#logger, { levelMax: this.#options.levelMax ?? LEVEL_MAX, cluster });
+    const disk = new DiskRoom({ timers, logger: this.#logger, storage, log, state }, id);
     const base = {
       ...{ timers, transport, logger: this.#logger, failpoint: this.#failpoint, advice: this.#advice },
-      ...{ core, log, state, gate, proposals: this.#proposals, counters: this.counters },
+      ...{ core, log, state, gate, disk, proposals: this.#proposals, counters: this.counters },
     };
     const faults = new StorageFaults({
       ...base,
@@ -228,6 +232,7 @@ export class RaftReplica implements Replica, RaftReceiver {
     const loop: ReadyLoop = new ReadyLoop({ ...base, applyLoop, faults, leadership, messenger, reads });
     return {
       ...{ core, log, state, gate, faults, leadership, reads, checks, snapshots, messenger, applyLoop, loop },
+      disk,
       ticker: new Ticker(timers, () => this.#onTick()),
       compactor: new Compactor({ ...base, exclusive: (work) => loop.exclusive(work) }, logLimits),
       membership: new Membership(core, this.#logger),
@@ -285,9 +290,9 @@ export class RaftReplica implements Replica, RaftReceiver {
   health(): ReplicaHealth {
     if (this.#stopping.signal.aborted) return { status: 'stopping', detail: '' };
     if (this.#running === undefined) return { status: 'starting', detail: '' };
-    const { faults, checks, messenger } = this.#running;
+    const { faults, checks, messenger, disk } = this.#running;
     const health = faults.health();
-    const alarm = checks.alarm() ?? messenger.alarm();
+    const alarm = checks.alarm() ?? messenger.alarm() ?? disk.alarm();
     return health.status === 'ok' && alarm !== undefined ? { status: 'degraded', detail: alarm } : health;
   }
 
@@ -360,6 +365,15 @@ export class RaftReplica implements Replica, RaftReceiver {
   levelMaxOf(id: string): number | undefined {
     const gate = this.#running?.gate;
     return id === this.id ? gate?.levelMax : gate?.levelMaxOf(id);
+  }
+
+  roomBytes(): number {
+    return this.#running?.disk.clusterBytes() ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** The disk of this replica. Undefined unless it runs. */
+  get disk(): Pick<DiskRoom, 'ownBytes' | 'keptBytes'> | undefined {
+    return this.#running?.disk;
   }
 
   appliedIndex(): number {
@@ -447,6 +461,7 @@ export class RaftReplica implements Replica, RaftReceiver {
     running.membership.tick();
     running.checks.tick();
     running.auditor.tick();
+    running.disk.tick();
     running.messenger.tick();
     running.loop.kick();
     running.compactor.consider(running.snapshots.sending);

@@ -1,4 +1,4 @@
-import { FsError } from '../../base/errno.ts';
+import { asFsError, FsError } from '../../base/errno.ts';
 import { mayPrecedePersistence } from '../../core/raft/messages.ts';
 import type { RawNode } from '../../core/raft/raw-node.ts';
 import type { HardState, Ready } from '../../core/raft/types.ts';
@@ -97,7 +97,10 @@ export class ReadyLoop {
     const { log } = this.#c;
     const stored = log.hardState;
     if (this.#hardState.term !== stored.term || this.#hardState.commit <= stored.commit) return;
-    await log.append([], this.#hardState, { sync: true });
+    await log.append([], this.#hardState, { sync: true }).catch((error: unknown) => {
+      // The commit index is only a hint, so a full disk does not keep a server from stopping.
+      if (asFsError(error).code !== 'ENOSPC') throw error;
+    });
   }
 
   async #run(): Promise<void> {
@@ -171,7 +174,7 @@ export class ReadyLoop {
     const behind = hardState.commit - log.hardState.commit;
     const due = behind >= COMMIT_MARK_LAG_MAX || (behind > 0 && entries.some(isEmpty));
     const write = due || isOtherVote(hardState, log.hardState) ? hardState : undefined;
-    await faults.writeUntilSpace('log', log, async () => {
+    await faults.writeUntilSpace('log', async () => {
       const startMs = timers.nowMs();
       await log.append(entries, write, { sync: true });
       counters.logWrites.note(timers.nowMs() - startMs);
@@ -191,7 +194,7 @@ export class ReadyLoop {
         failpoint('snapshot-install');
         await state.switchTo(install);
         failpoint('snapshot-switched');
-        await log.reset(meta);
+        await faults.writeUntilSpace('log', () => log.reset(meta));
       } catch (error) {
         faults.fail(error);
         throw error;

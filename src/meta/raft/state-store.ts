@@ -194,19 +194,6 @@ export class StateStore {
     await this.#kv.write([{ type: 'put', key: SYNC_KEY, value: Uint8Array.of(1) }], { sync: true });
   }
 
-  /** See RaftLogStore.reopen. */
-  async reopen(): Promise<void> {
-    await this.#kv.close();
-    this.#kv = await this.#storage.openState(this.#name);
-    const { applied } = await readPrivateRows(this.#storage, this.#name, this.#kv);
-    if (applied.index !== this.#applied.index) {
-      throw damagedError(
-        this.#storage.location,
-        `the state went back to index ${applied.index} after a failed write`,
-      );
-    }
-  }
-
   /** Starts to read the applied mark and all rows as of one moment. The caller must end `rows`. */
   async scanAll(): Promise<StateScan> {
     const scan = this.#kv.scan({ ...NAMESPACE_RANGE, gte: APPLIED_KEY });

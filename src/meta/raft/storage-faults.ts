@@ -58,22 +58,21 @@ export class StorageFaults {
       const why = this.#fatal instanceof Error ? this.#fatal.message : String(this.#fatal);
       return { status: 'degraded', detail: `stopped by an error, restart this server: ${why}` };
     }
-    if (this.#full.size > 0) return { status: 'degraded', detail: 'no space left for the metadata' };
+    if (this.#full.size > 0) {
+      const detail =
+        'no space left for the metadata: free space on its disk, and this server goes on by itself';
+      return { status: 'degraded', detail };
+    }
     return { status: 'ok', detail: '' };
   }
 
   /**
-   * Runs `write`. While the disk is full, waits, reopens the store and runs `write` again. Rejects
-   * after any other failure, and when the replica stops.
+   * Runs `write`. While the disk is full, waits and runs `write` again. Rejects after any
+   * other failure, and when the replica stops.
    */
-  async writeUntilSpace(
-    source: StorageSource,
-    store: { reopen(): Promise<void> },
-    write: () => Promise<void>,
-  ): Promise<void> {
+  async writeUntilSpace(source: StorageSource, write: () => Promise<void>): Promise<void> {
     for (let failed = false; ; failed = true) {
       try {
-        if (failed) await store.reopen();
         await write();
         if (failed) this.#spaceFound(source);
         return;

@@ -1,11 +1,11 @@
 import { defined } from '../../../src/base/assert.ts';
 import { BlockServer } from '../../../src/block/block-server.ts';
 import { afterHello } from '../../../src/block/greeting.ts';
-import { virtualPositions } from '../../../src/block/virtual-positions.ts';
 import type { Position } from '../../../src/core/chord/identifiers.ts';
 import type { BlockReply, BlockRequest } from '../../../src/gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
 import { type BlockCopy, type BlockNodeInfo, BlockNodeMode } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { virtualPositions } from '../../../src/hash/virtual-positions.ts';
 import type { ReportDetails } from '../../../src/meta/leader/block-node-registry.ts';
 import { isTransient } from '../../../src/meta/replica.ts';
 import type { BlockEntry, BlockStore } from '../../../src/ports/block-store.ts';

@@ -79,6 +79,8 @@ export class SimDisk {
       location: `the disk of ${process.name}`,
       openLog: () => open(memory.openLog(), undefined),
       openState: (name) => open(memory.openState(name), name),
+      use: () => memory.use(),
+      reclaim: () => memory.reclaim(),
       states: () => memory.states(),
       current: () => memory.current(),
       switchTo: async (name) => {

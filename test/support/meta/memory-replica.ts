@@ -33,6 +33,8 @@ export class MemoryReplica implements Replica {
   readonly state: MemoryKvStore;
   /** The result of `leaseValid` while this replica leads. */
   leaseOk = true;
+  /** The result of `roomBytes`. */
+  room = Number.POSITIVE_INFINITY;
   /** Refuses every proposal. */
   overloaded = false;
   /** Awaited by every `readBarrier`. */
@@ -153,6 +155,10 @@ export class MemoryReplica implements Replica {
 
   members(): readonly MetaMember[] {
     return this.memberList;
+  }
+
+  roomBytes(): number {
+    return this.room;
   }
 
   appliedIndex(): number {

@@ -1,4 +1,5 @@
 import { FsError } from '../../../src/base/errno.ts';
+import type { DiskUse } from '../../../src/core/space/budget.ts';
 import type { KvRange, KvStore, KvWrite } from '../../../src/ports/kv-store.ts';
 import type { MetaStorage } from '../../../src/ports/meta-storage.ts';
 import { MemoryKvStore } from '../namespace/memory-kv-store.ts';
@@ -44,6 +45,8 @@ export class MemoryMetaStorage implements MetaStorage {
   #life = 0;
   /** If set, every write fails with this error. */
   writeFailure: Error | undefined;
+  /** The size of the disk, and what other programs take of it. Undefined: it is never short. */
+  disk: { readonly totalBytes: number; otherBytes: number } | undefined;
 
   async openLog(): Promise<KvStore> {
     return new Handle(this, this.#log);
@@ -72,6 +75,25 @@ export class MemoryMetaStorage implements MetaStorage {
 
   async removeState(name: string): Promise<void> {
     this.#states.delete(name);
+  }
+
+  async use(): Promise<DiskUse> {
+    return this.useNow();
+  }
+
+  /** Deleted rows take no space here. */
+  async reclaim(): Promise<void> {}
+
+  useNow(): DiskUse {
+    const { totalBytes, otherBytes } = this.disk ?? { totalBytes: 2 ** 40, otherBytes: 0 };
+    const bytesOf = ({ live }: Disk): number =>
+      this.disk === undefined
+        ? 0
+        : live.dumpSync().reduce((sum, [key, value]) => sum + key.length + value.length, 0);
+    const states = [...this.#states.values()].map(bytesOf);
+    const folderBytes = states.reduce((sum, bytes) => sum + bytes, bytesOf(this.#log));
+    const freeBytes = Math.max(0, totalBytes - otherBytes - folderBytes);
+    return { totalBytes, freeBytes, folderBytes, stateBytes: Math.max(0, ...states) };
   }
 
   get life(): number {

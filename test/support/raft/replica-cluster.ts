@@ -231,6 +231,8 @@ function countCalls(storage: MetaStorage, busy: { calls: number }): MetaStorage 
     location: storage.location,
     openLog: () => count(storage.openLog().then(wrap)),
     openState: (name) => count(storage.openState(name).then(wrap)),
+    use: () => count(storage.use()),
+    reclaim: (urgent) => count(storage.reclaim(urgent)),
     states: () => count(storage.states()),
     current: () => count(storage.current()),
     switchTo: (name) => count(storage.switchTo(name)),

@@ -145,49 +145,71 @@ describe('block node registry', () => {
 });
 
 describe('statfs', () => {
+  /** What is promised of free bytes, after the headers of records. */
+  const content = (bytes: number): number => Math.floor((bytes * 63) / 64);
+
   it('divides the capacity by the number of copies, without dead nodes', async () => {
     const { observer, timers, fixture } = await setUp();
     const client = await fixture.client();
     const ino = inoOf(await client.commit([mkfile(1, 'f')]));
     await client.commit([write(ino, [inline(0, 'hello')])]);
     for (const id of ['n1', 'n2', 'n3', 'n4']) await report(observer, node(id));
-    assert.deepEqual(await statFs(client), {
-      inodes: 2,
-      logicalBytes: 5,
-      capacityBytes: 400 * GIB,
-      availableBytes: Math.floor((800 * GIB) / 3),
-    });
+    const { capacityBytes, availableBytes, ...rest } = await statFs(client);
+    const possibleBytes = Math.floor((800 * GIB) / 3);
+    assert.deepEqual(rest, { inodes: 2, logicalBytes: 5, possibleBytes, inodesFree: undefined });
+    assert.equal(capacityBytes - availableBytes, Math.floor((400 * GIB) / 3));
+    // The ring is not perfectly even.
+    assert.ok(availableBytes > 0.9 * possibleBytes && availableBytes < possibleBytes);
     await timers.advance(BLOCK_NODE_ALIVE_MS + 1);
     for (const id of ['n1', 'n2']) await report(observer, node(id));
     // Two nodes store only two copies of each block.
     assert.deepEqual(
       [(await statFs(observer)).capacityBytes, (await statFs(observer)).availableBytes],
-      [300 * GIB, 200 * GIB],
+      [100 * GIB + content(200 * GIB), content(200 * GIB)],
     );
   });
 
-  it('reports no more space than the disks have free', async () => {
+  it('promises no more than fits on the fullest node', async () => {
     const { observer } = await setUp();
     for (const id of ['n1', 'n2', 'n3']) await report(observer, node(id, { availableBytes: 20 * GIB }));
-    const { capacityBytes, availableBytes } = await statFs(observer);
-    assert.deepEqual([capacityBytes, availableBytes], [120 * GIB, 20 * GIB]);
+    assert.equal((await statFs(observer)).availableBytes, content(20 * GIB));
     await report(observer, node('n1', { availableBytes: 500 * GIB }));
-    assert.equal(
-      (await statFs(observer)).availableBytes,
-      80 * GIB,
-      'the configured capacity of a node is a limit too',
-    );
+    const large = await statFs(observer);
+    assert.equal(large.availableBytes, content(20 * GIB));
+    assert.equal(large.possibleBytes, 80 * GIB, 'the configured capacity of a node is a limit too');
     await report(observer, node('n1', { availableBytes: 0 }));
-    assert.equal((await statFs(observer)).availableBytes, Math.floor((40 * GIB) / 3));
+    assert.equal((await statFs(observer)).availableBytes, 0);
+  });
+
+  it('counts a disk once that several nodes share', async () => {
+    const { observer } = await setUp();
+    const disk = { id: 'one', availableBytes: 30 * GIB };
+    for (const id of ['n1', 'n2', 'n3']) {
+      const value = { node: node(id, { availableBytes: 30 * GIB }), disk };
+      await observer.ask({ $case: 'blockNodeReport', value }, 'blockNodeReport');
+    }
+    assert.equal((await statFs(observer)).availableBytes, content(10 * GIB));
+  });
+
+  it('promises no more than the metadata has room for', async () => {
+    const { observer, fixture } = await setUp();
+    for (const id of ['n1', 'n2', 'n3']) await report(observer, node(id));
+    fixture.replica.room = 2 ** 20;
+    const short = await statFs(observer);
+    assert.deepEqual([short.availableBytes, short.inodesFree], [GIB, 1024]);
+    fixture.replica.room = -1;
+    const full = await statFs(observer);
+    assert.deepEqual([full.availableBytes, full.possibleBytes, full.inodesFree], [0, 0, 0]);
   });
 
   it('adds up impossible sizes to a number that clients can read', async () => {
     const { observer } = await setUp();
     const huge = { capacityBytes: Number.MAX_SAFE_INTEGER, availableBytes: Number.MAX_SAFE_INTEGER };
-    for (const id of ['n1', 'n2', 'n3']) await report(observer, node(id, huge));
-    const { capacityBytes, availableBytes } = await statFs(observer);
-    const third = Math.floor(Number.MAX_SAFE_INTEGER / 3);
-    assert.deepEqual([capacityBytes, availableBytes], [third, third]);
+    for (const id of ['n1', 'n2', 'n3', 'n4']) await report(observer, node(id, huge));
+    const { capacityBytes, availableBytes, possibleBytes } = await statFs(observer);
+    for (const bytes of [capacityBytes, availableBytes, possibleBytes]) {
+      assert.ok(Number.isSafeInteger(bytes) && bytes! > 2 ** 51);
+    }
   });
 
   it('a new leader uses the stored rows until the nodes have had time to report', async () => {
@@ -195,7 +217,7 @@ describe('statfs', () => {
     for (const id of ['n1', 'n2', 'n3']) await report(observer, node(id));
     fixture.replica.becomeFollower();
     fixture.replica.becomeLeader();
-    assert.equal((await statFs(observer)).capacityBytes, 300 * GIB);
+    assert.equal((await statFs(observer)).capacityBytes, 100 * GIB + content(200 * GIB));
     await timers.advance(BLOCK_NODE_ALIVE_MS + 1);
     assert.equal((await statFs(observer)).capacityBytes, 0);
   });

@@ -36,6 +36,7 @@ async function table(): Promise<{
   const settled: (() => void)[] = [];
   const timers = new VirtualTimers();
   const components = {
+    hasRoom: () => true,
     timers,
     logger: new RecordingLogger(),
     sessions: { get: () => ({ link, worksAhead: true, lastContactMs: 0 }) },

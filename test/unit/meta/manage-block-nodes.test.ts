@@ -159,8 +159,10 @@ describe('draining, removing and re-adding block nodes', () => {
   it('reports the remaining blocks of a draining node, and excludes it from the capacity', async () => {
     const nodes = await Nodes.start('n1', 'n2', 'n3', 'n4');
     const client = await nodes.fixture.client();
-    const capacity = async (): Promise<number> =>
-      (await client.ask({ $case: 'statFs', value: {} }, 'statFs')).capacityBytes;
+    const capacity = async (): Promise<number> => {
+      const reply = await client.ask({ $case: 'statFs', value: {} }, 'statFs');
+      return reply.capacityBytes - reply.availableBytes + (reply.possibleBytes ?? 0);
+    };
     assert.equal(await capacity(), Math.floor(4000 / 3));
     await nodes.done('n4', DRAINING);
     assert.equal(await capacity(), 1000);

@@ -200,6 +200,8 @@ export interface GoodbyeReply {
 export interface CommitRequest {
   /** an encoded Command with a commit; it goes into the log unchanged */
   command: Uint8Array;
+  /** A program was told that this change is done. So it is not refused for lack of space. */
+  answered?: boolean | undefined;
 }
 
 export interface LookupRequest {
@@ -335,9 +337,16 @@ export interface StatFsReply {
   inodes: number;
   /** sum of allocated_bytes */
   logicalBytes: number;
-  /** total of the block nodes, divided by the number of copies */
+  /** stored blocks, each counted once, and `available_bytes` */
   capacityBytes: number;
+  /** content that fits with all its copies */
   availableBytes: number;
+  /** more content does not fit; absent: `available_bytes` */
+  possibleBytes?:
+    | number
+    | undefined;
+  /** an estimate from the disks of the metadata; absent: unknown */
+  inodesFree?: number | undefined;
 }
 
 export interface TopologyRequest {
@@ -400,6 +409,14 @@ export interface BlockNodeReport {
     | undefined;
   /** of the ClientList that the node has */
   clientsVersion?: number | undefined;
+  disk?: BlockNodeDisk | undefined;
+}
+
+/** The file system of a block node. Nodes that share it have the same id. */
+export interface BlockNodeDisk {
+  id: string;
+  /** room for more blocks, whatever the capacity of the node */
+  availableBytes: number;
 }
 
 export interface BlockNodeReportReply {
@@ -1844,13 +1861,16 @@ export const GoodbyeReply: MessageFns<GoodbyeReply> = {
 };
 
 function createBaseCommitRequest(): CommitRequest {
-  return { command: new Uint8Array(0) };
+  return { command: new Uint8Array(0), answered: undefined };
 }
 
 export const CommitRequest: MessageFns<CommitRequest> = {
   encode(message: CommitRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.command.length !== 0) {
       writer.uint32(10).bytes(message.command);
+    }
+    if (message.answered !== undefined) {
+      writer.uint32(16).bool(message.answered);
     }
     return writer;
   },
@@ -1874,6 +1894,14 @@ export const CommitRequest: MessageFns<CommitRequest> = {
             }
 
             message.command = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.answered = reader.bool();
             continue;
           }
         }
@@ -2997,7 +3025,14 @@ export const StatFsRequest: MessageFns<StatFsRequest> = {
 };
 
 function createBaseStatFsReply(): StatFsReply {
-  return { inodes: 0, logicalBytes: 0, capacityBytes: 0, availableBytes: 0 };
+  return {
+    inodes: 0,
+    logicalBytes: 0,
+    capacityBytes: 0,
+    availableBytes: 0,
+    possibleBytes: undefined,
+    inodesFree: undefined,
+  };
 }
 
 export const StatFsReply: MessageFns<StatFsReply> = {
@@ -3013,6 +3048,12 @@ export const StatFsReply: MessageFns<StatFsReply> = {
     }
     if (message.availableBytes !== 0) {
       writer.uint32(32).uint64(message.availableBytes);
+    }
+    if (message.possibleBytes !== undefined) {
+      writer.uint32(40).uint64(message.possibleBytes);
+    }
+    if (message.inodesFree !== undefined) {
+      writer.uint32(48).uint64(message.inodesFree);
     }
     return writer;
   },
@@ -3060,6 +3101,22 @@ export const StatFsReply: MessageFns<StatFsReply> = {
             }
 
             message.availableBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.possibleBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.inodesFree = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -3412,7 +3469,7 @@ export const BlockNodeState: MessageFns<BlockNodeState> = {
 };
 
 function createBaseBlockNodeReport(): BlockNodeReport {
-  return { node: undefined, placedAt: undefined, drain: undefined, clientsVersion: undefined };
+  return { node: undefined, placedAt: undefined, drain: undefined, clientsVersion: undefined, disk: undefined };
 }
 
 export const BlockNodeReport: MessageFns<BlockNodeReport> = {
@@ -3428,6 +3485,9 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
     }
     if (message.clientsVersion !== undefined) {
       writer.uint32(32).uint64(message.clientsVersion);
+    }
+    if (message.disk !== undefined) {
+      BlockNodeDisk.encode(message.disk, writer.uint32(122).fork()).join();
     }
     return writer;
   },
@@ -3475,6 +3535,71 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
             }
 
             message.clientsVersion = longToNumber(reader.uint64());
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.disk = BlockNodeDisk.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseBlockNodeDisk(): BlockNodeDisk {
+  return { id: "", availableBytes: 0 };
+}
+
+export const BlockNodeDisk: MessageFns<BlockNodeDisk> = {
+  encode(message: BlockNodeDisk, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.availableBytes !== 0) {
+      writer.uint32(16).uint64(message.availableBytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockNodeDisk {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBlockNodeDisk();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.availableBytes = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -128,7 +128,20 @@ export interface RaftMessage {
     | RaftSilence
     | undefined;
   /** absent: the sender knows only level 1 */
-  sender?: RaftSender | undefined;
+  sender?:
+    | RaftSender
+    | undefined;
+  /** with heartbeat responses; absent: unknown */
+  room?: RaftRoom | undefined;
+}
+
+/** The room for more metadata on the disk of a replica (docs/internals/space.md). */
+export interface RaftRoom {
+  bytes: number;
+  /** the entries up to this one were applied when it was measured */
+  index: number;
+  /** other data has taken the room */
+  displaced: boolean;
 }
 
 /** What a replica knows, and which cluster its rows belong to. */
@@ -612,6 +625,7 @@ function createBaseRaftMessage(): RaftMessage {
     force: false,
     silence: undefined,
     sender: undefined,
+    room: undefined,
   };
 }
 
@@ -667,6 +681,9 @@ export const RaftMessage: MessageFns<RaftMessage> = {
     }
     if (message.sender !== undefined) {
       RaftSender.encode(message.sender, writer.uint32(162).fork()).join();
+    }
+    if (message.room !== undefined) {
+      RaftRoom.encode(message.room, writer.uint32(202).fork()).join();
     }
     return writer;
   },
@@ -818,6 +835,82 @@ export const RaftMessage: MessageFns<RaftMessage> = {
             }
 
             message.sender = RaftSender.decode(reader, reader.uint32());
+            continue;
+          }
+          case 25: {
+            if (tag !== 202) {
+              break;
+            }
+
+            message.room = RaftRoom.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRaftRoom(): RaftRoom {
+  return { bytes: 0, index: 0, displaced: false };
+}
+
+export const RaftRoom: MessageFns<RaftRoom> = {
+  encode(message: RaftRoom, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.bytes !== 0) {
+      writer.uint32(8).sint64(message.bytes);
+    }
+    if (message.index !== 0) {
+      writer.uint32(16).uint64(message.index);
+    }
+    if (message.displaced !== false) {
+      writer.uint32(24).bool(message.displaced);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftRoom {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRaftRoom();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.sint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.displaced = reader.bool();
             continue;
           }
         }

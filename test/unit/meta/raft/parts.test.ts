@@ -124,14 +124,15 @@ describe('RaftLogStore', () => {
     assert.equal(log.compactionPoint(90, 20, 0), 90);
   });
 
-  it('detects that a reopened store lacks synced entries', async () => {
-    const storage = new MemoryMetaStorage();
-    const log = await RaftLogStore.open(storage);
+  it('sums the bytes of the entries after an index', async () => {
+    const log = await RaftLogStore.open(new MemoryMetaStorage());
     await log.load();
-    await log.append(entries(1, 3), undefined, { sync: true });
-    await log.reopen();
-    storage.logRows.writeSync([...storage.logRows.dumpSync()].map(([key]) => ({ type: 'del', key })));
-    await assert.rejects(log.reopen(), /entry 3 was synced and is gone/);
+    await log.append(entries(1, 10), undefined, { sync: true });
+    const each = log.bytes / 10;
+    assert.deepEqual(
+      [0, 7, 10, 99].map((index) => log.bytesAfter(index) / each),
+      [10, 3, 0, 0],
+    );
   });
 });
 

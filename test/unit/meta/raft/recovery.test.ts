@@ -169,6 +169,8 @@ describe('recovery refuses', () => {
       location: storage.location,
       openLog: () => storage.openLog(),
       openState: (name) => storage.openState(name),
+      use: () => storage.use(),
+      reclaim: () => storage.reclaim(),
       states: async () => [],
       current: async () => undefined,
       switchTo: (name) => storage.switchTo(name),
@@ -200,7 +202,8 @@ describe('a full disk', () => {
     const lost = old.propose(openSessionCommand(50));
     lost.catch(() => undefined);
     await cluster.until(() => !old.isLeader(), 'the old leader steps down');
-    assert.deepEqual(old.health(), { status: 'degraded', detail: 'no space left for the metadata' });
+    assert.equal(old.health().status, 'degraded');
+    assert.match(old.health().detail, /^no space left for the metadata: free space on its disk/);
     assert.equal(old.leader(), undefined);
     assert.ok(cluster.logger.lines.some((l) => l.level === 'fatal'));
     await cluster.until(() => cluster.leader() !== undefined, 'another leader');

@@ -47,6 +47,8 @@ function disks(): Disks {
         location: `disk of ${id}`,
         openLog: () => memory.openLog(),
         openState: async (name) => altered(await memory.openState(name)),
+        use: () => memory.use(),
+        reclaim: () => memory.reclaim(),
         states: () => memory.states(),
         current: () => memory.current(),
         switchTo: (name) => memory.switchTo(name),

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { VIRTUAL_NODES_MAX } from '../../../src/base/limits.ts';
-import { virtualPositions } from '../../../src/block/virtual-positions.ts';
+import { virtualPositions } from '../../../src/hash/virtual-positions.ts';
 
 describe('positions of virtual nodes', () => {
   it('are bounded for a row of the registry that an earlier version stored', () => {

@@ -1,0 +1,49 @@
+import type { Op } from '../../gen/ringfs/v1/namespace.ts';
+
+/** The room on the disk of one voter, as the leader knows it. */
+export interface VoterRoom {
+  /** May be negative. Infinite for a server of a release that does not report it. */
+  readonly bytes: number;
+  /** Other data has taken the room, and not the growth of the metadata. */
+  readonly displaced: boolean;
+}
+
+/**
+ * The room of the cluster: that of its fullest voter. `answering` lacks the voters that are down.
+ *
+ * A voter whose disk other data has filled is a failed machine. It does not stop the cluster, as
+ * long as the others are a majority.
+ */
+export function clusterRoomBytes(answering: readonly VoterRoom[], voters: number): number {
+  const sound = answering.filter(({ displaced }) => !displaced);
+  const counted = sound.length > voters / 2 ? sound : answering;
+  return Math.min(...counted.map(({ bytes }) => bytes));
+}
+
+/**
+ * Whether an operation is refused while the metadata has no room. All that readers need is
+ * accepted, and all that leads to less data.
+ */
+export function needsRoom({ body }: Op): boolean {
+  switch (body?.$case) {
+    case 'makeNode':
+    case 'link':
+    case 'appendExtents':
+    case 'copyRange':
+    case 'setXattr':
+      return true;
+    case 'writeExtents':
+      // A rewrite into blocks frees inline content, or blocks that are mostly unused.
+      return !body.value.keepTimes || body.value.extents.some(({ inline }) => inline.length > 0);
+    case 'unlink':
+    case 'removeDir':
+    case 'rename':
+    case 'setAttr':
+    case 'fallocate':
+    case 'removeXattr':
+    case 'setLock':
+    case 'cancelLock':
+    case undefined:
+      return false;
+  }
+}
