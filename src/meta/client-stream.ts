@@ -21,7 +21,7 @@ import type { Logger } from '../ports/logger.ts';
 import { RpcError, type RpcPeer, type RpcStreamHandler } from '../ports/rpc.ts';
 import { AccessError, RevokedError } from './access-error.ts';
 import type { LeaderContext, ReplyBody, RequestBody, ServerContext, SessionContext } from './context.ts';
-import { checkCluster, helloReply, sessionOf } from './handlers/hello.ts';
+import { checkCluster, checkRelease, helloReply, sessionOf } from './handlers/hello.ts';
 import { openInodesReply } from './handlers/open-inodes-reply.ts';
 import { pingObserver, pingSession } from './handlers/ping.ts';
 import { recallAck } from './handlers/recall-ack.ts';
@@ -258,6 +258,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
   async #hello(hello: Hello): Promise<ReplyBody> {
     const { server } = this.#c;
     const cluster = await server.cluster();
+    checkRelease(hello);
     checkCluster(hello, cluster);
     await this.#identify(hello);
     this.#endRelay();

@@ -15,6 +15,21 @@ export function checkCluster(hello: Hello, cluster: ClusterRow | undefined): voi
   throw new FsError('EINVAL', `this is cluster ${cluster.clusterId}, not ${hello.clusterId}`);
 }
 
+/** `host:pid:what`, the name of a mount or gateway of any release. */
+const PROCESS_NAME = /^[^:]*:\d+:/;
+
+/**
+ * Throws FsError EPROTO for a mount or gateway of commit bfeb8cb. It names blocks by another hash, so
+ * it could use only the smallest files. Those of all later releases send `worksAhead`.
+ */
+export function checkRelease({ observer, worksAhead, client }: Hello): void {
+  if (observer || worksAhead !== undefined || !PROCESS_NAME.test(client)) return;
+  throw new FsError(
+    'EPROTO',
+    'this client is RingFS 0.1.0 (commit bfeb8cb), and cannot use servers of RingFS 0.2.0 or later: upgrade the client',
+  );
+}
+
 export function helloReply(ctx: ServerContext, session: number, cluster: ClusterRow | undefined): HelloReply {
   return {
     session,

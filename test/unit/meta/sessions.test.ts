@@ -46,6 +46,14 @@ describe('hello', () => {
     assert.equal((await stub.ask(helloRequest(0, { nonce: nonce(3) }), 'error')).errno, ERRNO.EPROTO);
   });
 
+  it('of a mount of commit bfeb8cb is refused with both versions', async () => {
+    const fixture = await leaderFixture();
+    const value = { session: 0, nonce: nonceOf(1), client: 'host:42:/mnt', clusterId: '', observer: false };
+    const refused = await fixture.stub().ask({ $case: 'hello', value }, 'error');
+    assert.match(refused.message, /bfeb8cb.*0\.2\.0/);
+    await fixture.stub().ask({ $case: 'hello', value: { ...value, worksAhead: false } }, 'hello');
+  });
+
   it('requires the nonce of a session', async () => {
     const fixture = await leaderFixture();
     const owner = await fixture.client();
