@@ -3,6 +3,7 @@ import { REPLICAS_DEFAULT } from '../../base/limits.ts';
 import type { LogLevel } from '../../io/log/pino-logger.ts';
 import { CliError, usageError } from '../cli-error.ts';
 import type { LocalUsers } from '../local-users.ts';
+import { clusterRefusal } from '../migrate/refusals.ts';
 import { type ClusterFile, readCluster, writeCluster } from '../run-state.ts';
 import type { DriverChoice } from '../values.ts';
 import { hasContentKey } from './key.ts';
@@ -72,6 +73,8 @@ export function upOptions(flags: UpFlags, newClusterId: () => string): UpOptions
   }
   const data = path.resolve(flags.data);
   const existing = readCluster(data);
+  const unmigrated = clusterRefusal(data, existing?.servers ?? []);
+  if (unmigrated !== undefined) throw unmigrated;
   if (flags.encrypt === true && existing !== undefined && !hasContentKey(data)) {
     throw new CliError(
       `the cluster in ${data} is not encrypted, and cannot become so`,
