@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { isRingfs, mountOf, parseMountInfo } from '../../mount/mount-point.ts';
+import { ownClusters } from '../io/os/own-clusters.ts';
+import { CliError } from './cli-error.ts';
 import { type ClusterChoice, DEFAULT_DATA, SERVERS_VARIABLE } from './cluster-choice.ts';
 import type { Target } from './cluster-report.ts';
 import { serversIn } from './run-state.ts';
@@ -38,6 +40,16 @@ export function findServers(
   }
 }
 
+/** The addresses of findServers(). Empty if there are none; the command itself says why. */
+export function addressesFor(choice: ClusterChoice): readonly string[] {
+  try {
+    return findServers(choice).map(({ address }) => address);
+  } catch (error) {
+    if (error instanceof CliError) return [];
+    throw error;
+  }
+}
+
 /** Whether the user names servers, and not a data directory that has their key. */
 export const namesServers = ({ servers, data }: ClusterChoice, env = process.env): boolean =>
   servers !== undefined || (data === undefined && (env[SERVERS_VARIABLE] ?? '') !== '');
@@ -51,14 +63,14 @@ function serversOfVariable(env: Surroundings['env']): readonly string[] | undefi
   return text === undefined || text === '' ? undefined : parseNamed(SERVERS_VARIABLE, text, parseAddresses);
 }
 
-/** The source of a mount names its servers, except with the driver fuse-native. */
+/** The source of a mount names its servers. With the driver fuse-native only `ringfs up` knows them. */
 function serversOfMount({ mounts, directory }: Surroundings): readonly string[] | undefined {
   const mount = mountOf(parseMountInfo(mounts), directory);
   if (mount === undefined || !isRingfs(mount)) return undefined;
   try {
     return parseAddresses(withoutDirectory(mount.source));
   } catch {
-    return undefined;
+    return ownClusters().find((cluster) => cluster.mount === mount.mountPoint)?.addresses;
   }
 }
 

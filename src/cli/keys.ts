@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { hostname, userInfo } from 'node:os';
 import path from 'node:path';
 import type { PeerRole } from '../core/rules/access.ts';
+import { ownClusterAt, ownKeyFile } from '../io/os/own-clusters.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { KeyError } from '../io/tls/key-error.ts';
 import { KeyRing } from '../io/tls/key-ring.ts';
@@ -12,9 +13,6 @@ import { readRun } from './run-state.ts';
 import { KEY_VARIABLE } from './settings.ts';
 
 /** Where processes find their keys. A key is never an argument, because all users see those. */
-
-/** The key that `ringfs up` makes in its data directory. */
-export const ownKeyFile = (data: string): string => path.join(path.resolve(data), 'keys', 'cluster.key');
 
 /** Throws CliError. */
 function openKeys(file: string, role: PeerRole, name: string): KeyRing {
@@ -39,17 +37,23 @@ interface KeyFlags {
 
 /**
  * The key file of a command for a running cluster. The servers of a data directory have the key
- * beside them. Undefined: there is none.
+ * beside them. If nothing names a key, and `addresses` are those of the user's own `ringfs up`, its
+ * key is taken. Undefined: there is none.
  */
 export function keyFileFor(
   { key, data = DEFAULT_DATA }: KeyFlags,
   namesServers: boolean,
+  addresses: readonly string[] = [],
 ): string | undefined {
+  if (key !== undefined) return key;
   const beside = ownKeyFile(data);
   const own = existsSync(beside) ? beside : undefined;
   const given = process.env[KEY_VARIABLE];
-  if (key === undefined && !namesServers && readRun(path.resolve(data))?.insecure) return undefined;
-  return key ?? (namesServers ? (given ?? own) : (own ?? given));
+  if (!namesServers && readRun(path.resolve(data))?.insecure) return undefined;
+  const named = namesServers ? given : (own ?? given);
+  if (named !== undefined) return named;
+  const local = ownClusterAt(addresses);
+  return local === undefined ? own : local.keyFile;
 }
 
 /**
@@ -71,6 +75,6 @@ export function useKeys(file: string | undefined, role: PeerRole, name: string):
 export const keyFileInUse = (): string | undefined => process.env[KEY_VARIABLE];
 
 /** Gives this process the keys for a command of an administrator. Throws CliError. */
-export function useKeysFor(flags: KeyFlags, namesServers: boolean): void {
-  useKeys(keyFileFor(flags, namesServers), 'admin', administratorName());
+export function useKeysFor(flags: KeyFlags, namesServers: boolean, addresses?: readonly string[]): void {
+  useKeys(keyFileFor(flags, namesServers, addresses), 'admin', administratorName());
 }

@@ -1,23 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { processState } from '../io/os/process-state.ts';
+import { ringfsArguments } from '../io/os/ringfs-processes.ts';
 
-/** The entry points of all releases. A later release must be able to stop an earlier one. */
-const ENTRY_POINT = /(^|\/)dist\/(src\/)?cli\/main\.js$/;
-
-/**
- * The arguments of ringfs, if node runs its entry point. `commandLine` is the content of
- * /proc/PID/cmdline.
- */
-export function ringfsArguments(commandLine: string): readonly string[] | undefined {
-  const [program = '', ...args] = commandLine.replace(/\0$/, '').split('\0');
-  const isNode = /^node(js)?[-.\d]*$/.test(path.basename(program)) || program === process.execPath;
-  const script = args.findIndex((arg) => !arg.startsWith('-'));
-  return isNode && ENTRY_POINT.test(args[script] ?? '') ? args.slice(script + 1) : undefined;
-}
-
+/** `commandLine` is the content of /proc/PID/cmdline. */
 export const isRingfsCommand = (commandLine: string): boolean => ringfsArguments(commandLine) !== undefined;
 
 /** False if the process belongs to another user. */

@@ -61,16 +61,17 @@ export function program(): Command {
 async function giveKeys(_root: Command, command: Command): Promise<void> {
   if (!command.options.some(({ long }) => long === '--key') || command.name() === 'server') return;
   const flags = command.opts<{ key?: string; data?: string; servers?: readonly string[] }>();
-  const [{ useKeysFor }, { namesServers }] = await Promise.all([
+  const [{ useKeysFor }, { addressesFor, namesServers }] = await Promise.all([
     import('./keys.ts'),
     import('./find-servers.ts'),
   ]);
-  useKeysFor(flags, namesServers(flags) || argumentNamesServers(command));
+  const choice = { data: flags.data, servers: flags.servers ?? serversInArgument(command) };
+  useKeysFor(flags, namesServers(choice), addressesFor(choice));
 }
 
 /** `ringfs status HOST:PORT`. Other arguments that make a list are paths. */
-const argumentNamesServers = ({ registeredArguments, processedArgs }: Command): boolean =>
-  registeredArguments[0]?.name() === 'addresses' && processedArgs[0] !== undefined;
+const serversInArgument = ({ registeredArguments, processedArgs }: Command): readonly string[] | undefined =>
+  registeredArguments[0]?.name() === 'addresses' ? processedArgs[0] : undefined;
 
 /** Runs one command line. Returns the exit status: 0 success, 1 failure, 2 wrong usage. */
 export async function main(args: readonly string[]): Promise<number> {

@@ -3,6 +3,7 @@ import { isAddress } from '../base/address.ts';
 import { Files } from '../files/files.ts';
 import { createLogger, type LogLevel } from '../io/log/pino-logger.ts';
 import { keepAlive } from '../io/os/keep-alive.ts';
+import { ownClusterAt } from '../io/os/own-clusters.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { KeyRing } from '../io/tls/key-ring.ts';
 import { NoServersError, TreeClient } from './tree-client.ts';
@@ -41,8 +42,9 @@ export interface ConnectOptions {
    */
   readonly servers: string | readonly string[];
   /**
-   * Key of this client, or of the cluster. Default: the file that RINGFS_KEY_FILE names. Without
-   * one, only a cluster without keys can be reached.
+   * Key of this client, or of the cluster. Default: the file that RINGFS_KEY_FILE names, else the
+   * key of a `ringfs up` of this user at these addresses. Without one, only a cluster without keys
+   * can be reached.
    */
   readonly keyFile?: string | undefined;
   /** Owner of new files. Default: the user and the group of this process. */
@@ -104,7 +106,7 @@ export async function connect(options: ConnectOptions): Promise<RingFs> {
   const { cacheBytes = 64 * MIB, timeoutMs = 60_000, logLevel = 'warn', signal } = options;
   const { uid = process.getuid?.() ?? 0, gid = process.getgid?.() ?? 0 } = options;
   const addresses = addressesIn(options.servers);
-  const { keyFile = process.env['RINGFS_KEY_FILE'] } = options;
+  const { keyFile = process.env['RINGFS_KEY_FILE'] ?? ownClusterAt(addresses)?.keyFile } = options;
   const timers = new SystemTimers();
   const logger = createLogger({ level: logLevel, format: 'auto' });
   const keys =

@@ -12,7 +12,7 @@ import { Client } from '@modelcontextprotocol/sdk/client/index.js';
 import { StreamableHTTPClientTransport } from '@modelcontextprotocol/sdk/client/streamableHttp.js';
 import type { Transport } from '@modelcontextprotocol/sdk/shared/transport.js';
 import { createClient } from '@redis/client';
-import { ownKeyFile } from '../../src/cli/keys.ts';
+import { ownKeyFile } from '../../src/io/os/own-clusters.ts';
 import { certificateFor } from '../support/net/test-certificate.ts';
 import {
   environment,

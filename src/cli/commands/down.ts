@@ -3,8 +3,8 @@ import { servesOnlyOthers } from '../../../mount/shared-mount.ts';
 import { CliError } from '../cli-error.ts';
 import { clusterRefusal } from '../migrate/refusals.ts';
 import { maySignal, signalAll, waitForExit } from '../processes.ts';
-import { processesOfUp } from '../ringfs-processes.ts';
 import { type RunFile, readCluster, readRun, removeRun, runningProcesses } from '../run-state.ts';
+import { processesOfUp } from '../up-processes.ts';
 import { unmountStale } from './umount.ts';
 
 const STOP_TIMEOUT_MS = 90_000;

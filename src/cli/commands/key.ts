@@ -1,12 +1,12 @@
 import { existsSync, fchmodSync, fstatSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { ownKeyFile } from '../../io/os/own-clusters.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { ClusterKey, formatClusterKey, isClusterKey, SECRET_BYTES } from '../../io/tls/cluster-key.ts';
 import { contentKeyLine, formatContentKey } from '../../io/tls/content-key.ts';
 import { KeyError } from '../../io/tls/key-error.ts';
 import { readKeyFile } from '../../io/tls/key-ring.ts';
 import { CliError } from '../cli-error.ts';
-import { ownKeyFile } from '../keys.ts';
 
 const PRIVATE_FILE = 0o600;
 const PRIVATE_FOLDER = 0o700;

@@ -1,4 +1,5 @@
 import { isLoopback } from '../../base/address.ts';
+import { ownClusterAt } from '../../io/os/own-clusters.ts';
 import { fingerprintsOfPem } from '../../io/tls/certificate.ts';
 import type { KeyRing } from '../../io/tls/key-ring.ts';
 import { setProcessKeys } from '../../io/tls/process-keys.ts';
@@ -59,11 +60,12 @@ export function warnOfContentKey(keys: Pick<TransportKeys, 'contentKey' | 'onCha
  * The keys of a server process, which from then on connects with them. Throws CliError if other
  * machines could reach a server without keys.
  */
-export function serverKeys(
-  { key, tls, insecure = false, listen, roles }: ServerValues,
-  id: string,
-): KeyRing | undefined {
-  if (key !== undefined && insecure && !roles.includes('gateway')) {
+export function serverKeys(values: ServerValues, id: string): KeyRing | undefined {
+  const { tls, insecure = false, listen, roles, servers = [], join = [] } = values;
+  // A gateway or a further server for the user's own `ringfs up` needs no --key.
+  const wantsNone = insecure && !roles.includes('gateway');
+  const key = values.key ?? (wantsNone ? undefined : ownClusterAt([...servers, ...join])?.keyFile);
+  if (key !== undefined && wantsNone) {
     throw usageError(
       '--insecure is for a server without a key, or a gateway without a login',
       'leave out --insecure or --key',

@@ -1,0 +1,48 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+
+/** Finds ringfs processes of any release in /proc. Without /proc there are none. */
+
+export interface RingfsProcess {
+  readonly pid: number;
+  readonly parent: number;
+  readonly uid: number;
+  /** What follows `ringfs` on the command line. */
+  readonly args: readonly string[];
+}
+
+/** The entry points of all releases. A later release must be able to stop an earlier one. */
+const ENTRY_POINT = /(^|\/)dist\/(src\/)?cli\/main\.js$/;
+
+/**
+ * The arguments of ringfs, if node runs its entry point. `commandLine` is the content of
+ * /proc/PID/cmdline.
+ */
+export function ringfsArguments(commandLine: string): readonly string[] | undefined {
+  const [program = '', ...args] = commandLine.replace(/\0$/, '').split('\0');
+  const isNode = /^node(js)?[-.\d]*$/.test(path.basename(program)) || program === process.execPath;
+  const script = args.findIndex((arg) => !arg.startsWith('-'));
+  return isNode && ENTRY_POINT.test(args[script] ?? '') ? args.slice(script + 1) : undefined;
+}
+
+export function ringfsProcesses(): RingfsProcess[] {
+  const pids = ifReadable(() => readdirSync('/proc'))?.filter((name) => /^\d+$/.test(name)) ?? [];
+  return pids.flatMap((pid) => ifReadable(() => describe(Number(pid))) ?? []);
+}
+
+function describe(pid: number): RingfsProcess | undefined {
+  const args = ringfsArguments(readFileSync(`/proc/${pid}/cmdline`, 'utf8'));
+  if (args === undefined) return undefined;
+  const status = readFileSync(`/proc/${pid}/status`, 'latin1');
+  const field = (name: string): number => Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(status)?.[1]);
+  return { pid, parent: field('PPid'), uid: field('Uid'), args };
+}
+
+/** A process can end at any time, and those of other users do not show everything. */
+export function ifReadable<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}
