@@ -25,10 +25,12 @@ import { type CertificateFiles, HttpCertificate } from './http-certificate.ts';
 import {
   GATEWAY_DOWNLOADS_MAX,
   GATEWAY_HEALTH_TIMEOUT_MS,
+  GATEWAY_RECONNECT_MS,
   GATEWAY_UPLOADS_MAX,
   TOKEN_CLIENTS_TIMEOUT_MS,
 } from './limits.ts';
 import { listenReason } from './listen-reasons.ts';
+import { contactAdvice } from './no-servers.ts';
 import { RedisDoor, type RedisDoorOptions } from './redis-door.ts';
 import { S3ClientKeys } from './s3-client-keys.ts';
 import { S3KeysFile } from './s3-keys-file.ts';
@@ -229,8 +231,14 @@ export class GatewayProcess implements MetricsSource {
         if (this.#stopping.signal.aborted) return;
         if (!(error instanceof NoServersError || error instanceof KeyError)) throw error;
         if (error instanceof KeyError && alone) throw new CliError(error.message, 'correct --key');
-        if (alone) throw new CliError(error.message, 'correct --servers, or start the cluster first');
+        if (error instanceof NoServersError && alone)
+          throw new CliError(
+            error.message,
+            contactAdvice(error, 'correct --servers, or start the cluster first'),
+          );
         this.#logger.warn({ err: error }, 'the gateway cannot use its cluster yet');
+        // A key that does not fit fails at once. The loop ends if the signal has ended the pause.
+        await this.#timers.sleep(GATEWAY_RECONNECT_MS, this.#stopping.signal).catch(() => undefined);
       }
     }
   }

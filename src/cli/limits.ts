@@ -11,6 +11,8 @@ export const GATEWAY_UPLOADS_MAX = 32;
 export const GATEWAY_DOWNLOADS_MAX = 128;
 /** Timeout of the gateway's health probe. It is shorter than the caller's own. */
 export const GATEWAY_HEALTH_TIMEOUT_MS = 3_000;
+/** Pause of a gateway between two attempts to reach its cluster. */
+export const GATEWAY_RECONNECT_MS = 1_000;
 /** A gateway refuses the token of a revoked client after this time. */
 export const TOKEN_CLIENTS_AGE_MS = 2_000;
 /** While no leader answers, tokens stay valid for this long. An election takes seconds. */

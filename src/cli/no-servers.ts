@@ -8,7 +8,7 @@ const ADVICE: Readonly<Record<ProblemKind, string>> = {
   dns: 'check the name with: getent hosts NAME, or name the servers by IP address',
 };
 
-const NEW_KEY = 'an administrator makes a new key with: ringfs client add NAME';
+export const NEW_KEY_ADVICE = 'an administrator makes a new key with: ringfs client add NAME';
 const START = 'start the cluster with: ringfs up, or name other servers: --servers HOST:PORT[,HOST:PORT...]';
 
 /** What to do about a failed connection. `otherwise` is the advice for servers that are down. */
@@ -19,7 +19,7 @@ export function noServersAdvice(reason = '', otherwise = START): string {
 
 /** What to do after a client could not connect. `otherwise` is the advice for servers that are down. */
 export function contactAdvice({ message, refused }: NoServersError, otherwise?: string): string {
-  return noServersAdvice(message, refused ? NEW_KEY : otherwise);
+  return noServersAdvice(message, refused ? NEW_KEY_ADVICE : otherwise);
 }
 
 /** Whether the server runs, but has not accepted the connection. Waiting does not help then. */

@@ -1,10 +1,11 @@
 import { once } from 'node:events';
 import Table from 'cli-table3';
+import { jsonText } from './terminal-text.ts';
 
 /** Answers of commands on standard output. */
 
 export function printJson(value: unknown): void {
-  process.stdout.write(`${JSON.stringify(value, null, 2)}\n`);
+  process.stdout.write(`${jsonText(value, 2)}\n`);
 }
 
 export function table(head: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
@@ -55,7 +56,7 @@ export class JsonList {
   #items = 0;
 
   async add(item: unknown): Promise<void> {
-    await write(`${this.#items++ === 0 ? '[' : ','}\n  ${JSON.stringify(item)}`);
+    await write(`${this.#items++ === 0 ? '[' : ','}\n  ${jsonText(item)}`);
   }
 
   async end(): Promise<void> {

@@ -1,4 +1,5 @@
 import { type Options, SingleBar } from 'cli-progress';
+import { printable } from './terminal-text.ts';
 
 /** Redraws per second on a terminal. Elsewhere there is a line every LINE_INTERVAL_MS. */
 const FPS = 5;
@@ -56,10 +57,10 @@ export class ProgressBar {
         emptyOnZero: true,
       };
       this.#bar = new SingleBar(options);
-      this.#bar.start(total, done, { what });
+      this.#bar.start(total, done, { what: printable(what) });
     }
     this.#bar.setTotal(total);
-    this.#bar.update(done, { what });
+    this.#bar.update(done, { what: printable(what) });
   }
 
   end(): void {

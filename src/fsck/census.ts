@@ -60,7 +60,7 @@ export class Census {
   /** Findings for `blocks`, in the same order. Throws if the ring cannot be reached. */
   async take(blocks: readonly ReferencedBlock[], question: Question): Promise<BlockFinding[]> {
     const owners = [];
-    for (const { id } of blocks) owners.push(await this.#owners(id));
+    for (const { id } of blocks) owners.push(await this.owners(id));
     const findings = await this.#ask(blocks, owners, question);
     return findings.map((copies, i) => ({
       ...blocks[i]!,
@@ -89,7 +89,8 @@ export class Census {
     for (const { id } of blocks) this.#components.ring.forget(toHex(id) as BlockId);
   }
 
-  #owners(id: Uint8Array): Promise<readonly string[]> {
+  /** Addresses of the nodes that should have a copy. Throws if the ring cannot be reached. */
+  owners(id: Uint8Array): Promise<readonly string[]> {
     const deadline = new Deadline(this.#components.timers, FSCK_LOOKUP_TIMEOUT_MS, 'the lookup of a block');
     return this.#components.ring.owners(toHex(id) as BlockId, id, deadline);
   }

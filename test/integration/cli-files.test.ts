@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
   mkdirSync,
@@ -13,7 +13,10 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { fileURLToPath } from 'node:url';
 import { type Finished, ringfs, TestCluster } from '../support/processes/test-cluster.ts';
+
+const AT_TERMINAL = fileURLToPath(new URL('../support/processes/at-terminal.js', import.meta.url));
 
 describe('the commands for files', () => {
   let cluster: TestCluster;
@@ -37,6 +40,16 @@ describe('the commands for files', () => {
     const { status, stderr } = run(...args);
     assert.equal(status, 1, stderr);
     assert.match(stderr, pattern);
+  };
+
+  const atTerminal = (lines: readonly string[][]): { statuses: number[]; stdout: string; stderr: string } => {
+    const all = JSON.stringify(lines.map((args) => [...args, '--data', cluster.data]));
+    const { stdout, stderr } = spawnSync(process.execPath, [AT_TERMINAL, all], {
+      encoding: 'utf8',
+      cwd: local,
+    });
+    assert.doesNotMatch(stderr, /unexpected failure/);
+    return { statuses: JSON.parse(stdout.slice(stdout.lastIndexOf('\n'))) as number[], stdout, stderr };
   };
 
   it('copy a tree in, within the cluster, and out again', () => {
@@ -76,6 +89,54 @@ describe('the commands for files', () => {
     output('rm', '-r', '/moved');
     assert.deepEqual(JSON.parse(output('ls', '--json', '/')), []);
     fails(/\/moved: there is no such file or directory/, 'stat', '/moved');
+  });
+
+  it('name a bad path, wherever it stands', () => {
+    writeFileSync(cluster.path('f'), 'f');
+    symlinkSync('loop', cluster.path('loop'));
+    const lines = ['/../x', '/loop/x'].flatMap((bad) => [
+      ...['ls', 'cat', 'stat', 'info', 'du', 'find', 'rm', 'mkdir', 'get'].map((command) => [command, bad]),
+      ...['mv', 'cp'].flatMap((command) => [
+        [command, bad, '/g'],
+        [command, '/f', bad],
+      ]),
+      ['put', '-', bad],
+      ['find', '-newer', bad],
+    ]);
+    const { statuses, stderr } = atTerminal(lines);
+    assert.deepEqual(statuses, Array(lines.length).fill(1));
+    assert.equal(stderr.match(/^ringfs: \/(\.\.|loop)\/x: /gm)?.length, lines.length, stderr);
+  });
+
+  it('refuse to copy a directory into itself under another name, and take an empty pattern', () => {
+    mkdirSync(cluster.path('d', 'sub'), { recursive: true });
+    symlinkSync('d/sub', cluster.path('alias'));
+    const copies = ['/./d/x', '/alias/x'].map((to) => ['cp', '-r', '/d', to]);
+    const { statuses, stderr } = atTerminal([...copies, ['find', '-name', '']]);
+    assert.deepEqual(statuses, [1, 1, 0]);
+    assert.equal(stderr.match(/cannot be copied into itself/g)?.length, 2);
+  });
+
+  it('keep control characters of names and link targets from a terminal, but not from a pipe', () => {
+    const name = '\u001b[31mRED\u009b\nfake';
+    mkdirSync(cluster.path('odd'));
+    writeFileSync(cluster.path('odd', name), 'x');
+    symlinkSync(name, cluster.path('odd', 'link'));
+    const { statuses, stdout, stderr } = atTerminal([
+      ['ls', '-l', '/odd'],
+      ['ls', '--json', '/odd'],
+      ['stat', '/odd/link', `/odd/${name}`],
+      ['info', `/odd/${name}`],
+      ['du', '-a', '/odd'],
+      ['find', '/odd'],
+      ['sync', '--verbose', 'synced', '/odd'],
+      ['mkdir', `/odd/${name}`],
+      ['mv', '/f', `/${name}/`],
+    ]);
+    assert.deepEqual(statuses, [0, 0, 0, 0, 0, 0, 0, 1, 1], stderr);
+    assert.match(stdout, /link -> \?\[31mRED\?\?fake/);
+    assert.doesNotMatch(stdout + stderr, /[^\P{Cc}\n\t]|^fake/mu);
+    assert.ok(output('ls', '-l', '/odd').includes(`link -> ${name}`));
   });
 
   it('say what to do when the cluster is stopped', async () => {

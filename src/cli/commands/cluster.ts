@@ -5,10 +5,16 @@ import type {
   ClientsRequest,
   ServerStatus,
 } from '../../gen/ringfs/v1/admin.ts';
-import { fetchServerStatus, requestClients, requestMemberChange } from '../../io/grpc/admin-client.ts';
+import {
+  CallDenied,
+  fetchServerStatus,
+  requestClients,
+  requestMemberChange,
+} from '../../io/grpc/admin-client.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { CliError } from '../cli-error.ts';
 import { findServers } from '../find-servers.ts';
+import { deniedError, isRejection, noServersError } from '../no-servers.ts';
 import { printJson, table } from '../output.ts';
 import { askServers, leaderAmong, membersKnownTo, type StatusCalls } from '../server-statuses.ts';
 import type { Peer } from '../values.ts';
@@ -86,7 +92,7 @@ export class ClusterClient {
       if (isDone(members)) return members;
       const reply = await this.#calls.changeMembers(leader.address, change, ASK_TIMEOUT_MS).catch(
         (error: unknown): ChangeMembersReply => ({
-          result: { $case: 'retry', value: (error as Error).message },
+          result: { $case: 'retry', value: reasonToRetry(error) },
         }),
       );
       const { result } = reply;
@@ -123,10 +129,7 @@ export class ClusterClient {
     let why = 'nothing was tried';
     for (;;) {
       const { address } = await this.#leader(why);
-      const answer = await request(address).catch((error: unknown) => {
-        if (error instanceof CliError) throw error;
-        return { retry: (error as Error).message };
-      });
+      const answer = await request(address).catch((error: unknown) => ({ retry: reasonToRetry(error) }));
       if ('done' in answer) return answer.done;
       why = answer.retry;
       await this.pause(why);
@@ -141,8 +144,12 @@ export class ClusterClient {
   async #leader(why = 'no leader'): Promise<ServerStatus> {
     let reason = why;
     for (;;) {
-      const { statuses } = await askServers(this.#addresses, this.#calls);
-      if (statuses.length === 0) reason = 'no server answers';
+      const { statuses, failures } = await askServers(this.#addresses, this.#calls);
+      if (statuses.length === 0) {
+        const error = noServersError(this.#addresses, failures);
+        if (failures.some(isRejection)) throw error;
+        reason = error.message;
+      }
       this.#addresses = [...new Set([...this.#addresses, ...membersKnownTo(statuses)])];
       const leader = leaderAmong(statuses);
       if (leader !== undefined) return leader;
@@ -160,6 +167,13 @@ export class ClusterClient {
     }
     await this.#calls.sleep(POLL_INTERVAL_MS);
   }
+}
+
+/** Throws CliError if another attempt is useless. */
+function reasonToRetry(error: unknown): string {
+  if (error instanceof CliError) throw error;
+  if (error instanceof CallDenied) throw deniedError(error.message);
+  return (error as Error).message;
 }
 
 function membersOf(leader: ServerStatus): Member[] {

@@ -3,6 +3,7 @@ import type { DamagedFile, DamagedRange } from '../../fsck/damage.ts';
 import type { FsckProgress, FsckResult } from '../../fsck/fsck.ts';
 import { formatBytes } from '../output.ts';
 import { ProgressBar } from '../progress-bar.ts';
+import { jsonText, shown } from '../terminal-text.ts';
 
 export interface FsckReport {
   readonly clusterId: string;
@@ -65,7 +66,7 @@ async function reportJson(report: FsckReport, files: AsyncIterable<DamagedFile>)
         owner,
       })),
     }));
-    await out(`${first ? '' : ','}\n${JSON.stringify({ ino, path: path ?? null, ranges: named })}`);
+    await out(`${first ? '' : ','}\n${jsonText({ ino, path: path ?? null, ranges: named })}`);
     first = false;
   }
   const nodes = [...result.nodes].map(([address, sums]) => ({
@@ -99,7 +100,7 @@ async function reportText(report: FsckReport, files: AsyncIterable<DamagedFile>)
   if (untold > 0) await out(`metadata: ... and ${untold} more\n`);
   for await (const { ino, path, ranges } of files) {
     for (const range of ranges) {
-      await out(`${path ?? `<unlinked inode ${ino}>`}: ${rangeText(range, names)}\n`);
+      await out(`${shown(path ?? `<unlinked inode ${ino}>`)}: ${rangeText(range, names)}\n`);
     }
   }
   if (tooSmall(report)) {

@@ -1,9 +1,9 @@
 import type { GarbageOfCluster, GarbageOfNode } from '../../gen/ringfs/v1/admin.ts';
-import { requestGarbage } from '../../io/grpc/admin-client.ts';
+import { CallDenied, requestGarbage } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../cli-error.ts';
 import { collect } from '../cluster-report.ts';
 import { findServers } from '../find-servers.ts';
-import { noServersAdvice } from '../no-servers.ts';
+import { allDownError, deniedError } from '../no-servers.ts';
 import { formatBytes, printJson, table } from '../output.ts';
 
 /** Long, because a pass reads and writes whole segments. */
@@ -20,9 +20,7 @@ export interface GcFlags {
 export async function runGc(addresses: readonly string[] | undefined, flags: GcFlags): Promise<void> {
   const servers = [...(await collect(findServers({ servers: addresses, data: flags.data }))).values()];
   const answering = servers.filter((server) => server.health !== 'down');
-  if (answering.length === 0) {
-    throw new CliError('no server answers', noServersAdvice(servers[0]?.detail));
-  }
+  if (answering.length === 0) throw allDownError(servers);
   const dryRun = flags.dryRun === true;
   // The leader goes first. The nodes can then free the space of the blocks that it has deleted.
   const leads = (server: (typeof servers)[number]): boolean =>
@@ -33,6 +31,7 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
   for (const { address } of order) {
     const reply = await requestGarbage(address, dryRun, dryRun ? LOOK_TIMEOUT_MS : PASS_TIMEOUT_MS).catch(
       (error: unknown) => {
+        if (error instanceof CallDenied) throw deniedError(error.message);
         throw new CliError((error as Error).message, 'see: ringfs status');
       },
     );

@@ -18,6 +18,7 @@ import { keyFileInUse } from '../keys.ts';
 import { StartedCluster } from '../local-cluster.ts';
 import type { LocalUsers } from '../local-users.ts';
 import { listenForMcp, type McpListenerOptions } from '../mcp-listener.ts';
+import { contactAdvice } from '../no-servers.ts';
 
 /** The token of HTTP clients. It is no flag, because every user can see the flags of a process. */
 const TOKEN_VARIABLE = 'RINGFS_MCP_TOKEN';
@@ -76,7 +77,10 @@ async function connected(servers: readonly string[]): Promise<RingFs> {
     return await connect({ servers, keyFile: keyFileInUse() });
   } catch (error) {
     if (!(error instanceof NoServersError)) throw error;
-    throw new CliError(error.message, 'start the cluster with: ringfs up, or name its servers');
+    throw new CliError(
+      error.message,
+      contactAdvice(error, 'start the cluster with: ringfs up, or name its servers'),
+    );
   }
 }
 

@@ -1,7 +1,6 @@
-import { CliError } from '../cli-error.ts';
 import { clusterReport, type ServerReport } from '../cluster-report.ts';
 import { findServers } from '../find-servers.ts';
-import { noServersAdvice } from '../no-servers.ts';
+import { allDownError } from '../no-servers.ts';
 import { formatBytes, printJson, table } from '../output.ts';
 import { drainFinding } from '../watch/cluster-findings.ts';
 import { lineOf } from '../watch/finding.ts';
@@ -26,7 +25,7 @@ export async function runStatus(addresses: readonly string[] | undefined, flags:
     );
   }
   if (servers.every((server) => server.health === 'down')) {
-    throw new CliError('no server answers', noServersAdvice(servers[0]?.detail));
+    throw allDownError(servers);
   }
 }
 

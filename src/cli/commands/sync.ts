@@ -15,6 +15,7 @@ import { contactAdvice, noServersError } from '../no-servers.ts';
 import { formatBytes, numbered, printJson } from '../output.ts';
 import { ProgressBar } from '../progress-bar.ts';
 import { askServers } from '../server-statuses.ts';
+import { printable, printableLines, shown } from '../terminal-text.ts';
 
 export interface SyncFlags extends ClusterChoice {
   readonly watch?: boolean;
@@ -86,7 +87,8 @@ async function syncFolder(folder: SyncedFolder, running: Running): Promise<void>
 async function watchFolder(folder: SyncedFolder, { flags, bar, stopped }: Running): Promise<void> {
   const stop = new AbortController();
   void stopped().then(() => stop.abort());
-  const onError = ({ message }: Error): void => void process.stderr.write(`ringfs: ${message}\n`);
+  const onError = ({ message }: Error): void =>
+    void process.stderr.write(`ringfs: ${printableLines(message)}\n`);
   let first = true;
   const onResult = (result: SyncResult): void => {
     bar.end();
@@ -108,15 +110,17 @@ function report({ steps, conflicts, problems, sentBytes }: SyncResult, flags: Sy
   else {
     const lines = flags.verbose === true ? changes.map(lineOf) : [];
     for (const { path: name, copy } of conflicts) {
-      lines.push(`conflict: your version of ${name} is now ${copy}`);
+      lines.push(shown(`conflict: your version of ${name} is now ${copy}`));
     }
     lines.push(`${countOf(changes)}, ${formatBytes(sentBytes)} sent`);
     process.stdout.write(`${lines.join('\n')}\n`);
   }
   if (problems.length === 0) return;
-  const shown = problems.slice(0, PROBLEMS_SHOWN_MAX).map(({ path: name, reason }) => `${name}: ${reason}`);
-  if (problems.length > shown.length) shown.push(`and ${problems.length - shown.length} more`);
-  throw new CliError(`not everything could be synced\n  ${shown.join('\n  ')}`);
+  const listed = problems
+    .slice(0, PROBLEMS_SHOWN_MAX)
+    .map(({ path: name, reason }) => printable(`${name}: ${reason}`));
+  if (problems.length > listed.length) listed.push(`and ${problems.length - listed.length} more`);
+  throw new CliError(`not everything could be synced\n  ${listed.join('\n  ')}`);
 }
 
 const countOf = ({ length }: readonly Step[]): string => numbered(length, 'change');
@@ -152,7 +156,7 @@ const describe = (step: Step): { action: string; path: string; to?: string } => 
 });
 
 const lineOf = (step: Step): string =>
-  `${WORDS[step.action].padEnd(WORDS_WIDTH)}  ${step.path}${'to' in step ? ` -> ${step.to}` : ''}`;
+  shown(`${WORDS[step.action].padEnd(WORDS_WIDTH)}  ${step.path}${'to' in step ? ` -> ${step.to}` : ''}`);
 
 function withAdvice(thrown: unknown, local: string): unknown {
   if (thrown instanceof TooManyDeletions) {
@@ -172,7 +176,7 @@ function withAdvice(thrown: unknown, local: string): unknown {
     return new CliError(thrown.message, contactAdvice(thrown, 'see: ringfs status'));
   const { code, message } = thrown as NodeJS.ErrnoException;
   if (thrown instanceof FsError || code !== undefined) {
-    return new CliError(`the sync has stopped: ${message}`, 'run it again to go on');
+    return new CliError(`the sync has stopped: ${printable(message)}`, 'run it again to go on');
   }
   return thrown;
 }
@@ -185,5 +189,5 @@ export async function runConflicts(local: string, { json }: { readonly json?: bo
   const conflicts = names.filter(isConflictName).sort();
   if (json === true) printJson(conflicts);
   else if (conflicts.length === 0) process.stderr.write(`ringfs: ${local} has no conflict copies\n`);
-  else process.stdout.write(conflicts.map((name) => `${name}\n`).join(''));
+  else process.stdout.write(conflicts.map((name) => `${shown(name)}\n`).join(''));
 }

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { CliError } from '../../../src/cli/cli-error.ts';
 import { type ClusterCalls, ClusterClient } from '../../../src/cli/commands/cluster.ts';
 import { type ChangeMembersReply, RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
+import { CallDenied } from '../../../src/io/grpc/admin-client.ts';
 
 type Change = Parameters<ClusterCalls['changeMembers']>[1];
 
@@ -124,5 +125,33 @@ describe('a client of the cluster’s administration', () => {
       (members) => behind.push(members.find(({ id }) => id === 's4')?.behind),
     );
     assert.deepEqual(behind, [10, 10, 10], 'now and then, not every time');
+  });
+});
+
+describe('a command for administrators with an unfit key', () => {
+  const denied = (): never => {
+    throw new CallDenied('client bob may not send this');
+  };
+
+  it('ends with the first refusal', async () => {
+    const cluster = new FakeCluster();
+    cluster.onChange = denied;
+    const client = new ClusterClient(['h1:1'], 60_000, cluster);
+    const refusal = { name: 'CliError', message: /^refused: client bob/, hint: /key of the cluster/ };
+    await assert.rejects(client.change(remove, gone), refusal);
+    await assert.rejects(
+      client.ask(async () => denied()),
+      refusal,
+    );
+    assert.equal(cluster.nowMs(), 0);
+  });
+
+  it('does not wait for servers that have the key of another cluster', async () => {
+    const cluster = new FakeCluster();
+    const reason = 'h1:1: the server has the key of another cluster';
+    cluster.fetchStatus = () => Promise.reject(new Error(reason));
+    const members = new ClusterClient(['h1:1'], 60_000, cluster).members();
+    await assert.rejects(members, { message: `cannot connect to ${reason}` });
+    assert.equal(cluster.nowMs(), 0);
   });
 });

@@ -1,10 +1,20 @@
+import { posix } from 'node:path';
+import type { Ino } from '../../../base/ids.ts';
 import { instantOfMs } from '../../../base/instant.ts';
 import type { CopyEnds } from '../../../files/copy-tree.ts';
 import type { Files } from '../../../files/files.ts';
 import { CliError } from '../../cli-error.ts';
-import { isDirectory, makeDirectoryAt, replaceLink, type TreeFile, treeFiles } from './cluster-files.ts';
-import { errandsOf, joinPath, treePathText } from './paths.ts';
-import { pathError, withFiles } from './session.ts';
+import { printable } from '../../terminal-text.ts';
+import {
+  infoOrNothing,
+  isDirectory,
+  makeDirectoryAt,
+  replaceLink,
+  type TreeFile,
+  treeFiles,
+} from './cluster-files.ts';
+import { type Errand, errandsOf, joinPath } from './paths.ts';
+import { atPath, type Session, withFiles } from './session.ts';
 import { Transfer, type TransferFlags } from './transfer.ts';
 
 export interface CpFlags extends TransferFlags {
@@ -14,11 +24,13 @@ export interface CpFlags extends TransferFlags {
 /** Copies within the cluster. The copies share the stored blocks, so no content is sent. */
 export async function runCp(paths: readonly string[], flags: CpFlags): Promise<void> {
   const target = paths.at(-1)!;
-  await withFiles(flags, async ({ files }) => {
+  await withFiles(flags, async (session) => {
+    const { files } = session;
+    const errands = errandsOf(paths.slice(0, -1), target, await atPath(target, isDirectory(files, target)));
     const transfer = new Transfer(flags);
     try {
-      for (const { from, to } of errandsOf(paths.slice(0, -1), target, await isDirectory(files, target))) {
-        await checkSource(files, from, to, flags.recursive === true);
+      for (const { from, to } of errands) {
+        await checkSource(session, { from, to }, flags.recursive === true);
         await transfer.copy(from, new ClusterCopy(files, from, to));
       }
       transfer.report();
@@ -28,15 +40,27 @@ export async function runCp(paths: readonly string[], flags: CpFlags): Promise<v
   });
 }
 
-async function checkSource(files: Files, from: string, to: string, recursive: boolean): Promise<void> {
-  const source = await files.stat(from).catch((error: unknown) => {
-    throw pathError(from, error);
-  });
+async function checkSource(session: Session, { from, to }: Errand, recursive: boolean): Promise<void> {
+  const source = await atPath(from, session.files.stat(from));
   if (source.type !== 'directory') return;
-  if (!recursive) throw new CliError(`${from} is a directory`, 'to copy it with its content, add -r');
-  if (`${treePathText(to)}/`.startsWith(`${treePathText(from).replace(/\/$/, '')}/`)) {
-    throw new CliError(`${from} cannot be copied into itself`);
+  if (!recursive)
+    throw new CliError(`${printable(from)} is a directory`, 'to copy it with its content, add -r');
+  if (await atPath(to, isWithin(session, to, source.ino))) {
+    throw new CliError(`${printable(from)} cannot be copied into itself`);
   }
+}
+
+/** Whether `path` leads to `directory` or below it. Symbolic links on the way are followed. */
+async function isWithin(
+  { files, client: { meta } }: Session,
+  path: string,
+  directory: number,
+): Promise<boolean> {
+  const existing = (await infoOrNothing(files, path, true)) ?? (await files.stat(posix.dirname(path)));
+  if (existing.type !== 'directory') return false;
+  let ino = existing.ino;
+  while (ino !== directory && ino !== meta.root) ino = (await meta.getattr(ino as Ino)).parent;
+  return ino === directory;
 }
 
 class ClusterCopy implements CopyEnds<TreeFile> {

@@ -1,5 +1,6 @@
 import { type FileInfo, type FileType, textOf } from '../../../files/file-info.ts';
 import { formatBytes } from '../../output.ts';
+import { printable } from '../../terminal-text.ts';
 
 /** How commands show files. */
 
@@ -44,7 +45,7 @@ export const shortBytes = (n: number): string =>
 
 /** On a terminal, control characters in a name could do harm. A program gets the exact bytes. */
 export function nameBytes(name: Uint8Array, terminal = process.stdout.isTTY): Uint8Array {
-  return terminal ? Buffer.from(textOf(name).replace(/\p{Cc}/gu, '?')) : name;
+  return terminal ? Buffer.from(printable(textOf(name))) : name;
 }
 
 /** The form of a file in the JSON output of all commands. */

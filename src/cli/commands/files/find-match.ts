@@ -17,9 +17,19 @@ const DAY_MS = 24 * 60 * MINUTE_MS;
 
 /**
  * As fnmatch(3): only `*`, `?` and `[...]` are special, and a leading dot is like any character.
+ * The empty pattern matches no name.
  */
 const pattern = (glob: string, nocase: boolean): ((name: string) => boolean) =>
-  picomatch(glob, { nocase, dot: true, nobrace: true, noextglob: true, noglobstar: true, nonegate: true });
+  glob === ''
+    ? () => false
+    : picomatch(glob, {
+        nocase,
+        dot: true,
+        nobrace: true,
+        noextglob: true,
+        noglobstar: true,
+        nonegate: true,
+      });
 
 /** Whether a file passes all tests. `newerThan`: it was modified after this time. */
 export function matcher(

@@ -7,7 +7,7 @@ import { JsonList, write } from '../../output.ts';
 import { fileJson, nameBytes } from './file-format.ts';
 import { type FindTests, matcher } from './find-match.ts';
 import { baseName, treePathText } from './paths.ts';
-import { type FileFlags, forEachPath, pathError, withFiles } from './session.ts';
+import { atPath, type FileFlags, forEachPath, withFiles } from './session.ts';
 
 export interface FindFlags extends FileFlags, FindTests {
   /** A file of the tree. Others match if they were modified later. */
@@ -20,27 +20,20 @@ type FoundFile = FileInfo & Pick<WalkedFile, 'name' | 'path'>;
 
 export async function runFind(paths: readonly string[], flags: FindFlags): Promise<void> {
   await withFiles(flags, async ({ files }) => {
-    const newerThan = flags.newer === undefined ? undefined : await modifiedTime(files, flags.newer);
+    const newerThan =
+      flags.newer === undefined ? undefined : (await atPath(flags.newer, files.stat(flags.newer))).modified;
     const matches = matcher(flags, new Date(), newerThan);
     const list = flags.json === true ? new JsonList() : undefined;
     await forEachPath(paths.length === 0 ? ['/'] : paths, async (path) => {
       for await (const file of below(files, path, flags.maxdepth)) {
         if (!matches(file)) continue;
         if (list !== undefined) await list.add(fileJson(treePathText(file.path), file));
-        else if (flags.print0 === true) await write(Buffer.concat([file.path, Buffer.of(0)]));
+        else if (flags.print0 === true) await write(Buffer.concat([nameBytes(file.path), Buffer.of(0)]));
         else await write(Buffer.concat([nameBytes(file.path), Buffer.from('\n')]));
       }
     });
     await list?.end();
   });
-}
-
-async function modifiedTime(files: Files, path: string): Promise<Date> {
-  try {
-    return (await files.stat(path)).modified;
-  } catch (error) {
-    throw pathError(path, error);
-  }
 }
 
 /** The root itself and everything below it, as find(1) begins. */

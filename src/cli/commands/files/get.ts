@@ -4,6 +4,7 @@ import { utimesSeconds } from '../../../base/instant.ts';
 import type { CopyEnds } from '../../../files/copy-tree.ts';
 import type { Files } from '../../../files/files.ts';
 import { CliError } from '../../cli-error.ts';
+import { printable } from '../../terminal-text.ts';
 import { type TreeFile, treeFiles } from './cluster-files.ts';
 import { errandsOf, joinPath } from './paths.ts';
 import { reasonOf, withFiles } from './session.ts';
@@ -62,7 +63,7 @@ class Download implements CopyEnds<TreeFile> {
       await mkdir(target, { mode: PRIVATE_DIRECTORY_MODE });
     } catch (error) {
       const exists = (error as NodeJS.ErrnoException).code === 'EEXIST' && (await stat(target)).isDirectory();
-      if (!exists) throw new CliError(`${target.toString()}: ${reasonOf(error)}`);
+      if (!exists) throw new CliError(printable(`${target.toString()}: ${reasonOf(error)}`));
     }
   }
 

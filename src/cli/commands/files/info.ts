@@ -2,7 +2,7 @@ import { toHex } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { CHUNK_SIZE_BYTES } from '../../../base/limits.ts';
 import type { FileInfo } from '../../../files/file-info.ts';
-import type { FoundCopy, ReferencedBlock } from '../../../fsck/census.ts';
+import type { Census, FoundCopy, ReferencedBlock } from '../../../fsck/census.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import { createLogger } from '../../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
@@ -26,7 +26,13 @@ const HASH_SHOWN = 12;
 
 interface Copy {
   readonly node: string;
-  readonly state: FoundCopy['state'];
+  /** `unchecked`: the node should have a copy. The key of a client may not ask whether it has. */
+  readonly state: FoundCopy['state'] | 'unchecked';
+}
+
+interface Located {
+  readonly id: Uint8Array;
+  readonly copies: readonly { readonly address: string; readonly state: Copy['state'] }[];
 }
 
 interface ShownExtent {
@@ -51,7 +57,10 @@ export async function runInfo(paths: readonly string[], flags: InfoFlags): Promi
     try {
       await forEachPath(paths, async (path) => {
         const file = await files.stat(path);
-        const extents = file.type === 'file' ? await locate(await extentsOf(client, file), open) : [];
+        const extents =
+          file.type === 'file'
+            ? await locate(await extentsOf(client, file), open, client.rights === undefined)
+            : [];
         if (list === undefined) await write(infoText(path, file, extents, open.replicas, flags.all === true));
         else await list.add({ ...fileJson(treePathText(path), file), replicas: open.replicas, extents });
       });
@@ -75,12 +84,15 @@ async function extentsOf(client: TreeClient, { ino, size }: FileInfo): Promise<r
 async function locate(
   extents: readonly Extent[],
   { census, names }: OpenCensus,
+  mayAsk: boolean,
 ): Promise<readonly ShownExtent[]> {
   const blocks = new Map<string, ReferencedBlock>();
   for (const { blockId, blockLength } of extents) {
     if (blockId.length > 0) blocks.set(toHex(blockId), { id: blockId, length: blockLength });
   }
-  const findings = await census.take([...blocks.values()], 'presence');
+  const findings: readonly Located[] = mayAsk
+    ? await census.take([...blocks.values()], 'presence')
+    : await ownersOf(census, [...blocks.values()]);
   const copies = new Map(findings.map((finding) => [toHex(finding.id), finding.copies]));
   return extents.map(({ offset, length, blockId, blockOffset }) => {
     const block = blockId.length === 0 ? null : toHex(blockId);
@@ -90,7 +102,17 @@ async function locate(
   });
 }
 
-const copyText = ({ node, state }: Copy): string => (state === 'good' ? node : `${node} (${state})`);
+async function ownersOf(census: Census, blocks: readonly ReferencedBlock[]): Promise<Located[]> {
+  const findings: Located[] = [];
+  for (const { id } of blocks) {
+    const owners = await census.owners(id);
+    findings.push({ id, copies: owners.map((address) => ({ address, state: 'unchecked' })) });
+  }
+  return findings;
+}
+
+const copyText = ({ node, state }: Copy): string =>
+  state === 'good' || state === 'unchecked' ? node : `${node} (${state})`;
 
 /** `replicas`: copies that each block should have. */
 export function infoText(
@@ -107,7 +129,10 @@ export function infoText(
     (copies) => copies.filter(({ state }) => state === 'good').length >= replicas,
   ).length;
   lines.push(`content   ${extents.length} extents in ${blocks.size} blocks`);
-  if (blocks.size > 0) lines.push(`copies    ${complete} of ${blocks.size} blocks have ${replicas} copies`);
+  const unchecked = extents.some(({ copies }) => copies.some(({ state }) => state === 'unchecked'));
+  if (unchecked) lines.push('copies    not checked; that needs the key of the cluster');
+  else if (blocks.size > 0)
+    lines.push(`copies    ${complete} of ${blocks.size} blocks have ${replicas} copies`);
   const shown = all ? extents : extents.slice(0, EXTENTS_SHOWN);
   const rows = shown.map(({ offset, length, block, copies }) => [
     offset,
@@ -115,7 +140,8 @@ export function infoText(
     block?.slice(0, HASH_SHOWN) ?? '-',
     block === null ? 'in the metadata' : copies.map(copyText).join(', '),
   ]);
-  if (rows.length > 0) lines.push(table(['offset', 'length', 'block', 'copies on'], rows));
+  if (rows.length > 0)
+    lines.push(table(['offset', 'length', 'block', unchecked ? 'owners' : 'copies on'], rows));
   if (shown.length < extents.length) {
     lines.push(`${extents.length - shown.length} more extents: ringfs info --all`);
   }

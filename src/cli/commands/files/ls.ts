@@ -1,6 +1,7 @@
 import type { FileInfo } from '../../../files/file-info.ts';
 import type { Files } from '../../../files/files.ts';
 import { JsonList, write } from '../../output.ts';
+import { shown } from '../../terminal-text.ts';
 import { fileJson, modeText, nameBytes, shortBytes, timeText } from './file-format.ts';
 import { treePathText } from './paths.ts';
 import { type FileFlags, forEachPath, withFiles } from './session.ts';
@@ -52,8 +53,8 @@ async function listPath(
 const hidden = (path: Uint8Array): boolean => path.some((byte, i) => byte === DOT && path[i - 1] === 0x2f);
 
 function lineOf(name: Uint8Array, file: FileInfo, flags: LsFlags): Uint8Array {
-  const shown = nameBytes(name);
-  if (flags.long !== true) return Buffer.concat([shown, Buffer.from('\n')]);
+  const text = nameBytes(name);
+  if (flags.long !== true) return Buffer.concat([text, Buffer.from('\n')]);
   const size = flags.human === true ? shortBytes(file.size) : String(file.size);
   const columns = [
     modeText(file),
@@ -63,6 +64,6 @@ function lineOf(name: Uint8Array, file: FileInfo, flags: LsFlags): Uint8Array {
     size.padStart(flags.human === true ? 6 : 12),
     timeText(file.modified),
   ];
-  const target = file.target === undefined ? '' : ` -> ${file.target}`;
-  return Buffer.concat([Buffer.from(`${columns.join(' ')} `), shown, Buffer.from(`${target}\n`)]);
+  const target = file.target === undefined ? '' : ` -> ${shown(file.target)}`;
+  return Buffer.concat([Buffer.from(`${columns.join(' ')} `), text, Buffer.from(`${target}\n`)]);
 }

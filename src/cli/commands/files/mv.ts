@@ -1,7 +1,7 @@
 import { CliError } from '../../cli-error.ts';
 import { isDirectory } from './cluster-files.ts';
 import { errandsOf } from './paths.ts';
-import { type FileFlags, forEachPath, withFiles } from './session.ts';
+import { atPath, type FileFlags, forEachPath, withFiles } from './session.ts';
 
 export interface MvFlags extends FileFlags {
   /** Commander's form of --no-clobber. */
@@ -12,7 +12,7 @@ export interface MvFlags extends FileFlags {
 export async function runMv(paths: readonly string[], flags: MvFlags): Promise<void> {
   const target = paths.at(-1)!;
   await withFiles(flags, async ({ files }) => {
-    const errands = errandsOf(paths.slice(0, -1), target, await isDirectory(files, target));
+    const errands = errandsOf(paths.slice(0, -1), target, await atPath(target, isDirectory(files, target)));
     const targets = new Map(errands.map(({ from, to }) => [from, to]));
     await forEachPath([...targets.keys()], async (from) => {
       const to = targets.get(from)!;

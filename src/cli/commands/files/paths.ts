@@ -1,6 +1,7 @@
 import { textOf } from '../../../files/file-info.ts';
 import type { FilePath } from '../../../files/files.ts';
 import { CliError, usageError } from '../../cli-error.ts';
+import { printable } from '../../terminal-text.ts';
 
 /** Paths of commands that copy and move. */
 
@@ -34,9 +35,10 @@ export function errandsOf(
   nameOf: (source: string) => string = baseName,
 ): readonly Errand[] {
   if (!targetIsDirectory) {
-    if (sources.length > 1) throw usageError(`${target} is not a directory`, 'several sources need one');
+    if (sources.length > 1)
+      throw usageError(`${printable(target)} is not a directory`, 'several sources need one');
     if (target.endsWith('/')) {
-      throw new CliError(`${target} is not a directory`, 'make it, or leave out the last /');
+      throw new CliError(`${printable(target)} is not a directory`, 'make it, or leave out the last /');
     }
     return sources.map((from) => ({ from, to: target }));
   }

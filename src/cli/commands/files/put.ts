@@ -7,9 +7,10 @@ import { fileTypeOf } from '../../../files/file-info.ts';
 import type { Files } from '../../../files/files.ts';
 import type { Instant } from '../../../ports/clock.ts';
 import { CliError } from '../../cli-error.ts';
+import { printable } from '../../terminal-text.ts';
 import { infoOrNothing, instantOf, isDirectory, makeDirectoryAt, replaceLink } from './cluster-files.ts';
 import { errandsOf, joinPath } from './paths.ts';
-import { reasonOf, withFiles } from './session.ts';
+import { atPath, reasonOf, withFiles } from './session.ts';
 import { counted, sameTime, Transfer, type TransferFlags } from './transfer.ts';
 
 /** Size of one piece of a file that is read. It is large enough that a block takes few steps. */
@@ -25,13 +26,13 @@ export async function runPut(paths: readonly string[], flags: TransferFlags): Pr
   const target = paths.at(-1)!;
   const sources = paths.slice(0, -1);
   await withFiles(flags, async ({ files }) => {
-    const errands = errandsOf(sources, target, await isDirectory(files, target), (source) =>
+    const errands = errandsOf(sources, target, await atPath(target, isDirectory(files, target)), (source) =>
       path.basename(path.resolve(source)),
     );
     const transfer = new Transfer(flags);
     try {
       for (const { from, to } of errands) {
-        if (from === '-') await files.write(to, process.stdin);
+        if (from === '-') await atPath(to, files.write(to, process.stdin));
         else await transfer.copy(from, new Upload(files, from, to));
       }
       transfer.report();
@@ -57,7 +58,7 @@ class Upload implements CopyEnds<LocalEntry> {
 
   async *entries(): AsyncGenerator<LocalEntry, void> {
     const root = await localInfo(Buffer.from(this.#from), Buffer.alloc(0), stat).catch((error: unknown) => {
-      throw new CliError(`${this.#from}: ${reasonOf(error)}`);
+      throw new CliError(printable(`${this.#from}: ${reasonOf(error)}`));
     });
     yield root;
     if (root.type === 'directory') yield* this.#below(root.path);

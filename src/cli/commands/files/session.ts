@@ -5,11 +5,14 @@ import { Files } from '../../../files/files.ts';
 import { createLogger } from '../../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { NoServersError, TreeClient } from '../../../library/tree-client.ts';
+import { KeyRefused } from '../../../ports/key-refused.ts';
+import { RpcError } from '../../../ports/rpc.ts';
 import { CliError } from '../../cli-error.ts';
 import type { ClusterChoice } from '../../cluster-choice.ts';
 import { findServers } from '../../find-servers.ts';
-import { contactAdvice, noServersError } from '../../no-servers.ts';
+import { contactAdvice, NEW_KEY_ADVICE, noServersError } from '../../no-servers.ts';
 import { askServers, leaderAmong, membersKnownTo } from '../../server-statuses.ts';
+import { printable } from '../../terminal-text.ts';
 
 /** Flags of all commands that work with files of the cluster. */
 export interface FileFlags extends ClusterChoice {
@@ -92,7 +95,11 @@ async function withoutMajority(addresses: readonly string[]): Promise<CliError> 
 
 async function explained(error: unknown, addresses: readonly string[]): Promise<unknown> {
   if (error instanceof FsError && error.code === 'ETIMEDOUT') return await withoutMajority(addresses);
-  return error;
+  if (error instanceof KeyRefused)
+    return new CliError(`the cluster refuses the key: ${error.reason}`, NEW_KEY_ADVICE);
+  return error instanceof FsError || error instanceof RpcError
+    ? new CliError(printable(reasonOf(error)))
+    : error;
 }
 
 const MESSAGES = new Map([...getSystemErrorMap().values()]);
@@ -110,11 +117,24 @@ const HINTS: Readonly<Record<string, string>> = {
   ENOTEMPTY: 'to remove it with its content, add -r',
 };
 
-/** A failure with `path`, for the user. Errors that are no fault of the path stay as they are. */
+/**
+ * A failure with `path`, or with a file of the local disk, for the user. Errors that are no fault of
+ * a path stay as they are.
+ */
 export function pathError(path: string, error: unknown): unknown {
-  if (!(error instanceof FsError) || error.code === 'ETIMEDOUT') return error;
-  return new CliError(`${path}: ${reasonOf(error)}`, HINTS[error.code]);
+  if (!(error instanceof FsError)) {
+    const { syscall, path: local = path } = error as NodeJS.ErrnoException;
+    return syscall === undefined ? error : new CliError(printable(`${local}: ${reasonOf(error)}`));
+  }
+  if (error.code === 'ETIMEDOUT' || error instanceof KeyRefused) return error;
+  return new CliError(printable(`${path}: ${reasonOf(error)}`), HINTS[error.code]);
 }
+
+/** Settles as `work` does. A failure names `path`. */
+export const atPath = <T>(path: string, work: Promise<T>): Promise<T> =>
+  work.catch((error: unknown) => {
+    throw pathError(path, error);
+  });
 
 /**
  * Runs `task` for each path. After a failure it goes on with the next one, as rm(1) does, and

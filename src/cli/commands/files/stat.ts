@@ -1,5 +1,6 @@
 import type { FileInfo } from '../../../files/file-info.ts';
 import { formatBytes, JsonList, numbered, write } from '../../output.ts';
+import { shown } from '../../terminal-text.ts';
 import { fileJson, modeText, octalMode, timeText } from './file-format.ts';
 import { treePathText } from './paths.ts';
 import { type FileFlags, forEachPath, withFiles } from './session.ts';
@@ -13,7 +14,7 @@ export function statLines(path: string, file: FileInfo): string[] {
   const { type, size, allocatedBytes, uid, gid, links, ino, modified, changed, version, target } = file;
   const content = type === 'directory' ? `${size} entries` : `${size} bytes (${formatBytes(size)})`;
   return [
-    `path      ${treePathText(path)}${target === undefined ? '' : ` -> ${target}`}`,
+    shown(`path      ${treePathText(path)}${target === undefined ? '' : ` -> ${target}`}`),
     `type      ${type}`,
     `size      ${content}`,
     ...(type === 'file' ? [`stored    ${formatBytes(allocatedBytes)}, before copies are counted`] : []),

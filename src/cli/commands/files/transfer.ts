@@ -3,7 +3,8 @@ import { textOf } from '../../../files/file-info.ts';
 import { CliError } from '../../cli-error.ts';
 import { formatBytes, numbered, printJson } from '../../output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../progress-bar.ts';
-import { type FileFlags, pathError, reasonOf } from './session.ts';
+import { printable } from '../../terminal-text.ts';
+import { atPath, type FileFlags, reasonOf } from './session.ts';
 
 export interface TransferFlags extends FileFlags {
   /** Files that are copied at the same time. */
@@ -43,17 +44,15 @@ export class Transfer {
   /** `from` is the root of the tree, as the user wrote it. */
   async copy<E extends SourceEntry>(from: string, ends: CopyEnds<E>): Promise<void> {
     const before = this.#sums;
-    const sums = await copyTree(ends, {
+    const copying = copyTree(ends, {
       filesAtOnce: this.#flags.jobs,
       onProgress: (now) => this.#bar.show(0, 0, this.#text(add(before, now))),
       onFailure: (entry, error) => {
         this.#bar.end();
-        process.stderr.write(`ringfs: ${from}${textOf(entry.path)}: ${reasonOf(error)}\n`);
+        process.stderr.write(`ringfs: ${printable(`${from}${textOf(entry.path)}: ${reasonOf(error)}`)}\n`);
       },
-    }).catch((error: unknown) => {
-      throw pathError(from, error);
     });
-    this.#sums = add(before, sums);
+    this.#sums = add(before, await atPath(from, copying));
   }
 
   /** Prints the sums. Throws CliError if files failed. */
