@@ -15,6 +15,11 @@ export function isLoopback(address: string): boolean {
   return LOOPBACK.test(address);
 }
 
+/** An address to listen on, at which no other machine can reach a server. */
+export function isWildcard(address: string): boolean {
+  return /^(0\.0\.0\.0|\[[0:]+\]):\d+$/.test(address);
+}
+
 /** The name of a server, which is also the name of its block node. */
 export function isServerId(text: string): boolean {
   return SERVER_ID.test(text);

@@ -159,8 +159,10 @@ export class BlockServer {
   setRegistry(nodes: readonly BlockNodeState[]): void {
     if (this.#state !== 'running') return;
     const { ring, registry, repair, excess } = this.#context;
+    const { known } = registry;
     const placement = registry.update(nodes);
     if (placement !== undefined) ring.place(placement);
+    if (registry.takeRestarts() || (known && placement !== undefined)) repair.copiesInDoubt();
     excess.registryUpdated(placement !== undefined);
     const { own, ownersExpected } = registry;
     const draining = own?.mode === BlockNodeMode.DRAINING;

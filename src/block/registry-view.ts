@@ -16,6 +16,8 @@ export class RegistryView {
   /** The last placement, as text to compare with. */
   #placed = '';
   #nodes: readonly BlockNodeState[] = [];
+  /** The last start of each node that a leader has told. */
+  readonly #startIds = new Map<string, number>();
   /** There are fewer failure domains than copies. */
   #domainsShared = false;
 
@@ -42,6 +44,17 @@ export class RegistryView {
       positions: virtualPositions(node.nodeId, virtualNodes),
     }));
     return placementOf(located, this.#options.replicas);
+  }
+
+  /** Whether a node has restarted since the last call. It may have an older or an empty disk now. */
+  takeRestarts(): boolean {
+    let restarted = false;
+    for (const { info, startId } of this.#nodes) {
+      if (info === undefined || startId === undefined) continue;
+      restarted ||= startId !== (this.#startIds.get(info.id) ?? startId);
+      this.#startIds.set(info.id, startId);
+    }
+    return restarted;
   }
 
   /** The highest `placed_at` of the rows. It tells the leader which rows this node uses. */

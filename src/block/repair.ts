@@ -98,6 +98,11 @@ export class Repair {
   readonly #progress = new WalkProgress();
   /** Owners of each block in a whole ring. A block with fewer owners may lack a copy elsewhere. */
   #ownersExpected = 1;
+  /** Reasons to doubt the copies so far, and those that a walk has looked into since. */
+  #doubts = 0;
+  #doubtsSettled = 0;
+  /** The walk that is under way has met missing copies, so it may meet more. */
+  #walkRepairs = false;
 
   constructor(components: RepairComponents, options: RepairOptions) {
     this.#components = components;
@@ -141,6 +146,7 @@ export class Repair {
       copiedBlocks: this.#sent.blocks,
       copiedBytes: this.#sent.bytes,
       bytesPerSecondMax: this.#components.rateLimiter.bytesPerSecond,
+      unsettled: this.#doubts > this.#doubtsSettled || (walking && this.#walkRepairs),
     };
   }
 
@@ -159,6 +165,12 @@ export class Repair {
   ringChanged(): void {
     this.#walkDueMs = this.#components.timers.nowMs() + REPAIR_DEBOUNCE_MS;
     this.#sleeper.wake();
+  }
+
+  /** Owners may lack copies: a node has restarted, or the registry has other owners. */
+  copiesInDoubt(): void {
+    this.#doubts++;
+    this.#scheduleWalk(REPAIR_DEBOUNCE_MS);
   }
 
   /** Reports a block that one of its owners lacks. */
@@ -262,6 +274,8 @@ export class Repair {
     const { local, timers, logger } = this.#components;
     const startMs = timers.nowMs();
     this.#walkDueMs = Number.POSITIVE_INFINITY;
+    const doubts = this.#doubts;
+    this.#walkRepairs = false;
     let failedBlocks = 0;
     const repairedBefore = this.#repaired;
     const stats = await local.store.stats();
@@ -280,6 +294,7 @@ export class Repair {
       await this.#pause();
     }
     this.#progress.end();
+    this.#doubtsSettled = doubts;
     const full = this.#failed.size >= REPAIR_QUEUE_MAX;
     this.#failedMore = full ? Math.max(0, failedBlocks - this.#failed.size) : 0;
     this.#planRetry(0);
@@ -357,6 +372,7 @@ export class Repair {
     }
     let failed = false;
     for (const member of missing) {
+      this.#walkRepairs = true;
       const answered = presence.get(member.nodeId) !== undefined;
       if (!answered || this.#abort.signal.aborted || !(await this.#copyTo(member, id, length))) failed = true;
     }

@@ -13,6 +13,10 @@ export interface RaftTransport {
    */
   setPeer(id: ServerId, address: string): void;
   removePeer(id: ServerId): void;
+  /** Whether a server has accepted the stream for this peer. It may be another server. */
+  isConnected(id: ServerId): boolean;
+  /** Sends an envelope without messages, which tells the peer this server's address. */
+  greet(id: ServerId): void;
   /**
    * Streams a snapshot to a peer. Resolves once the peer has installed it, and rejects otherwise.
    */
@@ -28,7 +32,7 @@ export interface RaftReceiver {
    */
   onMessages(
     messages: readonly RaftMessage[],
-    from: { id: ServerId; address: string; clusterId: string },
+    from: { id: ServerId; address: string; clusterId: string; reachedAt?: string | undefined },
   ): void;
   /** Rejects to refuse the snapshot. */
   onSnapshot(parts: AsyncIterable<SnapshotPart>): Promise<void>;

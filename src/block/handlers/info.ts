@@ -39,7 +39,8 @@ export async function nodeInfo(context: BlockContext, request: NodeInfoRequest):
     domain,
     mode: registry.own?.mode ?? BlockNodeMode.UNSPECIFIED,
     drain: await repair.drainProgress(),
-    repair: { ...repair.progress(), ...excess.progress() },
+    // A node without blocks has no copies to make.
+    repair: { ...repair.progress(), ...excess.progress(), ...(stats.blocks === 0 && { unsettled: false }) },
     domains: registry.domains,
     replicas,
     readOnly: stats.availableBytes < BLOCK_SIZE_BYTES_MAX,

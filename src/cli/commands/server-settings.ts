@@ -7,6 +7,7 @@ import {
   VIRTUAL_NODES_DEFAULT,
   VIRTUAL_NODES_MAX,
 } from '../../base/limits.ts';
+import { parseDuration } from '../duration.ts';
 import { SCRUB_BYTES_PER_SECOND_MIN } from '../limits.ts';
 import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../local-users.ts';
 import { KEY_VARIABLE, setting, type Values, withDefault } from '../settings.ts';
@@ -99,9 +100,10 @@ export const SERVER_SETTINGS = {
     'serve other machines without a key, or HTTP without a login: everybody who reaches the port may then do everything; implies --local-users all',
     parseSwitch,
   ),
-  replicas: withDefault(
-    setting('--replicas <n>', 'copies of each block', integer(1, REPLICAS_MAX)),
-    REPLICAS_DEFAULT,
+  replicas: setting(
+    '--replicas <n>',
+    `copies of each block (default: ${REPLICAS_DEFAULT})`,
+    integer(1, REPLICAS_MAX),
   ),
   rootOwner: setting(
     '--root-owner <uid:gid>',
@@ -122,13 +124,10 @@ export const SERVER_SETTINGS = {
     'failure domain, such as a rack; copies of a block go to different domains (default: none)',
     parseDomain,
   ),
-  gcGrace: withDefault(
-    setting(
-      '--gc-grace <seconds>',
-      'time until an unreferenced block is deleted; the same on all servers',
-      integer(1, DAY_SECONDS),
-    ),
-    GC_GRACE_MS_DEFAULT / 1000,
+  gcGrace: setting(
+    '--gc-grace <seconds>',
+    `time for which deleted data is kept, such as 600, 36h or 14d; the longest of all meta servers holds (default: ${GC_GRACE_MS_DEFAULT / 1000}, and less while space is short)`,
+    parseDuration,
   ),
   scrubRate: withDefault(
     setting('--scrub-rate <size>', 'bytes per second that the scrubber reads', parseScrubRate),

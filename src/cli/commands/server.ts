@@ -1,3 +1,4 @@
+import { REPLICAS_DEFAULT } from '../../base/limits.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -64,21 +65,23 @@ export async function optionsOf(
       'correct --join, --cluster-id or --data',
     );
   }
+  const advertise = values.advertise ?? self?.address ?? listen;
   return {
     id,
     roles: values.roles,
     listen,
-    advertise: values.advertise ?? self?.address ?? listen,
+    advertise,
     data,
     peers,
-    contacts: join ?? peers.map((peer) => peer.address),
+    contacts: join ?? peers.map((peer) => (peer === self ? advertise : peer.address)),
     clusterId: stored ?? joined ?? defaultClusterId(peers),
-    replicas: values.replicas,
+    replicas: values.replicas ?? REPLICAS_DEFAULT,
+    replicasChosen: values.replicas !== undefined,
     rootOwner: values.rootOwner,
     capacityBytes: values.capacity,
     virtualNodes: values.virtualNodes,
     domain: values.domain,
-    gcGraceMs: values.gcGrace * 1000,
+    gcGraceMs: values.gcGrace === undefined ? undefined : values.gcGrace * 1000,
     scrubIntervalMs: values.scrubInterval * 1000,
     scrubBytesPerSecond: values.scrubRate,
     version,

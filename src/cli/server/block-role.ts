@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { RECONCILE_INTERVAL_GRACES } from '../../base/limits.ts';
+import { GC_GRACE_MS_DEFAULT, GC_PACE_MS_MAX, RECONCILE_INTERVAL_GRACES } from '../../base/limits.ts';
 import { BlockServer } from '../../block/block-server.ts';
 import { KnownServers } from '../../client/meta/known-servers.ts';
 import { MetaObserver } from '../../client/meta/meta-observer.ts';
@@ -55,12 +55,15 @@ export class BlockRole {
   #knownNodes: readonly string[] = [];
   #clients: ClientTable | undefined;
   #stopping = false;
+  readonly #startId = systemRandom.below(2 ** 31);
 
   private constructor(components: RoleComponents, options: ServerOptions, store: BlockStore) {
     this.#components = components;
     this.#options = options;
     this.#store = store;
-    this.#metaServers = new KnownServers(options.contacts);
+    // The other servers may have moved. The role meta of this process knows where they are.
+    const own = options.roles.includes('meta') ? [options.advertise] : [];
+    this.#metaServers = new KnownServers([...options.contacts, ...own]);
     this.#observer = this.#makeObserver(`block node ${options.id}`);
     this.#reconciler = this.#makeObserver(`copies of block node ${options.id}`);
     this.#server = this.#makeServer();
@@ -146,7 +149,7 @@ export class BlockRole {
   #makeServer(): BlockServer {
     const { timers, random, logger } = this.#components;
     const { id, clusterId, contacts, advertise, replicas, virtualNodes, domain } = this.#options;
-    const { gcGraceMs, scrubIntervalMs, scrubBytesPerSecond } = this.#options;
+    const { gcGraceMs = GC_GRACE_MS_DEFAULT, scrubIntervalMs, scrubBytesPerSecond } = this.#options;
     const seeds = (): readonly string[] =>
       [...new Set([...this.#knownNodes, ...contacts])].filter((address) => address !== advertise);
     const reconcile = (copies: readonly BlockCopy[]): Promise<number> => this.#reconciler.reconcile(copies);
@@ -160,7 +163,7 @@ export class BlockRole {
         virtualNodes,
         domain,
         seeds,
-        reconcileIntervalMs: RECONCILE_INTERVAL_GRACES * gcGraceMs,
+        reconcileIntervalMs: RECONCILE_INTERVAL_GRACES * Math.min(gcGraceMs, GC_PACE_MS_MAX),
         scrubIntervalMs,
         scrubBytesPerSecond,
         awaitRegistry: true,
@@ -196,7 +199,12 @@ export class BlockRole {
         availableBytes,
         domain,
       },
-      { ...(await this.#server.registryDetails()), disk, clientsVersion: this.#clients?.list.version },
+      {
+        ...(await this.#server.registryDetails()),
+        disk,
+        startId: this.#startId,
+        clientsVersion: this.#clients?.list.version,
+      },
     );
     if (reply.clients !== undefined) this.#clients = new ClientTable(reply.clients);
     const mismatch = replicasMismatch(replicas, reply.replicas);

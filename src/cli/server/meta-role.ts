@@ -1,5 +1,7 @@
 import path from 'node:path';
+import { isWildcard } from '../../base/address.ts';
 import type { ServerId } from '../../base/ids.ts';
+import { GC_GRACE_MS_DEFAULT } from '../../base/limits.ts';
 import { ReadPoints } from '../../client/meta/read-points.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import { diskBudget } from '../../core/space/budget.ts';
@@ -11,12 +13,14 @@ import { MetaServer } from '../../meta/meta-server.ts';
 import { logLimitsOf } from '../../meta/raft/compactor.ts';
 import type { Failpoint } from '../../meta/raft/failpoint.ts';
 import { RaftReplica } from '../../meta/raft/raft-replica.ts';
+import type { Retention } from '../../meta/retention.ts';
 import { BlockNodePool } from '../../pool/block-node-pool.ts';
 import type { BlockService } from '../../ports/block-service.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { asksBy, deletesBy, packsClient } from './copies-by-rpc.ts';
 import { failpointOf } from './failpoint.ts';
 import type { FirstStart } from './first-start.ts';
+import { retentionOf } from './retention-of.ts';
 import type { RoleComponents } from './role-components.ts';
 import type { ServerOptions } from './server-options.ts';
 
@@ -27,6 +31,7 @@ interface Parts {
   readonly blockNodes: BlockNodePool;
   readonly blocks: BlockService;
   readonly readPoints: ReadPoints;
+  readonly retention: Retention;
 }
 
 /** A replica of the metadata and its server, composed with the disk and network of this machine. */
@@ -34,6 +39,7 @@ export class MetaRole {
   readonly replica: RaftReplica;
   readonly server: MetaServer;
   readonly dumps: Dumps;
+  readonly retention: Retention;
   readonly #parts: Parts;
   readonly #options: ServerOptions;
 
@@ -41,6 +47,7 @@ export class MetaRole {
     this.replica = parts.replica;
     this.server = parts.server;
     this.dumps = new Dumps(dumpOf(parts.replica, parts.server.unleased));
+    this.retention = parts.retention;
     this.#parts = parts;
     this.#options = options;
   }
@@ -77,6 +84,7 @@ export class MetaRole {
       },
       {
         id: serverId,
+        address: advertise,
         clusterId,
         replicas,
         rootOwner,
@@ -99,6 +107,7 @@ export class MetaRole {
       { replica, timers, random, logger },
       { clientName: `packs at ${id}`, clusterId, replicas },
     );
+    const retention = await retentionOf(replica, { timers, logger }, options);
     const server = new MetaServer({
       blocks,
       replica,
@@ -108,27 +117,32 @@ export class MetaRole {
       random,
       logger,
       audit,
-      garbage: { graceMs: options.gcGraceMs, deleteCopies: deletesBy(blockNodes) },
+      garbage: { graceMs: GC_GRACE_MS_DEFAULT, retention, deleteCopies: deletesBy(blockNodes) },
       hasCopies: asksBy(blockNodes),
     });
-    return new MetaRole({ replica, server, transport, blockNodes, blocks, readPoints }, options);
+    return new MetaRole({ replica, server, transport, blockNodes, blocks, readPoints, retention }, options);
   }
 
   async start(): Promise<void> {
     this.server.start();
     await this.replica.start();
+    this.retention.start();
   }
 
   /** The reason why this server accepts no changes; undefined if it does. */
-  withoutLeader(): string | undefined {
+  withoutLeader(holdsBlocks: boolean): string | undefined {
     if (this.replica.leader() !== undefined) return undefined;
-    const { id, advertise } = this.#options;
+    const { id, advertise, listen } = this.#options;
     const { role } = this.replica.status();
     if (role === 'joining') {
       return `not in the cluster yet; add it with: ringfs cluster add ${id}=${advertise}`;
     }
-    if (role === 'removed') return 'removed from the metadata cluster; stop it';
-    return 'no leader is known';
+    if (role === 'removed') {
+      const blocks = `it is still a block node: restart it with --roles block, or run: ringfs node drain ${id}`;
+      return `removed from the metadata cluster; ${holdsBlocks ? blocks : 'stop it'}`;
+    }
+    if (listen === advertise || isWildcard(listen)) return 'no leader is known';
+    return `no leader is known; it tells others the address ${advertise}: if it has moved, start it with --advertise ${listen}`;
   }
 
   /** Stops answering clients and calling other servers. */
@@ -140,6 +154,7 @@ export class MetaRole {
   }
 
   async close(): Promise<void> {
+    await this.retention.stop();
     await this.replica.stop();
     await this.#parts.transport.close();
   }

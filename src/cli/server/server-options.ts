@@ -19,6 +19,8 @@ export interface ServerOptions {
   readonly contacts: readonly string[];
   readonly clusterId: string;
   readonly replicas: number;
+  /** False if `replicas` is the default. */
+  readonly replicasChosen: boolean;
   /** Owner of the root directory of a new cluster. */
   readonly rootOwner: { readonly uid: number; readonly gid: number } | undefined;
   /** Names the content key of a new cluster. Undefined: content is not encrypted. */
@@ -27,8 +29,8 @@ export interface ServerOptions {
   readonly virtualNodes: number;
   /** Failure domain: nodes with the same name can fail together. */
   readonly domain?: string | undefined;
-  /** Time until an unreferenced block is deleted. */
-  readonly gcGraceMs: number;
+  /** Time until an unreferenced block is deleted. Undefined: the operator has chosen none. */
+  readonly gcGraceMs: number | undefined;
   /** Pause between two passes of the scrubber. */
   readonly scrubIntervalMs: number;
   readonly scrubBytesPerSecond: number;

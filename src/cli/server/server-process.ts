@@ -11,6 +11,7 @@ import type {
   GarbageRequest,
   KeyStatus,
   RequestCount,
+  ServerChoices,
   ServerStatus,
 } from '../../gen/ringfs/v1/admin.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
@@ -220,7 +221,15 @@ export class ServerProcess implements MetricsSource {
       ],
       content: await this.#content(),
       clients: this.#meta?.server.clientCounts(),
+      choices: this.#choices(),
+      // A leader that has just stepped down has no grace period to tell.
+      grace: await this.#meta?.server.grace().catch(() => undefined),
     };
+  }
+
+  #choices(): ServerChoices {
+    const { gcGraceMs, replicas, replicasChosen, peers } = this.#options;
+    return { gcGraceMs, replicas: replicasChosen ? replicas : undefined, peers: peers.length };
   }
 
   async #content(): Promise<ContentTotals | undefined> {
@@ -262,7 +271,9 @@ export class ServerProcess implements MetricsSource {
     });
   }
 
-  async #garbage({ dryRun }: GarbageRequest): Promise<GarbageReply> {
+  async #garbage({ dryRun, olderThanMs }: GarbageRequest): Promise<GarbageReply> {
+    const releases = !dryRun && olderThanMs !== undefined && this.#meta?.replica.isLeader() === true;
+    if (releases) await this.#meta?.retention.release(olderThanMs);
     const cluster = await this.#meta?.server.garbage(!dryRun);
     const block = this.#block;
     if (block === undefined) return { cluster, node: undefined };
@@ -290,7 +301,10 @@ export class ServerProcess implements MetricsSource {
     const meta = this.#meta?.replica.health();
     if (meta !== undefined && meta.status !== 'ok') return meta;
     const problem = block === undefined ? undefined : this.#block?.problem(block);
-    const detail = problem ?? this.#meta?.withoutLeader() ?? keyProblem(this.#options.keys, this.#timers);
+    const detail =
+      problem ??
+      this.#meta?.withoutLeader(block !== undefined) ??
+      keyProblem(this.#options.keys, this.#timers);
     return detail === undefined ? { status: 'ok', detail: '' } : { status: 'degraded', detail };
   }
 

@@ -78,6 +78,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     node: required(blockNode),
     placedAt: optional(logIndex),
     drain: optional(drainProgress),
+    startId: free,
     clientsVersion: optional(logIndex),
     disk: optional(message({ id: clusterId, availableBytes: free })),
   }),

@@ -79,6 +79,8 @@ export const raftEnvelope: Rule<RaftEnvelope> = message({
   messages: listOf(judgedLater, RAFT_MESSAGES_PER_ENVELOPE_MAX),
   from: serverId,
   fromAddress: addressOrNone,
+  // Only compared with the own address.
+  toAddress: judgedLater,
 });
 
 /** First part of a snapshot stream. The checksum in the trailer covers the rows. */

@@ -56,6 +56,10 @@ export class PeerStream {
     return (this.#connection ?? (await this.#open())).client;
   }
 
+  get ready(): boolean {
+    return this.#ready;
+  }
+
   send(envelope: RaftEnvelope): void {
     if (!this.#ready || this.#stream === undefined) return;
     if (this.#stream.writableLength >= QUEUED_ENVELOPES_MAX) {

@@ -25,6 +25,7 @@ export function raftServiceHandlers(receiver: RaftReceiver, logger: Logger, admi
             id: envelope.from as ServerId,
             address: envelope.fromAddress,
             clusterId: envelope.clusterId,
+            reachedAt: envelope.toAddress,
           });
         } catch (error) {
           logger.warn(

@@ -47,10 +47,21 @@ export class GrpcRaftTransport implements RaftTransport {
       if (list === undefined) byPeer.set(to, [message]);
       else list.push(message);
     }
+    for (const [to, list] of byPeer) this.#sendEnvelope(to, list);
+  }
+
+  greet(id: ServerId): void {
+    this.#sendEnvelope(id, []);
+  }
+
+  isConnected(id: ServerId): boolean {
+    return this.#peers.get(id)?.stream.ready === true;
+  }
+
+  #sendEnvelope(to: ServerId, messages: RaftMessage[]): void {
     const { id, address, clusterId } = this.#options;
-    for (const [to, list] of byPeer) {
-      this.#peers.get(to)?.stream.send({ clusterId, messages: list, from: id, fromAddress: address });
-    }
+    const peer = this.#peers.get(to);
+    peer?.stream.send({ clusterId, messages, from: id, fromAddress: address, toAddress: peer.address });
   }
 
   async sendSnapshot(to: ServerId, parts: AsyncIterable<SnapshotPart>, signal: AbortSignal): Promise<void> {

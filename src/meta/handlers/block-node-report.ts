@@ -8,10 +8,10 @@ import { type LeaderContext, memberAddresses } from '../context.ts';
  */
 export async function blockNodeReport(
   ctx: LeaderContext,
-  { node, placedAt, drain, disk, clientsVersion }: BlockNodeReport,
+  { node, placedAt, drain, disk, startId, clientsVersion }: BlockNodeReport,
 ): Promise<BlockNodeReportReply> {
   if (node === undefined) throw new FsError('EINVAL', 'no block node');
-  const isNew = await ctx.lead.registry.report(node, { placedAt: placedAt ?? 0, drain, disk });
+  const isNew = await ctx.lead.registry.report(node, { placedAt: placedAt ?? 0, drain, disk, startId });
   const { id, address } = node;
   if (isNew) ctx.noteDone?.({ action: 'node.register', target: id, details: { address } });
   ctx.lead.check();

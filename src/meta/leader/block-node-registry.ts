@@ -22,6 +22,7 @@ export interface ReportDetails {
   /** Highest `placed_at` of the registry rows that the node places blocks by. */
   readonly placedAt: number;
   readonly drain: DrainProgress | undefined;
+  readonly startId?: number | undefined;
   readonly disk?: BlockNodeDisk | undefined;
 }
 
@@ -94,11 +95,10 @@ export class BlockNodeRegistry {
     return [...rows.values()].map((row) => {
       const report = this.#reports.get(row.node.id);
       const alive = this.#isAlive(report);
-      if (row.mode !== BlockNodeMode.DRAINING) {
-        return { ...stateOf(row), info: report?.info ?? row.node, alive };
-      }
-      const agreed = this.#isAgreed(rows, row.placedAt ?? 0);
-      return { ...stateOf(row), info: report?.info ?? row.node, alive, agreed, drain: report?.drain };
+      const started = report?.startId === undefined ? {} : { startId: report.startId };
+      const state = { ...stateOf(row), info: report?.info ?? row.node, alive, ...started };
+      if (row.mode !== BlockNodeMode.DRAINING) return state;
+      return { ...state, agreed: this.#isAgreed(rows, row.placedAt ?? 0), drain: report?.drain };
     });
   }
 

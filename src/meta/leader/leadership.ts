@@ -21,7 +21,7 @@ import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
 import { BlockNodeRegistry } from './block-node-registry.ts';
 import { DelegationTable } from './delegation-table.ts';
 import { DirectoryParents } from './directory-parents.ts';
-import { type DeleteCopies, GarbageCollector } from './garbage-collector.ts';
+import { type DeleteCopies, GarbageCollector, type GarbageCollectorOptions } from './garbage-collector.ts';
 import { GracePeriod } from './grace-period.ts';
 import { LeaseTable, type SessionChange } from './leases.ts';
 import { OrphanReaper } from './orphan-reaper.ts';
@@ -38,9 +38,8 @@ export interface LeadershipComponents {
   readonly garbage?: GarbageOptions;
 }
 
-export interface GarbageOptions {
+export interface GarbageOptions extends GarbageCollectorOptions {
   readonly deleteCopies: DeleteCopies;
-  readonly graceMs: number;
 }
 
 export interface LeadershipOptions {

@@ -2,8 +2,10 @@ import type { ServerId } from '../../base/ids.ts';
 import { type ConfChangeStep, encodeConfChange } from '../../core/raft/conf-change.ts';
 import type { PeerProgress, ProposeConfChangeResult, RaftCoreStatus } from '../../core/raft/types.ts';
 import type { ChangeMembersRequest } from '../../gen/ringfs/v1/admin.ts';
+import type { RaftConfState } from '../../gen/ringfs/v1/raft.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { PROMOTE_INTERVAL_TICKS, PROMOTE_LAG_ENTRIES_MAX } from '../limits.ts';
+import type { MemberAddress } from './members.ts';
 
 export type MemberChange = NonNullable<ChangeMembersRequest['change']>;
 
@@ -65,17 +67,29 @@ export class Membership {
 
   /**
    * Proposes to make a new member a voter once it has caught up. Before that, its vote would only
-   * delay commits (thesis, 4.2.1). Returns true if it has proposed this.
+   * delay commits (thesis, 4.2.1). Also proposes the new address of a member that has `moved`.
+   * Returns true if it has proposed a change.
    */
-  tick(): boolean {
+  tick(moved?: MemberAddress): boolean {
     if (this.#ticks++ % PROMOTE_INTERVAL_TICKS !== 0) return false;
     const { role, progress, commit, confState } = this.#core.status();
-    if (role !== 'leader' || confState.promotable.length === 0) return false;
+    if (role !== 'leader') return false;
+    if (moved !== undefined) return this.#recordAddress(moved, confState);
     const ready = progress.find((p) => confState.promotable.includes(p.id) && hasCaughtUp(p, commit));
     if (ready === undefined) return false;
     const steps = [{ kind: 'promote', id: ready.id, address: '' }] as const;
     const { ok } = this.#core.proposeConfChange(encodeConfChange({ transition: 'auto', steps }));
     if (ok) this.#logger.info({ id: ready.id }, 'a new member has caught up and becomes a voter');
+    return ok;
+  }
+
+  /** Adds the member again in the role that it has. Replicas of every version understand that. */
+  #recordAddress({ id, address }: MemberAddress, { voters, promotable }: RaftConfState): boolean {
+    const kind = voters.includes(id) ? 'add-voter' : promotable.includes(id) ? 'join' : 'add-learner';
+    const { ok } = this.#core.proposeConfChange(
+      encodeConfChange({ transition: 'auto', steps: [{ kind, id, address }] }),
+    );
+    if (ok) this.#logger.info({ id, address }, 'a member has moved to another address');
     return ok;
   }
 

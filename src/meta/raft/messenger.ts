@@ -10,9 +10,9 @@ import type { DiskRoom } from './disk-room.ts';
 import { RaftMessageRefusedError } from './errors.ts';
 import type { Leadership } from './leadership.ts';
 import { LeaseClock } from './lease-clock.ts';
-import { Members } from './members.ts';
+import type { LogWatch } from './log-watch.ts';
+import { Members, type MembersOptions } from './members.ts';
 import type { PeerGate } from './peer-gate.ts';
-import type { RecoveryOptions } from './recovery.ts';
 import { SilenceReport } from './silence-report.ts';
 import type { SnapshotTransfers } from './snapshot-transfers.ts';
 import type { StateChecks } from './state-checks.ts';
@@ -31,6 +31,9 @@ export interface MessengerComponents {
   readonly snapshots: SnapshotTransfers;
   readonly gate: PeerGate;
   readonly disk: DiskRoom;
+  readonly watch: LogWatch;
+  /** Stops the replica, which takes itself for the only voter and is not. */
+  readonly onOldConfiguration: (leader: string) => void;
 }
 
 const isVoteRequest = ({ type }: RaftMessage): boolean =>
@@ -51,12 +54,13 @@ export class Messenger {
   readonly #sender: ThriftySender;
   readonly #termDistance: TermDistance;
 
-  constructor(components: MessengerComponents, { id, clusterId, members }: RecoveryOptions) {
+  constructor(components: MessengerComponents, options: MembersOptions & { readonly clusterId: string }) {
+    const { id, clusterId } = options;
     const { timers, logger, transport, gate } = components;
     this.#c = components;
     this.#id = id;
     this.#clusterId = clusterId;
-    this.members = new Members(id, transport, members);
+    this.members = new Members(transport, options);
     this.silence = new SilenceReport(timers);
     this.#lease = new LeaseClock(id);
     this.#sender = new ThriftySender(
@@ -80,6 +84,7 @@ export class Messenger {
     const { timers, checks, snapshots, disk } = this.#c;
     const others = messages.filter((m) => m.type !== RaftMessageType.SNAPSHOT);
     if (others.length > 0) {
+      for (const message of others) this.members.onSend(message);
       // The lease counts from before the sending.
       this.#lease.onSend(others, timers.nowMs());
       this.#sender.send(this.silence.outgoing(checks.outgoing(disk.outgoing(others))));
@@ -115,17 +120,21 @@ export class Messenger {
     const joining = voters.length === 0;
     const alone = voters.length === 1 && voters[0] === this.#id && votersOutgoing.length === 0;
     const { term } = leadership.standing;
-    this.members.meet(id, address);
+    this.members.meet(id, address, from.reachedAt);
     for (const message of messages) {
       const fault = raftMessage(message);
       if (fault !== undefined) {
         logger.warn({ from: id, fault: textOf(fault) }, 'dropped an invalid message');
         continue;
       }
+      this.members.onReceive(message);
       if (!gate.admits(message)) continue;
       // A sole voter cannot have missed the addition of a member. After a forced recovery, the
       // former members must not replace its log before it has applied the new epoch.
-      if (alone && !this.members.isMember(id)) continue;
+      if (alone && !this.members.isMember(id)) {
+        if (this.#c.watch.provesOldConfiguration(message)) this.#c.onOldConfiguration(id);
+        continue;
+      }
       // A joining replica may be a former member that lost its votes with its disk. So it must not
       // vote. Its vote is not needed, because a member has caught up before it becomes a voter.
       if (joining && isVoteRequest(message)) continue;
@@ -157,11 +166,14 @@ export class Messenger {
 
   tick(): void {
     this.members.tick();
+    this.#c.watch.tick();
     this.#termDistance.tick();
     this.#c.gate.tick();
   }
 
   alarm(): string | undefined {
-    return this.#c.gate.alarm() ?? this.members.alarm() ?? this.#termDistance.alarm();
+    return (
+      this.#c.gate.alarm() ?? this.#c.watch.alarm() ?? this.members.alarm() ?? this.#termDistance.alarm()
+    );
   }
 }

@@ -36,6 +36,7 @@ import { type Failpoint, noFailpoint } from './failpoint.ts';
 import { firstCommand, type NewClusterOptions } from './first-commands.ts';
 import { Leadership, type RoleListener } from './leadership.ts';
 import type { RaftLogStore } from './log-store.ts';
+import { LogWatch } from './log-watch.ts';
 import { type MemberChange, Membership } from './membership.ts';
 import { Messenger } from './messenger.ts';
 import { PeerGate } from './peer-gate.ts';
@@ -71,6 +72,8 @@ export interface RaftReplicaComponents {
 }
 
 export interface RaftReplicaOptions extends RecoveryOptions, NewClusterOptions {
+  /** The address that this server names as its own. The cluster follows it when it changes. */
+  readonly address?: string;
   /** The highest cluster level that the replica admits to know. Simulations lower it. */
   readonly levelMax?: number;
   readonly logLimits?: LogLimits;
@@ -92,6 +95,7 @@ interface Running {
   readonly state: StateStore;
   readonly faults: StorageFaults;
   readonly gate: PeerGate;
+  readonly watch: LogWatch;
   readonly disk: DiskRoom;
   readonly leadership: Leadership;
   readonly reads: ReadRounds;
@@ -136,7 +140,7 @@ export class RaftReplica implements Replica, RaftReceiver {
     this.#failpoint = components.failpoint ?? noFailpoint;
     const { location } = components.storage;
     this.#advice =
-      `it has stopped, and its data stays in ${location} for analysis. Remove this server (ringfs cluster remove ${this.id}), ` +
+      `it has stopped, and its data stays in ${location} for analysis. Remove this server (ringfs cluster remove ${this.id} --keep-blocks), ` +
       'move that folder away, start the server with --join and add it again (ringfs cluster add)';
     const live = (): StateStore['view'] => this.#require().state.view;
     this.state = {
@@ -226,13 +230,18 @@ export class RaftReplica implements Replica, RaftReceiver {
       },
       { id, clusterId },
     );
-    const messenger = new Messenger({ ...base, leadership, checks, snapshots }, this.#options);
+    const watch = new LogWatch(core, this.#logger);
+    const onOldConfiguration = (leader: string): void => this.#onOldConfiguration(leader);
+    const messenger = new Messenger(
+      { ...base, leadership, checks, snapshots, watch, onOldConfiguration },
+      this.#options,
+    );
     const applier = new Applier({ ...base, checks, faults });
     const applyLoop = new ApplyLoop({ ...base, applier, faults, leadership, messenger });
     const loop: ReadyLoop = new ReadyLoop({ ...base, applyLoop, faults, leadership, messenger, reads });
     return {
       ...{ core, log, state, gate, faults, leadership, reads, checks, snapshots, messenger, applyLoop, loop },
-      disk,
+      ...{ disk, watch },
       ticker: new Ticker(timers, () => this.#onTick()),
       compactor: new Compactor({ ...base, exclusive: (work) => loop.exclusive(work) }, logLimits),
       membership: new Membership(core, this.#logger),
@@ -297,8 +306,8 @@ export class RaftReplica implements Replica, RaftReceiver {
   }
 
   status(): RaftStatus {
-    const { core, state, checks } = this.#require();
-    return raftStatus(core.status(), state.applied.index, checks.status());
+    const { core, state, checks, watch } = this.#require();
+    return raftStatus(core.status(), state.applied.index, checks.status(), (id) => watch.lagMs(id));
   }
 
   // Replica ---------------------------------------------------------------------------------------
@@ -458,7 +467,7 @@ export class RaftReplica implements Replica, RaftReceiver {
     const running = this.#active;
     if (running === undefined) return;
     running.core.tick();
-    running.membership.tick();
+    running.membership.tick(running.messenger.members.moved());
     running.checks.tick();
     running.auditor.tick();
     running.disk.tick();
@@ -466,6 +475,11 @@ export class RaftReplica implements Replica, RaftReceiver {
     running.loop.kick();
     running.compactor.consider(running.snapshots.sending);
     running.leadership.consider();
+  }
+
+  #onOldConfiguration(leader: string): void {
+    const why = `this server was started from an older copy of its data, in which it is the only voter, but ${leader} leads the cluster`;
+    this.#active?.faults.fail(new StateDivergedError(`${why}; ${this.#advice}`));
   }
 
   /** Rejects everything that waits for this leader. */

@@ -8,6 +8,7 @@ export function raftStatus(
   core: RaftCoreStatus,
   appliedIndex: number,
   stateCheck: StateCheckStatus | undefined,
+  lagMsOf: (id: string) => number,
 ): RaftStatus {
   const { voters, learners } = core.confState;
   return {
@@ -22,9 +23,16 @@ export function raftStatus(
     learners: [...learners],
     peers: core.progress
       .filter((p) => p.id !== core.id)
-      .map((p) => ({ id: p.id, matchIndex: p.match, state: p.state, recentlyActive: p.recentActive })),
+      .map((p) => ({
+        id: p.id,
+        matchIndex: p.match,
+        state: p.state,
+        recentlyActive: p.recentActive,
+        lagMs: lagMsOf(p.id),
+      })),
     sessions: 0,
     stateCheck,
+    lostEntries: core.lost,
   };
 }
 

@@ -92,6 +92,8 @@ export class RaftLinks {
       },
       setPeer: (peer) => void peers.add(peer),
       removePeer: (peer) => void peers.delete(peer),
+      isConnected: () => true,
+      greet: () => undefined,
       sendSnapshot: (to, parts, signal) => this.#sendSnapshot(process, id, to, parts, signal),
       close: async () => undefined,
     };

@@ -56,6 +56,8 @@ export class MemoryRaftNetwork {
         ),
       setPeer: (id) => void peers.add(id),
       removePeer: (id) => void peers.delete(id),
+      isConnected: () => true,
+      greet: () => undefined,
       sendSnapshot: (to, parts, signal) => this.#sendSnapshot(from, to, parts, signal),
       close: async () => undefined,
     };

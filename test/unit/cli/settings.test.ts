@@ -74,7 +74,7 @@ describe('server settings', () => {
     for (const text of ['- a\n- b\n', 'a']) {
       assert.throws(() => serverValues(['--config', config(text)]), cliError(/name: value/, 2));
     }
-    assert.equal(serverValues(['--config', config('')]).replicas, 3);
+    assert.equal(serverValues(['--config', config('')]).logLevel, 'info');
   });
 
   it('names the setting, its source and the allowed values in the error for a bad value', () => {

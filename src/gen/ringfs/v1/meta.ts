@@ -391,7 +391,11 @@ export interface BlockNodeState {
     | boolean
     | undefined;
   /** as reported by the node */
-  drain?: DrainProgress | undefined;
+  drain?:
+    | DrainProgress
+    | undefined;
+  /** as reported by the node */
+  startId?: number | undefined;
 }
 
 /** Block nodes report every second. Their row is only written if something important has changed. */
@@ -409,7 +413,11 @@ export interface BlockNodeReport {
     | undefined;
   /** of the ClientList that the node has */
   clientsVersion?: number | undefined;
-  disk?: BlockNodeDisk | undefined;
+  disk?:
+    | BlockNodeDisk
+    | undefined;
+  /** random, and new at each start of the node */
+  startId?: number | undefined;
 }
 
 /** The file system of a block node. Nodes that share it have the same id. */
@@ -3368,7 +3376,15 @@ export const MetaMember: MessageFns<MetaMember> = {
 };
 
 function createBaseBlockNodeState(): BlockNodeState {
-  return { info: undefined, alive: false, mode: undefined, placedAt: undefined, agreed: undefined, drain: undefined };
+  return {
+    info: undefined,
+    alive: false,
+    mode: undefined,
+    placedAt: undefined,
+    agreed: undefined,
+    drain: undefined,
+    startId: undefined,
+  };
 }
 
 export const BlockNodeState: MessageFns<BlockNodeState> = {
@@ -3390,6 +3406,9 @@ export const BlockNodeState: MessageFns<BlockNodeState> = {
     }
     if (message.drain !== undefined) {
       DrainProgress.encode(message.drain, writer.uint32(50).fork()).join();
+    }
+    if (message.startId !== undefined) {
+      writer.uint32(160).uint32(message.startId);
     }
     return writer;
   },
@@ -3455,6 +3474,14 @@ export const BlockNodeState: MessageFns<BlockNodeState> = {
             message.drain = DrainProgress.decode(reader, reader.uint32());
             continue;
           }
+          case 20: {
+            if (tag !== 160) {
+              break;
+            }
+
+            message.startId = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3469,7 +3496,14 @@ export const BlockNodeState: MessageFns<BlockNodeState> = {
 };
 
 function createBaseBlockNodeReport(): BlockNodeReport {
-  return { node: undefined, placedAt: undefined, drain: undefined, clientsVersion: undefined, disk: undefined };
+  return {
+    node: undefined,
+    placedAt: undefined,
+    drain: undefined,
+    clientsVersion: undefined,
+    disk: undefined,
+    startId: undefined,
+  };
 }
 
 export const BlockNodeReport: MessageFns<BlockNodeReport> = {
@@ -3488,6 +3522,9 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
     }
     if (message.disk !== undefined) {
       BlockNodeDisk.encode(message.disk, writer.uint32(122).fork()).join();
+    }
+    if (message.startId !== undefined) {
+      writer.uint32(160).uint32(message.startId);
     }
     return writer;
   },
@@ -3543,6 +3580,14 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
             }
 
             message.disk = BlockNodeDisk.decode(reader, reader.uint32());
+            continue;
+          }
+          case 20: {
+            if (tag !== 160) {
+              break;
+            }
+
+            message.startId = reader.uint32();
             continue;
           }
         }

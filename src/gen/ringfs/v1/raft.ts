@@ -171,6 +171,8 @@ export interface RaftEnvelope {
   messages: RaftMessage[];
   from: string;
   fromAddress: string;
+  /** at which the sender has reached the receiver */
+  toAddress?: string | undefined;
 }
 
 export interface RaftAck {
@@ -1098,7 +1100,7 @@ export const RaftSilentSession: MessageFns<RaftSilentSession> = {
 };
 
 function createBaseRaftEnvelope(): RaftEnvelope {
-  return { clusterId: "", messages: [], from: "", fromAddress: "" };
+  return { clusterId: "", messages: [], from: "", fromAddress: "", toAddress: undefined };
 }
 
 export const RaftEnvelope: MessageFns<RaftEnvelope> = {
@@ -1114,6 +1116,9 @@ export const RaftEnvelope: MessageFns<RaftEnvelope> = {
     }
     if (message.fromAddress !== "") {
       writer.uint32(34).string(message.fromAddress);
+    }
+    if (message.toAddress !== undefined) {
+      writer.uint32(42).string(message.toAddress);
     }
     return writer;
   },
@@ -1161,6 +1166,14 @@ export const RaftEnvelope: MessageFns<RaftEnvelope> = {
             }
 
             message.fromAddress = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.toAddress = reader.string();
             continue;
           }
         }

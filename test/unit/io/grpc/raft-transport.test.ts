@@ -105,7 +105,8 @@ describe('invalid input', () => {
 describe('messages of the Raft transport', () => {
   it('arrive in order, with the sender and its cluster', async () => {
     const receiver = new Receiver();
-    const transport = transportTo((await serve(receiver)).port, 'another cluster');
+    const { port } = await serve(receiver);
+    const transport = transportTo(port, 'another cluster');
     await untilConnected(transport, receiver);
     const had = receiver.messages.seen.length;
     for (let i = 1; i <= 200; i += 2) transport.send([message(i), message(i + 1)]);
@@ -120,6 +121,7 @@ describe('messages of the Raft transport', () => {
       id: A,
       address: '10.0.0.1:7400',
       clusterId: 'another cluster',
+      reachedAt: `127.0.0.1:${port}`,
     });
     assert.deepEqual(transport.unreachable.seen, []);
   });

@@ -14,13 +14,18 @@ function fixture() {
     send: () => undefined,
     setPeer: (peer, address) => void peers.set(peer, address),
     removePeer: (peer) => void peers.delete(peer),
+    isConnected: () => true,
+    greet: () => undefined,
     sendSnapshot: async () => undefined,
     close: async () => undefined,
   };
-  const members = new Members(id('s1'), transport, [
-    { id: id('s1'), address: 'h1:1' },
-    { id: id('s2'), address: 'h2:1' },
-  ]);
+  const members = new Members(transport, {
+    id: id('s1'),
+    members: [
+      { id: id('s1'), address: 'h1:1' },
+      { id: id('s2'), address: 'h2:1' },
+    ],
+  });
   members.update(confState(['s1', 's2']));
   return { members, peers };
 }
