@@ -9,6 +9,12 @@ export interface MountFlags {
   readonly noExec?: boolean;
 }
 
+/**
+ * Whether a mount has the type fuseblk, for which the kernel passes on sync(2) and the unmount.
+ * `auto`: if there is a loop device.
+ */
+export type FuseblkChoice = 'on' | 'off' | 'auto';
+
 export interface StopOptions {
   /** Detach at once, even if files are open. These keep working until they are closed. */
   readonly lazy?: boolean;
@@ -25,6 +31,8 @@ export interface FrontEnd {
    * once.
    */
   start(): Promise<void>;
+  /** The mount point without symbolic links. Known after `start`. */
+  readonly directory: string;
   /**
    * Unmounts. Throws MountError `busy` if files are open and neither `lazy` nor `force` is set; the
    * mount then stays.

@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { access, constants, readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { isServerStuck } from './serving-process.ts';
@@ -36,6 +37,8 @@ export interface MountEntry {
   readonly mountPoint: string;
   readonly fsType: string;
   readonly source: string;
+  /** The user who made a FUSE mount, unless that is root. */
+  readonly ownerUid?: number;
 }
 
 function unescapeOctal(field: string): string {
@@ -55,7 +58,8 @@ export function parseMountInfo(text: string): MountEntry[] {
   for (const line of text.split('\n')) {
     const [left, right] = line.split(' - ');
     const fields = left?.split(' ') ?? [];
-    const [fsType, source] = right?.split(' ') ?? [];
+    const [fsType, source, options = ''] = right?.split(' ') ?? [];
+    const ownerUid = Number(/(?:^|,)user_id=(\d+)/.exec(options)?.[1] ?? 0);
     const [device, root, mountPoint] = [fields[2], fields[3], fields[4]];
     if (device === undefined || root === undefined || mountPoint === undefined || fsType === undefined) {
       continue;
@@ -66,6 +70,7 @@ export function parseMountInfo(text: string): MountEntry[] {
       mountPoint: unescapeOctal(mountPoint),
       fsType,
       source: unescapeOctal(source ?? ''),
+      ...(ownerUid !== 0 && { ownerUid }),
     });
   }
   return entries;
@@ -96,6 +101,13 @@ export async function findMount(path: string): Promise<MountEntry | undefined> {
   return (await readMounts()).findLast((entry) => entry.mountPoint === path);
 }
 
+/** Like `findMount`, also if the path has symbolic links. */
+export async function resolveMount(path: string): Promise<MountEntry | undefined> {
+  const target = await resolveMountPath(path);
+  // realpath(3) comes second, because it fails or hangs on a mount whose process is dead.
+  return (await findMount(target)) ?? (await findMount(await realpath(target).catch(() => target)));
+}
+
 /** Mount points that show the whole file system of this device, in mount order. */
 export async function mountPointsOf(device: string): Promise<string[]> {
   const mounts = await readMounts();
@@ -105,9 +117,14 @@ export async function mountPointsOf(device: string): Promise<string[]> {
   return whole.map((entry) => entry.mountPoint);
 }
 
+/** The other mounts of the same file system, including those of a part of it. */
+export async function otherMountsOf({ device, mountPoint }: MountEntry): Promise<MountEntry[]> {
+  return (await readMounts()).filter((entry) => entry.device === device && entry.mountPoint !== mountPoint);
+}
+
 /** True for a RingFS of either front end. */
 export function isRingfs({ fsType, source }: MountEntry): boolean {
-  return fsType === 'fuse.ringfs' || (fsType.startsWith('fuse') && source === 'ringfs');
+  return /^fuse(blk)?\.ringfs$/.test(fsType) || (fsType.startsWith('fuse') && source === 'ringfs');
 }
 
 function codeOf(error: unknown): string | undefined {
@@ -131,7 +148,7 @@ async function resolveMountPath(path: string): Promise<string> {
 /**
  * True if no process serves the mount at `path`. Waits for a mount that is slow for other reasons.
  */
-async function isDead(path: string, { device }: MountEntry): Promise<boolean> {
+export async function isDead(path: string, { device }: Pick<MountEntry, 'device'>): Promise<boolean> {
   if (await isServerStuck(device)) return true;
   try {
     await stat(path);
@@ -215,16 +232,39 @@ export async function checkDevfuse(): Promise<void> {
 
 export interface CommandResult {
   readonly failed: boolean;
+  /** The command was killed at its time limit. */
+  readonly timedOut: boolean;
   readonly output: string;
 }
 
-export function runCommand(file: string, args: readonly string[]): Promise<CommandResult> {
+export function runCommand(
+  file: string,
+  args: readonly string[],
+  { timeoutMs = 0 } = {},
+): Promise<CommandResult> {
   return new Promise((done) => {
-    execFile(file, args, { env: { ...process.env, LC_ALL: 'C' } }, (error, stdout, stderr) => {
+    const options = {
+      env: { ...process.env, LC_ALL: 'C' },
+      timeout: timeoutMs,
+      killSignal: 'SIGKILL' as const,
+    };
+    execFile(file, args, options, (error, stdout, stderr) => {
       const output = `${stdout}${stderr}`.trim();
-      done({ failed: error !== null, output: output === '' && error !== null ? error.message : output });
+      done({
+        failed: error !== null,
+        timedOut: error?.killed === true,
+        output: output === '' && error !== null ? error.message : output,
+      });
     });
   });
+}
+
+/**
+ * Mount options that make umount(8) run the helper umount.ringfs, if it is installed. Without them,
+ * it takes every FUSE mount for the type fuse.
+ */
+export function umountHelperOptions(): string[] {
+  return existsSync('/sbin/umount.ringfs') ? ['helper=ringfs'] : [];
 }
 
 export interface UmountOptions {
@@ -237,7 +277,7 @@ export interface UmountOptions {
 function umountCommand(path: string, { lazy, force }: UmountOptions): [string, string[]] {
   if (process.platform !== 'linux') return ['umount', [...(lazy || force ? ['-f'] : []), path]];
   if (process.getuid?.() !== 0) return ['fusermount', ['-u', ...(lazy || force ? ['-z'] : []), path]];
-  // -i: run no umount.fuse helper. -c: do not access the path, whose process may not answer.
+  // -i: run no helper. -c: do not access the path, whose process may not answer.
   return ['umount', ['-i', '-c', ...(force ? ['-f'] : []), ...(lazy || force ? ['-l'] : []), path]];
 }
 
@@ -246,14 +286,11 @@ function umountCommand(path: string, { lazy, force }: UmountOptions): [string, s
  * cannot end, see serving-process.ts. Throws MountError `busy`, `not-mounted` or `failed`.
  */
 export async function umountPath(path: string, options: UmountOptions = {}): Promise<void> {
-  let target = await resolveMountPath(path);
-  let mounted = await findMount(target);
+  const mounted = await resolveMount(path);
   if (process.platform === 'linux' && mounted === undefined) {
-    const followed = await realpath(target).catch(() => target);
-    mounted = await findMount(followed);
-    if (mounted === undefined) throw new MountError('not-mounted', `${path} is not mounted`);
-    target = followed;
+    throw new MountError('not-mounted', `${path} is not mounted`);
   }
+  const target = mounted?.mountPoint ?? (await resolveMountPath(path));
   const isStuck = mounted !== undefined && isRingfs(mounted) && (await isServerStuck(mounted.device));
   const { failed, output } = await runCommand(...umountCommand(target, isStuck ? { force: true } : options));
   if (!failed) return;

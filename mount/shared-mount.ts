@@ -2,13 +2,14 @@ import { spawn } from 'node:child_process';
 import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Timers } from '../src/ports/clock.ts';
-import type { MountFlags } from './front-end.ts';
+import type { FuseblkChoice, MountFlags } from './front-end.ts';
 import {
   checkMountPoint,
   findMount,
   MountError,
   mountPointsOf,
   runCommand,
+  umountHelperOptions,
   umountPath,
 } from './mount-point.ts';
 import { isServed, type ServedFileSystem, servedMounts } from './serving-process.ts';
@@ -38,6 +39,7 @@ export async function setMountFlags(directory: string, flags: MountFlags): Promi
     flags.noSuid === true ? 'nosuid' : 'suid',
     flags.noDev === true ? 'nodev' : 'dev',
     flags.noExec === true ? 'noexec' : 'exec',
+    ...umountHelperOptions(),
   ];
   // With a source argument, mount(8) takes no further options from fstab(5).
   const args = ['-i', '-o', `remount,bind,${options.join(',')}`, 'ringfs', directory];
@@ -58,17 +60,18 @@ function commonOptions({ allowOther, locks, durable }: ServedFileSystem): string
 export async function shareMount(
   wanted: ServedFileSystem,
   path: string,
-  flags: MountFlags,
+  flags: MountFlags & { readonly fuseblk?: FuseblkChoice },
 ): Promise<SharedMount | undefined> {
   for (const { device, shared: served } of await servedMounts()) {
     if (served?.clusterId !== wanted.clusterId) continue;
     const [sharedWith] = await mountPointsOf(device);
     if (sharedWith === undefined) continue;
     const has = commonOptions(served);
-    if (has !== commonOptions(wanted)) {
+    const lacksFuseblk = flags.fuseblk === 'on' && (await findMount(sharedWith))?.fsType !== 'fuseblk.ringfs';
+    if (has !== commonOptions(wanted) || lacksFuseblk) {
       throw new MountError(
         'failed',
-        `this cluster is mounted on ${sharedWith} with ${has}; use the same options, or read about nosharecache in docs/mounting.md`,
+        `this cluster is mounted on ${sharedWith} with ${has}${lacksFuseblk ? ',fuseblk=off' : ''}; use the same options, or read about nosharecache in docs/mounting.md`,
       );
     }
     const directory = await checkMountPoint(path);

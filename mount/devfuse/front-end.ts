@@ -3,11 +3,12 @@ import { assert, defined } from '../../src/base/assert.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
-import type { FrontEnd, MountFlags, StopOptions } from '../front-end.ts';
+import type { FrontEnd, FuseblkChoice, MountFlags, StopOptions } from '../front-end.ts';
 import {
   checkDevfuse,
   checkMountPoint,
   findMount,
+  isDead,
   MountError,
   mountPointsOf,
   umountPath,
@@ -54,6 +55,8 @@ export interface DevfuseOptions extends MountFlags {
    * false.
    */
   readonly remoteLocks?: boolean;
+  /** Default `off`. */
+  readonly fuseblk?: FuseblkChoice;
   /** For other processes of this machine: further mounts, and `ringfs warmup`. */
   readonly served?: ServedRecord;
 }
@@ -70,6 +73,8 @@ export class DevfuseFrontEnd implements FrontEnd {
   #directory: string | undefined;
   /** Device number of the mount, as `major:minor`. */
   #deviceNumber: string | undefined;
+  /** The kernel has ended the connection, and may give the device number to another mount. */
+  #ended = false;
 
   constructor(components: DevfuseComponents, options: DevfuseOptions) {
     this.#components = components;
@@ -77,6 +82,10 @@ export class DevfuseFrontEnd implements FrontEnd {
     this.unmounted = new Promise((resolve) => {
       this.#resolveUnmounted = resolve;
     });
+  }
+
+  get directory(): string {
+    return defined(this.#directory, 'the mounted directory');
   }
 
   async start(): Promise<void> {
@@ -171,6 +180,7 @@ export class DevfuseFrontEnd implements FrontEnd {
     invalidations: InvalidationQueue,
   ): Promise<void> {
     const outcome = await channel.run((request, done) => dispatcher.receive(request, done));
+    this.#ended = outcome === 'ended';
     dispatcher.connectionEnded();
     if (outcome === 'failed') await this.#abandon();
     await dispatcher.idle();
@@ -186,7 +196,7 @@ export class DevfuseFrontEnd implements FrontEnd {
    * Never rejects.
    */
   async #abandon(): Promise<void> {
-    const directory = defined(this.#directory, 'the mounted directory');
+    const { directory } = this;
     await umountPath(directory, { force: true }).catch((error: unknown) => {
       this.#components.logger.error({ err: error, directory }, 'unmounting failed');
     });
@@ -195,18 +205,26 @@ export class DevfuseFrontEnd implements FrontEnd {
   async stop(options: StopOptions = {}): Promise<void> {
     assert(this.#directory !== undefined, 'the front end was started');
     try {
-      await umountPath(this.#directory, options);
+      if (await this.#isMountedAt(this.#directory)) await umountPath(this.#directory, options);
     } catch (error) {
       // Another program has unmounted the directory, which is the goal.
       if (!(error instanceof MountError && error.code === 'not-mounted')) throw error;
     }
     // With `lazy`, the connection ends when the last open file is closed. `unmounted` resolves
     // then.
-    if (options.force === true) await this.unmounted;
-    else if (options.lazy !== true && (await this.mountPoints()).length === 0) await this.unmounted;
+    if (options.lazy === true) return;
+    if (options.force === true || (await this.mountPoints()).length === 0) await this.unmounted;
+  }
+
+  /** After an unmount by another program, the directory may already show a later mount. */
+  async #isMountedAt(directory: string): Promise<boolean> {
+    if (this.#deviceNumber === undefined) return true;
+    if ((await findMount(directory))?.device !== this.#deviceNumber) return false;
+    // An aborted connection leaves its mount behind.
+    return !this.#ended || (await isDead(directory, { device: this.#deviceNumber }));
   }
 
   async mountPoints(): Promise<readonly string[]> {
-    return this.#deviceNumber === undefined ? [] : await mountPointsOf(this.#deviceNumber);
+    return this.#deviceNumber === undefined || this.#ended ? [] : await mountPointsOf(this.#deviceNumber);
   }
 }

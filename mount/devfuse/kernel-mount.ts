@@ -1,13 +1,16 @@
 import { spawn } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
-import type { MountFlags } from '../front-end.ts';
-import { findMount, MountError } from '../mount-point.ts';
+import type { FuseblkChoice, MountFlags } from '../front-end.ts';
+import { findMount, MountError, umountHelperOptions } from '../mount-point.ts';
+import { sourceName, withLoopDevice } from './loop-device.ts';
 
 export interface KernelMountOptions extends MountFlags {
   /** Shown as the device by mount(8) and df(1). */
   readonly fsName: string;
   readonly allowOther: boolean;
   readonly maxReadBytes: number;
+  /** Default `off`. */
+  readonly fuseblk?: FuseblkChoice;
 }
 
 /**
@@ -32,10 +35,30 @@ export function kernelMountOptions(options: KernelMountOptions): string {
 }
 
 /** Attaches an open FUSE device to a directory with mount(8). Throws MountError. */
-export function mountKernel(fd: number, directory: string, options: KernelMountOptions): Promise<void> {
-  const args = ['-i', '-t', 'fuse', '-o', kernelMountOptions(options), options.fsName, directory];
+export async function mountKernel(fd: number, directory: string, options: KernelMountOptions): Promise<void> {
+  const { fsName, fuseblk = 'off' } = options;
+  const list = [kernelMountOptions(options), ...umountHelperOptions()].join(',');
+  if (fuseblk !== 'off') {
+    // -c: pass the relative name of the device as it is.
+    const name = sourceName(fsName);
+    const args = ['-i', '-c', '-t', 'fuseblk', '-o', list, name, directory];
+    try {
+      await withLoopDevice(name, (cwd) => runMount(args, { fd, directory, cwd }));
+      return;
+    } catch (error) {
+      if (fuseblk === 'on') throw error;
+    }
+  }
+  await runMount(['-i', '-t', 'fuse', '-o', list, fsName, directory], { fd, directory });
+}
+
+function runMount(
+  args: readonly string[],
+  { fd, directory, cwd }: { readonly fd: number; readonly directory: string; readonly cwd?: string },
+): Promise<void> {
   return new Promise((resolve, reject) => {
     const child = spawn('mount', args, {
+      cwd,
       stdio: ['ignore', 'ignore', 'pipe', fd],
       env: { ...process.env, LC_ALL: 'C' },
     });
@@ -65,8 +88,9 @@ export function mountKernel(fd: number, directory: string, options: KernelMountO
 export async function raiseReadahead(directory: string, bytes: number): Promise<boolean> {
   const mount = await findMount(directory);
   if (mount === undefined) return false;
+  const name = mount.fsType.startsWith('fuseblk') ? `${mount.device}-fuseblk` : mount.device;
   try {
-    await writeFile(`/sys/class/bdi/${mount.device}/read_ahead_kb`, String(Math.floor(bytes / 1024)));
+    await writeFile(`/sys/class/bdi/${name}/read_ahead_kb`, String(Math.floor(bytes / 1024)));
     return true;
   } catch {
     return false;

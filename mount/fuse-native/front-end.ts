@@ -1,10 +1,11 @@
-import { assert } from '../../src/base/assert.ts';
+import { assert, defined } from '../../src/base/assert.ts';
 import { asFsError } from '../../src/base/errno.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { FrontEnd, MountFlags, StopOptions } from '../front-end.ts';
-import { checkMountPoint, findMount, MountError, umountPath } from '../mount-point.ts';
+import { checkMountPoint, findMount, MountError, umountHelperOptions, umountPath } from '../mount-point.ts';
+import { setMountFlags } from '../shared-mount.ts';
 import { correctedFuse } from './binding.ts';
 import { nativeCallbacks } from './callbacks.ts';
 import { loadFuseNative } from './load-fuse-native.ts';
@@ -56,6 +57,10 @@ export class FuseNativeFrontEnd implements FrontEnd {
     });
   }
 
+  get directory(): string {
+    return defined(this.#directory, 'the mounted directory');
+  }
+
   async start(): Promise<void> {
     assert(this.#directory === undefined, 'a front end is started once');
     const directory = await checkMountPoint(this.#options.directory);
@@ -64,6 +69,8 @@ export class FuseNativeFrontEnd implements FrontEnd {
       caller: { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0, pid: process.pid },
     });
     const errnoOf = (error: unknown): number => this.#errnoOf(error);
+    const isRoot = process.getuid?.() === 0;
+    const hasHelper = umountHelperOptions().length > 0;
     const Fuse = correctedFuse(Base, operations, errnoOf);
     const fuse = new Fuse(directory, nativeCallbacks(operations, errnoOf), {
       // By default, the package fails a request after 15 s. The file system has its own time
@@ -71,7 +78,7 @@ export class FuseNativeFrontEnd implements FrontEnd {
       timeout: false,
       // The package lacks most options, but passes this one to libfuse as it is, with more options
       // behind it.
-      fsname: nativeMountOptions(this.#options, { isRoot: process.getuid?.() === 0 }),
+      fsname: nativeMountOptions(this.#options, { isRoot, hasHelper }),
       defaultPermissions: true,
     });
     await new Promise<void>((resolve, reject) => {
@@ -89,6 +96,8 @@ export class FuseNativeFrontEnd implements FrontEnd {
     // The package cannot invalidate caches of the kernel, see LIMITS.md.
     this.#components.fileSystem.onInvalidate(() => {});
     void this.#watch(directory);
+    // libfuse mounts without mount(8), which records the helper.
+    if (isRoot && hasHelper) await setMountFlags(directory, this.#options);
     this.#components.logger.info({ directory }, 'mounted');
   }
 
@@ -119,7 +128,8 @@ export class FuseNativeFrontEnd implements FrontEnd {
   async stop(options: StopOptions = {}): Promise<void> {
     assert(this.#directory !== undefined, 'the front end was started');
     try {
-      await umountPath(this.#directory, options);
+      // After an unmount by another program, the directory may already show a later mount.
+      if (!this.#finished) await umountPath(this.#directory, options);
     } catch (error) {
       // Another program has unmounted the directory, which is the goal.
       if (!(error instanceof MountError && error.code === 'not-mounted')) throw error;
@@ -135,8 +145,9 @@ export class FuseNativeFrontEnd implements FrontEnd {
 
 /**
  * Options for libfuse. It mounts with nosuid and nodev by default, and only root may change that.
+ * umount(8) finds its helper by the subtype.
  */
-export function nativeMountOptions(options: FuseNativeOptions, user: { readonly isRoot: boolean }): string {
+export function nativeMountOptions(options: FuseNativeOptions, user: { readonly isRoot: boolean; readonly hasHelper?: boolean }): string {
   const linuxOnly = ['big_writes', 'use_ino', 'nonempty', 'max_read=131072'];
   return [
     options.fsName ?? 'ringfs',
@@ -145,6 +156,7 @@ export function nativeMountOptions(options: FuseNativeOptions, user: { readonly 
     'attr_timeout=0',
     ...(process.platform === 'linux' ? linuxOnly : ['use_ino']),
     ...((options.allowOther ?? user.isRoot) ? ['allow_other'] : []),
+    ...(user.hasHelper === true ? ['subtype=ringfs'] : []),
     ...(options.readOnly === true ? ['ro'] : []),
     ...(user.isRoot && options.noSuid !== true ? ['suid'] : []),
     ...(user.isRoot && options.noDev !== true ? ['dev'] : []),

@@ -1,7 +1,9 @@
 import { hostname } from 'node:os';
 import path from 'node:path';
+import { ControlServer, type StoreReport } from '../../mount/control-socket.ts';
+import { findMount, MountError } from '../../mount/mount-point.ts';
 import { DevfuseFrontEnd } from '../../mount/devfuse/front-end.ts';
-import type { FrontEnd, MountFlags } from '../../mount/front-end.ts';
+import type { FrontEnd, FuseblkChoice, MountFlags } from '../../mount/front-end.ts';
 import { FuseNativeFrontEnd } from '../../mount/fuse-native/front-end.ts';
 import type { ServedCache, ServedFileSystem, ServedRecord } from '../../mount/serving-process.ts';
 import {
@@ -16,6 +18,9 @@ import { TreeClient } from '../library/tree-client.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 import type { Logger } from '../ports/logger.ts';
 import type { MetricsSource } from '../ports/metrics.ts';
+import { DataKeeper } from './data-keeper.ts';
+import { linkToMount, type MountLink } from './mount-link.ts';
+import { untilStored } from './until-stored.ts';
 import { growHeapSlowly } from './heap-growth.ts';
 import { chooseDriver, type Driver } from './mount-driver.ts';
 import { mountMetrics } from './mount-metrics.ts';
@@ -47,20 +52,20 @@ export interface MountOptions extends MountFlags {
   readonly followers: 'on' | 'off';
   /** always: every call waits for the cluster. fsync: only those that promise durability. */
   readonly durable: 'always' | 'fsync';
+  readonly fuseblk: FuseblkChoice;
 }
 
 export interface RunningMount extends MetricsSource {
   readonly driver: Driver;
   /** Another mount point of the same file system, if another process serves both. */
   readonly sharedWith: string | undefined;
-  /** Resolves once the directory is unmounted, by any program. */
+  /** Resolves once the directory is unmounted, by any program, or a command has given it up. */
   readonly unmounted: Promise<void>;
   /**
-   * Unmounts, flushes and closes. A mount in use is detached first, and programs get some time to
-   * close their files. stop() calls `servesOthers` if the process must stay for other mounts of the
-   * file system.
+   * See stopMount(). It calls `servesOthers` if the process must stay for other mounts of the file
+   * system.
    */
-  stop(servesOthers?: () => void): Promise<void>;
+  stop(servesOthers?: () => void): Promise<StoreReport>;
 }
 
 /**
@@ -76,6 +81,9 @@ export async function startMount(
   const timers = new SystemTimers();
   const clientName = `${hostname()}:${process.pid}:${options.mountPoint}`;
   const driver = await chooseDriver(options.driver);
+  if (driver === 'fuse-native' && options.fuseblk === 'on') {
+    throw new MountError('failed', 'fuseblk=on needs root and the driver devfuse');
+  }
   // Nothing is mounted if the cluster is unreachable.
   const client = await connect(options, clientName, { timers, logger }, signal);
   const { clusterId } = client;
@@ -98,7 +106,7 @@ export async function startMount(
       const { directory, sharedWith } = shared;
       logger.info({ directory, sharedWith }, 'mounted; the file system is shared with another mount');
       await client.close();
-      return runningShare(shared, timers);
+      return runningShare(shared, timers, logger);
     });
   } catch (error) {
     await client.close();
@@ -118,15 +126,11 @@ async function serveMount(
   const frontEnd = makeFrontEnd(driver, client.files, { ...options, readOnly }, logger, timers);
   await frontEnd.start();
   raisePriority(logger);
-  const flush = (): Promise<void> => vfs.quiesce();
-  const close = (): Promise<void> => client.close();
   const { mountPoint } = options;
   return {
     driver,
     sharedWith: undefined,
-    unmounted: frontEnd.unmounted,
-    stop: (servesOthers) =>
-      stopMount({ frontEnd, flush, close, timers, logger, ...(servesOthers && { servesOthers }) }),
+    ...(await stopping(client, frontEnd, { logger, timers })),
     metrics: async () =>
       mountMetrics({ mountPoint, driver, vfs: vfs.stats(), meta: meta.stats(), blocks: blocks.stats() }),
     health: async () =>
@@ -136,13 +140,51 @@ async function serveMount(
   };
 }
 
+/** How a mount of this process ends. Commands learn the fate of its data on the control socket. */
+async function stopping(
+  client: TreeClient,
+  frontEnd: FrontEnd,
+  { logger, timers }: { readonly logger: Logger; readonly timers: SystemTimers },
+): Promise<Pick<RunningMount, 'unmounted' | 'stop'>> {
+  const keeper = new DataKeeper(client.vfs, timers);
+  const ask = keeper.ask.bind(keeper);
+  const control = new ControlServer(timers, ask);
+  try {
+    const mounted = await findMount(frontEnd.directory);
+    if (mounted !== undefined) await control.listen(mounted);
+  } catch (error) {
+    logger.warn({ err: error }, 'there is no control socket: ringfs umount waits only for closed files');
+  }
+  void frontEnd.unmounted.then(() => control.withdraw());
+  const store = (): Promise<StoreReport> => untilStored({ ask, wake: keeper.givenUp, timers, logger });
+  const close = (): Promise<void> => client.close();
+  return {
+    unmounted: Promise.race([frontEnd.unmounted, keeper.givenUp]),
+    async stop(servesOthers) {
+      const parts = { frontEnd, store, keeper, close, timers, logger };
+      const report = await stopMount({ ...parts, ...(servesOthers && { servesOthers }) });
+      await control.close(report);
+      return report;
+    },
+  };
+}
+
 /** A mount that another process serves. The metrics are there, too. */
-function runningShare(shared: SharedMount, timers: SystemTimers): RunningMount {
+function runningShare(shared: SharedMount, timers: SystemTimers, logger: Logger): RunningMount {
   return {
     driver: 'devfuse',
     sharedWith: shared.sharedWith,
     unmounted: untilSharedEnds(shared, timers),
-    stop: () => unmountShared(shared),
+    async stop() {
+      const link = await linkToMount(shared.directory);
+      // The data belongs to the other process, so this one can only stop waiting for it.
+      const ask: MountLink['ask'] = async (request) =>
+        request === 'store' ? await link.ask(request) : { state: 'pending', reason: 'the wait was interrupted' };
+      const report = await untilStored({ ask, timers, logger });
+      link.close();
+      await unmountShared(shared);
+      return report;
+    },
     metrics: async () => [],
     health: async () => ({ status: 'ok', detail: '' }),
   };
@@ -190,13 +232,13 @@ function makeFrontEnd(
   logger: Logger,
   timers: SystemTimers,
 ): FrontEnd {
-  const { mountPoint: directory, allowOther, readOnly = false, served, source: fsName } = options;
+  const { mountPoint: directory, allowOther, readOnly = false, served, fuseblk, source: fsName } = options;
   const { noSuid = false, noDev = false, noExec = false } = options;
   const flags: MountFlags = { readOnly, noSuid, noDev, noExec };
   if (driver === 'devfuse') {
     return new DevfuseFrontEnd(
       { fileSystem, logger, timers },
-      { directory, allowOther, fsName, remoteLocks: options.locks === 'cluster', served, ...flags },
+      { directory, allowOther, fsName, fuseblk, remoteLocks: options.locks === 'cluster', served, ...flags },
     );
   }
   const isRoot = process.getuid?.() === 0;

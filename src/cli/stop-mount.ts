@@ -1,15 +1,19 @@
+import type { StoreReport } from '../../mount/control-socket.ts';
 import type { FrontEnd } from '../../mount/front-end.ts';
 import { MountError } from '../../mount/mount-point.ts';
 import type { Timers } from '../ports/clock.ts';
 import type { Logger } from '../ports/logger.ts';
+import type { DataKeeper } from './data-keeper.ts';
 
 /** Time that programs have to close their files in a detached mount. */
 export const DETACHED_WAIT_MS_MAX = 30_000;
 
 export interface StopMountComponents {
   readonly frontEnd: Pick<FrontEnd, 'stop' | 'unmounted' | 'mountPoints'>;
-  /** Makes all written data durable. */
-  readonly flush: () => Promise<void>;
+  /** Waits until all written data is stored, lost or given up. Never rejects. */
+  readonly store: () => Promise<StoreReport>;
+  /** Tells when the user has given the data up. */
+  readonly keeper: Pick<DataKeeper, 'givenUp' | 'isGivenUp'>;
   /** Flushes and closes the clients behind the front end. */
   readonly close: () => Promise<void>;
   /** Called if this process stays for other mount points of the file system. */
@@ -19,12 +23,34 @@ export interface StopMountComponents {
 }
 
 /**
- * Unmounts and closes. A mount in use is detached: open files keep working until they are closed or
- * the time is over, and no new ones can be opened. Written data is flushed before this wait. The
- * process stays while the file system has other mount points.
+ * Stores the data, unmounts and closes. Resolves with the fate of the data. The directory stays
+ * mounted while data cannot be stored, unless the user gives it up.
  */
-export async function stopMount(components: StopMountComponents): Promise<void> {
-  const { frontEnd, close, logger } = components;
+export async function stopMount(components: StopMountComponents): Promise<StoreReport> {
+  const { frontEnd, store, keeper, close } = components;
+  let report = await store();
+  if (!keeper.isGivenUp) {
+    await Promise.race([unmount(components), keeper.givenUp]);
+    // Programs may have written meanwhile.
+    report = await store();
+  }
+  // Closing would wait for the servers again.
+  if (keeper.isGivenUp) await frontEnd.stop({ force: true, lazy: true }).catch(ignoreMountError);
+  if (!keeper.isGivenUp || report.state === 'stored') await close();
+  return report;
+}
+
+/** The command that has given up unmounts at the same time. */
+function ignoreMountError(error: unknown): void {
+  if (!(error instanceof MountError)) throw error;
+}
+
+/**
+ * A mount in use is detached: open files keep working until they are closed or the time is over,
+ * and no new ones can be opened. Waits while the file system has other mount points.
+ */
+async function unmount(components: StopMountComponents): Promise<void> {
+  const { frontEnd, logger } = components;
   try {
     await frontEnd.stop();
   } catch (error) {
@@ -44,14 +70,9 @@ export async function stopMount(components: StopMountComponents): Promise<void> 
     components.servesOthers?.();
     await frontEnd.unmounted;
   }
-  await close();
 }
 
-async function detached({ frontEnd, flush, timers, logger }: StopMountComponents): Promise<void> {
-  // Flushed before the wait: the process can be killed during it.
-  flush().catch((error: unknown) => {
-    logger.warn({ err: error }, 'flushing a detached mount failed; closing it will try again');
-  });
+async function detached({ frontEnd, timers, logger }: StopMountComponents): Promise<void> {
   const inUse = await new Promise<boolean>((resolve) => {
     const timer = timers.after(DETACHED_WAIT_MS_MAX, () => resolve(true));
     void frontEnd.unmounted.then(() => {

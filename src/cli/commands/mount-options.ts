@@ -1,4 +1,5 @@
 import path from 'node:path';
+import type { FuseblkChoice } from '../../../mount/front-end.ts';
 import type { LogFormat, LogLevel } from '../../io/log/pino-logger.ts';
 import { usageError } from '../cli-error.ts';
 import {
@@ -32,6 +33,7 @@ export interface ParsedOptions {
   locks: 'cluster' | 'local';
   followers: 'on' | 'off';
   durable: 'always' | 'fsync';
+  fuseblk: FuseblkChoice;
   /** Key file of the client, or of the cluster. */
   key: string | undefined;
   log: string | undefined;
@@ -122,6 +124,7 @@ const VALUES: ReadonlyMap<string, (text: string) => Partial<ParsedOptions>> = ne
   ['locks', (text) => ({ locks: oneOf(['cluster', 'local'])(text) })],
   ['followers', (text) => ({ followers: oneOf(['on', 'off'])(text) })],
   ['durable', (text) => ({ durable: oneOf(['fsync', 'always'])(text) })],
+  ['fuseblk', (text) => ({ fuseblk: oneOf(['on', 'off', 'auto'])(text) })],
   ['key', (text) => ({ key: path.resolve(text) })],
   ['log', (text) => ({ log: path.resolve(text) })],
   ['log_level', (text) => ({ logLevel: parseLogLevel(text) })],
@@ -145,6 +148,7 @@ const DEFAULTS: ParsedOptions = {
   locks: 'cluster',
   followers: 'on',
   durable: 'fsync',
+  fuseblk: 'off',
   key: undefined,
   log: undefined,
   logLevel: 'info',

@@ -11,6 +11,7 @@ import { CliError } from '../cli-error.ts';
 import { detach } from '../detach.ts';
 import { administratorName, useKeys } from '../keys.ts';
 import { listenForMetrics } from '../metrics-listener.ts';
+import { notStored } from '../mount-link.ts';
 import { type MountOptions, type RunningMount, startMount } from '../mount-process.ts';
 import { reportToParent } from '../ringfs-child.ts';
 import { KEY_VARIABLE } from '../settings.ts';
@@ -149,7 +150,8 @@ async function runForeground(
     const reason = await Promise.race(ends);
     if (reason === SHARED) return;
     logger.info({ reason }, 'stopping');
-    await mounted.stop(() => reportToParent({ released: true }));
+    const report = await mounted.stop(() => reportToParent({ released: true }));
+    if (report.state !== 'stored') throw notStored(report, options.mountPoint);
   } finally {
     metrics?.close();
   }

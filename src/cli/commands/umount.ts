@@ -1,7 +1,7 @@
-import { realpath } from 'node:fs/promises';
 import path from 'node:path';
-import { findMount, isRingfs, umountPath } from '../../../mount/mount-point.ts';
+import { findMount, isRingfs, otherMountsOf, resolveMount, umountPath } from '../../../mount/mount-point.ts';
 import { CliError } from '../cli-error.ts';
+import { linkToMount, type MountLink, notStored } from '../mount-link.ts';
 
 /**
  * Unmounts a RingFS that a crashed process has left behind, so that the directory can be used
@@ -12,23 +12,66 @@ export async function unmountStale(dir: string): Promise<void> {
   if (mounted !== undefined && isRingfs(mounted)) await umountPath(dir, { lazy: true });
 }
 
-/**
- * Unmounts a RingFS. The mount process flushes and ends after the kernel has released the mount.
- * Throws CliError, MountError.
- */
-export async function runUmount(dir: string, flags: { lazy?: boolean; json?: boolean }): Promise<void> {
+interface UmountFlags {
+  readonly lazy?: boolean;
+  readonly force?: boolean;
+  readonly json?: boolean;
+}
+
+/** Unmounts a RingFS. Succeeds only if all its data is stored. Throws CliError, MountError. */
+export async function runUmount(dir: string, flags: UmountFlags): Promise<void> {
   const absolute = path.resolve(dir);
-  // realpath(3) fails on a mount whose process is dead; the path is then used as given.
-  const mounted =
-    (await findMount(absolute)) ?? (await findMount(await realpath(absolute).catch(() => absolute)));
+  const mounted = await resolveMount(absolute);
   if (process.platform === 'linux') {
     if (mounted === undefined) throw new CliError(`${dir} is not mounted`, 'see: mount -t fuse.ringfs');
     if (!isRingfs(mounted)) {
       throw new CliError(`${dir} is a mount of type ${mounted.fsType}, not a RingFS`, `use: umount ${dir}`);
     }
   }
-  await umountPath(absolute, { lazy: flags.lazy === true });
+  const directory = mounted?.mountPoint ?? absolute;
+  const others = mounted === undefined ? [] : await otherMountsOf(mounted);
+  const link = await linkToMount(directory);
+  try {
+    if (flags.force !== true) await storeAndUnmount(link, directory, flags.lazy === true);
+    // umount -f would end the other mount points too. Their process keeps the data.
+    else if (others.length > 0) await umountPath(directory, { lazy: true });
+    else await giveUpAndUnmount(link, directory);
+  } finally {
+    link.close();
+  }
   process.stdout.write(
     flags.json === true ? `${JSON.stringify({ unmounted: absolute })}\n` : `unmounted ${absolute}\n`,
   );
+}
+
+async function storeAndUnmount(link: MountLink, directory: string, lazy: boolean): Promise<void> {
+  const before = lazy ? undefined : await link.ask('store');
+  if (before?.state === 'pending') {
+    throw new CliError(
+      `${directory} stays mounted, because its data cannot be stored: ${before.reason}`,
+      `check the cluster with ringfs status and try again, or lose the data with: ringfs umount --force ${directory}`,
+    );
+  }
+  await umountPath(directory, { lazy });
+  // Programs may have written since the first request.
+  const after = await link.ask('store');
+  if (after.state === 'pending') {
+    const giveUp = after.pid === undefined ? '' : `; to lose the data instead: kill -INT ${after.pid}`;
+    throw new CliError(
+      `${directory} is unmounted, but its data is not stored yet: ${after.reason}`,
+      `its process goes on trying, so do not turn off this machine${giveUp}`,
+    );
+  }
+  if (after.state === 'lost') throw notStored(after, directory);
+}
+
+async function giveUpAndUnmount(link: MountLink, directory: string): Promise<void> {
+  const report = await link.ask('give-up');
+  try {
+    await umountPath(directory, { force: true });
+  } catch (error) {
+    // The process unmounts too.
+    if ((await findMount(directory)) !== undefined) throw error;
+  }
+  if (report.state !== 'stored') throw notStored(report, directory);
 }

@@ -18,6 +18,9 @@ Mount options:
   durable=fsync|always fsync (default): answer changes at once where no other mount sees the
                        difference, and bring them to disk by fsync; always: each call waits
                        for the disks of a majority
+  fuseblk=on|off|auto  mount with the type fuseblk.ringfs, on a loop device. umount(8) then
+                       always waits for the data, and so do sync and syncfs from Linux 6.18
+                       on; auto: if there is a loop device (default: off)
   followers=on|off     reach the leader through other servers while there is no direct
                        connection (default: on)
   noallow_other        only the user who mounts has access
@@ -71,9 +74,10 @@ export function addMount(root: Command): void {
     );
   root
     .command('umount')
-    .description('unmount a RingFS, after sending written data to the servers')
+    .description('store all written data of a RingFS and unmount it; if the data cannot be stored, the mount stays')
     .argument('<dir>', 'mount point')
-    .option('-l, --lazy', 'detach now, even if programs still use it')
+    .option('-l, --lazy', 'detach now, even if programs still use it; then wait for the data')
+    .option('-f, --force', 'unmount in any case: open files fail, and data that is not stored in 5 s is lost')
     .addOption(json())
     .action(lazily(commands.umount, (module) => module.runUmount));
   root

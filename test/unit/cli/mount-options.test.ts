@@ -20,6 +20,7 @@ const DEFAULTS = {
   locks: 'cluster',
   followers: 'on',
   durable: 'fsync',
+  fuseblk: 'off',
   key: undefined,
   log: undefined,
   logLevel: 'info',

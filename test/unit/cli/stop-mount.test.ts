@@ -1,12 +1,23 @@
 import assert from 'node:assert/strict';
+import { EventEmitter } from 'node:events';
 import { describe, it } from 'node:test';
+import type { StoreReport } from '../../../mount/control-socket.ts';
 import type { StopOptions } from '../../../mount/front-end.ts';
 import { MountError, type MountErrorCode } from '../../../mount/mount-point.ts';
+import { deferred } from '../../../src/base/async.ts';
+import { FsError } from '../../../src/base/errno.ts';
+import { DataKeeper, GIVE_UP_AFTER_MS } from '../../../src/cli/data-keeper.ts';
 import { DETACHED_WAIT_MS_MAX, stopMount } from '../../../src/cli/stop-mount.ts';
+import { NOTICE_AFTER_MS, STORE_RETRY_MS, untilStored } from '../../../src/cli/until-stored.ts';
+import { interruptible } from '../../../src/vfs/wait.ts';
 import { HandTimers, settle } from '../../support/mount/vfs-fixture.ts';
 import { RecordingLogger } from '../../support/output/recording-logger.ts';
 
-function rig(refusal?: MountErrorCode, others: readonly string[] = []) {
+function rig(
+  refusal?: MountErrorCode,
+  others: readonly string[] = [],
+  storing = async (): Promise<void> => {},
+) {
   const events: string[] = [];
   const timers = new HandTimers();
   const logger = new RecordingLogger();
@@ -16,40 +27,108 @@ function rig(refusal?: MountErrorCode, others: readonly string[] = []) {
       lastFileClosed = resolve;
     }),
     mountPoints: async () => others,
-    stop: async ({ lazy = false }: StopOptions = {}): Promise<void> => {
+    stop: async ({ lazy = false, force = false }: StopOptions = {}): Promise<void> => {
+      if (force) return void events.push('force');
       if (!lazy && refusal !== undefined) throw new MountError(refusal, 'no');
       events.push(lazy ? 'detach' : 'unmount');
     },
   };
-  const flush = async (): Promise<void> => void events.push('flush');
+  const vfs = {
+    lossCounts: { changes: 0, files: 0 },
+    storeAll: (signal?: AbortSignal): Promise<void> => {
+      events.push('store');
+      return interruptible(storing(), signal);
+    },
+  };
+  const keeper = new DataKeeper(vfs, timers);
+  const signals = new EventEmitter();
+  const store = (): Promise<StoreReport> =>
+    untilStored({ ask: (request) => keeper.ask(request), wake: keeper.givenUp, timers, logger, signals });
   const close = async (): Promise<void> => void events.push('close');
   const servesOthers = (): void => void events.push('serves others');
-  const stopped = stopMount({ frontEnd, flush, close, servesOthers, timers, logger });
-  return { events, timers, logger, stopped, lastFileClosed };
+  const stopped = stopMount({ frontEnd, store, keeper, close, servesOthers, timers, logger });
+  return { events, timers, logger, stopped, lastFileClosed, keeper, signals, vfs };
 }
 
 describe('stopping a mount', () => {
-  it('unmounts and closes', async () => {
+  it('stores the data before and after the unmount, and closes', async () => {
     const { events, stopped } = rig();
-    await stopped;
-    assert.deepEqual(events, ['unmount', 'close']);
+    assert.deepEqual(await stopped, { state: 'stored' });
+    assert.deepEqual(events, ['store', 'unmount', 'store', 'close']);
+  });
+
+  it('stays mounted while the data cannot be stored, and ends once it is', async () => {
+    let isFull = true;
+    const { events, timers, stopped } = rig(undefined, [], async () => {
+      if (isFull) throw new FsError('ENOSPC');
+    });
+    for (let attempt = 0; attempt < 3; attempt++) {
+      await settle();
+      timers.advance(STORE_RETRY_MS);
+    }
+    await settle();
+    assert.deepEqual(events, ['store', 'store', 'store', 'store']);
+    isFull = false;
+    timers.advance(STORE_RETRY_MS);
+    assert.deepEqual(await stopped, { state: 'stored' });
+    assert.deepEqual(events.slice(-3), ['unmount', 'store', 'close']);
+  });
+
+  it('gives the data up at a SIGINT, but not at one that comes with the first signal', async () => {
+    const { events, timers, stopped, signals, keeper } = rig(undefined, [], () => deferred().promise);
+    signals.emit('SIGINT');
+    await settle();
+    assert.equal(keeper.isGivenUp, false);
+    timers.advance(NOTICE_AFTER_MS);
+    signals.emit('SIGINT');
+    await settle();
+    timers.advance(GIVE_UP_AFTER_MS);
+    assert.equal((await stopped).state, 'lost');
+    assert.deepEqual(events, ['store', 'store', 'force']);
+  });
+
+  it('ends at a command that gives up, also with other mount points', async () => {
+    const { events, stopped, keeper } = rig(undefined, ['/mnt/other']);
+    await settle();
+    assert.deepEqual(await keeper.ask('give-up'), { state: 'stored' });
+    assert.deepEqual(await stopped, { state: 'stored' });
+    assert.deepEqual(events.slice(-2), ['force', 'close']);
+  });
+
+  it('reports data that was dropped between two attempts', async () => {
+    let isFull = true;
+    const { timers, stopped, vfs } = rig(undefined, [], async () => {
+      if (isFull) throw new FsError('ENOSPC');
+    });
+    await settle();
+    vfs.lossCounts.files++;
+    isFull = false;
+    timers.advance(STORE_RETRY_MS);
+    assert.equal((await stopped).state, 'lost');
+  });
+
+  it('reports an earlier loss only if no program got an error for it', async () => {
+    const stateAfter = async (lossCounts: { changes: number; files: number }): Promise<string> =>
+      (await new DataKeeper({ lossCounts, storeAll: async () => {} }, new HandTimers()).ask('store')).state;
+    assert.equal(await stateAfter({ changes: 1, files: 0 }), 'lost');
+    assert.equal(await stateAfter({ changes: 0, files: 1 }), 'stored');
   });
 
   it('closes if another program has unmounted it', async () => {
     const { events, stopped } = rig('not-mounted');
     await stopped;
-    assert.deepEqual(events, ['close']);
+    assert.deepEqual(events, ['store', 'store', 'close']);
   });
 
-  it('detaches a mount in use, flushes, and waits until the last file is closed', async () => {
+  it('detaches a mount in use, and waits until the last file is closed', async () => {
     const { events, timers, stopped, lastFileClosed, logger } = rig('busy');
     await settle();
     timers.advance(DETACHED_WAIT_MS_MAX - 1);
     await settle();
-    assert.deepEqual(events, ['detach', 'flush']);
+    assert.deepEqual(events, ['store', 'detach']);
     lastFileClosed();
     await stopped;
-    assert.deepEqual(events, ['detach', 'flush', 'close']);
+    assert.deepEqual(events, ['store', 'detach', 'store', 'close']);
     assert.ok(!logger.lines.some((line) => line.level === 'error'));
   });
 
@@ -58,7 +137,7 @@ describe('stopping a mount', () => {
     await settle();
     timers.advance(DETACHED_WAIT_MS_MAX);
     await stopped;
-    assert.deepEqual(events, ['detach', 'flush', 'close']);
+    assert.deepEqual(events, ['store', 'detach', 'store', 'close']);
     assert.ok(logger.lines.some((line) => line.level === 'error'));
   });
 
@@ -79,6 +158,6 @@ describe('stopping a mount', () => {
   it('fails without closing anything if unmounting fails for another reason', async () => {
     const { events, stopped } = rig('failed');
     await assert.rejects(stopped, { code: 'failed' });
-    assert.deepEqual(events, []);
+    assert.deepEqual(events, ['store']);
   });
 });
