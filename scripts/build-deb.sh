@@ -28,10 +28,13 @@ rm -f "$lib/package-lock.json" "$lib/.npmrc"
 
 ln -s ../lib/ringfs/ringfs "$stage/usr/bin/ringfs"
 ln -s ../lib/ringfs/mount.ringfs "$stage/usr/sbin/mount.ringfs"
+# umount(8) looks for the first name in mounts of RingFS, and for the second in bind mounts of them.
+for type in ringfs fuse.ringfs; do ln -s ../lib/ringfs/umount.ringfs "$stage/usr/sbin/umount.$type"; done
 cp packaging/systemd/* "$stage/lib/systemd/system"
 cp packaging/etc/* "$stage/usr/share/doc/ringfs/examples"
 cp LICENSE "$stage/usr/share/doc/ringfs/copyright"
 cp packaging/debian/* "$stage/DEBIAN"
+# The versions of the libraries are those that the binary of RocksDB needs.
 cat >"$stage/DEBIAN/control" <<CONTROL
 Package: ringfs
 Version: $version
@@ -39,7 +42,7 @@ Architecture: $arch
 Maintainer: The RingFS authors <maintainers@ringfs.invalid>
 Section: admin
 Priority: optional
-Depends: nodejs (>= 20.15), adduser, mount, libc6
+Depends: nodejs (>= 20.15), adduser, mount, libc6 (>= 2.34), libgcc-s1, libstdc++6 (>= 12)
 Recommends: fuse3
 Installed-Size: $(du -sk "$stage/usr" | cut -f 1)
 Description: distributed file system that is mounted as a local directory
