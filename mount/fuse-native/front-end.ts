@@ -147,7 +147,10 @@ export class FuseNativeFrontEnd implements FrontEnd {
  * Options for libfuse. It mounts with nosuid and nodev by default, and only root may change that.
  * umount(8) finds its helper by the subtype.
  */
-export function nativeMountOptions(options: FuseNativeOptions, user: { readonly isRoot: boolean; readonly hasHelper?: boolean }): string {
+export function nativeMountOptions(
+  options: FuseNativeOptions,
+  user: { readonly isRoot: boolean; readonly hasHelper?: boolean },
+): string {
   const linuxOnly = ['big_writes', 'use_ino', 'nonempty', 'max_read=131072'];
   return [
     options.fsName ?? 'ringfs',

@@ -1,10 +1,10 @@
 import { hostname } from 'node:os';
 import path from 'node:path';
 import { ControlServer, type StoreReport } from '../../mount/control-socket.ts';
-import { findMount, MountError } from '../../mount/mount-point.ts';
 import { DevfuseFrontEnd } from '../../mount/devfuse/front-end.ts';
 import type { FrontEnd, FuseblkChoice, MountFlags } from '../../mount/front-end.ts';
 import { FuseNativeFrontEnd } from '../../mount/fuse-native/front-end.ts';
+import { findMount, MountError } from '../../mount/mount-point.ts';
 import type { ServedCache, ServedFileSystem, ServedRecord } from '../../mount/serving-process.ts';
 import {
   oneAtATime,
@@ -19,13 +19,13 @@ import type { FileSystem } from '../ports/file-system.ts';
 import type { Logger } from '../ports/logger.ts';
 import type { MetricsSource } from '../ports/metrics.ts';
 import { DataKeeper } from './data-keeper.ts';
-import { linkToMount, type MountLink } from './mount-link.ts';
-import { untilStored } from './until-stored.ts';
 import { growHeapSlowly } from './heap-growth.ts';
 import { chooseDriver, type Driver } from './mount-driver.ts';
+import { linkToMount, type MountLink } from './mount-link.ts';
 import { mountMetrics } from './mount-metrics.ts';
 import { raisePriority } from './mount-priority.ts';
 import { stopMount } from './stop-mount.ts';
+import { untilStored } from './until-stored.ts';
 import type { DriverChoice } from './values.ts';
 
 export interface MountOptions extends MountFlags {
@@ -179,7 +179,9 @@ function runningShare(shared: SharedMount, timers: SystemTimers, logger: Logger)
       const link = await linkToMount(shared.directory);
       // The data belongs to the other process, so this one can only stop waiting for it.
       const ask: MountLink['ask'] = async (request) =>
-        request === 'store' ? await link.ask(request) : { state: 'pending', reason: 'the wait was interrupted' };
+        request === 'store'
+          ? await link.ask(request)
+          : { state: 'pending', reason: 'the wait was interrupted' };
       const report = await untilStored({ ask, timers, logger });
       link.close();
       await unmountShared(shared);

@@ -27,17 +27,17 @@ export async function untilStored(components: UntilStoredComponents): Promise<St
   const interrupt = (): void => interrupted.resolve(undefined);
   const notice = timers.after(NOTICE_AFTER_MS, () => {
     signals.once('SIGINT', interrupt);
-    logger.warn(
-      {},
-      'waiting until written data is stored; Ctrl-C or SIGINT gives it up and ends the mount',
-    );
+    logger.warn({}, 'waiting until written data is stored; Ctrl-C or SIGINT gives it up and ends the mount');
   });
   try {
     for (;;) {
       const report = await Promise.race([interrupted.promise, ask('store')]);
       if (report === undefined) return await ask('give-up');
       if (report.state !== 'pending') return report;
-      logger.error({ reason: report.reason }, 'written data cannot be stored now; keeping it and trying again');
+      logger.error(
+        { reason: report.reason },
+        'written data cannot be stored now; keeping it and trying again',
+      );
       const pause = deferred();
       const timer = timers.after(STORE_RETRY_MS, () => pause.resolve());
       await Promise.race([pause.promise, interrupted.promise, wake ?? pause.promise]);

@@ -5,6 +5,7 @@ import { clusterRefusal } from '../migrate/refusals.ts';
 import { maySignal, signalAll, waitForExit } from '../processes.ts';
 import { type RunFile, readCluster, readRun, removeRun, runningProcesses } from '../run-state.ts';
 import { processesOfUp } from '../up-processes.ts';
+import { StoppingMounts } from './down-mounts.ts';
 import { unmountStale } from './umount.ts';
 
 const STOP_TIMEOUT_MS = 90_000;
@@ -20,9 +21,10 @@ interface Running {
 
 /**
  * Stops the processes that `ringfs up` of any release has started in this data directory, even if
- * their supervisor or run.json is gone. Throws CliError if one goes on.
+ * their supervisor or run.json is gone. Throws CliError if one goes on, or if written data is not
+ * stored.
  */
-export async function runDown(flags: { data: string; json?: boolean }): Promise<void> {
+export async function runDown(flags: { data: string; force?: boolean; json?: boolean }): Promise<void> {
   const data = path.resolve(flags.data);
   const run = readRun(data);
   const running = await runningIn(data, run);
@@ -40,7 +42,10 @@ export async function runDown(flags: { data: string; json?: boolean }): Promise<
       (await runningIn(data, run)).filter((each) => each.role === role),
       timeoutMs,
     );
+  const mounts = await StoppingMounts.of(running, flags.force === true);
+  await mounts.store();
   await stop('supervisor', STOP_TIMEOUT_MS);
+  await mounts.store();
   // The servers stop last, because the mount and the gateway flush to them.
   await stop('client', STOP_TIMEOUT_MS / 3);
   for (const mountPoint of new Set([run?.mount, ...running.map((each) => each.mountPoint)])) {
@@ -55,6 +60,7 @@ export async function runDown(flags: { data: string; json?: boolean }): Promise<
     );
   }
   removeRun(data);
+  await mounts.finish();
   const isIdle = run === undefined && stopped.length === 0;
   const text = isIdle ? `nothing is running in ${data}` : `stopped ${stopped.length} processes of ${data}`;
   process.stdout.write(`${flags.json === true ? JSON.stringify({ data, stopped }) : text}\n`);

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { StoreReport } from '../../../mount/control-socket.ts';
 import { checkMountPoint, unmountDead } from '../../../mount/mount-point.ts';
 import { splitAddress } from '../../io/http/split-address.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
@@ -9,11 +10,13 @@ import type { Logger } from '../../ports/logger.ts';
 import { CliError } from '../cli-error.ts';
 import { administratorName, keyFileInUse, useKeys } from '../keys.ts';
 import { chooseDriver } from '../mount-driver.ts';
+import { linkToMount, notStored } from '../mount-link.ts';
 import { isPortFree } from '../processes.ts';
 import { reportToParent } from '../ringfs-child.ts';
 import { type LocalServer, readRun, removeRun, runningProcesses, writeRun } from '../run-state.ts';
 import { askServers } from '../server-statuses.ts';
 import { type ChildSpec, SupervisedChild } from '../supervisor.ts';
+import { untilStored } from '../until-stored.ts';
 import { formatPeers } from '../values.ts';
 import { addVoter, ClusterClient } from './cluster.ts';
 import { makeOwnKey } from './key.ts';
@@ -92,16 +95,22 @@ class LocalCluster {
     }
   }
 
-  async stop(): Promise<void> {
+  /** Resolves with the fate of the mount's data. Everything keeps running until that is decided. */
+  async stop(): Promise<StoreReport> {
+    const link = await linkToMount(this.#options.mount);
+    const first = await untilStored({ ask: link.ask, timers: new SystemTimers(), logger: this.#logger });
     this.#stopping = true;
     await Promise.all([
       this.#mount.stop('SIGTERM', MOUNT_STOP_TIMEOUT_MS),
       this.#gateway?.stop('SIGTERM', GATEWAY_STOP_TIMEOUT_MS),
     ]);
+    const report = first.state === 'stored' ? await link.ask('store') : first;
+    link.close();
     await unmountStale(this.#options.mount);
     await Promise.all(this.#servers.map((server) => server.stop('SIGTERM', SERVER_STOP_TIMEOUT_MS)));
     removeRun(this.#options.data);
     this.#logger.info({ data: this.#options.data }, 'stopped');
+    return report;
   }
 
   /**
@@ -291,6 +300,7 @@ export async function runUp(flags: UpFlags, logger: Logger, stopSignal: Promise<
   // The mount inherits it. Servers get it as a flag, which also wins over a file in RINGFS_CONFIG.
   useKeys(key, 'admin', administratorName());
   const cluster = new LocalCluster(options, logger);
+  let report: StoreReport;
   try {
     const stopped = stopSignal.then((signal) => {
       throw new CliError(`stopped by ${signal} before it was ready`);
@@ -300,6 +310,7 @@ export async function runUp(flags: UpFlags, logger: Logger, stopSignal: Promise<
     reportToParent({ ready: { line } });
     await stopSignal;
   } finally {
-    await cluster.stop();
+    report = await cluster.stop();
   }
+  if (report.state !== 'stored') throw notStored(report, options.mount);
 }

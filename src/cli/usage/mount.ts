@@ -74,7 +74,9 @@ export function addMount(root: Command): void {
     );
   root
     .command('umount')
-    .description('store all written data of a RingFS and unmount it; if the data cannot be stored, the mount stays')
+    .description(
+      'store all written data of a RingFS and unmount it; if the data cannot be stored, the mount stays',
+    )
     .argument('<dir>', 'mount point')
     .option('-l, --lazy', 'detach now, even if programs still use it; then wait for the data')
     .option('-f, --force', 'unmount in any case: open files fail, and data that is not stored in 5 s is lost')

@@ -73,6 +73,7 @@ export function addUp(root: Command): void {
     .command('down')
     .description('stop a cluster that ringfs up has started, even if parts of it have died')
     .addOption(data())
+    .option('-f, --force', 'stop even if written data cannot be stored; it is then lost')
     .addOption(json())
     .action(lazily(commands.down, (module) => module.runDown));
 }

@@ -33,7 +33,7 @@ describe('mount options', () => {
 
   it('are all read', () => {
     const text =
-      'driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,timeout=5,noallow_other,ro,suid,dev,noexec,nosharecache,remount,locks=local,followers=off,durable=always,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
+      'driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,timeout=5,noallow_other,ro,suid,dev,noexec,nosharecache,remount,locks=local,followers=off,durable=always,fuseblk=auto,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
     assert.deepEqual(parseMountOptions(text), {
       driver: 'devfuse',
       cacheBytes: 1 << 30,
@@ -50,6 +50,7 @@ describe('mount options', () => {
       locks: 'local',
       followers: 'off',
       durable: 'always',
+      fuseblk: 'auto',
       key: path.resolve('a/b.key'),
       log: path.resolve('a/b.log'),
       logLevel: 'debug',

@@ -1,0 +1,80 @@
+/** An unmount succeeds only when the data is stored. See src/cli/stop-mount.ts. */
+import assert from 'node:assert/strict';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { findMount } from '../../mount/mount-point.ts';
+import { RINGFS_MAIN, ringfs, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
+
+const REPO = path.resolve(import.meta.dirname, '../../..');
+const COMMAND = `${process.execPath} ${RINGFS_MAIN}`;
+
+/** Writes each input to an open file, and echoes it. Here, each spawn would flush such a file. */
+const WRITER = `const fd = fs.openSync(process.argv[1], 'w');
+process.stdin.on('data', (text) => { fs.writeSync(fd, text); console.log(String(text)); });`;
+
+describe('unmounting', () => {
+  let cluster: TestCluster;
+  before(async () => {
+    cluster = await TestCluster.start('--nodes', '1', '-o', 'timeout=5');
+  });
+  after(() => cluster.remove());
+
+  it('with umount(8) stores all files, so that the process may be killed at once', () => {
+    const root = path.dirname(cluster.mount);
+    mkdirSync(path.join(root, 'second'));
+    // On a normal machine the helper is in /sbin. Here an overlay in a mount namespace provides it.
+    const script = `
+mkdir sbin && mount -t tmpfs none sbin && mkdir sbin/upper sbin/work
+mount -t overlay none -o lowerdir=/usr/sbin,upperdir=sbin/upper,workdir=sbin/work /usr/sbin
+ln -sf ${REPO}/umount.ringfs /usr/sbin/umount.ringfs
+for type in off auto; do
+  ${COMMAND} mount ${cluster.addresses[0]} second -o nosharecache,fuseblk=$type,log=${root}/log
+  pid=$(head -n 1 /run/ringfs/mounts/$(mountpoint -d second | tr : -) | cut -d ' ' -f 1)
+  mkdir second/$type
+  for i in $(seq 30); do echo $i > second/$type/$i; done
+  umount second
+  kill -9 $pid || true
+done`;
+    const { status, stderr } = spawnSync('unshare', ['-m', 'sh', '-eu', '-c', script], {
+      cwd: root,
+      encoding: 'utf8',
+    });
+    assert.equal(status, 0, stderr);
+    for (const type of ['off', 'auto']) {
+      assert.equal(readdirSync(cluster.path(type)).length, 30);
+      assert.equal(readFileSync(cluster.path(type, '30'), 'utf8'), '30\n');
+    }
+  });
+
+  it('fails without servers, and keeps the mount and its data until they are back', async () => {
+    const server = (await cluster.leader()).pid ?? assert.fail('the server has no pid');
+    const writer = spawn(process.execPath, ['-e', WRITER, cluster.path('f')]);
+    const write = (text: string): Promise<unknown> => {
+      writer.stdin.write(text);
+      return once(writer.stdout, 'data');
+    };
+    try {
+      await write('before,');
+      process.kill(server, 'SIGSTOP');
+      await write('after');
+      await Promise.all([
+        assert.rejects(shAsync(`${COMMAND} umount ${cluster.mount}`), /stays mounted.*do not answer/),
+        assert.rejects(shAsync(`${COMMAND} down --data ${cluster.data}`), /keeps running.*do not answer/),
+      ]);
+      assert.notEqual(await findMount(cluster.mount), undefined);
+    } finally {
+      process.kill(server, 'SIGCONT');
+      writer.stdin.end();
+    }
+    await once(writer, 'exit');
+    await until(
+      'the data is stored',
+      () => ringfs('cat', '/f', '--data', cluster.data).stdout === 'before,after',
+    );
+    await shAsync(`${COMMAND} down --data ${cluster.data}`);
+    assert.equal(await cluster.stop(), 0);
+  });
+});
