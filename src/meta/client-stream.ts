@@ -21,7 +21,7 @@ import type { Logger } from '../ports/logger.ts';
 import { RpcError, type RpcPeer, type RpcStreamHandler } from '../ports/rpc.ts';
 import { AccessError, RevokedError } from './access-error.ts';
 import type { LeaderContext, ReplyBody, RequestBody, ServerContext, SessionContext } from './context.ts';
-import { checkCluster, checkRelease, helloReply, sessionOf } from './handlers/hello.ts';
+import { checkCluster, checkHistory, checkRelease, helloReply, sessionOf } from './handlers/hello.ts';
 import { openInodesReply } from './handlers/open-inodes-reply.ts';
 import { pingObserver, pingSession } from './handlers/ping.ts';
 import { recallAck } from './handlers/recall-ack.ts';
@@ -110,6 +110,10 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     this.#noteRefusal('session', revoked(principal));
     this.close();
     return true;
+  }
+
+  closeIfAttached(): void {
+    if (this.#attached !== undefined) this.close();
   }
 
   /** Whether this server carries the stream to the leader. */
@@ -272,6 +276,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     }
     const lead = this.#lead();
     if (cluster === undefined) throw new FsError('EAGAIN', 'the cluster has not been initialised yet');
+    await checkHistory({ ...server, lead }, hello, cluster);
     const id = await this.#sessionOf({ ...server, lead }, hello);
     // The client may have attached its session to a newer stream, if this one has ended. The
     // session must stay there.

@@ -7,6 +7,9 @@ import type {
   ClientsRequest,
   GarbageOfCluster,
   GraceStatus,
+  ServerLevel,
+  UpgradeReply,
+  UpgradeRequest,
 } from '../gen/ringfs/v1/admin.ts';
 import type { ClientCounts, MetaReply, MetaRequest } from '../gen/ringfs/v1/meta.ts';
 import type { ClusterRow } from '../gen/ringfs/v1/rows.ts';
@@ -15,9 +18,11 @@ import { ClientRegistry } from './client-registry.ts';
 import { ClientStream, type RequestCounters } from './client-stream.ts';
 import type { MetaServerComponents, ServerContext } from './context.ts';
 import { readPoint } from './handlers/read-point.ts';
-import { Leadership } from './leader/leadership.ts';
+import { Leadership, servingNodes } from './leader/leadership.ts';
 import { manageBlockNodes } from './manage-block-nodes.ts';
 import { manageClients } from './manage-clients.ts';
+import { raiseLevel } from './raise-level.ts';
+import { NotLeaderError } from './replica.ts';
 import { UnleasedReads } from './unleased-reads.ts';
 
 export interface MetaServerOptions {
@@ -199,6 +204,28 @@ export class MetaServer {
     return { result: await manageBlockNodes(components, request) };
   }
 
+  /** Raises the cluster level. A refusal is an answer, so it rejects only with unexpected errors. */
+  async upgrade(request: UpgradeRequest): Promise<UpgradeReply> {
+    const { replica } = this.#c;
+    const lead = this.#leadership;
+    const blockNodes = async (): Promise<ServerLevel[]> => {
+      if (lead === undefined) throw new NotLeaderError(replica.leader());
+      const ids = (await servingNodes(lead.registry)).flatMap(({ info }) => info?.id ?? []);
+      return ids.map((id) => ({ id, levelMax: lead.nodeGate.levelMaxOf(id) }));
+    };
+    return { result: await raiseLevel({ replica, blockNodes }, request) };
+  }
+
+  /** Lets garbage collection delete the copies that it holds back. Only the leader does anything. */
+  async releaseGarbage(): Promise<void> {
+    await this.#leadership?.garbage?.brake.release();
+  }
+
+  /** A doubt of the leader that its metadata belongs to the blocks. Undefined if it has none. */
+  doubt(): string | undefined {
+    return this.#leadership?.nodeGate.alarm() ?? this.#leadership?.garbage?.brake.alarm();
+  }
+
   /** Changes the clients if the request has a change, and lists them. */
   async clients(request: ClientsRequest): Promise<ClientsReply> {
     const { replica, timers } = this.#c;
@@ -223,6 +250,9 @@ export class MetaServer {
       this.#c,
       leasesPerSessionMax === undefined ? { term } : { term, leasesPerSessionMax },
     );
+    this.#leadership.nodeGate.onFenced = () => {
+      for (const stream of [...this.#streams]) stream.closeIfAttached();
+    };
     this.#leadership.start();
   }
 

@@ -4,6 +4,7 @@ import { AccessError, RevokedError } from './access-error.ts';
 import type { ReplyBody } from './context.ts';
 import { ReplicaStoppedError } from './raft/errors.ts';
 import { NotLeaderError, OverloadedError, ProposalLostError, type Replica } from './replica.ts';
+import { WrongClusterError } from './wrong-cluster-error.ts';
 
 /** The reply to a failed request, and the level of its log line. */
 export interface RequestFailure {
@@ -34,7 +35,8 @@ export function requestFailure(thrown: unknown, replica: Replica): RequestFailur
     return { reply: { $case: 'error', value }, level: 'debug' };
   }
   const error = asFsError(thrown);
-  const isExpected = EXPECTED.has(error.code) || error instanceof AccessError;
+  const isExpected =
+    EXPECTED.has(error.code) || error instanceof AccessError || error instanceof WrongClusterError;
   const level = error.code === 'EIO' ? 'error' : isExpected ? 'debug' : 'warn';
   // The message of an unknown error may contain paths of this machine. So only the log has it.
   const message = error.cause === undefined ? error.message : error.code;

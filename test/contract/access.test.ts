@@ -76,6 +76,7 @@ const ADMIN: Readonly<Record<AdminCase, readonly [who: string, path: string, req
   listBlockNodes: ['sa', 'Admin/ManageBlockNodes', []],
   changeBlockNodes: ['a', 'Admin/ManageBlockNodes', [0x0a, 0]],
   changeMembers: ['a', 'Admin/ChangeMembers', []],
+  upgrade: ['a', 'Admin/Upgrade', []],
   listClients: ['sa', 'Admin/ManageClients', []],
   changeClients: ['a', 'Admin/ManageClients', [0x12, 0]],
   garbage: ['a', 'Admin/Garbage', []],
@@ -142,6 +143,7 @@ before(async () => {
   grpc.addAdmin({
     status: reached,
     changeMembers: reached,
+    upgrade: reached,
     dump: reached,
     garbage: reached,
     manageBlockNodes: reached,

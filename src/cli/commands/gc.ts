@@ -10,9 +10,14 @@ import { formatBytes, printJson, table } from '../output.ts';
 const PASS_TIMEOUT_MS = 600_000;
 const LOOK_TIMEOUT_MS = 30_000;
 
+const HELD = `Implausibly many blocks belong to no file, so they are not collected. If the metadata is old or
+wrong, restore the right one. To delete these blocks, run: ringfs gc --release
+`;
+
 export interface GcFlags {
   readonly data?: string;
   readonly dryRun?: boolean;
+  readonly release?: boolean;
   readonly json?: boolean;
 }
 
@@ -29,12 +34,14 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
   let cluster: GarbageOfCluster | undefined;
   const nodes: GarbageOfNode[] = [];
   for (const { address } of order) {
-    const reply = await requestGarbage(address, dryRun, dryRun ? LOOK_TIMEOUT_MS : PASS_TIMEOUT_MS).catch(
-      (error: unknown) => {
-        if (error instanceof CallDenied) throw deniedError(error.message);
-        throw new CliError((error as Error).message, 'see: ringfs status');
-      },
-    );
+    const reply = await requestGarbage(
+      address,
+      { dryRun, release: flags.release },
+      dryRun ? LOOK_TIMEOUT_MS : PASS_TIMEOUT_MS,
+    ).catch((error: unknown) => {
+      if (error instanceof CallDenied) throw deniedError(error.message);
+      throw new CliError((error as Error).message, 'see: ringfs status');
+    });
     cluster ??= reply.cluster;
     if (reply.node !== undefined) nodes.push(reply.node);
   }
@@ -45,6 +52,7 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
     return;
   }
   process.stdout.write(`${clusterTable(cluster)}\n${nodeTable(nodes)}\n`);
+  if (cluster.held === true) process.stdout.write(HELD);
 }
 
 function clusterTable(cluster: GarbageOfCluster): string {

@@ -1,8 +1,10 @@
 import path from 'node:path';
 import { GC_GRACE_MS_DEFAULT, GC_PACE_MS_MAX, RECONCILE_INTERVAL_GRACES } from '../../base/limits.ts';
 import { BlockServer } from '../../block/block-server.ts';
+import { ClusterPin } from '../../block/cluster-pin.ts';
 import { KnownServers } from '../../client/meta/known-servers.ts';
-import { MetaObserver } from '../../client/meta/meta-observer.ts';
+import { MetaObserver, ReportRefused } from '../../client/meta/meta-observer.ts';
+import { LEVEL_MAX } from '../../core/namespace/level.ts';
 import { ClientTable } from '../../core/rules/client-rights.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
@@ -13,6 +15,7 @@ import { QUARANTINE_FOLDER } from '../../io/segments/files.ts';
 import { openBlockStore } from '../../io/segments/open-block-store.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
 import type { TimerHandle } from '../../ports/clock.ts';
+import { openPinFile } from './pin-file.ts';
 import type { RoleComponents } from './role-components.ts';
 import type { ServerOptions } from './server-options.ts';
 
@@ -43,6 +46,7 @@ export class BlockRole {
   readonly #components: RoleComponents;
   readonly #options: ServerOptions;
   readonly #store: BlockStore;
+  readonly #pin: ClusterPin;
   readonly #metaServers: KnownServers;
   readonly #observer: MetaObserver;
   /** A separate connection, so that a walk over all blocks does not delay reports. */
@@ -57,10 +61,16 @@ export class BlockRole {
   #stopping = false;
   readonly #startId = systemRandom.below(2 ** 31);
 
-  private constructor(components: RoleComponents, options: ServerOptions, store: BlockStore) {
+  private constructor(
+    components: RoleComponents,
+    options: ServerOptions,
+    store: BlockStore,
+    pin: ClusterPin,
+  ) {
     this.#components = components;
     this.#options = options;
     this.#store = store;
+    this.#pin = pin;
     // The other servers may have moved. The role meta of this process knows where they are.
     const own = options.roles.includes('meta') ? [options.advertise] : [];
     this.#metaServers = new KnownServers([...options.contacts, ...own]);
@@ -88,7 +98,9 @@ export class BlockRole {
         ...(capacityBytes === undefined ? {} : { capacityBytes }),
       },
     );
-    return new BlockRole(components, options, store);
+    const pinFile = await openPinFile(path.join(data, 'block'), logger);
+    const pin = new ClusterPin({ store: pinFile, timers, logger }, { blocks: (await store.stats()).blocks });
+    return new BlockRole(components, options, store, pin);
   }
 
   /** Clients with keys of their own. Undefined until the first answer of the cluster. */
@@ -111,6 +123,7 @@ export class BlockRole {
     if (this.#removed) {
       return `block node ${id} was removed and serves no blocks: stop it, or add it again with: ringfs node add ${id}`;
     }
+    if (this.#pin.problem !== undefined) return this.#pin.problem;
     const { readOnly, badCopies = 0, quarantinedSegments = 0 } = info;
     if (readOnly) return 'the disk is full, and no new blocks are accepted: free or add space';
     if (badCopies > 0) {
@@ -134,6 +147,7 @@ export class BlockRole {
   }
 
   async close(): Promise<void> {
+    await this.#pin.save();
     await this.#store.close();
   }
 
@@ -175,7 +189,8 @@ export class BlockRole {
     this.#reportTimer = this.#components.timers.after(delayMs, () => {
       this.#report()
         .catch((error: unknown) => {
-          if (!this.#stopping) {
+          if (error instanceof ReportRefused) this.#pin.refused(error.message);
+          else if (!this.#stopping) {
             this.#components.logger.debug({ err: error }, 'no leader accepted the report of this block node');
           }
         })
@@ -187,7 +202,8 @@ export class BlockRole {
 
   async #report(): Promise<void> {
     const { id, advertise, virtualNodes, replicas, domain } = this.#options;
-    const { fileBytes, capacityBytes, availableBytes, diskAvailableBytes } = await this.#store.stats();
+    const { blocks, fileBytes, capacityBytes, availableBytes, diskAvailableBytes } =
+      await this.#store.stats();
     const disk = { id: this.#components.blockDisk.id, availableBytes: diskAvailableBytes ?? availableBytes };
     const reply = await this.#observer.report(
       {
@@ -201,11 +217,14 @@ export class BlockRole {
       },
       {
         ...(await this.#server.registryDetails()),
+        ...this.#pin.claim(blocks),
+        levelMax: LEVEL_MAX,
         disk,
         startId: this.#startId,
         clientsVersion: this.#clients?.list.version,
       },
     );
+    if (!(await this.#pin.accepted(reply.cluster, blocks > 0))) return;
     if (reply.clients !== undefined) this.#clients = new ClientTable(reply.clients);
     const mismatch = replicasMismatch(replicas, reply.replicas);
     if (mismatch !== undefined) return this.#components.fail(mismatch);

@@ -3,7 +3,9 @@ import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import type { RequestSnapshot } from '../../base/request-stats.ts';
 import { afterHello } from '../../block/greeting.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
-import { readCounters } from '../../core/namespace/read.ts';
+import { stampOf } from '../../core/namespace/identity.ts';
+import { LEVEL_MAX } from '../../core/namespace/level.ts';
+import { readCluster, readCounters } from '../../core/namespace/read.ts';
 import { blockRefusal } from '../../core/rules/client-rights.ts';
 import type {
   ContentTotals,
@@ -15,6 +17,7 @@ import type {
   ServerStatus,
 } from '../../gen/ringfs/v1/admin.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
+import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
 import { type AdminHandlers, GrpcServer, ListenError } from '../../io/grpc/server.ts';
 import { AuditLog } from '../../io/log/audit-log.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
@@ -165,6 +168,10 @@ export class ServerProcess implements MetricsSource {
         if (this.#meta !== undefined) return await changeMembers(this.#meta.replica, request);
         return { result: { $case: 'refused', value: this.#withoutMetadata() } };
       },
+      upgrade: async (request) => {
+        if (this.#meta !== undefined) return await this.#meta.server.upgrade(request);
+        return { result: { $case: 'refused', value: this.#withoutMetadata() } };
+      },
       dump: async () => {
         if (this.#meta === undefined) throw new Error(this.#withoutMetadata());
         return await this.#meta.dumps.open();
@@ -222,9 +229,18 @@ export class ServerProcess implements MetricsSource {
       content: await this.#content(),
       clients: this.#meta?.server.clientCounts(),
       choices: this.#choices(),
+      levelMax: LEVEL_MAX,
+      cluster: await this.#stamp(),
       // A leader that has just stepped down has no grace period to tell.
       grace: await this.#meta?.server.grace().catch(() => undefined),
     };
+  }
+
+  async #stamp(): Promise<ClusterStamp | undefined> {
+    const replica = this.#meta?.replica;
+    if (replica?.started !== true) return undefined;
+    const cluster = await readCluster(replica.state);
+    return cluster && stampOf(cluster, replica.appliedIndex());
   }
 
   #choices(): ServerChoices {
@@ -271,7 +287,8 @@ export class ServerProcess implements MetricsSource {
     });
   }
 
-  async #garbage({ dryRun, olderThanMs }: GarbageRequest): Promise<GarbageReply> {
+  async #garbage({ dryRun, olderThanMs, release }: GarbageRequest): Promise<GarbageReply> {
+    if (!dryRun && release === true) await this.#meta?.server.releaseGarbage();
     const releases = !dryRun && olderThanMs !== undefined && this.#meta?.replica.isLeader() === true;
     if (releases) await this.#meta?.retention.release(olderThanMs);
     const cluster = await this.#meta?.server.garbage(!dryRun);
@@ -303,6 +320,7 @@ export class ServerProcess implements MetricsSource {
     const problem = block === undefined ? undefined : this.#block?.problem(block);
     const detail =
       problem ??
+      this.#meta?.server.doubt() ??
       this.#meta?.withoutLeader(block !== undefined) ??
       keyProblem(this.#options.keys, this.#timers);
     return detail === undefined ? { status: 'ok', detail: '' } : { status: 'degraded', detail };

@@ -23,6 +23,7 @@ export function addStatus(root: Command): void {
     .description('delete blocks that no file refers to, and free their space; show what is left')
     .argument('[addresses]', SERVERS_HELP, parseAddresses)
     .option('--dry-run', 'only show')
+    .option('--release', 'delete the blocks that were held back because implausibly many belong to no file')
     .addOption(json())
     .action(lazily(commands.gc, (module) => module.runGc));
   askingLeader(root.command('fsck'), 'give up looking for the leader after this time')
@@ -37,7 +38,7 @@ export function addStatus(root: Command): void {
 export function addCluster(root: Command): void {
   const cluster = root
     .command('cluster')
-    .description('members of the metadata cluster: list, add, promote, remove, transfer leadership');
+    .description('members of the metadata cluster: list, add, promote, remove, transfer leadership, upgrade');
   const add = (name: string): Command => askingLeader(cluster.command(name), 'give up after this time');
   add('list')
     .description('show the members as the leader sees them')
@@ -56,6 +57,11 @@ export function addCluster(root: Command): void {
     .argument('<id>', 'server', parseServerId)
     .option('--force', 'even if the remaining members that answer are no majority')
     .action(lazily(commands.cluster, (module) => module.runClusterRemove));
+  add('upgrade')
+    .description('raise the cluster level once all servers run this release; there is no way back')
+    .option('--dry-run', 'only show the levels')
+    .option('--force', 'even if servers are down; they must be upgraded before they take part again')
+    .action(lazily(commands.clusterUpgrade, (module) => module.runClusterUpgrade));
   add('transfer')
     .description('make another voter the leader')
     .argument('<id>', 'server', parseServerId)

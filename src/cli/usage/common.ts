@@ -9,6 +9,7 @@ export const commands = {
   bench: () => import('../commands/bench/bench.ts'),
   cat: () => import('../commands/files/cat.ts'),
   client: () => import('../commands/client.ts'),
+  clusterUpgrade: () => import('../commands/cluster-upgrade.ts'),
   cluster: () => import('../commands/cluster.ts'),
   completion: () => import('../commands/completion.ts'),
   cp: () => import('../commands/files/cp.ts'),

@@ -1,3 +1,4 @@
+import { ERRNO } from '../../base/errno.ts';
 import type { Random } from '../../base/random.ts';
 import type {
   BlockNodeReport,
@@ -23,6 +24,11 @@ const ATTEMPTS_MAX = 8;
 
 type Reply = NonNullable<BodyOf<MetaReply>>;
 type Request = NonNullable<BodyOf<MetaRequest>>;
+
+/** The leader has metadata that does not describe the blocks of this node. */
+export class ReportRefused extends Error {
+  override readonly name = 'ReportRefused';
+}
 
 interface Components {
   readonly connector: RpcConnector<MetaRequest, MetaReply>;
@@ -57,7 +63,7 @@ export class MetaObserver {
     this.#servers = addresses instanceof KnownServers ? addresses : new KnownServers(addresses);
   }
 
-  /** Reports this block node to the leader. Throws if no leader answers. */
+  /** Reports this block node to the leader. Throws ReportRefused, and if no leader answers. */
   async report(
     node: BlockNodeInfo,
     details: Omit<BlockNodeReport, 'node'> = {},
@@ -105,6 +111,11 @@ export class MetaObserver {
     value: ValuesOf<MetaRequest>[Q],
   ): Promise<ValuesOf<MetaReply>[Q]> {
     const reply = await this.#call({ $case: question, value } as Request);
+    if (reply.$case === 'error') {
+      // Another of the known addresses may lead the right cluster.
+      this.#disconnect();
+      throw new ReportRefused(reply.value.message);
+    }
     if (reply.$case !== question) throw new Error(`unexpected answer ${reply.$case}`);
     return reply.value as ValuesOf<MetaReply>[Q];
   }
@@ -118,6 +129,7 @@ export class MetaObserver {
       try {
         const connection = await this.#connect(hint);
         const reply = await connection.call(body, { silenceMs: CALL_TIMEOUT_MS, signal });
+        if (reply.$case === 'error' && reply.value.errno === ERRNO.EXDEV) return reply;
         if (reply.$case === 'error') throw new Error(reply.value.message);
         if (reply.$case !== 'notLeader') return reply;
         hint = reply.value.leaderAddress === '' ? undefined : reply.value.leaderAddress;

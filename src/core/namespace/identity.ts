@@ -1,7 +1,7 @@
 import { toHex } from '../../base/bytes.ts';
 import type { Instant } from '../../base/instant.ts';
 import type { Random } from '../../base/random.ts';
-import type { BeginEpoch, ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
+import type { BeginEpoch, ClusterStamp, KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
 import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
 import { LEVEL, levelOf } from './level.ts';
 
@@ -10,7 +10,10 @@ import { LEVEL, levelOf } from './level.ts';
  * clusters apart, and the epoch tells histories apart. docs/internals/identity.md has the rules.
  */
 
+/** A client or a block node remembers this many former epochs. */
+export const FORMER_EPOCHS_MAX = 64;
 const ID_BYTES = 16;
+const MADE_PREFIX = 'made-';
 /** An epoch's first inode number grows by this much in each millisecond: a million in a second. */
 const INOS_PER_MS = 2 ** 10;
 /** Half of all inode numbers. A clock that gives more is a century ahead, and is ignored. */
@@ -30,7 +33,9 @@ export function newEpoch(random: Random, { sec, nsec }: Instant): BeginEpoch {
 
 /** A cluster that was made at level 1 has no random identity. The time of its making stands in. */
 export const identityOf = ({ identity, time }: ClusterRow): string =>
-  identity ?? `made-${time?.sec ?? 0}.${time?.nsec ?? 0}`;
+  identity ?? `${MADE_PREFIX}${time?.sec ?? 0}.${time?.nsec ?? 0}`;
+
+export const isMadeAtBase = ({ identity }: ClusterStamp): boolean => identity.startsWith(MADE_PREFIX);
 
 /** The rows were loaded from a dump, and the first leader has not begun the new epoch yet. */
 export const awaitsEpoch = (cluster: ClusterRow): boolean => cluster.epoch?.id === '';
@@ -39,15 +44,6 @@ export const awaitsEpoch = (cluster: ClusterRow): boolean => cluster.epoch?.id =
 export function stampOf(cluster: ClusterRow, index: number): ClusterStamp {
   return { identity: identityOf(cluster), epoch: cluster.epoch?.id ?? '', level: levelOf(cluster), index };
 }
-
-/** What a client or a block node remembers of its cluster. */
-export interface KnownCluster extends ClusterStamp {
-  /** The epochs that it has followed before this one, oldest first. */
-  readonly formerEpochs: readonly string[];
-}
-
-/** A client or a block node remembers this many former epochs. */
-export const FORMER_EPOCHS_MAX = 64;
 
 /**
  * How the cluster that answers relates to the one that is known.
@@ -58,7 +54,8 @@ export const FORMER_EPOCHS_MAX = 64;
  * - `setBack`: the same epoch, but without entries that were committed. A disk was set back.
  * - `foreign`: another cluster of the same name.
  */
-export type Relation = 'same' | 'recovered' | 'superseded' | 'setBack' | 'foreign';
+export type Relation = 'same' | 'recovered' | Mismatch;
+export type Mismatch = 'superseded' | 'setBack' | 'foreign';
 
 /**
  * `seen` must come from a leader, and have an index that was read after `known` was. It is

@@ -43,6 +43,7 @@ export type AdminCase =
   | 'listBlockNodes'
   | 'changeBlockNodes'
   | 'changeMembers'
+  | 'upgrade'
   | 'listClients'
   | 'changeClients'
   | 'garbage'
@@ -102,6 +103,7 @@ export const ADMIN_ACCESS: Table<AdminCase> = {
   listBlockNodes: OPERATION,
   changeBlockNodes: ADMINS,
   changeMembers: ADMINS,
+  upgrade: ADMINS,
   listClients: OPERATION,
   changeClients: ADMINS,
   garbage: ADMINS,

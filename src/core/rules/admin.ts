@@ -4,6 +4,7 @@ import type {
   ChangeMembersRequest,
   ClientsRequest,
   GarbageRequest,
+  UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { address, nodeId, nothing, serverId } from './fields.ts';
@@ -19,7 +20,12 @@ const INSTANCE_ID_LENGTH_MAX = 256;
 const PATH_LENGTH_MAX = 4096;
 
 export const statusRequest = nothing;
-export const garbageRequest: Rule<GarbageRequest> = message({ dryRun: free, olderThanMs: free });
+export const upgradeRequest: Rule<UpgradeRequest> = message({ dryRun: free, force: free });
+export const garbageRequest: Rule<GarbageRequest> = message({
+  release: free,
+  dryRun: free,
+  olderThanMs: free,
+});
 
 export const changeMembersRequest: Rule<ChangeMembersRequest> = message({
   change: optional(

@@ -5,6 +5,8 @@ import type {
   ChangeMembersRequest,
   ClientsReply,
   ClientsRequest,
+  UpgradeReply,
+  UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 
@@ -13,6 +15,7 @@ import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 export type AuditAction =
   | 'client.add'
   | 'client.revoke'
+  | 'cluster.upgrade'
   | 'member.add'
   | 'member.promote'
   | 'member.remove'
@@ -67,6 +70,10 @@ export function nodeDeed({ change }: BlockNodesRequest): Deed | undefined {
   return { action, target: id, details: { force } };
 }
 
+export function upgradeDeed({ dryRun, force }: UpgradeRequest): Deed | undefined {
+  return dryRun ? undefined : { action: 'cluster.upgrade', details: { force } };
+}
+
 export function clientDeed({ change }: ClientsRequest): Deed | undefined {
   if (change === undefined) return undefined;
   if (change.$case === 'revoke') return { action: 'client.revoke', target: change.value };
@@ -83,7 +90,7 @@ export function clientDeed({ change }: ClientsRequest): Deed | undefined {
  */
 export function outcomeOf({
   result,
-}: ChangeMembersReply | BlockNodesReply | ClientsReply): Outcome | undefined {
+}: ChangeMembersReply | BlockNodesReply | ClientsReply | UpgradeReply): Outcome | undefined {
   switch (result?.$case) {
     case 'refused': {
       const { value } = result;
@@ -92,6 +99,7 @@ export function outcomeOf({
     case 'done':
     case 'nodes':
     case 'clients':
+    case 'levels':
       return { outcome: 'done' };
     default:
       return undefined;

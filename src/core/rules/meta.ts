@@ -11,8 +11,19 @@ import {
   XATTR_NAME_BYTES_MAX,
 } from '../../base/limits.ts';
 import type { Hello, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
+import type { KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
+import { FORMER_EPOCHS_MAX } from '../namespace/identity.ts';
 import { setLock } from './commit.ts';
-import { blockCopy, blockId, blockNode, clusterId, drainProgress, logIndex, nothing } from './fields.ts';
+import {
+  blockCopy,
+  blockId,
+  blockNode,
+  clusterId,
+  drainProgress,
+  historyId,
+  logIndex,
+  nothing,
+} from './fields.ts';
 import { CLIENT_NAME_BYTES_MAX, PRINCIPAL_LENGTH_MAX } from './limits.ts';
 import {
   bytesUpTo,
@@ -35,6 +46,16 @@ import {
 
 const name = bytesUpTo(NAME_BYTES_MAX);
 
+const known = optional<KnownCluster>(
+  message({
+    identity: historyId,
+    epoch: historyId,
+    level: free,
+    index: logIndex,
+    formerEpochs: listOf(historyId, FORMER_EPOCHS_MAX),
+  }),
+);
+
 const hello: Rule<Hello> = message({
   session: logIndex,
   // Observers send an empty nonce.
@@ -44,6 +65,7 @@ const hello: Rule<Hello> = message({
   observer: free,
   relay: free,
   worksAhead: free,
+  known,
   principal: optional(textUpTo(PRINCIPAL_LENGTH_MAX)),
 });
 
@@ -80,6 +102,9 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     drain: optional(drainProgress),
     startId: free,
     clientsVersion: optional(logIndex),
+    known,
+    holdsBlocks: free,
+    levelMax: free,
     disk: optional(message({ id: clusterId, availableBytes: free })),
   }),
   recallAck: message({ recallId: free }),

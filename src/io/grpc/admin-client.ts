@@ -13,6 +13,8 @@ import {
   GarbageRequest,
   ServerStatus,
   StatusRequest,
+  UpgradeReply,
+  UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
 import { SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
 import { AdminService } from '../../gen/ringfs/v1/service.ts';
@@ -86,12 +88,16 @@ export async function* fetchDump(address: string): AsyncIterableIterator<Snapsho
  * The garbage that one server knows of. Without `dryRun`, it collects garbage first. Rejects if it
  * does not answer within `timeoutMs`.
  */
-export function requestGarbage(address: string, dryRun: boolean, timeoutMs: number): Promise<GarbageReply> {
+export function requestGarbage(
+  address: string,
+  request: GarbageRequest,
+  timeoutMs: number,
+): Promise<GarbageReply> {
   return call(address, timeoutMs, {
     method: AdminService.garbage,
     requestCodec: GarbageRequest,
     replyCodec: GarbageReply,
-    request: { dryRun },
+    request,
   });
 }
 
@@ -126,6 +132,23 @@ export function requestClients(
     requestCodec: ClientsRequest,
     replyCodec: ClientsReply,
     request: { change },
+  });
+}
+
+/**
+ * Raises the cluster level. Rejects if the server does not answer within `timeoutMs`. The level may
+ * have been raised nevertheless.
+ */
+export function requestUpgrade(
+  address: string,
+  request: UpgradeRequest,
+  timeoutMs: number,
+): Promise<UpgradeReply> {
+  return call(address, timeoutMs, {
+    method: AdminService.upgrade,
+    requestCodec: UpgradeRequest,
+    replyCodec: UpgradeReply,
+    request,
   });
 }
 

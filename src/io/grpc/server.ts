@@ -13,8 +13,9 @@ import {
   clientsRequest,
   garbageRequest,
   statusRequest,
+  upgradeRequest,
 } from '../../core/rules/admin.ts';
-import { clientDeed, memberDeed, nodeDeed } from '../../core/rules/audit.ts';
+import { clientDeed, memberDeed, nodeDeed, upgradeDeed } from '../../core/rules/audit.ts';
 import { type Rule, textOf } from '../../core/rules/rule.ts';
 import type {
   BlockNodesReply,
@@ -29,6 +30,8 @@ import type {
   GarbageReply,
   GarbageRequest,
   ServerStatus,
+  UpgradeReply,
+  UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
 import type { BlockReply, BlockRequest } from '../../gen/ringfs/v1/block.ts';
 import { MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
@@ -63,6 +66,7 @@ export class ListenError extends Error {
 export interface AdminHandlers {
   status(): Promise<ServerStatus>;
   changeMembers(request: ChangeMembersRequest): Promise<ChangeMembersReply>;
+  upgrade(request: UpgradeRequest): Promise<UpgradeReply>;
   /** The caller gets the message of a rejection. */
   dump(): Promise<AsyncIterableIterator<SnapshotPart>>;
   garbage(request: GarbageRequest): Promise<GarbageReply>;
@@ -162,6 +166,7 @@ export class GrpcServer {
         changeMembersRequest,
         audited(audit, memberDeed, handlers.changeMembers),
       ),
+      upgrade: unary(admit, 'upgrade', upgradeRequest, audited(audit, upgradeDeed, handlers.upgrade)),
       dump: (call: ServerWritableStream<DumpRequest, SnapshotPart>) => {
         const { refused, principal } = admit(call, 'dump');
         const deed = { action: 'dump' as const, who: principal, from: call.getPeer() };

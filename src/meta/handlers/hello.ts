@@ -1,6 +1,7 @@
 import { equalBytes } from '../../base/bytes.ts';
 import { errnoName, FsError } from '../../base/errno.ts';
 import { SESSION_NONCE_BYTES, SESSION_TTL_MS } from '../../base/limits.ts';
+import { type Mismatch, relationOf, stampOf } from '../../core/namespace/identity.ts';
 import type { Principal } from '../../core/rules/access.ts';
 import type { Hello, HelloReply } from '../../gen/ringfs/v1/meta.ts';
 import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
@@ -8,6 +9,7 @@ import { clusterTime, type LeaderContext, type ServerContext } from '../context.
 import { LEASE_TTL_MS } from '../limits.ts';
 import { proposeCommand } from '../propose.ts';
 import { readSession, sessionExists } from '../session-rows.ts';
+import { WrongClusterError } from '../wrong-cluster-error.ts';
 
 /** Throws FsError EINVAL if the client expects another cluster. */
 export function checkCluster(hello: Hello, cluster: ClusterRow | undefined): void {
@@ -30,6 +32,33 @@ export function checkRelease({ observer, worksAhead, client }: Hello): void {
   );
 }
 
+const MISMATCHES: Readonly<Record<Mismatch, string>> = {
+  foreign:
+    'this is another cluster of the same name; its metadata server may have started with an empty folder',
+  superseded: 'this server has the metadata of before a recovery that the client has followed',
+  setBack:
+    'the metadata is older than what the client has seen; its disk was set back. Start the server with its latest disk, or run: ringfs meta recover',
+};
+
+/**
+ * Throws WrongClusterError if this metadata does not continue what the client knows, or if the
+ * leader is fenced. Throws NotLeaderError.
+ */
+export async function checkHistory(
+  { lead, replica }: LeaderContext,
+  { known }: Hello,
+  cluster: ClusterRow,
+): Promise<void> {
+  const fence = lead.nodeGate.fence();
+  if (fence !== undefined) throw new WrongClusterError(fence);
+  if (known === undefined) return;
+  // A leader that was deposed has fewer entries too.
+  if (known.index > replica.appliedIndex()) await replica.readBarrier();
+  lead.check();
+  const relation = relationOf(known, stampOf(cluster, replica.appliedIndex()));
+  if (relation !== 'same' && relation !== 'recovered') throw new WrongClusterError(MISMATCHES[relation]);
+}
+
 export function helloReply(ctx: ServerContext, session: number, cluster: ClusterRow | undefined): HelloReply {
   return {
     session,
@@ -39,6 +68,7 @@ export function helloReply(ctx: ServerContext, session: number, cluster: Cluster
     leaseTtlMs: LEASE_TTL_MS,
     replicas: cluster?.replicas ?? 0,
     appliedIndex: ctx.replica.appliedIndex(),
+    cluster: cluster && stampOf(cluster, ctx.replica.appliedIndex()),
   };
 }
 
@@ -59,8 +89,10 @@ export async function sessionOf(
     return id;
   }
   await replica.readBarrier();
-  const row = await readSession(replica.state, hello.session);
+  const [row, cluster] = await Promise.all([readSession(replica.state, hello.session), ctx.cluster()]);
   lead.check();
+  // A session of an earlier epoch may have had answers that this history lacks.
+  if (hello.session < (cluster?.epoch?.index ?? 0)) throw unknownSession(hello.session);
   // A session id is a log index, so other clients can guess it. Only the client that opened the
   // session knows its nonce.
   if (row === undefined || !equalBytes(row.nonce, hello.nonce)) throw unknownSession(hello.session);

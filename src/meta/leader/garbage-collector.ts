@@ -26,6 +26,7 @@ import {
 import { proposeCommand } from '../propose.ts';
 import { isTransient, NotLeaderError, type Replica } from '../replica.ts';
 import type { Retention } from '../retention.ts';
+import { GarbageBrake } from './garbage-brake.ts';
 import { IndexHistory } from './index-history.ts';
 
 /**
@@ -78,6 +79,7 @@ interface Batch {
  * and condemns these copies later. docs/internals/garbage.md proves that no block in use is lost.
  */
 export class GarbageCollector {
+  readonly brake: GarbageBrake;
   readonly #c: GarbageCollectorComponents;
   readonly #options: GarbageCollectorOptions;
   readonly #history: IndexHistory;
@@ -92,6 +94,7 @@ export class GarbageCollector {
 
   constructor(components: GarbageCollectorComponents, options: GarbageCollectorOptions) {
     this.#c = components;
+    this.brake = new GarbageBrake(components);
     this.#options = options;
     this.#history = options.retention?.history ?? new IndexHistory();
   }
@@ -140,14 +143,17 @@ export class GarbageCollector {
     const age = Math.min(this.#graceMs, GC_PACE_MS_MAX) * GC_UNREFERENCED_GRACES;
     const old = this.#history.before(timers.nowMs() - age);
     if (old === undefined) return 0;
-    const due = copies.filter((copy) => copy.uploadedAt <= old);
     await replica.readBarrier();
+    // The brake also counts copies from beyond the end of the log. They are of another history.
+    const due = copies.filter(({ uploadedAt }) => uploadedAt <= old || uploadedAt > replica.appliedIndex());
     const unknown = await unknownBlocks(
       replica.state,
       due.map((copy) => copy.blockId),
     );
     this.#abort.signal.throwIfAborted();
-    const garbage = due.filter((_, i) => unknown[i]);
+    const rowless = due.filter((_, i) => unknown[i]);
+    if (rowless.length === 0 || !(await this.brake.allows(rowless, copies.length))) return 0;
+    const garbage = rowless.filter((copy) => copy.uploadedAt <= old);
     if (garbage.length === 0) return 0;
     // The command skips blocks that have a row by the time it is applied.
     const { outcome } = await proposeCommand(replica, {
@@ -191,6 +197,7 @@ export class GarbageCollector {
       unreferencedBytes: this.#unreferenced.bytes,
       reclaimedBlocks: droppedBlocks,
       reclaimedBytes: droppedBytes,
+      held: (await this.brake.load()).found > 0,
     };
   }
 
@@ -220,6 +227,7 @@ export class GarbageCollector {
     const { replica, timers } = this.#c;
     const { signal } = this.#abort;
     signal.throwIfAborted();
+    await this.brake.load();
     this.#history.note(timers.nowMs(), replica.appliedIndex());
     const { graceMs } = await this.grace();
     const due = this.#dueIndex(graceMs);

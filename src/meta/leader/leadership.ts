@@ -18,6 +18,7 @@ import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { DELEGATION_CHECK_MS } from '../limits.ts';
 import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
+import { BlockNodeGate } from './block-node-gate.ts';
 import { BlockNodeRegistry } from './block-node-registry.ts';
 import { DelegationTable } from './delegation-table.ts';
 import { DirectoryParents } from './directory-parents.ts';
@@ -61,6 +62,7 @@ export class Leadership {
   readonly parents: DirectoryParents;
   readonly reaper: OrphanReaper;
   readonly registry: BlockNodeRegistry;
+  readonly nodeGate: BlockNodeGate;
   readonly space: SpaceAdmission;
   readonly garbage: GarbageCollector | undefined;
   readonly #c: LeadershipComponents;
@@ -133,6 +135,7 @@ export class Leadership {
       timers,
       listBlockNodes: () => listBlockNodes(state),
     });
+    this.nodeGate = new BlockNodeGate({ replica, timers, logger, nodes: () => this.registry.states() });
     this.garbage = components.garbage && this.#garbageCollector(components.garbage);
   }
 

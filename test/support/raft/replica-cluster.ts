@@ -25,6 +25,8 @@ export interface ClusterOptions {
   readonly beforeTakingPart?: (id: ServerId) => void;
   /** Replicas start as members that have voted before, not as new ones. */
   readonly restarts?: boolean;
+  /** The highest cluster level that a replica knows when it starts. */
+  readonly levelMax?: (id: ServerId) => number;
 }
 
 /**
@@ -88,6 +90,7 @@ export class ReplicaCluster {
         clusterId,
         members: founders.map((member) => ({ id: member, address: `${member}:1` })),
         replicas: 3,
+        ...(this.#options.levelMax && { levelMax: this.#options.levelMax(id) }),
         restarts: this.#options.restarts === true,
         ...(this.#options.logLimits === undefined ? {} : { logLimits: this.#options.logLimits }),
         ...(this.#options.stateChecks === undefined ? {} : { stateChecks: this.#options.stateChecks }),

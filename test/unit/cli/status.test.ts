@@ -29,6 +29,7 @@ async function serve(
   server.addAdmin({
     status: async () => ({ ...NO_STATUS, ...status, address, health: 'ok' }),
     changeMembers: unexpected,
+    upgrade: unexpected,
     dump: unexpected,
     garbage: unexpected,
     manageBlockNodes: blockNodes,

@@ -8,7 +8,7 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { NodeInfo } from "./block.ts";
 import { BlockNodeState, ClientCounts } from "./meta.ts";
-import { BlockNodeMode, ClientRights } from "./namespace.ts";
+import { BlockNodeMode, ClientRights, ClusterStamp } from "./namespace.ts";
 
 export const protobufPackage = "ringfs.v1";
 
@@ -80,6 +80,36 @@ export interface MembersChanged {
   index: number;
 }
 
+/** Raises the cluster level to the highest one that the leader knows. Only the leader answers. */
+export interface UpgradeRequest {
+  dryRun: boolean;
+  /** even if servers do not answer */
+  force: boolean;
+}
+
+export interface UpgradeReply {
+  result: { $case: "levels"; value: Levels } | //
+  /** the leader; empty if it is unknown */
+  { $case: "notLeader"; value: ServerAddress } | //
+  /** the reason, for people */
+  { $case: "refused"; value: string } | //
+  /** the reason why the request can succeed later */
+  { $case: "retry"; value: string } | undefined;
+}
+
+export interface Levels {
+  before: number;
+  level: number;
+  /** members and block nodes */
+  servers: ServerLevel[];
+}
+
+export interface ServerLevel {
+  id: string;
+  /** absent if the leader has not heard from it */
+  levelMax?: number | undefined;
+}
+
 /**
  * The metadata as of one commit, as a snapshot stream (raft.proto). Only the leader answers,
  * because it has everything that was acknowledged.
@@ -91,7 +121,11 @@ export interface DumpRequest {
 export interface GarbageRequest {
   dryRun: boolean;
   /** Ends the grace period of the blocks that have been without references for this long. */
-  olderThanMs?: number | undefined;
+  olderThanMs?:
+    | number
+    | undefined;
+  /** ends the hold on copies without a row */
+  release?: boolean | undefined;
 }
 
 export interface GarbageReply {
@@ -120,7 +154,11 @@ export interface GarbageOfCluster {
   reclaimedBlocks: number;
   reclaimedBytes: number;
   /** an operator has chosen grace_ms, so nothing shortens it */
-  graceChosen?: boolean | undefined;
+  graceChosen?:
+    | boolean
+    | undefined;
+  /** copies without a row are not collected, because there are too many */
+  held?: boolean | undefined;
 }
 
 export interface GarbageOfNode {
@@ -174,7 +212,15 @@ export interface ServerStatus {
     | ServerChoices
     | undefined;
   /** on the leader */
-  grace?: GraceStatus | undefined;
+  grace?:
+    | GraceStatus
+    | undefined;
+  /** the highest cluster level that the server knows; absent: 1 */
+  levelMax?:
+    | number
+    | undefined;
+  /** role meta: as of its applied index */
+  cluster?: ClusterStamp | undefined;
 }
 
 /** What the operator has asked of this server. An absent value was left to its default. */
@@ -763,6 +809,269 @@ export const MembersChanged: MessageFns<MembersChanged> = {
   },
 };
 
+function createBaseUpgradeRequest(): UpgradeRequest {
+  return { dryRun: false, force: false };
+}
+
+export const UpgradeRequest: MessageFns<UpgradeRequest> = {
+  encode(message: UpgradeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.dryRun !== false) {
+      writer.uint32(8).bool(message.dryRun);
+    }
+    if (message.force !== false) {
+      writer.uint32(16).bool(message.force);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): UpgradeRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseUpgradeRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.dryRun = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.force = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseUpgradeReply(): UpgradeReply {
+  return { result: undefined };
+}
+
+export const UpgradeReply: MessageFns<UpgradeReply> = {
+  encode(message: UpgradeReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.result?.$case) {
+      case "levels":
+        Levels.encode(message.result.value, writer.uint32(10).fork()).join();
+        break;
+      case "notLeader":
+        ServerAddress.encode(message.result.value, writer.uint32(18).fork()).join();
+        break;
+      case "refused":
+        writer.uint32(26).string(message.result.value);
+        break;
+      case "retry":
+        writer.uint32(34).string(message.result.value);
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): UpgradeReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseUpgradeReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.result = { $case: "levels", value: Levels.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.result = { $case: "notLeader", value: ServerAddress.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.result = { $case: "refused", value: reader.string() };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.result = { $case: "retry", value: reader.string() };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLevels(): Levels {
+  return { before: 0, level: 0, servers: [] };
+}
+
+export const Levels: MessageFns<Levels> = {
+  encode(message: Levels, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.before !== 0) {
+      writer.uint32(8).uint32(message.before);
+    }
+    if (message.level !== 0) {
+      writer.uint32(16).uint32(message.level);
+    }
+    for (const v of message.servers) {
+      ServerLevel.encode(v!, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Levels {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLevels();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.before = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.level = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.servers.push(ServerLevel.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseServerLevel(): ServerLevel {
+  return { id: "", levelMax: undefined };
+}
+
+export const ServerLevel: MessageFns<ServerLevel> = {
+  encode(message: ServerLevel, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.levelMax !== undefined) {
+      writer.uint32(16).uint32(message.levelMax);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ServerLevel {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseServerLevel();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.levelMax = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseDumpRequest(): DumpRequest {
   return {};
 }
@@ -799,7 +1108,7 @@ export const DumpRequest: MessageFns<DumpRequest> = {
 };
 
 function createBaseGarbageRequest(): GarbageRequest {
-  return { dryRun: false, olderThanMs: undefined };
+  return { dryRun: false, olderThanMs: undefined, release: undefined };
 }
 
 export const GarbageRequest: MessageFns<GarbageRequest> = {
@@ -809,6 +1118,9 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
     }
     if (message.olderThanMs !== undefined) {
       writer.uint32(16).uint64(message.olderThanMs);
+    }
+    if (message.release !== undefined) {
+      writer.uint32(320).bool(message.release);
     }
     return writer;
   },
@@ -840,6 +1152,14 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
             }
 
             message.olderThanMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 40: {
+            if (tag !== 320) {
+              break;
+            }
+
+            message.release = reader.bool();
             continue;
           }
         }
@@ -926,6 +1246,7 @@ function createBaseGarbageOfCluster(): GarbageOfCluster {
     reclaimedBlocks: 0,
     reclaimedBytes: 0,
     graceChosen: undefined,
+    held: undefined,
   };
 }
 
@@ -966,6 +1287,9 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
     }
     if (message.graceChosen !== undefined) {
       writer.uint32(160).bool(message.graceChosen);
+    }
+    if (message.held !== undefined) {
+      writer.uint32(320).bool(message.held);
     }
     return writer;
   },
@@ -1077,6 +1401,14 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
             }
 
             message.graceChosen = reader.bool();
+            continue;
+          }
+          case 40: {
+            if (tag !== 320) {
+              break;
+            }
+
+            message.held = reader.bool();
             continue;
           }
         }
@@ -1227,6 +1559,8 @@ function createBaseServerStatus(): ServerStatus {
     clients: undefined,
     choices: undefined,
     grace: undefined,
+    levelMax: undefined,
+    cluster: undefined,
   };
 }
 
@@ -1294,6 +1628,12 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     if (message.grace !== undefined) {
       GraceStatus.encode(message.grace, writer.uint32(250).fork()).join();
+    }
+    if (message.levelMax !== undefined) {
+      writer.uint32(320).uint32(message.levelMax);
+    }
+    if (message.cluster !== undefined) {
+      ClusterStamp.encode(message.cluster, writer.uint32(330).fork()).join();
     }
     return writer;
   },
@@ -1477,6 +1817,22 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.grace = GraceStatus.decode(reader, reader.uint32());
+            continue;
+          }
+          case 40: {
+            if (tag !== 320) {
+              break;
+            }
+
+            message.levelMax = reader.uint32();
+            continue;
+          }
+          case 41: {
+            if (tag !== 330) {
+              break;
+            }
+
+            message.cluster = ClusterStamp.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -14,10 +14,12 @@ import {
   Chunk,
   ClientList,
   ClientRights,
+  ClusterStamp,
   CommitResult,
   Delegation,
   DrainProgress,
   InoRange,
+  KnownCluster,
   SetLock,
   Time,
 } from "./namespace.ts";
@@ -132,7 +134,11 @@ export interface Hello {
     | boolean
     | undefined;
   /** A server that carries the stream of a client names it here, as in a certificate. Ignored from others. */
-  principal?: string | undefined;
+  principal?:
+    | string
+    | undefined;
+  /** the leader refuses it if its metadata does not continue this */
+  known?: KnownCluster | undefined;
 }
 
 export interface HelloReply {
@@ -154,6 +160,7 @@ export interface HelloReply {
     | undefined;
   /** address of the leader to which this stream is carried */
   relayedTo?: string | undefined;
+  cluster?: ClusterStamp | undefined;
 }
 
 export interface Ping {
@@ -417,7 +424,16 @@ export interface BlockNodeReport {
     | BlockNodeDisk
     | undefined;
   /** random, and new at each start of the node */
-  startId?: number | undefined;
+  startId?:
+    | number
+    | undefined;
+  /** as in Hello; absent before a cluster has accepted the node */
+  known?: KnownCluster | undefined;
+  holdsBlocks?:
+    | boolean
+    | undefined;
+  /** the highest cluster level that the node knows; absent: 1 */
+  levelMax?: number | undefined;
 }
 
 /** The file system of a block node. Nodes that share it have the same id. */
@@ -434,6 +450,7 @@ export interface BlockNodeReportReply {
   /** only if the node has another version */
   clients?: ClientList | undefined;
   members?: MemberAddresses | undefined;
+  cluster?: ClusterStamp | undefined;
 }
 
 export interface Recall {
@@ -1283,6 +1300,7 @@ function createBaseHello(): Hello {
     relay: undefined,
     worksAhead: undefined,
     principal: undefined,
+    known: undefined,
   };
 }
 
@@ -1311,6 +1329,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.principal !== undefined) {
       writer.uint32(66).string(message.principal);
+    }
+    if (message.known !== undefined) {
+      KnownCluster.encode(message.known, writer.uint32(322).fork()).join();
     }
     return writer;
   },
@@ -1392,6 +1413,14 @@ export const Hello: MessageFns<Hello> = {
             message.principal = reader.string();
             continue;
           }
+          case 40: {
+            if (tag !== 322) {
+              break;
+            }
+
+            message.known = KnownCluster.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1415,6 +1444,7 @@ function createBaseHelloReply(): HelloReply {
     replicas: 0,
     appliedIndex: undefined,
     relayedTo: undefined,
+    cluster: undefined,
   };
 }
 
@@ -1443,6 +1473,9 @@ export const HelloReply: MessageFns<HelloReply> = {
     }
     if (message.relayedTo !== undefined) {
       writer.uint32(66).string(message.relayedTo);
+    }
+    if (message.cluster !== undefined) {
+      ClusterStamp.encode(message.cluster, writer.uint32(322).fork()).join();
     }
     return writer;
   },
@@ -1522,6 +1555,14 @@ export const HelloReply: MessageFns<HelloReply> = {
             }
 
             message.relayedTo = reader.string();
+            continue;
+          }
+          case 40: {
+            if (tag !== 322) {
+              break;
+            }
+
+            message.cluster = ClusterStamp.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -3503,6 +3544,9 @@ function createBaseBlockNodeReport(): BlockNodeReport {
     clientsVersion: undefined,
     disk: undefined,
     startId: undefined,
+    known: undefined,
+    holdsBlocks: undefined,
+    levelMax: undefined,
   };
 }
 
@@ -3525,6 +3569,15 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
     }
     if (message.startId !== undefined) {
       writer.uint32(160).uint32(message.startId);
+    }
+    if (message.known !== undefined) {
+      KnownCluster.encode(message.known, writer.uint32(322).fork()).join();
+    }
+    if (message.holdsBlocks !== undefined) {
+      writer.uint32(328).bool(message.holdsBlocks);
+    }
+    if (message.levelMax !== undefined) {
+      writer.uint32(336).uint32(message.levelMax);
     }
     return writer;
   },
@@ -3588,6 +3641,30 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
             }
 
             message.startId = reader.uint32();
+            continue;
+          }
+          case 40: {
+            if (tag !== 322) {
+              break;
+            }
+
+            message.known = KnownCluster.decode(reader, reader.uint32());
+            continue;
+          }
+          case 41: {
+            if (tag !== 328) {
+              break;
+            }
+
+            message.holdsBlocks = reader.bool();
+            continue;
+          }
+          case 42: {
+            if (tag !== 336) {
+              break;
+            }
+
+            message.levelMax = reader.uint32();
             continue;
           }
         }
@@ -3661,7 +3738,7 @@ export const BlockNodeDisk: MessageFns<BlockNodeDisk> = {
 };
 
 function createBaseBlockNodeReportReply(): BlockNodeReportReply {
-  return { nodes: [], clusterId: "", replicas: 0, clients: undefined, members: undefined };
+  return { nodes: [], clusterId: "", replicas: 0, clients: undefined, members: undefined, cluster: undefined };
 }
 
 export const BlockNodeReportReply: MessageFns<BlockNodeReportReply> = {
@@ -3680,6 +3757,9 @@ export const BlockNodeReportReply: MessageFns<BlockNodeReportReply> = {
     }
     if (message.members !== undefined) {
       MemberAddresses.encode(message.members, writer.uint32(42).fork()).join();
+    }
+    if (message.cluster !== undefined) {
+      ClusterStamp.encode(message.cluster, writer.uint32(322).fork()).join();
     }
     return writer;
   },
@@ -3735,6 +3815,14 @@ export const BlockNodeReportReply: MessageFns<BlockNodeReportReply> = {
             }
 
             message.members = MemberAddresses.decode(reader, reader.uint32());
+            continue;
+          }
+          case 40: {
+            if (tag !== 322) {
+              break;
+            }
+
+            message.cluster = ClusterStamp.decode(reader, reader.uint32());
             continue;
           }
         }

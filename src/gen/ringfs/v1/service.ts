@@ -37,6 +37,8 @@ import {
   GarbageRequest,
   ServerStatus,
   StatusRequest,
+  UpgradeReply,
+  UpgradeRequest,
 } from "./admin.ts";
 import { BlockReply, BlockRequest } from "./block.ts";
 import { MetaReply, MetaRequest } from "./meta.ts";
@@ -194,6 +196,15 @@ export const AdminService = {
     responseSerialize: (value: ChangeMembersReply): Buffer => Buffer.from(ChangeMembersReply.encode(value).finish()),
     responseDeserialize: (value: Buffer): ChangeMembersReply => ChangeMembersReply.decode(value),
   },
+  upgrade: {
+    path: "/ringfs.v1.Admin/Upgrade" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: UpgradeRequest): Buffer => Buffer.from(UpgradeRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): UpgradeRequest => UpgradeRequest.decode(value),
+    responseSerialize: (value: UpgradeReply): Buffer => Buffer.from(UpgradeReply.encode(value).finish()),
+    responseDeserialize: (value: Buffer): UpgradeReply => UpgradeReply.decode(value),
+  },
   dump: {
     path: "/ringfs.v1.Admin/Dump" as const,
     requestStream: false as const,
@@ -244,6 +255,7 @@ export const AdminService = {
 export interface AdminServer extends UntypedServiceImplementation {
   status: handleUnaryCall<StatusRequest, ServerStatus>;
   changeMembers: handleUnaryCall<ChangeMembersRequest, ChangeMembersReply>;
+  upgrade: handleUnaryCall<UpgradeRequest, UpgradeReply>;
   dump: handleServerStreamingCall<DumpRequest, SnapshotPart>;
   garbage: handleUnaryCall<GarbageRequest, GarbageReply>;
   manageBlockNodes: handleUnaryCall<BlockNodesRequest, BlockNodesReply>;
@@ -281,6 +293,21 @@ export interface AdminClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ChangeMembersReply) => void,
+  ): ClientUnaryCall;
+  upgrade(
+    request: UpgradeRequest,
+    callback: (error: ServiceError | null, response: UpgradeReply) => void,
+  ): ClientUnaryCall;
+  upgrade(
+    request: UpgradeRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: UpgradeReply) => void,
+  ): ClientUnaryCall;
+  upgrade(
+    request: UpgradeRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: UpgradeReply) => void,
   ): ClientUnaryCall;
   dump(request: DumpRequest, options?: Partial<CallOptions>): ClientReadableStream<SnapshotPart>;
   dump(request: DumpRequest, metadata?: Metadata, options?: Partial<CallOptions>): ClientReadableStream<SnapshotPart>;

@@ -27,6 +27,7 @@ describe('a dump over gRPC', () => {
     const others = {
       status: unused,
       changeMembers: unused,
+      upgrade: unused,
       garbage: unused,
       manageBlockNodes: unused,
       clients: unused,

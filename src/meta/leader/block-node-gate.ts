@@ -1,0 +1,118 @@
+import { BLOCK_NODES_MAX } from '../../base/limits.ts';
+import { isMadeAtBase, type Mismatch, relationOf, stampOf } from '../../core/namespace/identity.ts';
+import { LEVEL } from '../../core/namespace/level.ts';
+import type { BlockNodeReport, BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
+import { BlockNodeMode, type ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
+import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
+import type { Timers } from '../../ports/clock.ts';
+import type { Logger } from '../../ports/logger.ts';
+import { BLOCK_NODE_ALIVE_MS } from '../limits.ts';
+import type { Replica } from '../replica.ts';
+import { WrongClusterError } from '../wrong-cluster-error.ts';
+
+const PROBLEMS: Readonly<Record<Mismatch, string>> = {
+  foreign:
+    'has the blocks of another cluster of the same name. If the metadata server was started with an empty ' +
+    'folder, start it with its own disk, or restore a dump. To give these blocks up, move the folder block of the node away',
+  superseded:
+    'has followed a later recovery of this cluster. Stop the metadata servers that were not recovered. ' +
+    'To continue from their metadata instead, run: ringfs meta recover',
+  setBack:
+    'has seen later metadata, so the disk of the metadata server was set back. Start it with its latest disk. ' +
+    'To continue from this one, run: ringfs meta recover',
+};
+
+export interface BlockNodeGateComponents {
+  readonly replica: Replica;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly nodes: () => Promise<readonly BlockNodeState[]>;
+}
+
+/**
+ * Keeps out block nodes whose blocks this metadata does not describe. Such a node is not
+ * registered, so garbage collection deletes nothing there. If they outnumber the other nodes, the
+ * metadata is probably the wrong one, and the leader is fenced: it serves no sessions.
+ */
+export class BlockNodeGate {
+  readonly #c: BlockNodeGateComponents;
+  readonly #refused = new Map<string, { readonly problem: string; readonly atMs: number }>();
+  readonly #levels = new Map<string, number>();
+  /** Registered nodes that are neither removed nor refused, as of the last refusal. */
+  #others = 0;
+  /** Called after each refusal that leaves the leader fenced. */
+  onFenced: () => void = () => undefined;
+
+  constructor(components: BlockNodeGateComponents) {
+    this.#c = components;
+  }
+
+  /** The stamp for the reply. Throws WrongClusterError, NotLeaderError. */
+  async admit(id: string, report: BlockNodeReport, cluster: ClusterRow): Promise<ClusterStamp> {
+    const { replica, timers, logger, nodes } = this.#c;
+    const states = await nodes();
+    if ((report.known?.index ?? 0) > replica.appliedIndex()) await replica.readBarrier();
+    const stamp = stampOf(cluster, replica.appliedIndex());
+    const isRegistered = states.some(({ info }) => info?.id === id);
+    const mismatch = mismatchOf(report, stamp, isRegistered || isMadeAtBase(stamp));
+    this.#forgetSilent();
+    if (mismatch === undefined) {
+      this.#refused.delete(id);
+      if (isRegistered || this.#levels.size < BLOCK_NODES_MAX)
+        this.#levels.set(id, report.levelMax ?? LEVEL.base);
+      return stamp;
+    }
+    const problem = `block node ${id} ${PROBLEMS[mismatch]}`;
+    if (!this.#refused.has(id)) logger.error({ node: id, mismatch }, problem);
+    if (this.#refused.size < BLOCK_NODES_MAX || this.#refused.has(id))
+      this.#refused.set(id, { problem, atMs: timers.nowMs() });
+    this.#others = states.filter(
+      ({ info, mode }) => mode !== BlockNodeMode.REMOVED && !this.#refused.has(info?.id ?? ''),
+    ).length;
+    if (this.fence() !== undefined) this.onFenced();
+    throw new WrongClusterError(problem);
+  }
+
+  /** The highest cluster level that a node knows. Undefined if it has not reported in this term. */
+  levelMaxOf(id: string): number | undefined {
+    return this.#levels.get(id);
+  }
+
+  /** Why this leader must serve no sessions. Undefined if it may. */
+  fence(): string | undefined {
+    this.#forgetSilent();
+    return this.#refused.size > this.#others ? this.alarm() : undefined;
+  }
+
+  alarm(): string | undefined {
+    this.#forgetSilent();
+    const [refused] = this.#refused.values();
+    return refused?.problem;
+  }
+
+  #forgetSilent(): void {
+    const nowMs = this.#c.timers.nowMs();
+    for (const [id, { atMs }] of this.#refused)
+      if (nowMs - atMs > BLOCK_NODE_ALIVE_MS) this.#refused.delete(id);
+  }
+}
+
+/** A store of RingFS 0.1.0 with no more bytes than this has only the header of a segment. */
+const EMPTY_STORE_BYTES_MAX = 4096;
+
+/**
+ * `mayPrecede`: the node may have got blocks of this cluster before it learned the identity. That
+ * holds if it is registered, or if the cluster was made at level 1.
+ */
+function mismatchOf(
+  { node, known, holdsBlocks }: BlockNodeReport,
+  stamp: ClusterStamp,
+  mayPrecede: boolean,
+): Mismatch | undefined {
+  const hasBlocks = holdsBlocks ?? (node?.usedBytes ?? 0) > EMPTY_STORE_BYTES_MAX;
+  if (known === undefined) return hasBlocks && !mayPrecede ? 'foreign' : undefined;
+  const relation = relationOf(known, stamp);
+  if (relation === 'same' || relation === 'recovered') return undefined;
+  // A node without blocks has nothing to lose in another cluster.
+  return relation === 'foreign' && !hasBlocks ? undefined : relation;
+}
