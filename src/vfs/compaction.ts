@@ -4,6 +4,7 @@ import { LruMap } from '../base/lru-map.ts';
 import { chunkOf } from '../core/namespace/extents.ts';
 import { PreconditionFailed } from '../ports/meta-service.ts';
 import type { Batch } from './batch.ts';
+import { BlockTrimmer } from './block-trimmer.ts';
 import type { VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
 import {
@@ -38,12 +39,15 @@ export class Compactor {
   readonly #written = new LruMap<string, number>(VFS_COMPACTION_COUNTERS_MAX);
   readonly #queue = new Map<string, Part>();
   readonly #failures = new Map<string, number>();
+  readonly #trimmer: BlockTrimmer;
   #worker: Promise<void> | undefined;
   #closed = false;
   compacted = 0;
 
   constructor(core: VfsCore) {
     this.#core = core;
+    this.#trimmer = new BlockTrimmer(core);
+    core.onCommitted = (ops, before, after) => this.#trimmer.committed(ops, before, after);
   }
 
   /** Counts what committed batches have written, and requests compactions. */
@@ -110,12 +114,14 @@ export class Compactor {
   /** Resolves when no compaction is queued or running. */
   async idle(): Promise<void> {
     while (this.#worker) await this.#worker;
+    await this.#trimmer.idle();
   }
 
   async close(): Promise<void> {
     this.#closed = true;
     this.#queue.clear();
-    await this.idle();
+    await this.#worker;
+    await this.#trimmer.close();
   }
 
   async #work(): Promise<void> {

@@ -62,6 +62,8 @@ export class VfsCore {
   #freeSpace = { bytes: 0, untilMs: 0 };
   /** Number of metadata changes that this mount has made or learned of. */
   changeCount = 0;
+  /** Called for each inode that a commit has changed. `before` is known if the inode is in use. */
+  onCommitted: (ops: readonly Op[], before: Attr | undefined, after: Attr) => void = () => undefined;
 
   constructor(components: VfsComponents, options: VfsOptions) {
     this.meta = components.meta;
@@ -112,7 +114,9 @@ export class VfsCore {
     request.applied?.(ok);
     this.changeCount++;
     for (const { attr } of ok.touched) {
-      const state = attr && this.inodes.get(attr.ino);
+      if (attr === undefined) continue;
+      const state = this.inodes.get(attr.ino);
+      this.onCommitted(ops, state?.attr, attr);
       if (state && !isAmbiguous(state, attr)) state.adopt(attr);
     }
     this.kernel.committed(ok);

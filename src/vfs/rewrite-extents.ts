@@ -10,7 +10,7 @@ import { VFS_INLINE_EXTENTS_MAX } from './limits.ts';
 import { blockExtent, inlineExtent, writeExtents } from './op.ts';
 
 /**
- * Both functions keep the content and change only how it is stored. The commit takes effect only if
+ * These functions keep the content and change only how it is stored. The commit takes effect only if
  * the chunk has not changed since it was read, so no concurrent write is lost. They throw
  * PreconditionFailed otherwise. They return false if there was nothing to do.
  */
@@ -63,6 +63,12 @@ export async function storeInline(
   const pieces = inline.map((extent) => ({ offset: extent.offset, data: extent.inline }));
   await rewrite(core, chunk, await storedExtents(core, pieces), uploadedAt);
   return true;
+}
+
+/** Moves the bytes of these extents of a chunk into new blocks. Holes stay as they are. */
+export async function copyExtents(core: VfsCore, chunk: Chunk, extents: readonly Extent[]): Promise<void> {
+  const uploadedAt = core.meta.seenIndex();
+  await rewrite(core, chunk, await storedExtents(core, await fetchExtents(core, extents)), uploadedAt);
 }
 
 /** Stores pieces of a file, packed into as few blocks as possible. */
