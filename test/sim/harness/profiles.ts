@@ -4,6 +4,7 @@ import { RING } from '../chord/simulator.ts';
 import { METADATA } from '../cluster/simulator.ts';
 import { HOSTILE_COMMITS, HOSTILE_MESSAGES } from '../hostile/simulator.ts';
 import { PACKS } from '../packs/simulation.ts';
+import { SPACE } from '../space/simulation.ts';
 import { SYNC } from '../sync/simulator.ts';
 import type { Options, Simulator } from './simulator.ts';
 
@@ -12,6 +13,7 @@ const SIMULATORS: readonly Simulator[] = [
   RING,
   BLOCKS,
   PACKS,
+  SPACE,
   BOOTSTRAP,
   HOSTILE_COMMITS,
   HOSTILE_MESSAGES,

@@ -1,0 +1,52 @@
+import assert from 'node:assert/strict';
+import { describe, it, type TestContext } from 'node:test';
+import { DelegationTable } from '../../../src/meta/leader/delegation-table.ts';
+import { DiskRoom } from '../../../src/meta/raft/disk-room.ts';
+import { RaftLogStore } from '../../../src/meta/raft/log-store.ts';
+import type { Options } from '../harness/simulator.ts';
+import { SPACE } from './simulation.ts';
+
+const SEEDS = 4;
+const run = (seed: number, options: Options) => SPACE.run(seed, { ...SPACE.defaults, ...options }, {});
+
+/** Plants each mistake, by the check that has to find it. */
+const MISTAKES: readonly (readonly [name: string, check: string, plant: (t: TestContext) => void])[] = [
+  [
+    'the leader knows only its own disk',
+    'room',
+    (t) => t.mock.method(DiskRoom.prototype, 'onReceive', () => {}),
+  ],
+  [
+    'mounts keep their delegations',
+    'room',
+    (t) => t.mock.method(DelegationTable.prototype, 'recallAll', () => {}),
+  ],
+  [
+    'entries after the last measurement do not count',
+    'room',
+    (t) => t.mock.method(RaftLogStore.prototype, 'bytesAfter', () => 0),
+  ],
+];
+
+describe('metadata disks in a simulated cluster', () => {
+  for (const [name, otherData] of [
+    ['with unequal disks', 0],
+    ['if other data fills one disk', 1],
+  ] as const) {
+    it(`give ENOSPC in time, and lose nothing, ${name}`, async () => {
+      const { violation, counts } = await run(1, { otherData });
+      assert.equal(violation, undefined, violation?.message);
+      assert.ok(counts['changesAhead']! > 50 && counts['files']! > 100, JSON.stringify(counts));
+    });
+  }
+
+  for (const [name, check, plant] of MISTAKES) {
+    it(`are checked so that it is noticed if ${name}`, async (t) => {
+      plant(t);
+      for (let seed = 1; seed <= SEEDS; seed++) {
+        if ((await run(seed, { otherData: 0, transfers: 0 })).violation?.check === check) return;
+      }
+      assert.fail('unnoticed');
+    });
+  }
+});
