@@ -34,6 +34,10 @@ export interface MetaClientStats {
   readonly changesPending: number;
   /** Changes that were answered and then lost. */
   readonly changesLost: number;
+  /** Changes that were sent again one by one, because their delegation or session had ended. */
+  readonly changesReplayed: number;
+  /** Files that a replay has kept under another name, and operations that it has left out. */
+  readonly conflicts: number;
   /** Log entries that carried such changes. */
   readonly batches: number;
   readonly cacheHits: number;

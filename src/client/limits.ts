@@ -89,6 +89,11 @@ export const RING_HOPS_MAX = 64;
 // Sessions and leases -----------------------------------------------------------------------------
 /** Interval of a client's pings. */
 export const SESSION_PING_INTERVAL_MS = 250;
+/**
+ * If the last answered ping is older, new commits wait for the next answer. After a pause the
+ * session may have ended, and the outcome of a commit that is sent into it would stay unknown.
+ */
+export const SESSION_CONFIRMED_MS_MAX = 5_000;
 
 // Delegations -------------------------------------------------------------------------------------
 /**
@@ -129,6 +134,17 @@ export const PACK_WAIT_MS = 2_000;
 export const PACK_PAUSE_MS = 30_000;
 /** Changes of one batch whose blocks are uploaded again at the same time. */
 export const UPLOADS_AGAIN_MAX = 8;
+
+/** Pause before a replay asks again, after the servers have not answered. */
+export const REPLAY_PAUSE_MS = 500;
+/** Attempts of one step of a replay, while other clients change its inodes or the session ends. */
+export const REPLAY_TRIES_MAX = 16;
+/** Extents of a conflict copy in one commit. With BATCH_BYTES_MAX of content, it fits a command. */
+export const REPLAY_EXTENTS_PER_COMMIT_MAX = 1024;
+/** Directories above a conflict whose names are kept. */
+export const REPLAY_PATH_DEPTH_MAX = 64;
+/** Inodes whose next change fails after a conflict or a loss: three for each pending change. */
+export const REFUSING_INODES_MAX = 4096;
 
 /** Files about whose locks a client decides itself. */
 export const LOCKED_FILES_AHEAD_MAX = 1024;

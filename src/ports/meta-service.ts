@@ -13,6 +13,8 @@ export interface InodeChange {
   /** The content has changed. */
   readonly dataChanged: boolean;
   readonly removed: boolean;
+  /** Changes of this client were replayed. The versions that it has seen may never come. */
+  readonly replayed?: boolean;
 }
 
 export type ChangeListener = (
@@ -128,7 +130,10 @@ export interface MetaService {
   /** See FileSystem. */
   mayKeepNames(directory: Ino): boolean;
   onNamesEnd(listener: () => Promise<void>): void;
-  /** Called when changes were lost that `commit` had answered. */
+  /**
+   * Called when changes that `commit` had answered were lost, or have met a conflict in a replay. The
+   * next commit that names one of the inodes fails with EIO.
+   */
   onLoss(listener: (inos: readonly Ino[], error: FsError) => void): void;
 
   /** A lock that conflicts with `wanted`. Throws EINVAL. */

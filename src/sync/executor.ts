@@ -1,4 +1,5 @@
 import { unreachable } from '../base/assert.ts';
+import { conflictName } from '../base/conflict-name.ts';
 import { FsError } from '../base/errno.ts';
 import { instantOfMs } from '../base/instant.ts';
 import { type FileInfo, versionOf } from '../files/file-info.ts';
@@ -7,7 +8,6 @@ import type { OpenFile } from '../files/open-file.ts';
 import type { Clock } from '../ports/clock.ts';
 import { LocalChanged, type LocalEntry, type LocalFolder, type StagedFile } from '../ports/local-folder.ts';
 import type { PersistentMap } from '../ports/persistent-map.ts';
-import { conflictName } from './conflict-name.ts';
 import type { ExaminedEntry, RemoteEntry, SyncedEntry } from './entries.ts';
 import { CONFLICT_NAMES_MAX } from './limits.ts';
 import { type ContentDigest, Digester } from './pieces.ts';

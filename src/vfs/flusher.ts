@@ -42,6 +42,9 @@ const RETRYABLE: ReadonlySet<ErrnoName> = new Set([
 
 const isRetryable = (error: FsError): boolean => RETRYABLE.has(error.code) || error instanceof KeyRefused;
 
+/** The cluster cannot be used for now. The data is kept for as long as that lasts. */
+const isOutage = (error: FsError): boolean => error.code === 'ETIMEDOUT' || error instanceof KeyRefused;
+
 export interface FlusherHooks {
   /** All blocks of a batch are stored. */
   readonly onStored: (state: InodeState) => void;
@@ -186,6 +189,7 @@ export class Flusher {
     const ok = await commitBatches(this.#core, state, { group, ...rest });
     this.counters.commits++;
     state.failedAttempts = 0;
+    state.refusedAttempts = 0;
     state.retryAtMs = 0;
     if (!state.dirty) state.fullChunkAttempts = 0;
     this.#compactor.wrote(state, group);
@@ -230,6 +234,7 @@ export class Flusher {
     this.counters.failures++;
     state.recordError(error);
     state.failedAttempts++;
+    if (!isOutage(error)) state.refusedAttempts++;
     const delay = Math.min(VFS_RETRY_DELAY_MS_MAX, options.retryDelayMs * 2 ** (state.failedAttempts - 1));
     state.retryAtMs = timers.nowMs() + delay;
     logger.warn(
@@ -249,8 +254,9 @@ export class Flusher {
 
   #mustGiveUp(state: InodeState, error: FsError): boolean {
     if (!isRetryable(error)) return true;
-    if (error.code === 'EIO' && state.failedAttempts >= VFS_FAILED_FLUSH_ATTEMPTS_MAX) return true;
-    return state.handles === 0 && state.failedAttempts >= VFS_CLOSED_FLUSH_ATTEMPTS_MAX;
+    if (isOutage(error)) return false;
+    if (error.code === 'EIO' && state.refusedAttempts >= VFS_FAILED_FLUSH_ATTEMPTS_MAX) return true;
+    return state.handles === 0 && state.refusedAttempts >= VFS_CLOSED_FLUSH_ATTEMPTS_MAX;
   }
 }
 

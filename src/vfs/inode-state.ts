@@ -44,6 +44,8 @@ export class InodeState {
   errorSequence = 0;
   lastError: FsError | undefined;
   failedAttempts = 0;
+  /** The failed attempts in which the servers answered. Only they lead to giving up. */
+  refusedAttempts = 0;
   retryAtMs = 0;
   /** A background flush is running. */
   flushing = false;
@@ -95,6 +97,11 @@ export class InodeState {
 
   adopt(attr: Attr): void {
     if (attr.version > this.attr.version) this.attr = attr;
+  }
+
+  /** The next attributes are adopted, even if their version is lower. */
+  forgetVersion(): void {
+    this.attr = { ...this.attr, version: 0 };
   }
 
   /** The committed attributes, with the unflushed writes applied. */

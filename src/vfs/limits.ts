@@ -47,7 +47,7 @@ export const VFS_BATCHES_MAX = 64;
 /** First and longest pause before a failed write-back is tried again. */
 export const VFS_RETRY_DELAY_MS_MIN = 1_000;
 export const VFS_RETRY_DELAY_MS_MAX = 30_000;
-/** Tries to store the data of a closed file. Then it is dropped and logged. */
+/** Times that the servers may refuse the data of a closed file. Then it is dropped and logged. */
 export const VFS_CLOSED_FLUSH_ATTEMPTS_MAX = 20;
 /** Tries after errors other than ENOSPC and ETIMEDOUT. */
 export const VFS_FAILED_FLUSH_ATTEMPTS_MAX = 5;

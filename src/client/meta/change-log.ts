@@ -2,8 +2,9 @@ import { deferred, forEachLimited } from '../../base/async.ts';
 import { count } from '../../base/counts.ts';
 import { asFsError, errnoName, FsError } from '../../base/errno.ts';
 import { CHANGES_PER_BATCH_MAX, COSTLY_OPS_PER_BATCH_MAX, OPS_PER_COMMIT_MAX } from '../../base/limits.ts';
+import { coveringDirectory } from '../../core/namespace/delegations.ts';
 import { isCostly } from '../../core/rules/commit.ts';
-import type { Batch, CommitResult, Delegation, Op, Time } from '../../gen/ringfs/v1/namespace.ts';
+import type { CommitResult, Delegation, Op, Time } from '../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { KeptBlocks } from '../../ports/meta-service.ts';
@@ -14,7 +15,11 @@ import {
   KEPT_BLOCK_BYTES_MAX,
   UPLOADS_AGAIN_MAX,
 } from '../limits.ts';
+import { type BatchBody, SessionEnded } from './commit-entry.ts';
 import type { Packer } from './packer.ts';
+import { patiently, type ReplayPort } from './replay/cluster-access.ts';
+import type { AnsweredChange, Footprint } from './replay/steps.ts';
+import { StrandedChanges } from './replay/stranded-changes.ts';
 
 /** Room for the fields of an operation, and of an extent, that are not byte strings. */
 const OP_NUMBERS_BYTES = 100;
@@ -28,16 +33,27 @@ interface PendingChange {
   readonly blocks: KeptBlocks | undefined;
   readonly inos: readonly number[];
   readonly directories: readonly number[];
+  /** Undefined for locks, which are never replayed. */
+  readonly footprint: Footprint | undefined;
   readonly onLost: (() => void) | undefined;
 }
 
-/** The content of a batch. CommitQueue adds the session and the sequence. */
-export type BatchBody = Pick<Batch, 'reliesOn' | 'changes' | 'giveBack' | 'giveBackAll'>;
+type TreeChange = PendingChange & AnsweredChange;
+
+const isTreeChange = (change: PendingChange): change is TreeChange => change.footprint !== undefined;
+
+interface Stranded {
+  readonly number: number;
+  readonly changes: readonly PendingChange[];
+  readonly maybeApplied: boolean;
+}
 
 interface OpenBatch {
   readonly changes: PendingChange[];
   readonly reliesOn: Map<number, Delegation>;
   readonly giveBack: number[];
+  /** Files whose base one of the changes keeps. */
+  readonly based: Set<number>;
   bytes: number;
   ops: number;
   costlyOps: number;
@@ -50,7 +66,12 @@ export interface ChangeLogHooks {
    * the batch to send in its place.
    */
   send(batch: BatchBody | Promise<BatchBody>, uploadAgain: () => Promise<BatchBody>): Promise<CommitResult>;
-  /** Changes of these inodes were lost after they had been acknowledged to programs. */
+  readonly replay: ReplayPort;
+  /** A replay of changes of these inodes begins or ends. Their versions may differ afterwards. */
+  onReplay(inos: readonly number[]): void;
+  /** A stranded batch is not pending any more. */
+  onReplayed(): void;
+  /** Changes of these inodes were acknowledged to programs, and did not take effect as answered. */
   onLost(inos: readonly number[], error: FsError): void;
 }
 
@@ -58,6 +79,7 @@ const newBatch = (): OpenBatch => ({
   changes: [],
   reliesOn: new Map(),
   giveBack: [],
+  based: new Set(),
   bytes: 0,
   ops: 0,
   costlyOps: 0,
@@ -66,6 +88,9 @@ const newBatch = (): OpenBatch => ({
 /**
  * The changes that this client has answered before the cluster has them, in order. They are sent in
  * batches, each at the latest BATCH_DELAY_MS after its first change. fsync(2) waits for `flush`.
+ *
+ * A batch whose delegations or whose session have ended is stranded. It stays pending until it is
+ * replayed.
  */
 export class ChangeLog {
   readonly #timers: Timers;
@@ -73,8 +98,13 @@ export class ChangeLog {
   readonly #hooks: ChangeLogHooks;
   #open = newBatch();
   #timer: TimerHandle | undefined;
-  /** Each resolves when its batch is answered or has failed. */
+  /** Each resolves when its batch is applied or replayed, or has failed. */
   readonly #inFlight = new Set<Promise<void>>();
+  /** The same batches, until the cluster has answered them or their session has ended. */
+  readonly #unanswered = new Set<Promise<unknown>>();
+  readonly #stranded: Stranded[] = [];
+  #replay: Promise<void> | undefined;
+  readonly replays: StrandedChanges;
   /** Number of pending changes for each inode. */
   readonly #pendingByIno = new Map<number, number>();
   /** Number of pending changes of the entries of each directory. */
@@ -93,6 +123,12 @@ export class ChangeLog {
     this.#timers = components.timers;
     this.#logger = components.logger;
     this.#hooks = hooks;
+    this.replays = new StrandedChanges(hooks.replay, components.logger);
+  }
+
+  /** Nothing may be answered or read ahead until `flush` resolves. */
+  get replaying(): boolean {
+    return this.#replay !== undefined;
   }
 
   /** Changes that the cluster does not have yet. */
@@ -134,15 +170,20 @@ export class ChangeLog {
     readonly inos: readonly number[];
     readonly directories: readonly number[];
     readonly reliesOn: readonly Delegation[];
-    /** Called after the hook for all changes that are lost together. */
+    readonly footprint?: Footprint;
+    /** For locks. Called if the cluster does not get them with their batch. */
     readonly onLost?: (() => void) | undefined;
   }): void {
-    const { time, ops, uploadedAt, blocks, inos, directories, reliesOn, onLost } = change;
+    const { time, ops, uploadedAt, blocks, inos, directories, reliesOn, footprint, onLost } = change;
     const costlyOps = ops.filter(isCostly).length;
     const bytes = bytesOf(ops);
     if (!hasRoom(this.#open, { ops: ops.length, costlyOps, bytes })) this.#seal();
     const batch = this.#open;
-    batch.changes.push({ time, ops, uploadedAt, blocks, inos, directories, onLost });
+    if (footprint !== undefined && footprint.bases.length > 0) {
+      footprint.bases = footprint.bases.filter(({ attr }) => !batch.based.has(attr.ino));
+      for (const { attr } of footprint.bases) batch.based.add(attr.ino);
+    }
+    batch.changes.push({ time, ops, uploadedAt, blocks, inos, directories, footprint, onLost });
     this.#keptBytes += blocks?.bytes ?? 0;
     for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
     batch.bytes += bytes;
@@ -166,8 +207,9 @@ export class ChangeLog {
       void this.#send(newBatch(), true);
     } else {
       this.#open.giveBack.push(...directories);
+      this.#seal();
     }
-    await this.flush();
+    await Promise.all(this.#unanswered);
   }
 
   /** Resolves when no change made so far is pending. `check` reports the changes that were lost. */
@@ -216,7 +258,7 @@ export class ChangeLog {
   async #send(batch: OpenBatch, giveBackAll: boolean): Promise<void> {
     const done = deferred();
     this.#inFlight.add(done.promise);
-    this.batches++;
+    const number = ++this.batches;
     const body = (): BatchBody => ({
       reliesOn: [...batch.reliesOn.values()],
       changes: batch.changes.map(({ time, ops, uploadedAt }) => ({ time, ops: ops as Op[], uploadedAt })),
@@ -228,18 +270,22 @@ export class ChangeLog {
       await forEachLimited(batch.changes, UPLOADS_AGAIN_MAX, (change) => this.#uploadAgain(change));
       return body();
     };
-    try {
-      const plain = body();
-      const packed = this.packer?.pack(plain.changes)?.then((changes) => ({ ...plain, changes }));
-      this.#answered(batch, await this.#hooks.send(packed ?? plain, uploadAgain));
-    } catch (error) {
-      this.#lost(
-        batch.changes,
-        error instanceof FsError
-          ? error
-          : new FsError('EIO', 'sending a batch of changes failed', { cause: error }),
-      );
-    }
+    const plain = body();
+    const packed = this.packer?.pack(plain.changes)?.then((changes) => ({ ...plain, changes }));
+    const answer = this.#hooks
+      .send(packed ?? plain, uploadAgain)
+      .then((result) => this.#answered(batch, result))
+      .catch((error: unknown) => this.#failed(batch, error))
+      .then((stranded) => {
+        this.#unanswered.delete(answer);
+        if (stranded === undefined) return false;
+        this.#stranded.push({ number, changes: batch.changes, ...stranded });
+        this.#replay ??= this.#replayStranded();
+        return true;
+      });
+    this.#unanswered.add(answer);
+    const isStranded = await answer;
+    if (isStranded) await this.#replay;
     this.#inFlight.delete(done.promise);
     this.#pending -= batch.changes.length;
     for (const { inos, directories, blocks } of batch.changes) {
@@ -247,32 +293,83 @@ export class ChangeLog {
       for (const ino of directories) count(this.#pendingEntries, ino, -1);
       this.#keptBytes -= blocks?.bytes ?? 0;
     }
+    if (this.#pending === 0) this.replays.idle();
+    if (isStranded) this.#hooks.onReplayed();
     done.resolve();
   }
 
-  /** A change whose blocks cannot be stored is lost. The others of its batch are still applied. */
+  /** Never rejects. */
+  async #replayStranded(): Promise<void> {
+    do {
+      // Later batches rely on the same delegations. Those in doubt are judged together.
+      this.#seal();
+      do await Promise.all(this.#unanswered);
+      while (this.#unanswered.size > 0);
+      const batches = this.#stranded.splice(0).sort((a, b) => a.number - b.number);
+      await this.#replayBatches(batches);
+      for (const { changes } of batches) for (const { onLost } of changes) onLost?.();
+    } while (this.#stranded.length > 0);
+    this.#replay = undefined;
+  }
+
+  async #replayBatches(stranded: readonly Stranded[]): Promise<void> {
+    const batches = stranded.map((batch) => ({ ...batch, changes: batch.changes.filter(isTreeChange) }));
+    const changes = batches.flatMap((batch) => batch.changes);
+    if (changes.length === 0) return;
+    const inos = [...new Set(changes.flatMap((change) => change.inos))];
+    this.#hooks.onReplay(inos);
+    const { conflicts, losses } = await this.replays.replay(batches);
+    this.#hooks.onReplay(inos);
+    const [error] = losses.values();
+    if (error !== undefined)
+      this.#lost(
+        changes.filter((change) => losses.has(change)),
+        error,
+      );
+    if (conflicts.length === 0) return;
+    const conflict = new FsError('EIO', `a change conflicts with another one: ${conflicts[0]?.path}`);
+    const conflicting = [...new Set(conflicts.flatMap((each) => each.inos))];
+    this.replays.refuseNext(conflicting, conflict);
+    this.#hooks.onLost(conflicting, conflict);
+  }
+
+  /**
+   * Waits for block nodes that are away. A change whose blocks they refuse is lost. The others of
+   * its batch are still applied.
+   */
   async #uploadAgain(change: PendingChange): Promise<void> {
-    if (change.blocks === undefined || change.ops.length === 0) return;
+    const { blocks } = change;
+    if (blocks === undefined || change.ops.length === 0) return;
     try {
-      change.uploadedAt = await change.blocks.uploadAgain();
+      change.uploadedAt = await patiently(this.#hooks.replay, () => blocks.uploadAgain());
     } catch (error) {
       this.#lost([change], asFsError(error));
       change.ops = [];
     }
   }
 
-  #answered(batch: OpenBatch, { body }: CommitResult): void {
+  /** Returns undefined unless the batch is stranded. So does `#failed`. */
+  #answered(batch: OpenBatch, { body }: CommitResult): Pick<Stranded, 'maybeApplied'> | undefined {
     if (body?.$case !== 'batch') {
       throw new FsError('EIO', `a batch was answered with ${body?.$case ?? 'nothing'}`);
     }
     const { lost, failures } = body.value;
-    if (lost) {
-      throw new FsError('EIO', 'the delegation of the directory had ended before its changes arrived');
-    }
+    if (lost) return { maybeApplied: false };
     for (const { change, errno, detail } of failures) {
       const failed = batch.changes[change];
       if (failed !== undefined) this.#lost([failed], new FsError(errnoName(errno), detail));
     }
+    return undefined;
+  }
+
+  #failed(batch: OpenBatch, cause: unknown): Pick<Stranded, 'maybeApplied'> | undefined {
+    if (cause instanceof SessionEnded) return { maybeApplied: cause.maybeApplied };
+    const isKnown = cause instanceof FsError;
+    this.#lost(
+      batch.changes,
+      isKnown ? cause : new FsError('EIO', 'sending a batch of changes failed', { cause }),
+    );
+    return undefined;
   }
 
   #lost(changes: readonly PendingChange[], error: FsError): void {
@@ -288,6 +385,11 @@ export class ChangeLog {
         ops: changes[0]?.ops.map(({ body }) => body?.$case),
       },
       'changes were lost after they had been acknowledged',
+    );
+    const read = changes.flatMap(({ footprint }) => footprint?.attrs ?? []);
+    this.replays.refuseNext(
+      read.flatMap((attr) => [attr.ino, coveringDirectory(attr)]),
+      error,
     );
     this.#hooks.onLost(inos, error);
     for (const { onLost } of changes) onLost?.();

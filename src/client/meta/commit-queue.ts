@@ -10,7 +10,7 @@ import {
   type Precondition,
   type Time,
 } from '../../gen/ringfs/v1/namespace.ts';
-import type { TimerHandle, Timers } from '../../ports/clock.ts';
+import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { RpcError } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
@@ -21,25 +21,11 @@ import {
   COMMITS_WAITING_MAX,
   SLOW_LINK_BYTES_PER_SECOND,
 } from '../limits.ts';
-import type { BatchBody } from './change-log.ts';
+import { type BatchBody, type CommitBody, Entry, SessionEnded } from './commit-entry.ts';
 import type { LeaderLink } from './leader-connection.ts';
 import type { MetaPush } from './leader-search.ts';
 import type { CacheToken } from './meta-cache.ts';
-
-export interface CommitBody {
-  readonly ops: readonly Op[];
-  readonly preconditions: readonly Precondition[];
-  readonly uploadedAt?: number | undefined;
-  /** The commit fails if the session is lost before the commit was sent. */
-  readonly sameSession?: boolean;
-  /**
-   * Changes that this client has answered already, in place of `ops`. Batches are applied in the
-   * order in which they were submitted.
-   */
-  readonly batch?: BatchBody;
-  /** Uploads the missing blocks of `batch` again, and returns the batch to send in its place. */
-  readonly uploadAgain?: () => Promise<BatchBody>;
-}
+import type { Renumbering } from './renumbering.ts';
 
 export interface CommitQueueHooks {
   /** The cluster's time, for the time stamp of a commit. */
@@ -64,6 +50,10 @@ export interface CommitQueueHooks {
    * than the messages before it. `abandoned`: the caller has given up.
    */
   onAnswer(body: CommitBody, result: CommitResult, token: CacheToken | undefined, abandoned: boolean): void;
+  /** Whether the leader has confirmed the session lately. If not, `confirmed` must follow. */
+  isConfirmed(): boolean;
+  /** The error of an ordinary commit that must not be sent. */
+  refusal(body: CommitBody): FsError | undefined;
   onNotLeader(link: LeaderLink, hint: NotLeader): void;
   onBroken(link: LeaderLink, reason: string): void;
   /** The state machine does not know the session of `link`. */
@@ -74,50 +64,10 @@ export interface CommitQueueComponents {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
+  readonly numbers: Renumbering;
 }
 
-class Entry {
-  body: CommitBody;
-  /** False while the batch is not known yet. The entries behind it wait too. */
-  ready = true;
-  readonly backoff: Backoff;
-  readonly resolve: (result: CommitResult) => void;
-  readonly reject: (error: Error) => void;
-  /** 0: no sequence number was assigned yet. */
-  sequence = 0;
-  session = 0;
-  /** The sequence number of the last batch before this entry. */
-  after = 0;
-  /** Undefined: not encoded yet, or its blocks are being uploaded again. */
-  command: Uint8Array | undefined;
-  sends = 0;
-  /**
-   * The number of sends after which a server may have put the commit into its log. If it is 0, the
-   * commit has not taken effect.
-   */
-  maybeLogged = 0;
-  /** Position of the last send among the sends of all entries. */
-  lastSend = 0;
-  link: LeaderLink | undefined;
-  token: CacheToken | undefined;
-  retry: TimerHandle | undefined;
-  /** The result of `onQueue`, and then that of `onSend`. */
-  onRelease: (() => void) | undefined;
-  abandoned = false;
-  settled = false;
-
-  constructor(body: CommitBody, backoff: Backoff, settle: Pick<Entry, 'resolve' | 'reject'>) {
-    this.body = body;
-    this.backoff = backoff;
-    this.resolve = settle.resolve;
-    this.reject = settle.reject;
-  }
-
-  release(): void {
-    this.onRelease?.();
-    this.onRelease = undefined;
-  }
-}
+const NO_COMMIT: CommitBody = { ops: [], preconditions: [] };
 
 /**
  * Sends commits in order, with sequence numbers of the session. At most SESSION_WINDOW_MAX numbers
@@ -130,6 +80,10 @@ class Entry {
  * A caller may give up on a commit whose outcome is unknown. Then no new commit is sent until the
  * outcome is known. So everything that the caller commits afterwards takes effect after it. An
  * example is a retry with the precondition that the inode is unchanged.
+ *
+ * A batch is stranded if its delegations or its session have ended. Ordinary commits then wait
+ * until it is replayed, because they may rely on its changes. After a lost connection they also
+ * wait for the answers to earlier batches, which may turn out to be stranded.
  */
 export class CommitQueue {
   readonly #c: CommitQueueComponents;
@@ -142,9 +96,14 @@ export class CommitQueue {
   #link: LeaderLink | undefined;
   #session = 0;
   #nextSequence = 1;
+  #queued = 0;
   #sends = 0;
   /** Sequence number of the last batch. Everything that is sent later is applied after it. */
   #lastBatch = 0;
+  /** Stranded batches for which `replayed` was not called yet. */
+  #stranded = 0;
+  /** Batches that were unanswered when a connection ended. Their delegations may have ended too. */
+  readonly #suspects = new Set<Entry>();
   #closed = false;
   #idle: (() => void)[] = [];
   /** Commits that failed with an unknown outcome. */
@@ -163,8 +122,12 @@ export class CommitQueue {
     return bytes;
   }
 
+  get closed(): boolean {
+    return this.#closed;
+  }
+
   get pending(): number {
-    return this.#waiting.length + this.#inFlight.size;
+    return this.#waiting.length + this.#inFlight.size + this.#stranded;
   }
 
   /**
@@ -183,6 +146,25 @@ export class CommitQueue {
       if (!entry.settled) this.#abandon(entry);
       throw error;
     }
+  }
+
+  /** Sends a step of a replay until it is answered. Throws as `submit` does, and SessionEnded. */
+  async submitReplayed(body: CommitBody): Promise<CommitResult> {
+    const { answer } = this.#enqueue(body);
+    this.#pump();
+    return await answer;
+  }
+
+  /** To be called once for each batch that was answered as lost, or has failed with SessionEnded. */
+  replayed(): void {
+    this.#stranded--;
+    this.#pump();
+    this.#notifyIdle();
+  }
+
+  /** The leader has answered a ping. */
+  confirmed(): void {
+    this.#pump();
   }
 
   /**
@@ -218,6 +200,7 @@ export class CommitQueue {
     const answer = new Promise<CommitResult>((resolve, reject) => {
       entry = new Entry(body, backoff, { resolve, reject });
     });
+    entry.position = ++this.#queued;
     this.#waiting.push(entry);
     return { entry, answer };
   }
@@ -235,7 +218,15 @@ export class CommitQueue {
 
   disconnected(): void {
     this.#link = undefined;
-    for (const entry of this.#inFlight.values()) entry.retry?.cancel();
+    for (const entry of [...this.#inFlight.values(), ...this.#waiting]) {
+      entry.retry?.cancel();
+      if (entry.isBatch) this.#suspects.add(entry);
+    }
+  }
+
+  /** Commits that were planned before a recovery of the cluster must not be sent after it. */
+  epochEnded(): void {
+    this.#rejectSessionBound();
   }
 
   /** The cluster does not know `session` any more. Nothing is sent until there is a new one. */
@@ -273,33 +264,35 @@ export class CommitQueue {
     const before = this.#session;
     this.#session = session;
     const open = [...this.#inFlight.values()];
+    this.#link = undefined;
     this.#inFlight.clear();
     this.#abandoned.clear();
     this.#nextSequence = 1;
     this.#lastBatch = 0;
     const unsent = open.filter((e) => e.maybeLogged === 0);
     for (const entry of unsent) {
-      resetEntry(entry);
+      entry.reset();
       entry.settled = entry.abandoned;
       if (entry.abandoned) entry.release();
     }
     this.#waiting.unshift(...unsent.filter((e) => !e.abandoned));
     if (before !== 0) this.#rejectSessionBound();
-    const unknown = open.filter((e) => e.maybeLogged > 0);
+    const inDoubt = open.filter((e) => e.maybeLogged > 0);
+    for (const entry of inDoubt) this.#endWithSession(entry, true);
+    // A replay finds out what became of the others.
+    const unknown = inDoubt.filter((e) => e.isOrdinary);
     if (unknown.length === 0) return;
     this.unknownOutcomes += unknown.length;
     this.#c.logger.error(
       { session: before, commits: unknown.length, firstOps: unknown[0]?.body.ops.map((o) => o.body?.$case) },
       'session lost with commits in flight: whether they took effect is unknown',
     );
-    const error = new FsError(
-      'EIO',
-      'the session was lost while the commit was in flight; its outcome is unknown',
-    );
-    for (const entry of unknown) {
-      entry.retry?.cancel();
-      this.#settle(entry, () => entry.reject(error));
-    }
+  }
+
+  #endWithSession(entry: Entry, maybeApplied: boolean): void {
+    entry.retry?.cancel();
+    if (entry.isBatch) this.#stranded++;
+    this.#settle(entry, () => entry.reject(new SessionEnded(maybeApplied)));
   }
 
   /** Rejects the waiting commits that rely on the lost session. */
@@ -308,20 +301,23 @@ export class CommitQueue {
     if (bound.length === 0) return;
     const left = this.#waiting.filter((entry) => entry.body.sameSession !== true);
     this.#waiting.splice(0, this.#waiting.length, ...left);
-    const error = new FsError('EIO', 'the session was lost before the commit was sent');
-    for (const entry of bound) this.#settle(entry, () => entry.reject(error));
+    for (const entry of bound) this.#endWithSession(entry, false);
   }
 
   #pump(): void {
     if (this.#abandoned.size > 0) return;
-    while (
-      this.#link !== undefined &&
-      this.#link.session === this.#session &&
-      this.#waiting[0]?.ready === true
-    ) {
+    while (this.#link?.session === this.#session && this.#waiting.length > 0 && this.#hooks.isConfirmed()) {
+      const holdsBack = this.#stranded > 0 || this.#suspects.size > 0;
+      const at = holdsBack ? this.#waiting.findIndex((entry) => !entry.isOrdinary) : 0;
+      if (this.#waiting[at]?.ready !== true) return;
       const lowest = this.#lowestUnanswered();
       if (this.#nextSequence - lowest >= SESSION_WINDOW_MAX) return;
-      const entry = this.#waiting.shift()!;
+      const entry = at === 0 ? this.#waiting.shift()! : this.#waiting.splice(at, 1)[0]!;
+      const refusal = entry.isOrdinary ? this.#hooks.refusal(entry.body) : undefined;
+      if (refusal !== undefined) {
+        this.#settle(entry, () => entry.reject(refusal));
+        continue;
+      }
       entry.session = this.#session;
       entry.sequence = this.#nextSequence;
       entry.after = this.#lastBatch;
@@ -344,23 +340,24 @@ export class CommitQueue {
   }
 
   #encode(entry: Entry, batch: BatchBody | undefined, ackedBelow: number): Uint8Array {
-    const { ops, preconditions, uploadedAt } = entry.body;
+    const { numbers } = this.#c;
+    const { ops, preconditions, uploadedAt, replayedAt } = entry.withdrawn ? NO_COMMIT : entry.body;
     const { session, sequence, after } = entry;
     if (batch !== undefined) {
       const value = { session, sequence, ackedBelow, after, ...batch };
-      return Command.encode({ body: { $case: 'batch', value } }).finish();
+      return Command.encode({ body: { $case: 'batch', value: numbers.toCluster(value) } }).finish();
     }
     const value = {
       session,
       sequence,
       ackedBelow,
       after,
-      time: this.#hooks.now(),
+      time: replayedAt ?? this.#hooks.now(),
       preconditions: preconditions as Precondition[],
       ops: ops as Op[],
       uploadedAt,
     };
-    return Command.encode({ body: { $case: 'commit', value } }).finish();
+    return Command.encode({ body: { $case: 'commit', value: numbers.toCluster(value) } }).finish();
   }
 
   #send(entry: Entry): void {
@@ -368,7 +365,8 @@ export class CommitQueue {
     if (link === undefined || entry.settled || entry.command === undefined) return;
     entry.retry?.cancel();
     entry.retry = undefined;
-    if (entry.body.batch === undefined && entry.sends === 0) {
+    if (this.#isBehindSuspect(entry)) return;
+    if (entry.isOrdinary && entry.sends === 0) {
       entry.release();
       entry.onRelease = this.#hooks.onSend(entry.body);
     }
@@ -382,10 +380,41 @@ export class CommitQueue {
     // The call reports no progress for its last bytes, which may wait in the buffers of a slow
     // link. So a large commit gets more time.
     const silenceMs = CLIENT_CALL_SILENCE_MS + (entry.command.length * 1_000) / SLOW_LINK_BYTES_PER_SECOND;
+    const { session, sequence } = entry;
+    const hasSameNumber = (): boolean => entry.session === session && entry.sequence === sequence;
     link.connection.call(body, { silenceMs }).then(
-      (reply) => this.#onReply(entry, link, reply),
-      (error: unknown) => this.#onFailure(entry, link, error),
+      (reply) => hasSameNumber() && this.#onReply(entry, link, reply),
+      (error: unknown) => hasSameNumber() && this.#onFailure(entry, link, error),
     );
+  }
+
+  #isBehindSuspect({ isOrdinary, withdrawn, sequence }: Entry): boolean {
+    if (!isOrdinary || withdrawn) return false;
+    for (const batch of this.#suspects) if (batch.sequence !== 0 && batch.sequence < sequence) return true;
+    return false;
+  }
+
+  /** The ordinary commits in flight must wait for the replay, unless they were applied already. */
+  #withdrawOrdinary(): void {
+    for (const entry of [...this.#inFlight.values()]) {
+      if (!entry.isOrdinary || entry.withdrawn) continue;
+      entry.withdrawn = true;
+      entry.command = this.#encode(entry, undefined, this.#lowestUnanswered());
+      this.#send(entry);
+    }
+  }
+
+  /** The empty commit has used up the number of `entry`. */
+  #queueAgain(entry: Entry): void {
+    if (entry.abandoned) {
+      this.#drop(entry);
+      return;
+    }
+    this.#inFlight.delete(entry.sequence);
+    entry.reset();
+    const later = this.#waiting.findIndex(({ position }) => position > entry.position);
+    this.#waiting.splice(later < 0 ? this.#waiting.length : later, 0, entry);
+    this.#pump();
   }
 
   #onReply(entry: Entry, link: LeaderLink, reply: MetaPush): void {
@@ -398,7 +427,7 @@ export class CommitQueue {
         else if (reply.value.body?.$case === 'missingBlocks' && entry.body.uploadAgain !== undefined) {
           void this.#uploadAgain(entry, entry.body.uploadAgain);
         } else {
-          this.#answered(entry, reply.value);
+          this.#answered(entry, this.#c.numbers.toLocal(reply.value));
         }
         return;
       case 'notLeader':
@@ -437,8 +466,15 @@ export class CommitQueue {
   }
 
   #answered(entry: Entry, result: CommitResult): void {
-    if (entry.body.batch === undefined) {
-      this.#hooks.onAnswer(entry.body, result, entry.token, entry.abandoned);
+    const { body } = result;
+    if (entry.withdrawn && body?.$case === 'ok' && body.value.results.length === 0) {
+      this.#queueAgain(entry);
+      return;
+    }
+    if (entry.isOrdinary) this.#hooks.onAnswer(entry.body, result, entry.token, entry.abandoned);
+    if (body?.$case === 'batch' && body.value.lost) {
+      this.#stranded++;
+      this.#withdrawOrdinary();
     }
     this.#settle(entry, () => entry.resolve(result));
   }
@@ -513,6 +549,9 @@ export class CommitQueue {
       this.#inFlight.delete(entry.sequence);
     }
     notify();
+    if (this.#suspects.delete(entry)) {
+      for (const held of [...this.#inFlight.values()]) if (held.link !== this.#link) this.#send(held);
+    }
     if (!this.#closed) this.#pump();
     this.#notifyIdle();
   }
@@ -521,18 +560,4 @@ export class CommitQueue {
     if (this.pending > 0) return;
     for (const resolve of this.#idle.splice(0)) resolve();
   }
-}
-
-function resetEntry(entry: Entry): void {
-  entry.sequence = 0;
-  entry.session = 0;
-  entry.after = 0;
-  entry.command = undefined;
-  entry.sends = 0;
-  entry.maybeLogged = 0;
-  entry.link = undefined;
-  entry.token = undefined;
-  entry.retry?.cancel();
-  entry.retry = undefined;
-  entry.backoff.reset();
 }

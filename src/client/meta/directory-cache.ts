@@ -90,6 +90,15 @@ export class DirectoryCache {
     return { entries, end: start + page.length >= names.length };
   }
 
+  /** The cached entries of a directory that lead to one of `inos`. */
+  namesOf(ino: number, inos: ReadonlySet<number>): [ino: number, name: Uint8Array][] {
+    const found: [number, Uint8Array][] = [];
+    for (const [name, entry] of this.#directories.peek(ino)?.entries ?? []) {
+      if (entry !== null && inos.has(entry.ino)) found.push([entry.ino, fromBinary(name)]);
+    }
+    return found;
+  }
+
   /** Stores the result of a lookup at `dataVersion`. Null: there is no such entry. */
   putEntry(ino: number, dataVersion: number, name: Uint8Array, entry: CachedEntry | null): void {
     const directory = this.#at(ino, dataVersion);

@@ -191,6 +191,11 @@ export class MetaCache {
     return this.#attrs.peek(ino);
   }
 
+  /** The last known names of `inos` in a directory, even if the lease has ended since. */
+  namesOf(directory: number, inos: ReadonlySet<number>): [ino: number, name: Uint8Array][] {
+    return this.#directories.namesOf(directory, inos);
+  }
+
   // Reading ---------------------------------------------------------------------------------------
 
   attr(ino: number): Attr | undefined {

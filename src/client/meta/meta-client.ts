@@ -36,9 +36,11 @@ import {
 import type { RpcConnector } from '../../ports/rpc.ts';
 import type { MetaClientStats } from '../client-stats.ts';
 import { Deadline } from '../deadline.ts';
-import { CLIENT_CLOSE_WAIT_MS, CLIENT_GOODBYE_WAIT_MS } from '../limits.ts';
+import { CLIENT_CLOSE_WAIT_MS, CLIENT_GOODBYE_WAIT_MS, SESSION_CONFIRMED_MS_MAX } from '../limits.ts';
+import { RunningTime } from '../running-time.ts';
 import { ClusterTime } from './cluster-time.ts';
-import { type CommitBody, CommitQueue } from './commit-queue.ts';
+import type { CommitBody } from './commit-entry.ts';
+import { CommitQueue } from './commit-queue.ts';
 import { LeaderConnection, type LeaderLink } from './leader-connection.ts';
 import type { MetaConnection, MetaPush } from './leader-search.ts';
 import { Lease } from './lease.ts';
@@ -48,7 +50,10 @@ import { MetaReads } from './meta-reads.ts';
 import { MetaRequests } from './meta-requests.ts';
 import { Packer } from './packer.ts';
 import { PastTree } from './past-tree.ts';
+import { Renumbering } from './renumbering.ts';
+import type { ReplayPort } from './replay/cluster-access.ts';
 import { Session } from './session.ts';
+import { SleepClock } from './sleep-clock.ts';
 import { WorkAhead } from './work-ahead.ts';
 
 export interface MetaClientComponents {
@@ -95,13 +100,18 @@ export interface MetaClientOptions {
  *
  * The cluster ends the session if this client is silent for SESSION_TTL_MS. Commits that were sent
  * and not answered then fail with EIO, because under a new session they could take effect twice.
- * Later commits use the new session.
+ * Later commits use the new session. Changes that were answered ahead of the cluster are replayed.
  */
 export class MetaClient implements MetaService {
   readonly #c: MetaClientComponents;
   readonly #timeoutMs: number;
   readonly #session: Session;
   readonly #time: ClusterTime;
+  readonly #clock: SleepClock;
+  readonly #runningTime: RunningTime;
+  /** When the last request was sent whose answer has confirmed the session, by `#clock`. */
+  #confirmedMs = 0;
+  readonly #numbers = new Renumbering();
   #seenIndex = 0;
   readonly #lease: Lease;
   readonly #cache: MetaCache;
@@ -128,7 +138,9 @@ export class MetaClient implements MetaService {
     this.#session = new Session(random, options);
     this.#listeners = new Listeners(logger);
     this.#time = new ClusterTime(timers);
-    this.#lease = new Lease(timers, {
+    this.#clock = new SleepClock(timers);
+    this.#runningTime = new RunningTime(timers);
+    this.#lease = new Lease(timers, this.#clock, {
       onLost: (endMs) => {
         this.#past?.keep(this.#cache, endMs);
         this.#leaseChanged();
@@ -140,7 +152,7 @@ export class MetaClient implements MetaService {
     });
     const { staleMsMax = 0 } = options;
     assert(staleMsMax === 0 || options.worksAhead !== true, 'a client that works ahead keeps its cache');
-    if (staleMsMax > 0) this.#past = new PastTree(timers, staleMsMax);
+    if (staleMsMax > 0) this.#past = new PastTree(this.#clock, staleMsMax);
     this.#cache = new MetaCache(() => this.#lease.held);
     this.#leader = new LeaderConnection(
       { ...components, session: this.#session },
@@ -150,12 +162,14 @@ export class MetaClient implements MetaService {
         onPing: (link, reply, sentMs, receivedMs) => {
           this.#sawIndex(reply.appliedIndex);
           if (reply.time !== undefined) this.#time.sample(reply.time, sentMs, receivedMs);
+          this.#confirmedMs = this.#clock.at(sentMs);
           // A closing client does not extend its lease, so it caches no late replies.
           if (reply.leaseValid && this.#closed === undefined) {
-            this.#lease.extend(sentMs + link.hello.leaseTtlMs);
+            this.#lease.extend(this.#confirmedMs + link.hello.leaseTtlMs);
           }
+          this.#commits.confirmed();
         },
-        onPush: (connection, body) => this.#pushed(connection, body),
+        onPush: (connection, body) => this.#pushed(connection, this.#numbers.toLocal(body)),
         onSessionLost: (id) => this.#sessionLost(id),
         counts: () => this.counts?.(),
         unansweredBytes: () => this.#commits.bytesInFlight,
@@ -168,9 +182,10 @@ export class MetaClient implements MetaService {
       random,
       logger,
       cacheToken,
+      numbers: this.#numbers,
     });
     this.#commits = new CommitQueue(
-      { timers, random, logger },
+      { timers, random, logger, numbers: this.#numbers },
       {
         now: () => this.#time.now(),
         cacheToken,
@@ -186,6 +201,8 @@ export class MetaClient implements MetaService {
           };
         },
         onAnswer: (body, result, token, abandoned) => this.#answered(body, result, token, abandoned),
+        isConfirmed: () => this.#clock.nowMs() - this.#confirmedMs < SESSION_CONFIRMED_MS_MAX,
+        refusal: ({ ops }) => this.#ahead?.log.replays.takeRefusal(ops),
         onNotLeader: (link, hint) => this.#leader.lost(link, 'not the leader any more', hint),
         onBroken: (link, reason) => this.#leader.lost(link, reason),
         onSessionUnknown: (link) => {
@@ -194,7 +211,7 @@ export class MetaClient implements MetaService {
         },
       },
     );
-    if (options.worksAhead === true) this.#ahead = this.#makeWorkAhead();
+    if (options.worksAhead === true) this.#ahead = this.#makeWorkAhead(options.clientName);
     this.#reads = new MetaReads({
       cache: this.#cache,
       requests: this.#requests,
@@ -204,7 +221,7 @@ export class MetaClient implements MetaService {
     this.#leader.start();
   }
 
-  #makeWorkAhead(): WorkAhead {
+  #makeWorkAhead(clientName: string): WorkAhead {
     const { timers, logger } = this.#c;
     return new WorkAhead(
       { timers, logger, cache: this.#cache },
@@ -225,6 +242,13 @@ export class MetaClient implements MetaService {
           const change = { version: 0, dataChanged: true, removed: false };
           this.#listeners.changed(inos.map((ino) => ({ ino: ino as Ino, ...change })));
         },
+        replay: this.#replayPort(clientName),
+        onReplay: (inos) => {
+          this.#dropAll();
+          const change = { version: 0, dataChanged: true, removed: false, replayed: true };
+          this.#listeners.changed(inos.map((ino) => ({ ino: ino as Ino, ...change })));
+        },
+        onReplayed: () => this.#commits.replayed(),
         onLost: (inos, error) => {
           // The cache contains the lost changes, and later ones that are based on them.
           this.#dropAll();
@@ -232,6 +256,26 @@ export class MetaClient implements MetaService {
         },
       },
     );
+  }
+
+  /** A replay goes on while `close` waits for it. */
+  #replayPort(clientName: string): ReplayPort {
+    const { timers } = this.#c;
+    return {
+      timers,
+      host: clientName.replace(/[:/].*/s, ''),
+      ask: (question, value) =>
+        this.#requests.ask(
+          question,
+          value,
+          new Deadline(timers, CLIENT_OPERATION_TIMEOUT_MS_DEFAULT, 'replay'),
+        ),
+      submit: (body) => this.#commits.submitReplayed(body),
+      swap: (a, b) => this.#numbers.swap(a, b),
+      now: () => this.#time.now(),
+      isClosed: () => this.#commits.closed,
+      onProgress: () => this.#runningTime.progress(),
+    };
   }
 
   // Reads -----------------------------------------------------------------------------------------
@@ -375,6 +419,8 @@ export class MetaClient implements MetaService {
     const withXattrs = alone ? ahead.neededXattrs(ops) : undefined;
     if (withXattrs !== undefined) await this.listxattr(withXattrs, options.signal);
     while (ahead.log.full) await race(ahead.log.progress());
+    const refusal = ahead.log.replays.takeRefusal(ops);
+    if (refusal !== undefined) throw refusal;
     const lock = requestedLock(ops);
     const preparing = lock && ahead.locks.prepare(lock);
     if (preparing !== undefined) await race(preparing);
@@ -470,6 +516,8 @@ export class MetaClient implements MetaService {
       locksUntold: this.#ahead?.locks.untold ?? 0,
       changesPending: this.#ahead?.log.pending ?? 0,
       changesLost: this.#ahead?.log.losses ?? 0,
+      changesReplayed: this.#ahead?.log.replays.replayed ?? 0,
+      conflicts: this.#ahead?.log.replays.conflicts ?? 0,
       batches: this.#ahead?.log.batches ?? 0,
       cacheHits: this.#reads.hits,
       cacheMisses: this.#reads.misses,
@@ -484,13 +532,14 @@ export class MetaClient implements MetaService {
 
   #deadline(what: string, signal: AbortSignal | undefined): Deadline {
     if (this.#closed !== undefined) throw new FsError('EIO', 'the client is closed');
-    return new Deadline(this.#c.timers, this.#timeoutMs, what, signal, this.#leader.refusal);
+    return new Deadline(this.#runningTime, this.#timeoutMs, what, signal, this.#leader.refusal);
   }
 
   #up(link: LeaderLink, sentMs: number, receivedMs: number): void {
     this.#time.newServer();
     this.#sawIndex(link.hello.appliedIndex);
     if (link.hello.time !== undefined) this.#time.sample(link.hello.time, sentMs, receivedMs);
+    this.#confirmedMs = this.#clock.at(sentMs);
     this.#commits.connected(link);
     this.#ahead?.connected();
     this.#listeners.lock({ type: 'reconnected' });
@@ -515,12 +564,23 @@ export class MetaClient implements MetaService {
     }
   }
 
+  /**
+   * The session has ended, and the cluster is in another epoch now, after a restore or a forced
+   * recovery. Must be called before the commits are sent under the new session. Closed files of the
+   * pending changes are kept as copies, and nothing is applied by inode number or version.
+   */
+  epochEnded(): void {
+    this.#ahead?.epochEnded();
+    this.#commits.epochEnded();
+  }
+
   #sawIndex(index = 0): void {
     this.#seenIndex = Math.max(this.#seenIndex, index);
   }
 
   #leaseChanged(): void {
     const ahead = this.#ahead;
+    ahead?.keepNames();
     this.#cache.resetExcept((attr) => ahead?.owns(attr) === true);
     this.#listeners.changed(undefined, (ino) => this.#cache.has(ino));
   }
@@ -539,7 +599,8 @@ export class MetaClient implements MetaService {
     } else if (body.$case === 'openInodesQuery') {
       const { queryId, inos } = body.value;
       void this.#listeners.openAmong(inos as Ino[]).then((open) => {
-        if (connection.open) connection.send({ $case: 'openInodesReply', value: { queryId, open } });
+        const value = this.#numbers.toCluster({ queryId, open });
+        if (connection.open) connection.send({ $case: 'openInodesReply', value });
       });
     } else if (body.$case === 'lockGranted') {
       this.#listeners.lock({ type: 'granted', ...body.value });
@@ -583,6 +644,7 @@ export class MetaClient implements MetaService {
     this.#lease.drop();
     await this.#sayGoodbye();
     this.#leader.close();
+    this.#runningTime.close();
   }
 
   /** Ends the session. If that fails, nothing is lost: the session expires after SESSION_TTL_MS. */

@@ -9,6 +9,7 @@ import { CLIENT_BACKOFF_MS_MAX, CLIENT_BACKOFF_MS_MIN, CLIENT_CALL_SILENCE_MS } 
 import type { LeaderConnection, LeaderLink } from './leader-connection.ts';
 import { isRetryable } from './leader-search.ts';
 import type { CacheToken } from './meta-cache.ts';
+import type { Renumbering } from './renumbering.ts';
 
 type RequestBody = NonNullable<BodyOf<MetaRequest>>;
 type ReplyBody = NonNullable<BodyOf<MetaReply>>;
@@ -26,6 +27,7 @@ export interface MetaRequestsComponents {
   readonly random: Random;
   readonly logger: Logger;
   readonly cacheToken: () => CacheToken;
+  readonly numbers: Renumbering;
 }
 
 /**
@@ -78,7 +80,9 @@ export class MetaRequests {
 
   async #call(link: LeaderLink, body: RequestBody, deadline: Deadline): Promise<ReplyBody> {
     try {
-      return await link.connection.call(body, deadline.callOptions(CLIENT_CALL_SILENCE_MS));
+      const { numbers } = this.#c;
+      const options = deadline.callOptions(CLIENT_CALL_SILENCE_MS);
+      return numbers.toLocal(await link.connection.call(numbers.toCluster(body), options));
     } catch (error) {
       if (error instanceof RpcError && error.code === 'protocol') {
         this.#c.logger.error({ err: error, request: body.$case }, 'a request could not be sent');

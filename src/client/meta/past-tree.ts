@@ -1,6 +1,6 @@
-import type { Timers } from '../../ports/clock.ts';
 import type { KnownPast } from '../../ports/meta-service.ts';
 import type { MetaCache } from './meta-cache.ts';
+import type { SleepClock } from './sleep-clock.ts';
 
 /**
  * The cached part of the tree as it was when the lease ended. It answers reads that may be stale,
@@ -11,20 +11,20 @@ import type { MetaCache } from './meta-cache.ts';
  * end of the lease, or from the sending of the oldest unanswered commit if that was earlier.
  */
 export class PastTree {
-  readonly #timers: Timers;
+  readonly #clock: SleepClock;
   readonly #staleMsMax: number;
   /** Sending times of the unanswered commits. Oldest first. */
   readonly #sent = new Set<{ readonly ms: number }>();
   #past: { readonly cache: MetaCache; readonly asOfMs: number } | undefined;
 
-  constructor(timers: Timers, staleMsMax: number) {
-    this.#timers = timers;
+  constructor(clock: SleepClock, staleMsMax: number) {
+    this.#clock = clock;
     this.#staleMsMax = staleMsMax;
   }
 
   /** A commit is sent. The returned function is to be called when its outcome is known. */
   sending(): () => void {
-    const sent = { ms: this.#timers.nowMs() };
+    const sent = { ms: this.#clock.nowMs() };
     this.#sent.add(sent);
     return () => this.#sent.delete(sent);
   }
@@ -47,7 +47,7 @@ export class PastTree {
   read(): KnownPast | undefined {
     const past = this.#past;
     if (past === undefined) return undefined;
-    if (this.#timers.nowMs() - past.asOfMs <= this.#staleMsMax) return past.cache;
+    if (this.#clock.nowMs() - past.asOfMs <= this.#staleMsMax) return past.cache;
     this.forget();
     return undefined;
   }

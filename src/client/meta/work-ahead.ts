@@ -23,6 +23,9 @@ import type { CachedEntry } from './directory-cache.ts';
 import { HeldDelegations } from './held-delegations.ts';
 import { LocksAhead, type LocksAheadHooks } from './locks-ahead.ts';
 import type { MetaCache } from './meta-cache.ts';
+import { basesOf, notePlaces } from './replay/footprints.ts';
+import type { Footprint } from './replay/steps.ts';
+import type { Xattrs } from './xattr-cache.ts';
 
 export interface WorkAheadHooks extends LocksAheadHooks, ChangeLogHooks {
   /** Resolves when the kernel keeps no names of directories that are being given back. */
@@ -31,7 +34,7 @@ export interface WorkAheadHooks extends LocksAheadHooks, ChangeLogHooks {
   onForgotten(inos: readonly number[]): void;
 }
 
-type Uploads = Pick<CommitOptions, 'uploadedAt' | 'blocks'>;
+type Uploads = Pick<CommitOptions, 'uploadedAt' | 'blocks' | 'sameSession'>;
 
 /** Without the blocks in memory, a change whose blocks are missing would be lost. */
 const lacksBlocks = ({ uploadedAt, blocks }: Uploads): boolean =>
@@ -86,21 +89,32 @@ export class WorkAhead {
   apply(ops: readonly Op[], options: Uploads): CommitOk | undefined {
     const { delegations, log } = this;
     const { uploadedAt, blocks } = options;
-    if (lacksBlocks(options) || delegations.size === 0 || log.full) return undefined;
+    if (lacksBlocks(options) || delegations.size === 0 || log.full || log.replaying) return undefined;
     if (ops.some((op) => this.#leavesDelegation(op) || this.#isStaged(op))) return undefined;
     // The result depends on each inode that is read, even if it does not change.
     const reliesOn: Delegation[] = [];
+    const attrs: Attr[] = [];
+    const entries: Footprint['entries'][number][] = [];
+    let xattrs: Xattrs | undefined;
     const rows = new CachedRows({
       attr: (ino) => {
         const attr = this.#ownAttr(ino);
         const delegation = attr && delegations.delegationOf(coveringDirectory(attr));
         if (delegation !== undefined) reliesOn.push(delegation);
+        if (attr !== undefined) attrs.push(attr);
         return attr;
       },
-      entry: (parent, name) => dentryOf(this.#cache.entry(parent, name)),
+      entry: (parent, name) => {
+        const entry = this.#cache.entry(parent, name);
+        entries.push({ parent, name, ino: entry?.ino ?? 0 });
+        return dentryOf(entry);
+      },
       chunk: (ino, index) => this.#cache.chunk(ino, index),
       chunks: (ino) => this.#cache.chunkIndexes(ino),
-      xattrs: (ino) => this.#cache.xattrs(ino),
+      xattrs: (ino) => {
+        xattrs = this.#cache.xattrs(ino);
+        return xattrs;
+      },
       grants: delegations.grants,
     });
     const numbered = this.#numbered(ops);
@@ -115,11 +129,11 @@ export class WorkAhead {
     }
     const changes = rows.changes();
     if (changes.grants !== undefined) delegations.used(changes.grants);
-    for (const { attr, previousVersion } of ok.touched) {
-      if (attr === undefined || coveringDirectory(attr) !== attr.ino) continue;
-      if (previousVersion === 0) delegations.created(attr.ino, attr.parent);
-      else if (attr.nlink === 0) delegations.removed(attr.ino);
-    }
+    const bases = basesOf(this.#cache, ops, ok, attrs);
+    const isCopy = ops.some(({ body }) => body?.$case === 'copyRange');
+    const copied = isCopy ? changes.chunks.flatMap(({ chunk }) => chunk ?? []) : undefined;
+    const footprint = { attrs, entries, xattrs, bases, copied, ok, underLock: options.sameSession === true };
+    this.#followDirectories(ok);
     this.#cache.advance(ok, changes);
     this.locks.moving(ok);
     this.applied(ops, ok);
@@ -128,8 +142,22 @@ export class WorkAhead {
     for (const { attr, previousVersion } of ok.touched) {
       if (previousVersion === 0 && isDirectory(attr!)) directories.push(attr!.ino);
     }
-    log.append({ time, ops: numbered, uploadedAt, blocks, inos, directories, reliesOn });
+    log.append({ time, ops: numbered, uploadedAt, blocks, inos, directories, reliesOn, footprint });
     return ok;
+  }
+
+  #followDirectories({ touched }: CommitOk): void {
+    for (const { attr, previousVersion } of touched) {
+      if (attr === undefined || coveringDirectory(attr) !== attr.ino) continue;
+      if (previousVersion === 0) this.delegations.created(attr.ino, attr.parent);
+      else if (attr.nlink === 0) this.delegations.removed(attr.ino);
+    }
+  }
+
+  /** To be called before the cache is dropped. A replay may need the names of changed files. */
+  keepNames(): void {
+    const { log } = this;
+    if (log.pending > 0) notePlaces(this.#cache, log.inos, log.replays.places);
   }
 
   /**
@@ -184,6 +212,7 @@ export class WorkAhead {
   isAheadOf(ino: number, question: 'inode' | 'entries'): boolean {
     const { log } = this;
     if (log.pending === 0) return false;
+    if (log.replaying) return true;
     if (question === 'inode') return log.touches(ino);
     if (log.touchesEntriesOf(ino)) return true;
     for (const changed of log.inos) if (this.#cache.attr(changed) === undefined) return true;
@@ -224,7 +253,9 @@ export class WorkAhead {
    * it.
    */
   disconnected(): void {
+    this.keepNames();
     this.#end([...this.delegations.directories]);
+    this.log.seal();
   }
 
   /**
@@ -243,10 +274,20 @@ export class WorkAhead {
   }
 
   sessionLost(): void {
+    this.keepNames();
+    this.log.seal();
     this.locks.sessionLost();
     this.delegations.clear();
     this.#dropOutlived();
     this.#wasConnected = false;
+  }
+
+  /**
+   * The session has ended, and the cluster is in another epoch now. Inode numbers and versions of
+   * the pending changes prove nothing there. Their files are kept as copies.
+   */
+  epochEnded(): void {
+    if (this.log.pending > 0) this.log.replays.epochEnded();
   }
 
   /** From now on, the cluster decides all changes in these directories. */

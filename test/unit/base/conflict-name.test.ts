@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { conflictName, isConflictName } from '../../../src/sync/conflict-name.ts';
+import { conflictName, isConflictName } from '../../../src/base/conflict-name.ts';
 
 const WHEN = new Date(2026, 11, 23, 14, 5);
 

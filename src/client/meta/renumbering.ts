@@ -1,0 +1,51 @@
+/** The fields of the messages of the metadata service that hold inode numbers. */
+const INO_FIELDS: ReadonlySet<string> = new Set([
+  'ino',
+  'inos',
+  'parent',
+  'newParent',
+  'source',
+  'nextFiles',
+  'giveBack',
+  'open',
+]);
+
+/**
+ * The inodes that have one number in this client and another one in the cluster.
+ *
+ * A replay can make an inode under a new number, after the kernel and programs have learned the old
+ * one. They keep the old number, so open files and working directories stay valid. Messages are
+ * translated where they leave and enter the client. All other code knows only local numbers.
+ *
+ * The mapping is a permutation, so no two inodes share a number. It has two entries for each such
+ * inode, and lasts as long as the client.
+ */
+export class Renumbering {
+  readonly #toCluster = new Map<number, number>();
+  readonly #toLocal = new Map<number, number>();
+
+  /** From now on, each of these local numbers stands for the inode that the other one stood for. */
+  swap(a: number, b: number): void {
+    if (a === b) return;
+    const [ofA, ofB] = [this.#toCluster.get(a) ?? a, this.#toCluster.get(b) ?? b];
+    this.#toCluster.set(a, ofB).set(b, ofA);
+    this.#toLocal.set(ofB, a).set(ofA, b);
+  }
+
+  toCluster<T>(message: T): T {
+    return this.#toCluster.size === 0 ? message : (translated(message, this.#toCluster, false) as T);
+  }
+
+  toLocal<T>(message: T): T {
+    return this.#toLocal.size === 0 ? message : (translated(message, this.#toLocal, false) as T);
+  }
+}
+
+function translated(value: unknown, numbers: ReadonlyMap<number, number>, isIno: boolean): unknown {
+  if (typeof value === 'number') return isIno ? (numbers.get(value) ?? value) : value;
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value;
+  if (Array.isArray(value)) return value.map((element) => translated(element, numbers, isIno));
+  const copy: Record<string, unknown> = { ...value };
+  for (const field in copy) copy[field] = translated(copy[field], numbers, INO_FIELDS.has(field));
+  return copy;
+}

@@ -1,0 +1,139 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { CHUNKS_PER_REPLY_MAX, READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
+import { S_IFREG } from '../../../base/posix.ts';
+import { chunkOf, extentsIn } from '../../../core/namespace/extents.ts';
+import type { Attr, Chunk, Extent, Time } from '../../../gen/ringfs/v1/namespace.ts';
+import { BlocksMissing } from '../../../ports/meta-service.ts';
+import { BATCH_BYTES_MAX, REPLAY_EXTENTS_PER_COMMIT_MAX } from '../../limits.ts';
+import { hasVersion } from './cluster-access.ts';
+import { newNode, type ReplayTree, unknownName, untilDone } from './replay-tree.ts';
+import type { Base, InodeStep, OpBody, Place } from './steps.ts';
+
+/** Makes the files that keep the content of this client beside that of another one. */
+export class ConflictCopies {
+  readonly #tree: ReplayTree;
+
+  constructor(tree: ReplayTree) {
+    this.#tree = tree;
+  }
+
+  /**
+   * Makes a file with the content of `base`. It takes over the local number of the original, so a
+   * program that has the file open goes on writing to the copy. Returns false if it has holes in
+   * place of bytes that the cluster does not have any more.
+   */
+  async make(base: Base, name: Place | undefined): Promise<boolean> {
+    const tree = this.#tree;
+    const { attr } = base;
+    const { ino, size } = attr;
+    const wanted = name ?? tree.places.get(ino) ?? (await this.#listedName(attr));
+    const chunks = base.complete ? base.chunks : await this.#withUncached(base);
+    // With an access list, the bits of the group are its mask, and may allow more than the list.
+    const mode = S_IFREG | (attr.mode & (attr.hasAccessAcl ? 0o700 : 0o777));
+    const time = tree.cluster.port.now();
+    await untilDone(async () => {
+      const place = await tree.freePlace(wanted, attr, true);
+      if (!(await tree.make(newNode(place, mode, attr), time, ino))) return false;
+      tree.settled(ino, wanted, place, true);
+      return true;
+    });
+    if (size === 0) return true;
+    await commitRepeatable(tree, ino, { $case: 'setAttr', value: { ino, size, clearSuidSgid: false } }, time);
+    const extents = chunks.flatMap((chunk) => chunk.extents);
+    const isWhole = extents.reduce((sum, { length }) => sum + length, 0) >= attr.allocatedBytes;
+    return (await writeExtents(tree, ino, extents, time)) && isWhole;
+  }
+
+  async #listedName({ ino, parent }: Attr): Promise<Place> {
+    let after = EMPTY_BYTES;
+    for (let end = (await this.#tree.find(parent)) === undefined; !end; ) {
+      const question = { ino: parent, after, limit: READDIR_ENTRIES_MAX, withAttrs: false };
+      const page = await this.#tree.cluster.ask('readDir', question);
+      const entry = page?.entries.find((each) => each.ino === ino);
+      if (entry !== undefined) return { parent, name: entry.name };
+      after = page?.entries.at(-1)?.name ?? after;
+      end = page?.end ?? true;
+    }
+    return { parent, name: unknownName(ino) };
+  }
+
+  /** Adds the rows of the cluster that have not changed since `base`. */
+  async #withUncached({ attr, chunks }: Base): Promise<readonly Chunk[]> {
+    const all = new Map(chunks.map((chunk) => [chunk.index, chunk]));
+    for (let first = 0; first <= chunkOf(attr.size) && !this.#tree.isOldEpoch; ) {
+      const question = { ino: attr.ino, first, count: CHUNKS_PER_REPLY_MAX, skipAbsent: true, nextFiles: [] };
+      const found = (await this.#tree.cluster.ask('getChunks', question))?.chunks ?? [];
+      for (const chunk of found) {
+        if (chunk.version <= attr.version && !all.has(chunk.index)) all.set(chunk.index, chunk);
+      }
+      first = (found.at(-1)?.index ?? Number.POSITIVE_INFINITY) + 1;
+    }
+    return [...all.values()].sort((a, b) => a.index - b.index);
+  }
+}
+
+/**
+ * Replays a step with copy_file_range(2) whose source has changed, from the extents that the copy
+ * had. Returns false if some of their blocks were deleted.
+ */
+export async function copyByExtents(tree: ReplayTree, { change, ino, ops }: InodeStep): Promise<boolean> {
+  const { time, footprint } = change;
+  const copied = (footprint.copied ?? []).filter((chunk) => chunk.ino === ino);
+  const extents = copied.toSorted((a, b) => a.index - b.index).flatMap((chunk) => chunk.extents);
+  let isWhole = true;
+  for (const op of ops) {
+    if (op.$case !== 'copyRange') {
+      await commitRepeatable(tree, ino, op, time);
+      continue;
+    }
+    const { offset, length, clearSuidSgid } = op.value;
+    if (length === 0) continue;
+    for (const punch of [false, true]) {
+      const value = { ino, offset, length, punch, keepSize: punch, clearSuidSgid };
+      await commitRepeatable(tree, ino, { $case: 'fallocate', value }, time);
+    }
+    isWhole = (await writeExtents(tree, ino, extentsIn(extents, offset, offset + length), time)) && isWhole;
+  }
+  return isWhole;
+}
+
+/** Writes extents whose blocks are not in memory. Returns false if some had to be left out. */
+async function writeExtents(
+  tree: ReplayTree,
+  ino: number,
+  all: readonly Extent[],
+  time: Time,
+): Promise<boolean> {
+  const bytes = all.reduce((sum, { inline }) => sum + inline.length, 0);
+  if (all.length <= 1 || (all.length <= REPLAY_EXTENTS_PER_COMMIT_MAX && bytes <= BATCH_BYTES_MAX)) {
+    const value = { ino, extents: [...all], clearSuidSgid: false, keepSize: false, keepTimes: false };
+    try {
+      if (all.length > 0) await commitRepeatable(tree, ino, { $case: 'writeExtents', value }, time);
+      return true;
+    } catch (error) {
+      if (!(error instanceof BlocksMissing)) throw error;
+      if (all.length === 1) return false;
+    }
+  }
+  const half = all.length >> 1;
+  const first = await writeExtents(tree, ino, all.slice(0, half), time);
+  return (await writeExtents(tree, ino, all.slice(half), time)) && first;
+}
+
+/**
+ * Commits an operation that may take effect twice. Throws EBUSY if another client writes to the
+ * file.
+ */
+async function commitRepeatable(tree: ReplayTree, ino: number, op: OpBody, time: Time): Promise<void> {
+  let beforeDoubt: Attr | undefined;
+  await untilDone(async () => {
+    const now = await tree.find(ino);
+    if (now === undefined) return false;
+    const isOwnDoubt = now.version - 1 === beforeDoubt?.version && now.ctimeNsec === time.nsec;
+    if (isOwnDoubt) tree.versions.set(now);
+    if (!tree.versions.hasOwnContent(now)) return false;
+    const outcome = await tree.commit({ ops: [op], time, preconditions: [hasVersion(now)] });
+    if (outcome === 'doubt') beforeDoubt = now;
+    return typeof outcome !== 'string';
+  });
+}

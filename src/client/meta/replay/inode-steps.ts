@@ -1,0 +1,186 @@
+import { equalBytes } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
+import { F_WRLCK } from '../../../base/posix.ts';
+import { LOCK_END_MAX, rangeMessage } from '../../../core/namespace/locks/ranges.ts';
+import type { Attr, SetAttr } from '../../../gen/ringfs/v1/namespace.ts';
+import { REPLAY_TRIES_MAX } from '../../limits.ts';
+import { hasVersion } from './cluster-access.ts';
+import { ConflictCopies, copyByExtents } from './conflict-copies.ts';
+import { hasSameContent } from './doubt.ts';
+import { type ReplayTree, untilDone } from './replay-tree.ts';
+import { type Base, changesContent, type InodeStep, type OpBody, type Place } from './steps.ts';
+
+export interface InodeStepsHooks {
+  /** The name that the inode had when the present step was answered, if a later change tells it. */
+  upcomingName(ino: number): Place | undefined;
+  /** A change of attributes was left out, because another client has changed the same ones. */
+  onRefused(step: InodeStep): void;
+  /** Bytes of the file that this client did not write were deleted before they could be copied. */
+  onIncomplete(step: InodeStep): void;
+}
+
+/** The content of a file in this client: its state before some steps, and these steps. */
+interface History {
+  readonly base: Base;
+  readonly steps: InodeStep[];
+}
+
+/**
+ * Replays changes of content and attributes. Content is changed only if it is the one that the
+ * program saw. Otherwise the file of this client becomes a conflict copy. An append overwrites
+ * nothing, so it goes to the end of the file as it is now.
+ */
+export class InodeSteps {
+  readonly #tree: ReplayTree;
+  readonly #hooks: InodeStepsHooks;
+  readonly #copies: ConflictCopies;
+  readonly #histories = new Map<number, History>();
+
+  constructor(tree: ReplayTree, hooks: InodeStepsHooks) {
+    this.#tree = tree;
+    this.#hooks = hooks;
+    this.#copies = new ConflictCopies(tree);
+  }
+
+  /** `mayBeApplied`: the cluster may have this step already, so an append must not be repeated. */
+  async replay(step: InodeStep, mayBeApplied: boolean): Promise<void> {
+    const history = this.#remember(step);
+    if (await this.#apply(step, mayBeApplied)) return;
+    const { base, steps } = history!;
+    await untilDone(async () => {
+      if (!(await this.#copies.make(base, this.#hooks.upcomingName(step.ino))))
+        this.#hooks.onIncomplete(step);
+      for (const earlier of steps) if (!(await this.#apply(earlier, true))) return false;
+      return true;
+    });
+  }
+
+  #remember(step: InodeStep): History | undefined {
+    const { ino, change } = step;
+    const base = change.footprint.bases.find(({ attr }) => attr.ino === ino);
+    if (base !== undefined && this.#histories.get(ino)?.base !== base) {
+      this.#histories.set(ino, { base, steps: [] });
+    }
+    const history = this.#histories.get(ino);
+    history?.steps.push(step);
+    return history;
+  }
+
+  /** Returns false if the content conflicts. Nothing was applied then, or it is in doubt. */
+  async #apply(step: InodeStep, mayBeApplied: boolean): Promise<boolean> {
+    const tree = this.#tree;
+    const { change, ino } = step;
+    const hasContent = step.ops.some(changesContent);
+    let { uploadedAt } = change;
+    if (tree.isOldEpoch && change.blocks !== undefined) uploadedAt = await tree.cluster.upload(change.blocks);
+    for (let tries = 0; tries < REPLAY_TRIES_MAX; tries++) {
+      const now = await tree.find(ino);
+      if (now === undefined && !hasContent && tree.isOldEpoch) this.#hooks.onRefused(step);
+      if (now === undefined) return !hasContent;
+      if (hasContent && !(await this.#mayWrite(step, now, mayBeApplied))) return false;
+      const sources = await this.#sources(step);
+      if (sources === undefined) {
+        if (!(await copyByExtents(tree, step))) this.#hooks.onIncomplete(step);
+        return true;
+      }
+      const ops = tree.versions.isUnchanged(now) ? step.ops : await this.#withoutConflicts(step, now);
+      if (ops.length === 0) return true;
+      const preconditions = [now, ...sources].map(hasVersion);
+      const outcome = await tree.commit({ ops, time: change.time, preconditions, uploadedAt }, change.blocks);
+      if (typeof outcome !== 'string') return true;
+      const applied = outcome === 'doubt' && hasContent && (await this.#wasApplied(step, now));
+      if (applied !== false) return applied === true;
+    }
+    if (!hasContent) this.#hooks.onRefused(step);
+    return !hasContent;
+  }
+
+  async #mayWrite({ change, ops }: InodeStep, now: Attr, mayBeApplied: boolean): Promise<boolean> {
+    const isOwn = this.#tree.versions.hasOwnContent(now);
+    if (change.footprint.underLock) return isOwn && !(await this.#isLockedByOthers(now.ino));
+    return isOwn || (!mayBeApplied && ops.filter(changesContent).every((op) => op.$case === 'appendExtents'));
+  }
+
+  async #isLockedByOthers(ino: number): Promise<boolean> {
+    const range = rangeMessage(0n, LOCK_END_MAX);
+    for (const flock of [false, true]) {
+      const wanted = { ino, flock, owner: 0, range, type: F_WRLCK, pid: 0, ticket: 0 };
+      const reply = await this.#tree.cluster.ask('getLock', { wanted });
+      if (reply?.held !== undefined && !reply.ownSession) return true;
+    }
+    return false;
+  }
+
+  /** The sources of copy_file_range(2). Undefined if one has not the content that was copied. */
+  async #sources({ ops }: InodeStep): Promise<Attr[] | undefined> {
+    const sources: Attr[] = [];
+    for (const op of ops) {
+      if (op.$case !== 'copyRange') continue;
+      const source = await this.#tree.find(op.value.source);
+      if (source === undefined || !this.#tree.versions.hasOwnContent(source)) return undefined;
+      sources.push(source);
+    }
+    return sources;
+  }
+
+  /** Whether a commit in doubt has changed the content. Undefined if it cannot be told. */
+  async #wasApplied({ change, ino, ops }: InodeStep, before: Attr): Promise<boolean | undefined> {
+    const { versions } = this.#tree;
+    const now = await this.#tree.find(ino);
+    if (now?.dataVersion === before.dataVersion) return false;
+    const after = change.footprint.ok.touched.find(({ attr }) => attr?.ino === ino)?.attr;
+    if (now === undefined || after === undefined || now.dataVersion > before.version + ops.length) {
+      return undefined;
+    }
+    const isOwn = versions.hasOwnContent(before);
+    if (!hasSameContent(now, isOwn ? after : { ...after, size: now.size })) return undefined;
+    if (isOwn) versions.set({ ...now, version: before.version + ops.length });
+    return true;
+  }
+
+  /** The operations without the attributes that another client has changed too. */
+  async #withoutConflicts(step: InodeStep, now: Attr): Promise<OpBody[]> {
+    const before = step.change.footprint.attrs.find(({ ino }) => ino === step.ino) ?? now;
+    const ops: OpBody[] = [];
+    let refused = false;
+    for (const op of step.ops) {
+      if (op.$case === 'setAttr') {
+        const taken = takenFields(op.value, before, now);
+        const value = { ...op.value, ...Object.fromEntries(taken.map((field) => [field, undefined])) };
+        if (!this.#tree.versions.hasOwnContent(now)) value.mtime = undefined;
+        refused ||= taken.length > 0;
+        ops.push({ $case: 'setAttr', value });
+      } else if (op.$case === 'setXattr' || op.$case === 'removeXattr') {
+        const value = await this.#xattr(step.ino, op.value.name);
+        if (isSame(value, op.$case === 'setXattr' ? op.value.value : null)) continue;
+        if (isSame(value, step.change.footprint.xattrs?.value(op.value.name) ?? null)) ops.push(op);
+        else refused = true;
+      } else {
+        ops.push(op);
+      }
+    }
+    if (refused) this.#hooks.onRefused(step);
+    return ops;
+  }
+
+  /** Null: the inode has no such attribute. */
+  async #xattr(ino: number, name: Uint8Array): Promise<Uint8Array | null> {
+    try {
+      return (await this.#tree.cluster.ask('getXattr', { ino, name }))?.value ?? null;
+    } catch (error) {
+      if (error instanceof FsError && error.code === 'ENODATA') return null;
+      throw error;
+    }
+  }
+}
+
+const isSame = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
+  a === null || b === null ? a === b : equalBytes(a, b);
+
+/** The fields of `wanted` to which another client has given a third value. */
+function takenFields(wanted: SetAttr, before: Attr, now: Attr): ('mode' | 'uid' | 'gid')[] {
+  return (['mode', 'uid', 'gid'] as const).filter((field) => {
+    const value = field === 'mode' ? now.mode & 0o7777 : now[field];
+    return wanted[field] !== undefined && now[field] !== before[field] && value !== wanted[field];
+  });
+}

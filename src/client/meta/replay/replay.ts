@@ -1,0 +1,130 @@
+import { FsError } from '../../../base/errno.ts';
+import type { ClusterAccess } from './cluster-access.ts';
+import { wasApplied } from './doubt.ts';
+import { InodeSteps } from './inode-steps.ts';
+import { replayName } from './name-steps.ts';
+import { ReplayTree, unknownName } from './replay-tree.ts';
+import {
+  type AnsweredChange,
+  changesContent,
+  type InodeStep,
+  type NameStep,
+  type Place,
+  stepsOf,
+} from './steps.ts';
+
+/** A batch that the cluster has refused, or whose session has ended. */
+export interface StrandedBatch {
+  readonly changes: readonly AnsweredChange[];
+  /** The batch was sent, and its answer was deleted with the session. */
+  readonly maybeApplied: boolean;
+}
+
+/** Something that is not as this client has answered it. */
+export interface Conflict {
+  /** The next change of each of these inodes fails. */
+  readonly inos: readonly number[];
+  readonly path: string;
+  /** The path at which the file or directory is now. Undefined: an operation was left out. */
+  readonly keptAs?: string;
+  readonly op?: string;
+}
+
+export interface ReplayReport {
+  /** Changes that the cluster did not have before. */
+  readonly replayed: number;
+  readonly conflicts: readonly Conflict[];
+  /** Changes whose files or bytes could not be stored anywhere. */
+  readonly losses: ReadonlyMap<AnsweredChange, FsError>;
+}
+
+/**
+ * Sends the changes of stranded batches to the cluster again, in their order. Each step reads the
+ * inodes that it concerns, and is committed on the condition that they are still as read.
+ * docs/internals/replay.md has the rules.
+ */
+export class Replay {
+  readonly #tree: ReplayTree;
+  readonly #inodes: InodeSteps;
+  readonly #refused = new Map<NameStep | InodeStep, Conflict>();
+  readonly #losses = new Map<AnsweredChange, FsError>();
+  /** The present change, and those after it. */
+  #left: AnsweredChange[] = [];
+
+  /** `places`: names of the inodes of the changes, and of their directories. */
+  constructor(cluster: ClusterAccess, places: ReadonlyMap<number, Place>, isOldEpoch: boolean) {
+    this.#tree = new ReplayTree(cluster, places, isOldEpoch);
+    this.#inodes = new InodeSteps(this.#tree, {
+      upcomingName: (ino) =>
+        this.#left.flatMap(({ footprint }) => footprint.entries).find((entry) => entry.ino === ino),
+      onRefused: (step) => this.#refuse(step),
+      onIncomplete: ({ change }) =>
+        this.#losses.set(change, new FsError('EIO', 'a copy lacks bytes that another client has deleted')),
+    });
+  }
+
+  /** Throws EpochEnded, and FsError if the client is closed or has lost its rights. */
+  async run(batches: readonly StrandedBatch[]): Promise<ReplayReport> {
+    await this.#tree.begin();
+    const { changes, doubtful } = await this.#unapplied(batches);
+    this.#left = [...changes];
+    for (const change of changes) {
+      this.#tree.versions.read(change.footprint.attrs);
+      for (const step of stepsOf(change)) await this.#step(step, doubtful.has(change));
+      this.#left.shift();
+    }
+    const conflicts = [...this.#displaced(), ...this.#refused.values()];
+    return { replayed: changes.length, conflicts, losses: this.#losses };
+  }
+
+  /** The cluster applies batches in order, so it has a prefix of them. */
+  async #unapplied(
+    batches: readonly StrandedBatch[],
+  ): Promise<{ changes: AnsweredChange[]; doubtful: ReadonlySet<AnsweredChange> }> {
+    const changes: AnsweredChange[] = [];
+    const doubtful = new Set<AnsweredChange>();
+    for (const batch of batches.toReversed()) {
+      const isInDoubt = batch.maybeApplied && !this.#tree.isOldEpoch;
+      const applied = isInDoubt && (await wasApplied(this.#tree.cluster, batch.changes));
+      if (applied === true) break;
+      if (applied === false) doubtful.clear();
+      else for (const change of batch.changes) doubtful.add(change);
+      changes.unshift(...batch.changes);
+    }
+    return { changes, doubtful };
+  }
+
+  async #step(step: NameStep | InodeStep, mayBeApplied: boolean): Promise<void> {
+    try {
+      if (step.kind === 'inode') await this.#inodes.replay(step, mayBeApplied);
+      else if (!(await replayName(this.#tree, step))) this.#refuse(step);
+    } catch (error) {
+      if (!(error instanceof FsError)) throw error;
+      const hasData = step.kind === 'inode' ? step.ops.some(changesContent) : step.op.$case === 'makeNode';
+      if (hasData || this.#tree.cluster.port.isClosed()) this.#losses.set(step.change, error);
+      else this.#refuse(step);
+    }
+  }
+
+  #refuse(step: NameStep | InodeStep): void {
+    const { ino } = step;
+    const tree = this.#tree;
+    if (step.kind === 'inode') {
+      const path = tree.pathOf(tree.places.get(ino) ?? { parent: tree.root, name: unknownName(ino) });
+      this.#refused.set(step, { inos: [ino], path, op: step.ops[0]!.$case });
+      return;
+    }
+    const { op } = step;
+    const inos = op.$case === 'rename' ? [op.value.parent, op.value.newParent] : [op.value.parent];
+    this.#refused.set(step, { inos, path: tree.pathOf(op.value), op: op.$case });
+  }
+
+  #displaced(): Conflict[] {
+    const tree = this.#tree;
+    return [...tree.homes].map(([ino, { wanted, place }]) => ({
+      inos: [ino, wanted.parent],
+      path: tree.pathOf(wanted),
+      keptAs: tree.pathOf(place),
+    }));
+  }
+}

@@ -1,0 +1,64 @@
+import type { Instant, TimerHandle, Timers } from '../ports/clock.ts';
+
+const TICK_MS = 1_000;
+/** If the clock was not read for this long, the process has stood still. */
+const STALL_MS_MIN = 3 * TICK_MS;
+
+/**
+ * Timers for deadlines. Their clock leaves out the time in which this process did not run, for
+ * example after SIGSTOP. That time says nothing about the servers. Not for leases.
+ */
+export class RunningTime implements Timers {
+  readonly #timers: Timers;
+  #timer: TimerHandle;
+  #lastMs: number;
+  #leftOutMs = 0;
+  /** The time of this clock at the last call of `progress`. */
+  #progressMs = 0;
+
+  constructor(timers: Timers) {
+    this.#timers = timers;
+    this.#lastMs = timers.nowMs();
+    this.#timer = this.#tick();
+  }
+
+  nowMs(): number {
+    const now = this.#timers.nowMs();
+    if (now - this.#lastMs >= STALL_MS_MIN) this.#leftOutMs += now - this.#lastMs;
+    this.#lastMs = now;
+    return now - this.#leftOutMs;
+  }
+
+  /**
+   * Work for which all operations wait has made a step. The time since its last step does not count,
+   * unless the step was slow.
+   */
+  progress(): void {
+    const stepMs = this.nowMs() - this.#progressMs;
+    if (stepMs < STALL_MS_MIN) this.#leftOutMs += stepMs;
+    this.#progressMs = this.nowMs();
+  }
+
+  wallTime(): Instant {
+    return this.#timers.wallTime();
+  }
+
+  after(delayMs: number, callback: () => void): TimerHandle {
+    return this.#timers.after(delayMs, callback);
+  }
+
+  sleep(delayMs: number, signal?: AbortSignal): Promise<void> {
+    return this.#timers.sleep(delayMs, signal);
+  }
+
+  close(): void {
+    this.#timer.cancel();
+  }
+
+  #tick(): TimerHandle {
+    return this.#timers.after(TICK_MS, () => {
+      this.nowMs();
+      this.#timer = this.#tick();
+    });
+  }
+}

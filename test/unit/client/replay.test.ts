@@ -1,0 +1,470 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { FsError } from '../../../src/base/errno.ts';
+import { SESSION_TTL_MS } from '../../../src/base/limits.ts';
+import { RENAME_EXCHANGE } from '../../../src/base/posix.ts';
+import { BATCH_DELAY_MS } from '../../../src/client/limits.ts';
+import type { CommitRequest } from '../../../src/gen/ringfs/v1/meta.ts';
+import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { BlockMap } from '../../support/blocks/memory-block-service.ts';
+import { MetaCluster } from '../../support/meta/meta-cluster.ts';
+import { ClusterMount } from '../../support/mount/cluster-mount.ts';
+import { bytes, ROOT, text } from '../../support/mount/vfs-fixture.ts';
+import { collectGarbage } from '../../support/namespace/collect-garbage.ts';
+
+type Tree = Record<string, string>;
+type Work = (mount: ClusterMount) => Promise<unknown>;
+
+/** Too large to travel inside a commit, or in a pack. */
+const LARGE = 'L'.repeat(300_000);
+const START: Tree = { 'd/f': 'old', 'd/g': 'other' };
+
+/** Mount `a` has the directory `d` to itself, and has its files in the cache. */
+class Scene {
+  readonly cluster = new MetaCluster({ members: 1 });
+  readonly blocks: BlockMap = new Map();
+  readonly a = this.#mount('a', true);
+  readonly b = this.#mount('b', false);
+
+  static async begin(): Promise<Scene> {
+    const scene = new Scene();
+    const { a, b, cluster } = scene;
+    await scene.run(b.mkdir('d'));
+    for (const [path, content] of Object.entries(START)) await scene.run(a.put(path, content));
+    await cluster.timers.until(() => a.meta.stats().delegations === 1, 5_000, 'a delegation');
+    await scene.run(a.tree());
+    await scene.run(a.meta.durable());
+    return scene;
+  }
+
+  #mount(name: string, worksAhead: boolean): ClusterMount {
+    return new ClusterMount(this.cluster, this.cluster.client(name, { worksAhead }), this.blocks);
+  }
+
+  run<T>(work: Promise<T>): Promise<T> {
+    return this.cluster.timers.resolve(work);
+  }
+
+  /** Makes changes that the cluster does not get. */
+  async cutOff(work: Work): Promise<void> {
+    const before = this.cluster.timers.nowMs();
+    await this.run(work(this.a));
+    assert.equal(this.cluster.timers.nowMs(), before, 'all changes were answered ahead');
+    this.cut();
+  }
+
+  cut(): void {
+    this.cluster.network.partition(['a'], ['s1:1']);
+  }
+
+  /** Ends the session of `a` at once. It has noticed that the server is silent. */
+  async expire(): Promise<void> {
+    await this.cluster.timers.advance(2_000);
+    const value = { sessions: [this.a.meta.stats().session] };
+    await this.run(
+      this.cluster
+        .member(0)
+        .replica.propose(Command.encode({ body: { $case: 'expireSessions', value } }).finish()),
+    );
+  }
+
+  /** Cuts `a` off when the `count`th of its commits from now on has reached the server, or is about to. */
+  loseAnswer(count: number, isApplied = true): () => boolean {
+    const { network } = this.cluster;
+    let left = count;
+    network.onDeliver = ({ from, to, kind, body }) => {
+      const isCounted = body.$case === 'commit' && (isApplied ? to : from) === 'a';
+      if (!isCounted || (kind === 'request' && !hasOps(body.value as CommitRequest)) || --left > 0)
+        return true;
+      network.onDeliver = undefined;
+      this.cut();
+      return false;
+    };
+    return () => left <= 0;
+  }
+
+  async heal(): Promise<void> {
+    this.cluster.network.heal();
+    await this.settled();
+  }
+
+  async settled(): Promise<void> {
+    await this.cluster.timers.until(() => this.a.meta.stats().changesPending === 0, 60_000, 'the replay');
+  }
+
+  /** Both mounts see this tree. The host and the time in conflict names are left out. */
+  async check(expected: Tree, conflicts = 0): Promise<void> {
+    for (const mount of [this.b, this.a]) {
+      const found = Object.entries(await this.run(mount.tree())).map(([path, content]) => [
+        path.replaceAll(/ \(conflict of a, [^)]*\)/g, '!'),
+        content,
+      ]);
+      assert.equal(found.length, Object.keys(expected).length, `${found.map(([path]) => path)}`);
+      assert.deepEqual(Object.fromEntries(found), expected);
+    }
+    const stats = this.a.meta.stats();
+    assert.deepEqual({ conflicts: stats.conflicts, lost: stats.changesLost }, { conflicts, lost: 0 });
+  }
+}
+
+function hasOps({ command }: CommitRequest): boolean {
+  const { body } = Command.decode(command);
+  return body?.$case === 'commit' && body.value.ops.length > 0;
+}
+
+const all =
+  (...steps: Work[]): Work =>
+  async (mount) => {
+    for (const step of steps) await step(mount);
+  };
+const put =
+  (path: string, content: string): Work =>
+  (mount) =>
+    mount.put(path, content);
+const patch =
+  (path: string, at: number, content: string): Work =>
+  (mount) =>
+    mount.patch(path, at, content);
+const append =
+  (path: string, content: string): Work =>
+  (mount) =>
+    mount.append(path, content);
+const mv =
+  (from: string, to: string, flags = 0): Work =>
+  (mount) =>
+    mount.mv(from, to, flags);
+const rm =
+  (path: string): Work =>
+  (mount) =>
+    mount.rm(path);
+const mkdir =
+  (path: string): Work =>
+  (mount) =>
+    mount.mkdir(path);
+const save = (path: string, content: string): Work => all(put('d/tmp', content), mv('d/tmp', path));
+const look: Work = (mount) => mount.tree();
+const removeAll = all(rm('d/f'), rm('d/g'), rm('d'));
+
+const EVERY_KIND = all(
+  mkdir('d/sub'),
+  put('d/sub/small', 'small'),
+  put('d/large', LARGE),
+  append('d/f', '+1'),
+  append('d/f', '+2'),
+  (mount) => mount.ln('d/f', 'd/link'),
+  (mount) => mount.cp('d/g', 'd/copy'),
+  save('d/g', 'saved'),
+  put('d/gone', 'x'),
+  rm('d/gone'),
+  mv('d/copy', 'd/large', RENAME_EXCHANGE),
+);
+const AFTER_EVERY_KIND: Tree = {
+  'd/sub/small': 'small',
+  'd/large': 'other',
+  'd/copy': LARGE,
+  'd/f': 'old+1+2',
+  'd/link': 'old+1+2',
+  'd/g': 'saved',
+};
+
+const CASES: [what: string, own: Work, others: Work, tree: Tree, conflicts: number][] = [
+  ['another mount only looks', EVERY_KIND, look, AFTER_EVERY_KIND, 0],
+  ['another mount makes other files', EVERY_KIND, put('d/b', 'B'), { ...AFTER_EVERY_KIND, 'd/b': 'B' }, 0],
+  [
+    'both make a file',
+    put('d/n.txt', LARGE),
+    put('d/n.txt', 'B'),
+    { ...START, 'd/n.txt': 'B', 'd/n!.txt': LARGE },
+    1,
+  ],
+  [
+    'both make a directory',
+    all(mkdir('d/n'), put('d/n/x', 'A')),
+    mkdir('d/n'),
+    { ...START, 'd/n': '/', 'd/n!/x': 'A' },
+    1,
+  ],
+  [
+    'both use a temporary name',
+    save('d/f', 'A'),
+    put('d/tmp', 'B'),
+    { ...START, 'd/f': 'A', 'd/tmp': 'B' },
+    0,
+  ],
+  ['both rewrite a file', put('d/f', 'A'), put('d/f', 'B'), { ...START, 'd/f': 'B', 'd/f!': 'A' }, 1],
+  [
+    'both patch a file',
+    all(patch('d/f', 0, 'A'), patch('d/f', 3, 'A')),
+    patch('d/f', 1, 'B'),
+    { ...START, 'd/f': 'oBd', 'd/f!': 'AldA' },
+    1,
+  ],
+  ['both append', append('d/f', 'A'), append('d/f', 'B'), { ...START, 'd/f': 'oldBA' }, 0],
+  [
+    'both save by a rename',
+    all(save('d/f', '1'), save('d/f', '2')),
+    save('d/f', 'B'),
+    { ...START, 'd/f': 'B', 'd/f!': '2' },
+    1,
+  ],
+  [
+    'a saved file was written',
+    save('d/f', 'A'),
+    append('d/f', 'B'),
+    { ...START, 'd/f': 'oldB', 'd/f!': 'A' },
+    1,
+  ],
+  [
+    'a written file was replaced',
+    append('d/f', 'A'),
+    save('d/f', 'B'),
+    { ...START, 'd/f': 'B', 'd/f!': 'oldA' },
+    1,
+  ],
+  ['a written file was removed', append('d/f', 'A'), rm('d/f'), { 'd/g': 'other', 'd/f!': 'oldA' }, 1],
+  ['a written file has moved', put('d/f', 'A'), mv('d/f', 'h'), { 'd/g': 'other', h: 'A' }, 0],
+  ['a removed file was written', rm('d/f'), append('d/f', 'B'), { ...START, 'd/f': 'oldB' }, 1],
+  ['a removed file was replaced', rm('d/f'), save('d/f', 'B'), { ...START, 'd/f': 'B' }, 1],
+  ['both remove a file', rm('d/f'), rm('d/f'), { 'd/g': 'other' }, 0],
+  ['a moved file was replaced', mv('d/f', 'd/g'), save('d/f', 'B'), { ...START, 'd/f': 'B' }, 1],
+  [
+    'the source of a copy was rewritten',
+    (mount) => mount.cp('d/f', 'd/c'),
+    put('d/f', 'B'),
+    { ...START, 'd/f': 'B', 'd/c': 'old' },
+    0,
+  ],
+  ['the directory has moved', put('d/n', 'A'), mv('d', 'e'), { 'e/f': 'old', 'e/g': 'other', 'e/n': 'A' }, 0],
+  [
+    'the directory was removed',
+    all(save('d/n', 'A'), append('d/f', 'A')),
+    removeAll,
+    { 'recovered!/d/n': 'A', 'recovered!/d/f': 'oldA' },
+    2,
+  ],
+];
+
+for (const ending of ['delegation', 'session']) {
+  describe(`pending changes whose ${ending} has ended`, () => {
+    const end = async (scene: Scene, others: Work): Promise<void> => {
+      if (ending === 'session') await scene.expire();
+      await scene.run(others(scene.b));
+    };
+
+    for (const [what, own, others, tree, conflicts] of CASES) {
+      it(`are replayed if ${what}`, async () => {
+        const scene = await Scene.begin();
+        await scene.cutOff(own);
+        await end(scene, others);
+        await scene.heal();
+        await scene.check(tree, conflicts);
+        assert.ok(scene.a.meta.stats().changesReplayed > 0);
+      });
+    }
+
+    it('keep the mode and the attributes that another mount has set, and set the others', async () => {
+      const scene = await Scene.begin();
+      const tag =
+        (value: string, path: string): Work =>
+        async (mount) =>
+          mount.vfs.setxattr(ROOT, await mount.ino(path), bytes('user.a'), bytes(value), { flags: 0 });
+      const chmod =
+        (path: string, mode: number): Work =>
+        (mount) =>
+          mount.chmod(path, mode);
+      await scene.cutOff(all(chmod('d/f', 0o600), chmod('d/g', 0o600), tag('A', 'd/f'), tag('A', 'd/g')));
+      await end(scene, all(chmod('d/f', 0o640), tag('B', 'd/g')));
+      await scene.heal();
+      for (const [path, mode, value] of [
+        ['d/f', 0o640, 'A'],
+        ['d/g', 0o600, 'B'],
+      ] as const) {
+        assert.equal((await scene.run(scene.b.stat(path))).mode & 0o777, mode);
+        const ino = await scene.run(scene.b.ino(path));
+        assert.equal(text(await scene.run(scene.b.vfs.getxattr(ROOT, ino, bytes('user.a')))), value);
+      }
+      await scene.check(START, 2);
+    });
+
+    it('come before a change that was sent behind them, or made during the outage', async () => {
+      const scene = await Scene.begin();
+      const { a } = scene;
+      const directory = await scene.run(a.ino('d'));
+      await scene.cutOff(all(put('d/1', 'one'), put('d/2', 'two')));
+      const root = (await scene.run(a.stat('d'))).parent as never;
+      const move = (name: string): Promise<void> =>
+        a.vfs.rename(ROOT, directory, bytes(name), root, bytes(name), 0);
+      const sent = move('1').catch((error: unknown) => {
+        // It was sent into the session that ended, so its outcome is unknown.
+        assert.deepEqual([ending, (error as FsError).code], ['session', 'EIO']);
+        return move('1');
+      });
+      await scene.cluster.timers.advance(2_000);
+      const queued = move('2');
+      await end(scene, look);
+      await scene.heal();
+      await scene.run(Promise.all([sent, queued]));
+      await scene.check({ ...START, 1: 'one', 2: 'two' });
+    });
+
+    it('leave open files and directories usable under their numbers', async () => {
+      const scene = await Scene.begin();
+      const { a, b } = scene;
+      await scene.run(a.mkdir('d/sub'));
+      const directory = await scene.run(a.ino('d/sub'));
+      const file = await scene.run(a.open('d/sub/open'));
+      await scene.cutOff(() => a.write(file, 0, 'one '));
+      await scene.run(a.vfs.write(ROOT, file.ino, file.handle, 4, bytes('two ')));
+      await end(scene, look);
+      await scene.heal();
+      await scene.run(a.vfs.mkdir(ROOT, directory, bytes('later'), 0o755));
+      await scene.run(
+        a.vfs
+          .fsync(ROOT, file.ino, file.handle, false)
+          .catch(() => a.vfs.fsync(ROOT, file.ino, file.handle, false)),
+      );
+      await scene.run(b.append('d/sub/open', 'three'));
+      assert.equal(await scene.run(a.read(file)), 'one two three');
+      assert.equal(await scene.run(a.ino('d/sub/open')), file.ino);
+      await scene.check({ ...START, 'd/sub/open': 'one two three', 'd/sub/later': '/' });
+    });
+
+    it('upload blocks again that were collected, even if the block nodes are away at first', async () => {
+      const scene = await Scene.begin();
+      await scene.cutOff(put('d/large', LARGE));
+      await end(scene, look);
+      collectGarbage(scene.cluster.machine);
+      scene.blocks.clear();
+      for (let i = 0; i < 30; i++) scene.a.blocks.failNextPut(new FsError('ETIMEDOUT'));
+      await scene.heal();
+      await scene.check({ ...START, 'd/large': LARGE });
+    });
+
+    for (const isApplied of [true, false]) {
+      it(`take effect once if the session ends ${isApplied ? 'after' : 'before'} any step of the replay`, async () => {
+        const own = all(
+          put('d/n', 'A'),
+          append('d/f', '+'),
+          patch('d/g', 0, 'A'),
+          mv('d/n', 'd/m'),
+          rm('d/f'),
+        );
+        for (let count = 1; ; count++) {
+          const scene = await Scene.begin();
+          await scene.cutOff(all((mount) => mount.ln('d/f', 'd/l'), own));
+          await end(scene, patch('d/g', 1, 'B'));
+          const isLost = scene.loseAnswer(count, isApplied);
+          scene.cluster.network.heal();
+          const isOver = (): boolean => isLost() || scene.a.meta.stats().changesPending === 0;
+          await scene.cluster.timers.until(isOver, 60_000, 'the replay');
+          if (!isLost()) return assert.ok(count > 8);
+          await scene.expire();
+          await scene.heal();
+          await scene.check({ 'd/m': 'A', 'd/l': 'old+', 'd/g': 'oBher', 'd/g!': 'Ather' }, 1);
+        }
+      });
+    }
+  });
+}
+
+describe('a conflict', () => {
+  it('is in the log, and fails the next fsync of the file and the next change in its directory', async () => {
+    const scene = await Scene.begin();
+    const { a, b } = scene;
+    const file = await scene.run(a.open('d/f'));
+    await scene.cutOff(() => a.write(file, 0, 'A'));
+    await scene.run(b.put('d/f', 'B'));
+    await scene.heal();
+    const logged = scene.cluster.logger.lines.find(({ message }) => message.startsWith('conflict:'));
+    assert.match(JSON.stringify(logged?.fields), /"path":"\/d\/f","keptAs":"\/d\/f \(conflict of a, /);
+    await scene.run(a.put('elsewhere', 'x'));
+    await assert.rejects(scene.run(a.rm('d/f')), { code: 'EIO' });
+    await assert.rejects(scene.run(a.vfs.fsync(ROOT, file.ino, file.handle, false)), { code: 'EIO' });
+    await scene.run(a.put('d/next', 'x'));
+    // The descriptor stays with the content of its program.
+    await assert.rejects(scene.run(a.write(file, 3, '!')), { code: 'EIO' });
+    await scene.run(a.vfs.flush(ROOT, file.ino, file.handle));
+    assert.equal(await scene.run(a.read(file)), 'Ald!');
+    await scene.check({ ...START, 'd/f': 'B', 'd/f!': 'Ald!', 'd/next': 'x', elsewhere: 'x' }, 1);
+  });
+
+  it('in a removed directory is kept where only its owner can look', async () => {
+    const scene = await Scene.begin();
+    const { a, b } = scene;
+    const directory = await scene.run(a.ino('d'));
+    const user = { caller: { uid: 7, gid: 8, pid: 1 } };
+    await scene.cutOff(() => a.vfs.mknod(user, directory, bytes('n'), 0o100644, 0));
+    await scene.run(removeAll(b));
+    await scene.heal();
+    const [path = ''] = Object.keys(await scene.run(b.tree()));
+    const { mode, uid } = await scene.run(b.stat(path.split('/')[0]!));
+    assert.deepEqual([mode & 0o777, uid], [0o700, 7]);
+  });
+});
+
+describe('a batch whose answer was lost with the session', () => {
+  const DOUBTS: [what: string, own: Work, others: Work, tree: Tree, conflicts: number][] = [
+    ['nobody has changed anything', EVERY_KIND, look, AFTER_EVERY_KIND, 0],
+    ['its file has moved', put('d/n', 'A'), mv('d/n', 'm'), { ...START, m: 'A' }, 0],
+    [
+      'it only appends',
+      append('d/f', 'A'),
+      (mount) => mount.chmod('d/f', 0o600),
+      { ...START, 'd/f': 'oldA' },
+      0,
+    ],
+    ['it only renames', mv('d/f', 'd/n'), put('d/f', 'B'), { ...START, 'd/f': 'B', 'd/n': 'old' }, 0],
+    [
+      'no inode can tell',
+      append('d/f', 'A'),
+      append('d/f', 'B'),
+      { ...START, 'd/f': 'oldAB', 'd/f!': 'oldA' },
+      1,
+    ],
+  ];
+  for (const [what, own, others, tree, conflicts] of DOUBTS) {
+    it(`does not take effect again if ${what}`, async () => {
+      const scene = await Scene.begin();
+      await scene.run(own(scene.a));
+      await scene.cluster.timers.until(scene.loseAnswer(1), 2 * BATCH_DELAY_MS, 'the batch');
+      await scene.expire();
+      await scene.run(others(scene.b));
+      await scene.heal();
+      await scene.check(tree, conflicts);
+    });
+  }
+});
+
+it('closed files outlast servers that are away for an hour', async () => {
+  const scene = await Scene.begin();
+  const { a, cluster } = scene;
+  const file = await scene.run(a.open('d/late'));
+  await scene.cutOff(put('d/early', 'early'));
+  await cluster.timers.advance(2_000);
+  await assert.rejects(scene.run(a.write(file, 0, 'late')), { code: 'ETIMEDOUT' });
+  await scene.run(a.vfs.release(file.ino, file.handle));
+  await scene.run(scene.b.meta.close());
+  await cluster.timers.advance(3_600_000);
+  await scene.heal();
+  await cluster.timers.until(() => a.vfs.stats().dirtyBytes === 0, 2 * SESSION_TTL_MS, 'the write-back');
+  assert.deepEqual(await scene.run(a.tree()), { ...START, 'd/early': 'early', 'd/late': 'late' });
+});
+
+for (const when of ['before', 'during']) {
+  it(`closed files are kept as copies if the epoch ends ${when} the replay, and nothing else changes`, async () => {
+    const scene = await Scene.begin();
+    await scene.cutOff(all(mkdir('d/sub'), put('d/sub/n', LARGE), append('d/f', 'A'), save('d/g', 'A')));
+    await scene.expire();
+    if (when === 'during') {
+      const isLost = scene.loseAnswer(1, false);
+      scene.cluster.network.heal();
+      await scene.cluster.timers.until(isLost, 60_000, 'the replay');
+      await scene.expire();
+    }
+    scene.blocks.clear();
+    scene.a.meta.epochEnded();
+    await scene.heal();
+    const copies = { 'recovered!/d/sub/n': LARGE, 'recovered!/d/f': 'oldA', 'recovered!/d/g': 'A' };
+    await scene.check({ ...START, ...copies }, 3);
+  });
+}
