@@ -110,11 +110,12 @@ export class ClusterMount {
   /** The content of each file by its path. An empty directory has the content `/`. */
   async tree(directory = ROOT_INO, prefix = ''): Promise<Record<string, string>> {
     const found: Record<string, string> = {};
-    for (const { name, attr } of (await this.meta.readdir(directory, bytes(''), 1024, true)).entries) {
-      const path = prefix + text(name);
-      const ino = attr!.ino as Ino;
-      if (isDirectory(attr!)) {
-        Object.assign(found, attr!.size === 0 ? { [path]: '/' } : await this.tree(ino, `${path}/`));
+    for (const entry of (await this.meta.readdir(directory, bytes(''), 1024, false)).entries) {
+      const path = prefix + text(entry.name);
+      const ino = entry.ino as Ino;
+      const attr = await this.meta.getattr(ino);
+      if (isDirectory(attr)) {
+        Object.assign(found, attr.size === 0 ? { [path]: '/' } : await this.tree(ino, `${path}/`));
         continue;
       }
       const { handle } = await this.vfs.open(ROOT, ino, O_RDONLY);

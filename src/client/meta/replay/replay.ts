@@ -1,5 +1,5 @@
-import { FsError } from '../../../base/errno.ts';
-import type { ClusterAccess } from './cluster-access.ts';
+import { asFsError, FsError } from '../../../base/errno.ts';
+import { type ClusterAccess, EpochEnded } from './cluster-access.ts';
 import { wasApplied } from './doubt.ts';
 import { InodeSteps } from './inode-steps.ts';
 import { replayName } from './name-steps.ts';
@@ -99,9 +99,9 @@ export class Replay {
       if (step.kind === 'inode') await this.#inodes.replay(step, mayBeApplied);
       else if (!(await replayName(this.#tree, step))) this.#refuse(step);
     } catch (error) {
-      if (!(error instanceof FsError)) throw error;
+      if (error instanceof EpochEnded) throw error;
       const hasData = step.kind === 'inode' ? step.ops.some(changesContent) : step.op.$case === 'makeNode';
-      if (hasData || this.#tree.cluster.port.isClosed()) this.#losses.set(step.change, error);
+      if (hasData || this.#tree.cluster.port.isClosed()) this.#losses.set(step.change, asFsError(error));
       else this.#refuse(step);
     }
   }

@@ -1,1 +1,0 @@
-export { isConflictName } from '../base/conflict-name.ts';
