@@ -28,6 +28,9 @@ export class WriteBack {
       onStored: (state) => this.#commitStoredPrefix(state),
       onRetry: () => this.#armTimer(),
     });
+    core.meta.onChange((changes) => {
+      for (const { ino, replayed } of changes ?? []) if (replayed) core.inodes.get(ino)?.forgetVersion();
+    });
   }
 
   get counters(): Readonly<WriteBackCounters> {

@@ -1,10 +1,10 @@
 import { readdir } from 'node:fs/promises';
 import path from 'node:path';
+import { isConflictName } from '../../base/conflict-name.ts';
 import { DamagedMap } from '../../io/folder/file-map.ts';
 import { LockHeld } from '../../io/folder/lock-file.ts';
 import { connect, FsError, NoServersError } from '../../library/index.ts';
 import { SyncedFolder, type SyncedFolderOptions, WrongPartner } from '../../library/synced-folder.ts';
-import { isConflictName } from '../../base/conflict-name.ts';
 import type { Plan, Step } from '../../sync/plan.ts';
 import { type SyncResult, TooManyDeletions } from '../../sync/sync.ts';
 import { CliError, usageError } from '../cli-error.ts';

@@ -372,6 +372,9 @@ describe('a conflict', () => {
     const scene = await Scene.begin();
     const { a, b } = scene;
     const file = await scene.run(a.open('d/f'));
+    // The copy will have a lower version than the original.
+    for (let i = 0; i < 10; i++) await scene.run(a.write(file, 0, 'o'));
+    await scene.run(a.meta.durable());
     await scene.cutOff(() => a.write(file, 0, 'A'));
     await scene.run(b.put('d/f', 'B'));
     await scene.heal();
