@@ -23,7 +23,7 @@ export function certificateFilesOf(flags: {
   throw usageError('HTTPS needs a certificate and its private key', 'give both --http-cert and --http-key');
 }
 
-/** The certificate of HTTPS and of the other doors with TLS, from files that another program may replace. */
+/** The certificate of all doors with TLS, from files that another program may replace. */
 export class HttpCertificate {
   readonly #files: CertificateFiles;
   #current: Certificate;

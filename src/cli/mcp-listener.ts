@@ -50,8 +50,8 @@ export interface McpListenerOptions {
 
 /**
  * Serves MCP over streamable HTTP at /mcp. Each request stands alone, so clients leave nothing
- * behind. Without a token, only programs of some users of this machine are served. Browsers are kept
- * out, because a foreign web page could ask them to send requests. Throws CliError.
+ * behind. Without a token, only programs of some users of this machine are served. Browsers are
+ * kept out, because a foreign web page could ask them to send requests. Throws CliError.
  */
 export async function listenForMcp(
   components: McpListenerComponents,

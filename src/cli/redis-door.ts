@@ -109,8 +109,9 @@ export class RedisDoor {
 
   async #accept(connection: ByteConnection): Promise<void> {
     // Redis refuses with this word in its protected mode.
-    if (connection.refusal !== undefined)
+    if (connection.refusal !== undefined) {
       return await connection.write([Buffer.from(`-DENIED ${connection.refusal}\r\n`)]);
+    }
     if (this.#service === undefined) return await connection.write([LOADING]);
     await this.#service.serve(connection);
   }

@@ -85,8 +85,9 @@ describe('rights at the doors of a cluster', () => {
     writeFileSync(file('tls.crt'), certificate.cert);
     writeFileSync(file('tls.key'), certificate.key);
     writeFileSync(cluster.path('private'), 'salaries', { mode: 0o600, flush: true });
-    for (const bucket of ['public', 'bucket'])
+    for (const bucket of ['public', 'bucket']) {
       await fetch(`http://127.0.0.1:${port + 1}/${bucket}`, { method: 'PUT' });
+    }
   });
   after(async () => {
     for (const stop of stops.reverse()) await stop();

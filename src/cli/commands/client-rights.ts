@@ -49,8 +49,9 @@ export function rightsNotice(name: string, { before, wanted, granted }: RightsCh
   const now = `${name} may ${describe(granted)}`;
   if (before === undefined) return now;
   const sameDirectory = before.subtree?.ino === granted.subtree?.ino;
-  if (sameDirectory && describe(before) === describe(granted))
+  if (sameDirectory && describe(before) === describe(granted)) {
     return `${now}, as before; its earlier key has ended`;
+  }
   const earlier =
     describe(before) === describe(granted)
       ? 'it had another directory of that name'
@@ -64,7 +65,7 @@ const ownerText = ({ squash }: Rights): string =>
 const describe = (rights: Rights): string =>
   `${rights.readOnly ? 'only read' : 'read and write'} ${rights.subtree?.path ?? 'all files'}${ownerText(rights)}`;
 
-/** Whether `after` may allow something that `before` did not. Any other directory or owner counts. */
+/** Whether `after` may allow more than `before`. Any other directory or owner counts. */
 const isWider = (before: Rights, after: Rights): boolean =>
   (before.readOnly && !after.readOnly) ||
   (before.subtree !== undefined && before.subtree.ino !== after.subtree?.ino) ||

@@ -8,7 +8,7 @@ import type { RedisDoorOptions } from '../redis-door.ts';
 import type { ServerOptions } from '../server/server-options.ts';
 import type { ServerValues } from './server-settings.ts';
 
-/** Only this machine can connect, and the kernel tells which user does. So a login is not needed. */
+/** Only this machine can connect, and the kernel tells which user does. So it needs no login. */
 const HTTP_LISTEN_DEFAULT = '127.0.0.1:8080';
 const HTTP_CACHE_BYTES_DEFAULT = 256 * 2 ** 20;
 

@@ -110,8 +110,9 @@ function accessFlags(flags: UpFlags): readonly string[] {
     redisPasswordFile,
     localUsers = insecure ? 'all' : undefined,
   } = flags;
-  if (httpLogin && insecure)
+  if (httpLogin && insecure) {
     throw usageError('--http-login needs keys', 'leave out --insecure or --http-login');
+  }
   if (httpLogin && (flags.httpPort ?? flags.s3Port) === undefined) {
     throw usageError('--http-login is for HTTP and S3', 'add --http-port or --s3-port');
   }

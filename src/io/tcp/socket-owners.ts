@@ -7,7 +7,7 @@ import { endianness } from 'node:os';
  * network namespace with both of its ends and its owner (proc_net(5)).
  */
 
-/** The kernel hands a table out page by page, and can skip a row if other sockets close meanwhile. */
+/** A table is read page by page. The kernel can skip a row if other sockets close meanwhile. */
 const LOOKS_MAX = 3;
 
 /**

@@ -8,7 +8,7 @@ import type { AuditEvent } from '../../../../src/ports/audit.ts';
 
 const STRANGER = 4_000_000;
 
-/** Both ends of a real connection. The accepted one reads nothing, so it does not notice a close. */
+/** Both ends of a real connection. The accepted one reads nothing, so it notices no close. */
 async function connection(test: TestContext): Promise<{ client: Socket; accepted: Socket }> {
   const server = createServer({ pauseOnConnect: true, allowHalfOpen: true }).listen(0, '127.0.0.1');
   await once(server, 'listening');
