@@ -1,8 +1,10 @@
 import type { Command } from 'commander';
+import { DEFAULT_DATA } from '../cluster-choice.ts';
 import type { McpFlags } from '../commands/mcp.ts';
 import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../local-users.ts';
+import { KEY_VARIABLE } from '../settings.ts';
 import { parseAddress, parseAddresses } from '../values.ts';
-import { commands, ofCluster, SERVERS_HELP, stopSignal } from './common.ts';
+import { commands, key, SERVERS_HELP, stopSignal } from './common.ts';
 
 const MCP_HELP = `
 The server speaks over standard input and output, or with --listen over HTTP at /mcp.
@@ -12,7 +14,16 @@ Example for the configuration of a client:
   "ringfs": { "command": "ringfs", "args": ["mcp", "10.0.0.1:7400", "--root", "/projects"] }`;
 
 export function addMcp(root: Command, version: string): void {
-  ofCluster(root.command('mcp'))
+  // Configurations of MCP clients name a limited key in the variable. It must not lose against the
+  // key of the administrator in a data directory.
+  const keyOption = key().env(KEY_VARIABLE);
+  root
+    .command('mcp')
+    .option(
+      '--data <dir>',
+      `data directory of ringfs up (default: ${DEFAULT_DATA}, else the mount of this directory)`,
+    )
+    .addOption(keyOption)
     .description('give a folder to programs that speak the Model Context Protocol')
     .argument('[addresses]', SERVERS_HELP, parseAddresses)
     .option('--root <folder>', 'folder of the cluster; nothing outside of it can be reached', '/')

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it } from 'node:test';
 import type { Command } from 'commander';
+import { defined } from '../../../src/base/assert.ts';
 import { makeOwnKey } from '../../../src/cli/commands/key.ts';
 import { program } from '../../../src/cli/program.ts';
 import { KEY_VARIABLE } from '../../../src/cli/settings.ts';
@@ -47,4 +48,16 @@ it('no command with --key has the key of the environment, nor leaves it for the 
     await root.parseAsync([...words, ...required.map(() => 'x'), '--key', named], { from: 'user' });
     assert.deepEqual(seen, [fingerprint, named], words.join(' '));
   }
+  const [, mcp] = defined(
+    found.find(([[name]]) => name === 'mcp'),
+    'ringfs mcp',
+  );
+  mcp.action(() => undefined);
+  process.env[KEY_VARIABLE] = named;
+  await root.parseAsync(['mcp', '--data', path.join(dir, 'b')], { from: 'user' });
+  assert.equal(
+    process.env[KEY_VARIABLE],
+    named,
+    'for MCP, the variable wins over the key of a data directory',
+  );
 });
