@@ -283,7 +283,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     if (this.#closed) throw new FsError('EPIPE', 'the stream has ended');
     if (this.#attached !== undefined && this.#attached.session.id !== id) this.#detach();
     this.#observer = false;
-    this.#attached = { lead, session: lead.sessions.attach(id, this, hello.worksAhead) };
+    this.#attached = { lead, session: lead.sessions.attach(id, this, hello) };
     return { $case: 'hello', value: helloReply(server, id, cluster) };
   }
 

@@ -479,7 +479,11 @@ export class DelegationTable {
       this.#watch(directory, pending);
       if (pending.revoking || (!silent && now - pending.sinceMs < DELEGATION_RECALL_MS_MAX)) return;
       pending.revoking = true;
-      logger.warn({ session: pending.session, directory, silent }, 'revoking the delegations of a session');
+      const client = sessions.get(pending.session)?.name;
+      logger.warn(
+        { session: pending.session, client, directory, silent },
+        'revoking the delegations of a session',
+      );
       // The client gets no more lease time without its stream. Once the lease time is over, it does
       // not answer from its cache.
       sessions.get(pending.session)?.link?.close();

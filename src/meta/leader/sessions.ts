@@ -5,6 +5,7 @@ import type { Principal } from '../../core/rules/access.ts';
 import type {
   ClientCounts,
   Granted,
+  Hello,
   LockGranted,
   OpenInodesQuery,
   Recall,
@@ -23,6 +24,7 @@ import { proposeCommand } from '../propose.ts';
 import { isTransient, ProposalLostError, type Replica } from '../replica.ts';
 import type { LeaseHolder } from './lease-holder.ts';
 import type { LeaseTable } from './leases.ts';
+import { type NamedSession, SilentClients, sessionFields } from './silent-clients.ts';
 
 /** The stream of a connected session. */
 export interface SessionLink {
@@ -38,11 +40,9 @@ export interface SessionLink {
 }
 
 /** A session of the state machine, with what this leader knows of its client. */
-export interface Session {
-  readonly id: number;
+export interface Session extends NamedSession {
   /** Name of the client, if it has a key of its own and has said hello to this leader. */
   client: string | undefined;
-  lastContactMs: number;
   /** Undefined while the client is not connected. */
   link: SessionLink | undefined;
   holder: LeaseHolder | undefined;
@@ -85,6 +85,7 @@ export interface SessionTableComponents {
  * so a failover alone expires none.
  */
 export class SessionTable {
+  readonly silent: SilentClients;
   readonly #c: SessionTableComponents;
   readonly #hooks: SessionTableHooks;
   readonly #sessions = new Map<number, Session>();
@@ -101,6 +102,7 @@ export class SessionTable {
   constructor(components: SessionTableComponents, hooks: SessionTableHooks) {
     this.#c = components;
     this.#hooks = hooks;
+    this.silent = new SilentClients(components.replica.state, components.logger);
     this.#startMs = components.timers.nowMs();
     this.#lastSweepMs = this.#startMs;
     const told = components.replica.knownSilentSessions();
@@ -165,7 +167,7 @@ export class SessionTable {
     const { changesLost, bytesLost } = counts;
     if (session.hasLost || changesLost + bytesLost === 0) return;
     session.hasLost = true;
-    const fields = { session: session.id, remote: session.link?.remote, changesLost, bytesLost };
+    const fields = { ...sessionFields(session), changesLost, bytesLost };
     this.#c.logger.warn(fields, 'a client has lost changes; its own log has the inodes and the cause');
   }
 
@@ -181,8 +183,14 @@ export class SessionTable {
   }
 
   /** Connects a session to the stream of its hello. An older stream of the session is closed. */
-  attach(id: number, link: SessionLink, worksAhead = false): Session {
+  attach(
+    id: number,
+    link: SessionLink,
+    { client, worksAhead = false }: Pick<Hello, 'client' | 'worksAhead'>,
+  ): Session {
     const session = this.#ensure(id);
+    session.name = client;
+    session.remote = link.remote;
     session.worksAhead = worksAhead;
     session.client = clientOf(link.principal);
     const former = session.link;
@@ -233,6 +241,8 @@ export class SessionTable {
     if (known !== undefined) return known;
     const session: Session = {
       id,
+      name: undefined,
+      remote: undefined,
       client: undefined,
       lastContactMs: this.#firstContactMs(id),
       link: undefined,
@@ -283,6 +293,7 @@ export class SessionTable {
     );
     const silent = this.#silentFor(SESSION_TTL_MS, now, SESSIONS_EXPIRED_PER_COMMAND_MAX);
     if (silent.length > 0) await this.#expire(silent);
+    if (!this.#closed) await this.silent.check(this.values(), now);
   }
 
   #silentFor(leastMs: number, now: number, most: number): readonly Session[] {
@@ -325,6 +336,7 @@ export class SessionTable {
   #remove(session: Session, { keepLink }: { readonly keepLink: boolean }): void {
     this.#sessions.delete(session.id);
     session.expired = true;
+    this.silent.forget(session);
     // Either its lease time is long over, or its client has dropped the cache and said goodbye.
     if (session.holder !== undefined) this.#c.leases.end(session.holder);
     const link = session.link;
