@@ -13,6 +13,7 @@ import { administratorName, useKeys } from '../keys.ts';
 import { listenForMetrics } from '../metrics-listener.ts';
 import { notStored } from '../mount-link.ts';
 import { type MountOptions, type RunningMount, startMount } from '../mount-process.ts';
+import { contactAdvice } from '../no-servers.ts';
 import { reportToParent } from '../ringfs-child.ts';
 import { KEY_VARIABLE } from '../settings.ts';
 import { type ParsedOptions, parseMountOptions } from './mount-options.ts';
@@ -170,7 +171,9 @@ async function mountOrExplain(
     if (signal.aborted) throw new CliError(`stopped by ${await stopped} before it was mounted`);
     if (error instanceof CliError) throw error;
     const hint =
-      error instanceof NoServersError ? 'check the servers with: ringfs status HOST:PORT' : undefined;
+      error instanceof NoServersError
+        ? contactAdvice(error, 'check the servers with: ringfs status HOST:PORT')
+        : undefined;
     throw new CliError(`cannot mount ${options.mountPoint}: ${(error as Error).message}`, hint);
   }
 }
