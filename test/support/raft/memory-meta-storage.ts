@@ -112,6 +112,17 @@ export class MemoryMetaStorage implements MetaStorage {
     for (const state of this.#states.values()) state.losePower(kept);
   }
 
+  /** A copy of the disk, as a snapshot of its machine is. */
+  image(): MemoryMetaStorage {
+    const image = new MemoryMetaStorage();
+    const copy = ({ live }: Disk, to = new Disk()): Disk =>
+      Object.assign(to, { live: copyOf(live), durable: copyOf(live) });
+    copy(this.#log, image.#log);
+    for (const [name, state] of this.#states) image.#states.set(name, copy(state));
+    image.#current = this.#current;
+    return image;
+  }
+
   /** The rows of the log, which a test can read and damage. */
   get logRows(): MemoryKvStore {
     return this.#log.live;

@@ -16,6 +16,9 @@ export class MemoryRaftNetwork {
   /** Snapshot streams started, by receiver. */
   readonly snapshotsTo: string[] = [];
 
+  /** Replicas that are not at `ID:1`. */
+  readonly moved = new Map<string, string>();
+
   constructor(clusterId: string) {
     this.#clusterId = clusterId;
   }
@@ -45,19 +48,24 @@ export class MemoryRaftNetwork {
     return this.#receivers.has(to) && !this.#cut.has(from) && !this.#cut.has(to);
   }
 
+  addressOf(id: string): string {
+    return this.moved.get(id) ?? `${id}:1`;
+  }
+
   transport(from: ServerId): RaftTransport {
     // As in production, messages go only to peers that were set before.
-    const peers = new Set<string>();
+    const peers = new Map<string, string>();
+    const isThere = (id: string): boolean => peers.get(id) === this.addressOf(id);
     return {
       send: (messages) =>
         this.#send(
           from,
-          messages.filter(({ to }) => peers.has(to)),
+          messages.filter(({ to }) => isThere(to)),
         ),
-      setPeer: (id) => void peers.add(id),
+      setPeer: (id, address) => void peers.set(id, address),
       removePeer: (id) => void peers.delete(id),
-      isConnected: () => true,
-      greet: () => undefined,
+      isConnected: (id) => [...this.#receivers.keys()].some((any) => this.addressOf(any) === peers.get(id)),
+      greet: (id) => isThere(id) && this.#deliver(from, id, []),
       sendSnapshot: (to, parts, signal) => this.#sendSnapshot(from, to, parts, signal),
       close: async () => undefined,
     };
@@ -72,16 +80,17 @@ export class MemoryRaftNetwork {
       if (list === undefined) byReceiver.set(copy.to, [copy]);
       else list.push(copy);
     }
-    for (const [to, list] of byReceiver) {
-      this.#inFlight++;
-      setImmediate(() => {
-        this.#inFlight--;
-        if (!this.reaches(from, to)) return;
-        this.#receivers
-          .get(to)
-          ?.onMessages(list, { id: from, address: `${from}:1`, clusterId: this.#clusterId });
-      });
-    }
+    for (const [to, list] of byReceiver) this.#deliver(from, to, list);
+  }
+
+  #deliver(from: ServerId, to: string, messages: readonly RaftMessage[]): void {
+    this.#inFlight++;
+    setImmediate(() => {
+      this.#inFlight--;
+      if (!this.reaches(from, to)) return;
+      const sender = { id: from, address: this.addressOf(from), clusterId: this.#clusterId };
+      this.#receivers.get(to)?.onMessages(messages, { ...sender, reachedAt: this.addressOf(to) });
+    });
   }
 
   async #sendSnapshot(

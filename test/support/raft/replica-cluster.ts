@@ -44,6 +44,8 @@ export class ReplicaCluster {
   readonly roles: { readonly id: ServerId; readonly role: string; readonly term: number }[] = [];
   /** Replicas that reported a failure that only a restart can end. */
   readonly failures: { readonly id: ServerId; readonly reason: string }[] = [];
+  /** Addresses in --peers that are not `ID:1`. */
+  readonly peers = new Map<string, string>();
   readonly #options: ClusterOptions;
   readonly #busy = { calls: 0 };
   #seed = 1;
@@ -87,8 +89,9 @@ export class ReplicaCluster {
       },
       {
         id,
+        address: this.network.addressOf(id),
         clusterId,
-        members: founders.map((member) => ({ id: member, address: `${member}:1` })),
+        members: founders.map((member) => ({ id: member, address: this.peers.get(member) ?? `${member}:1` })),
         replicas: 3,
         ...(this.#options.levelMax && { levelMax: this.#options.levelMax(id) }),
         restarts: this.#options.restarts === true,

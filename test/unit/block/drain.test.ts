@@ -183,3 +183,23 @@ describe('progress of a drain', () => {
     assert.equal(progress.progress(amount(1)), undefined);
   });
 });
+
+describe('a block node that restarts with fewer blocks', () => {
+  it('gets them back at once, and the others say so until then', async () => {
+    const cluster = await ringOf(['a', 'b', 'c']);
+    const blocks = testBlocks(10);
+    cluster.tellRegistry({ c: { startId: 1 } });
+    await putAll(cluster, blocks);
+    const unsettled = async (): Promise<unknown> => (await infoOf(cluster, 'a')).repair?.unsettled;
+    assert.equal(await unsettled(), false);
+    // The restart is so quick that the ring does not change.
+    for (const { id } of blocks) await cluster.timers.resolve(cluster.node('c').store.delete(id));
+    assert.equal(cluster.holders(blocks[0]!).length, 2);
+    cluster.tellRegistry({ c: { startId: 2 } });
+    assert.equal(await unsettled(), true);
+    await cluster.timers.advance(5_000);
+    for (const block of blocks) assert.equal(cluster.holders(block).length, 3);
+    assert.equal(await unsettled(), false);
+    await cluster.stop();
+  });
+});

@@ -371,3 +371,21 @@ describe('snapshots (thesis, 5)', () => {
     assert.deepEqual(node.ready().committedEntries, [entry(12, 2, 'y')]);
   });
 });
+
+describe('a follower that has lost entries and does not refuse heartbeats, as version 0.1', () => {
+  it('is found by its refusal of an entry that it had acknowledged', () => {
+    const cluster = new TestCluster(['a', 'b', 'c']);
+    const leader = cluster.elect('a');
+    leader.propose(bytes('x'));
+    cluster.settle();
+    cluster.add('c', createNode('c', ABC, { initial: { entries: [entry(1, 1)] } }));
+    cluster.drop = ({ type }) => type === T.HEARTBEAT;
+    // The first refusal could be a stale one. The second one leads to a probe at `match`.
+    for (const text of ['y', 'z']) {
+      leader.propose(bytes(text));
+      cluster.settle();
+    }
+    const { match, lostMatch } = leader.status().progress.find(({ id }) => id === 'c')!;
+    assert.deepEqual([match, lostMatch, cluster.node('c').status().lastIndex], [4, 2, 4]);
+  });
+});
