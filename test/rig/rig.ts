@@ -43,6 +43,8 @@ export class Rig {
   #servers: string[];
   /** Roles of the servers that were added later. */
   readonly #roles = new Map<string, string>();
+  /** Servers that have left their first address. */
+  readonly #moved = new Set<string>();
   readonly #builds = new Map<string, Build>();
   readonly #cuts = new Map<string, { readonly from: Machine; readonly to: Machine }>();
   readonly #volumes: string[] = [];
@@ -122,7 +124,16 @@ export class Rig {
   }
 
   address(name: string): string {
-    return `${this.#backend.subnet}${this.#machine(name).host}:${PORT}`;
+    return this.#addressAt(name, this.#moved.has(name) ? PORT + 1 : PORT);
+  }
+
+  #addressAt(name: string, port: number): string {
+    return `${this.#backend.subnet}${this.#machine(name).host}:${port}`;
+  }
+
+  /** The next start of the server is at another port. --peers keeps the old one. */
+  move(server: string): void {
+    this.#moved.add(server);
   }
 
   /** The data directory of a server, on this host. */
@@ -163,11 +174,12 @@ export class Rig {
     const contacts = this.#servers.filter((server) => server !== name).map((server) => this.address(server));
     return [
       ...['server', '--id', name, '--listen', this.address(name)],
+      ...(this.#moved.has(name) ? ['--advertise', this.address(name)] : []),
       ...['--data', this.#backend.inside(machine, 'data')],
       ...['--roles', this.#roles.get(name) ?? (kind === 'block' ? 'block' : 'meta,block')],
       ...(joins
         ? ['--join', contacts.join()]
-        : ['--peers', metas.map((meta) => `${meta}=${this.address(meta)}`).join()]),
+        : ['--peers', metas.map((meta) => `${meta}=${this.#addressAt(meta, PORT)}`).join()]),
       ...this.spec.serverFlags,
     ];
   }

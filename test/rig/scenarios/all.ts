@@ -12,6 +12,8 @@ import { killLeader } from './kill-leader.ts';
 import { killMount } from './kill-mount.ts';
 import { loseBlockVolume } from './lose-block-volume.ts';
 import { loseMetaVolume } from './lose-meta-volume.ts';
+import { newAddresses } from './new-addresses.ts';
+import { oldDiskImage } from './old-disk-image.ts';
 import { oneWayPartition } from './one-way-partition.ts';
 import { partitionLeader } from './partition-leader.ts';
 import { partitionMount } from './partition-mount.ts';
@@ -42,5 +44,7 @@ export const SCENARIOS: readonly Scenario[] = [
   changeBlockNodes,
   loseBlockVolume,
   loseMetaVolume,
+  oldDiskImage,
+  newAddresses,
   allOff,
 ];

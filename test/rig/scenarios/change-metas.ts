@@ -14,18 +14,10 @@ export const changeMetas: Scenario = {
     await stage.whole();
     stage.note('all servers are healthy');
     const leader = await stage.leader();
-    await rig.operate(rig.metas, 'node', 'drain', leader);
-    stage.note(`${leader} is drained`);
     await rig.operate(rig.metas, 'cluster', 'remove', leader);
-    await rig.operate(
-      rig.metas.filter((server) => server !== leader),
-      'node',
-      'remove',
-      leader,
-    );
     rig.forget(leader);
     await rig.stop(leader);
-    stage.note(`removed the leader, ${leader}, and stopped it`);
+    stage.note(`drained and removed the leader, ${leader}, and stopped it`);
     stage.note(`${await stage.otherLeader(leader)} leads`);
   },
 };
