@@ -1,17 +1,10 @@
-import { hostname } from 'node:os';
-import { toHex } from '../base/bytes.ts';
-import type {
-  ContentTotals,
-  KeyStatus,
-  RaftStatus,
-  RequestCount,
-  ServerStatus,
-} from '../gen/ringfs/v1/admin.ts';
-import type { NodeInfo, ScrubStatus } from '../gen/ringfs/v1/block.ts';
-import type { ClientCounts } from '../gen/ringfs/v1/meta.ts';
-import { BlockNodeMode } from '../gen/ringfs/v1/namespace.ts';
+import type { ServerStatus } from '../gen/ringfs/v1/admin.ts';
 import { fetchServerStatus, requestBlockNodes } from '../io/grpc/admin-client.ts';
-import { modeName } from './node-mode.ts';
+import { type Registry, registryOf, reportOf, type ServerReport } from './server-report.ts';
+import type { Finding } from './watch/finding.ts';
+import { mayFailOf, risksOf } from './watch/risks.ts';
+
+export type { ServerReport };
 
 /** The report of a cluster for `ringfs status` and the gateway. */
 
@@ -24,190 +17,135 @@ export interface Target {
   readonly address: string;
 }
 
-export interface ServerReport {
-  readonly id: string;
-  readonly pid: number | null;
-  readonly address: string;
-  readonly roles: readonly string[];
-  readonly health: string;
-  readonly detail: string;
-  readonly version?: string;
-  readonly uptimeMs?: number;
-  readonly rssBytes?: number;
-  readonly eventLoopP99Ms?: number;
-  /** Since the start of the process. */
-  readonly requests?: readonly RequestCount[];
-  readonly raft: RaftStatus | null;
-  readonly ring: RingReport | null;
-  /** Totals of the tree, as this server has applied it. Absent without metadata. */
-  readonly content?: ContentTotals | undefined;
-  /** Only of the leader. */
-  readonly clients?: ClientCounts | undefined;
-  /** null: everybody who reaches the port may do everything. Absent if the server is down. */
-  readonly keys?: KeyReport | null;
-}
-
-type KeyReport = Pick<KeyStatus, 'fingerprint' | 'acceptsPlain' | 'plainConnections'> & {
-  readonly certificateExpiresUnixSec: number;
-};
-
-/** The role block of a server. */
-export type RingReport = ReturnType<typeof ringReport>;
-
 export interface ClusterReport {
+  /** `ok`: every server is healthy, and there are no risks. */
   readonly health: 'ok' | 'degraded' | 'down';
   readonly leader: string | null;
   readonly servers: readonly ServerReport[];
+  /** What makes the cluster weaker than expected, besides the health of its servers. */
+  readonly risks: readonly Finding[];
+  /** Metadata servers that may fail before writes stop. */
+  readonly mayFail: number;
+  /** Null if no leader has told it. */
+  readonly registry: Registry | null;
+  /** Addresses that were asked in vain, and at which the cluster expects no server. */
+  readonly unusedAddresses: readonly string[];
+}
+
+interface Answer {
+  readonly report: ServerReport;
+  /** The servers that it names. */
+  readonly others: readonly Target[];
+  /** Only of a leader. */
+  readonly registry?: Registry | undefined;
+  readonly members?: readonly Target[];
 }
 
 /** Report of `targets` and all servers that they name, sorted by name. */
 export async function clusterReport(targets: readonly Target[]): Promise<ClusterReport> {
-  const reports = await collect(targets);
-  const servers = [...reports.values()].sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }));
-  const leader = servers.find((server) => server.raft?.role === 'leader')?.id ?? null;
-  const healthy = servers.filter((server) => server.health === 'ok').length;
-  const health = healthy === servers.length ? 'ok' : leader === null ? 'down' : 'degraded';
-  return { health, leader, servers };
+  const answers = await askAll(targets);
+  // A deposed leader may still call itself leader: the highest term wins.
+  const termOf = ({ report }: Answer): number => report.raft?.term ?? 0;
+  const [lead] = answers
+    .filter(({ report }) => report.raft?.role === 'leader')
+    .sort((a, b) => termOf(b) - termOf(a));
+  const servers = eachOnce(answers, lead, targets).sort((a, b) =>
+    a.id.localeCompare(b.id, 'en', { numeric: true }),
+  );
+  const unusedAddresses = answers
+    .filter(
+      ({ report }) => report.health === 'down' && targets.some(({ address }) => address === report.address),
+    )
+    .map(({ report }) => report.address)
+    .filter((address) => !servers.some((server) => server.address === address));
+  const rest = { registry: lead?.registry ?? null, unusedAddresses };
+  if (lead === undefined) return { health: 'down', leader: null, servers, risks: [], mayFail: 0, ...rest };
+  const seen = { servers, leader: lead.report, registry: lead.registry };
+  const risks = risksOf(seen);
+  const health = risks.length === 0 && servers.every((server) => server.health === 'ok') ? 'ok' : 'degraded';
+  return { health, leader: lead.report.id, servers, risks, mayFail: mayFailOf(seen), ...rest };
 }
 
-/** Asks `targets` and all servers that they name, each once. The key is the address. */
-export async function collect(targets: readonly Target[]): Promise<Map<string, ServerReport>> {
-  const reports = new Map<string, ServerReport>();
+/** Asks `targets` and all servers that they name, each once. */
+async function askAll(targets: readonly Target[]): Promise<Answer[]> {
+  const answers: Answer[] = [];
   const asked = new Set<string>();
-  const names = new Map<string, string>();
   let wave = targets;
   while (wave.length > 0 && asked.size < SERVERS_MAX) {
     for (const { address } of wave) asked.add(address);
-    const answers = await Promise.all(wave.map(ask));
-    for (const answer of answers) reports.set(answer.report.address, answer.report);
-    const named = answers.flatMap((answer) => answer.others);
-    for (const { id, address } of named) names.set(address, id);
-    wave = [...new Map(named.map((target) => [target.address, target])).values()].filter(
-      ({ address }) => !asked.has(address),
-    );
+    answers.push(...(await Promise.all(wave.map(ask))));
+    const named = new Map(answers.flatMap(({ others }) => others).map((target) => [target.address, target]));
+    wave = [...named.values()].filter(({ address }) => !asked.has(address));
   }
-  // A target can be known by its address only. If it is down, the others tell its name.
-  for (const [address, report] of reports) {
-    if (report.id === address) reports.set(address, { ...report, id: names.get(address) ?? address });
-  }
-  return reports;
-}
-
-async function ask(target: Target): Promise<{ report: ServerReport; others: readonly Target[] }> {
-  try {
-    const status = await fetchServerStatus(target.address, STATUS_TIMEOUT_MS);
-    const others = [...othersOf(status), ...(await registered(target.address, status))];
-    return { report: reportOf(status), others };
-  } catch (error) {
-    const detail = (error as Error).message;
-    return {
-      report: { ...target, pid: null, roles: [], health: 'down', detail, raft: null, ring: null },
-      others: [],
-    };
-  }
-}
-
-function othersOf(status: ServerStatus): readonly Target[] {
-  const members = status.metaMembers.map(({ id, address }) => ({ id, address }));
-  const ring = (status.block?.ring ?? []).map((member) => ({ id: member.nodeId, address: member.address }));
-  return [...members, ...ring].filter(({ address }) => address !== '' && address !== status.address);
+  return answers;
 }
 
 /**
- * Block nodes in the leader's registry. Only the registry names a node that has no metadata and is
- * down.
+ * One report for each server. An address that does not answer may be one that a server has left, or
+ * that of a removed server. The leader knows which servers there are, and where.
  */
-async function registered(asked: string, { address, raft }: ServerStatus): Promise<readonly Target[]> {
-  if (raft?.role !== 'leader') return [];
+function eachOnce(
+  answers: readonly Answer[],
+  lead: Answer | undefined,
+  targets: readonly Target[],
+): ServerReport[] {
+  const reports = answers.map(({ report }) => report);
+  const up = new Map(
+    reports
+      .filter(({ health }) => health !== 'down')
+      .map((report) => [`${report.id} ${report.address}`, report]),
+  );
+  const answering = new Set([...up.values()].map(({ id }) => id));
+  const named = targets.filter(({ id, address }) => id !== address);
+  // Without the registry, any address may be that of a block node.
+  const expected =
+    lead?.registry === undefined
+      ? [...answers.flatMap(({ others }) => others), ...named, ...targets]
+      : [...expectedBy(lead), ...named];
+  const down = new Map<string, ServerReport>();
+  const addresses = new Set<string>();
+  for (const { id, address } of expected) {
+    const failed = reports.find((report) => report.address === address && report.health === 'down');
+    const repeated = id === address && (failed === undefined || addresses.has(address));
+    addresses.add(address);
+    if (repeated || answering.has(id) || down.has(id)) continue;
+    down.set(id, downReport({ id, address }, failed?.detail ?? 'another server answers at its address'));
+  }
+  return [...up.values(), ...down.values()];
+}
+
+function expectedBy({ members = [], registry }: Answer): readonly Target[] {
+  return [...members, ...(registry?.nodes.filter(({ mode }) => mode !== 'removed') ?? [])];
+}
+
+function downReport({ id, address }: Target, detail: string): ServerReport {
+  return { id, address, pid: null, roles: [], health: 'down', detail, raft: null, ring: null };
+}
+
+async function ask(target: Target): Promise<Answer> {
   try {
-    const { result } = await requestBlockNodes(asked, undefined, STATUS_TIMEOUT_MS);
-    if (result?.$case !== 'nodes') return [];
-    return result.value.nodes.flatMap(({ info, mode }) =>
-      info === undefined || mode === BlockNodeMode.REMOVED || info.address === address
-        ? []
-        : [{ id: info.id, address: info.address }],
-    );
-  } catch {
-    return []; // the report of the leader itself is still shown
+    const status = await fetchServerStatus(target.address, STATUS_TIMEOUT_MS);
+    const registry = status.raft?.role === 'leader' ? await askForRegistry(target.address) : undefined;
+    const answer = { report: reportOf(status), others: [], registry, members: status.metaMembers };
+    const others = [...expectedBy(answer), ...ringOf(status)];
+    return {
+      ...answer,
+      others: others.filter(({ address }) => address !== '' && address !== status.address),
+    };
+  } catch (error) {
+    return { report: downReport(target, (error as Error).message), others: [] };
   }
 }
 
-function reportOf(status: ServerStatus): ServerReport {
-  const { raft, block } = status;
-  return {
-    id: status.id,
-    pid: status.host === hostname() ? status.pid : null,
-    address: status.address,
-    roles: status.roles,
-    health: status.health,
-    detail: status.healthDetail,
-    version: status.version,
-    uptimeMs: status.uptimeMs,
-    rssBytes: status.rssBytes,
-    eventLoopP99Ms: status.eventLoopP99Ms,
-    requests: status.requests,
-    raft: raft ?? null,
-    keys: status.keys === undefined ? null : keysOf(status.keys),
-    ring: block === undefined ? null : ringReport(block),
-    content: status.content,
-    clients: status.clients,
-  };
-}
+const ringOf = ({ block }: ServerStatus): readonly Target[] =>
+  (block?.ring ?? []).map(({ nodeId, address }) => ({ id: nodeId, address }));
 
-function ringReport(block: NodeInfo) {
-  return {
-    joined: block.joined,
-    share: block.ringShare,
-    positions: block.positions.map((member) => toHex(member.position)),
-    members: new Set(block.ring.map((member) => member.nodeId)).size,
-    blocks: block.blocks,
-    storedBytes: block.liveBytes ?? block.storedBytes,
-    capacityBytes: block.capacityBytes,
-    availableBytes: block.availableBytes,
-    fileBytes: block.fileBytes ?? 0,
-    reclaimableBytes: block.deadBytes ?? 0,
-    corruptFound: block.corruptFound,
-    repaired: block.repaired,
-    underReplicated: block.underReplicated,
-    badCopies: block.badCopies ?? 0,
-    quarantinedSegments: block.quarantinedSegments ?? 0,
-    quarantinedBytes: block.quarantinedBytes ?? 0,
-    scrub: block.scrub === undefined ? null : scrubOf(block.scrub),
-    readOnly: block.readOnly,
-    ...placementReport(block),
-  };
-}
-
-const keysOf = ({ certificateExpiresSec, ...rest }: KeyStatus): KeyReport => ({
-  ...rest,
-  certificateExpiresUnixSec: certificateExpiresSec,
-});
-
-function scrubOf(scrub: ScrubStatus): object {
-  const { passBlocks, passBytes, lastPassBlocks, lastPassBad, lastPassTookMs, lastPassEndedSec, ...rest } =
-    scrub;
-  const last = {
-    blocks: lastPassBlocks,
-    bad: lastPassBad,
-    tookMs: lastPassTookMs,
-    endedUnixSec: lastPassEndedSec,
-  };
-  return {
-    ...rest,
-    pass: { blocks: passBlocks, bytes: passBytes },
-    lastPass: lastPassEndedSec === 0 ? null : last,
-  };
-}
-
-function placementReport(block: NodeInfo) {
-  const { drain, repair } = block;
-  return {
-    mode: modeName(block.mode, drain?.done === true),
-    drain: drain ?? null,
-    domain: block.domain ?? null,
-    domains: block.domains ?? null,
-    replicas: block.replicas ?? 0,
-    // `surplusBlocks` is the earlier name of the field. Scripts still use it.
-    repair: repair === undefined ? null : { ...repair, surplusBlocks: repair.excessReplicas },
-  };
+/** Only the registry names a block node that has no metadata and is down. */
+async function askForRegistry(leader: string): Promise<Registry | undefined> {
+  try {
+    const { result } = await requestBlockNodes(leader, undefined, STATUS_TIMEOUT_MS);
+    return result?.$case === 'nodes' ? registryOf(result.value) : undefined;
+  } catch {
+    return undefined; // the report of the leader itself is still shown
+  }
 }

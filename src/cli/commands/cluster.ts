@@ -18,6 +18,7 @@ import { deniedError, isRejection, noServersError } from '../no-servers.ts';
 import { printJson, table } from '../output.ts';
 import { askServers, leaderAmong, membersKnownTo, type StatusCalls } from '../server-statuses.ts';
 import type { Peer } from '../values.ts';
+import { votersThatMayFail } from '../watch/voters.ts';
 
 const ASK_TIMEOUT_MS = 3_000;
 const CLIENTS_TIMEOUT_MS = 10_000;
@@ -37,7 +38,7 @@ export interface ClusterFlags {
 
 type Change = NonNullable<ChangeMembersRequest['change']>;
 
-interface Member {
+export interface Member {
   readonly id: string;
   readonly address: string;
   readonly role: 'leader' | 'voter' | 'learner';
@@ -81,6 +82,20 @@ export class ClusterClient {
   /** The members as the leader sees them. */
   async members(): Promise<Member[]> {
     return membersOf(await this.#leader());
+  }
+
+  /** The members, and how many more voters may fail before writes stop. */
+  async margin(): Promise<{ readonly members: Member[]; readonly mayFail: number }> {
+    const leader = await this.#leader();
+    const members = membersOf(leader);
+    const answers = (id: string): boolean => find(members, id)?.answers === true;
+    return { members, mayFail: leader.raft === undefined ? 0 : votersThatMayFail(leader.raft, answers) };
+  }
+
+  /** Whether the server `id` answers at `address`, and has the role block. */
+  async runsBlockNode(id: string, address: string): Promise<boolean> {
+    const { statuses } = await askServers([address], this.#calls);
+    return statuses.some((status) => status.id === id && status.roles.includes('block'));
   }
 
   /** Requests `change` until `isDone`. Requests nothing if `isDone` holds from the start. */
@@ -217,9 +232,14 @@ export function askForClients(
   });
 }
 
-function print(flags: ClusterFlags, members: readonly Member[], line: string): void {
+export function print(
+  flags: ClusterFlags,
+  members: readonly Member[],
+  line: string,
+  more: object = {},
+): void {
   if (flags.json === true) {
-    printJson({ members });
+    printJson({ members, ...more });
     return;
   }
   const rows = members.map(({ id, address, role, behind, answers }) => [
@@ -232,12 +252,13 @@ function print(flags: ClusterFlags, members: readonly Member[], line: string): v
   process.stdout.write(`${table(['server', 'address', 'role', 'behind', 'answers'], rows)}\n${line}\n`);
 }
 
-const find = (members: readonly Member[], id: string): Member | undefined => members.find((m) => m.id === id);
+export const find = (members: readonly Member[], id: string): Member | undefined =>
+  members.find((m) => m.id === id);
 
 export async function runClusterList(flags: ClusterFlags): Promise<void> {
-  const members = await clientOf(flags).members();
+  const { members, mayFail } = await clientOf(flags).margin();
   const voters = members.filter((member) => member.role !== 'learner').length;
-  print(flags, members, `members that vote: ${voters}; of these may fail: ${Math.floor((voters - 1) / 2)}`);
+  print(flags, members, `members that vote: ${voters}; of these may fail: ${mayFail}`, { mayFail });
 }
 
 /** Adds a server that runs with --join, and waits until it votes. Idempotent. */
@@ -251,42 +272,12 @@ export async function addVoter(
   return await client.wait((all) => find(all, id)?.role !== 'learner', onWait);
 }
 
-export async function runClusterAdd({ id, address }: Peer, flags: ClusterFlags): Promise<void> {
-  const learner = flags.learner === true;
-  const client = clientOf(flags);
-  const before = find(await client.members(), id);
-  if (before !== undefined && before.role !== 'learner') {
-    throw new CliError(`${id} is a member already`, 'see: ringfs cluster list');
-  }
-  const add: Change = { $case: 'add', value: { id, address, learner } };
-  const members = learner
-    ? await client.change(add, (all) => find(all, id) !== undefined)
-    : await addVoter(client, { id, address }, (all) => progress(flags, id, find(all, id)));
-  print(flags, members, learner ? `${id} is a learner` : `${id} is a voter`);
-}
-
-function progress(flags: ClusterFlags, id: string, member: Member | undefined): void {
-  if (flags.json === true) return;
-  const state = member?.answers === true ? `${member.behind ?? '?'} entries behind` : 'does not answer yet';
-  process.stderr.write(`${id}: ${state}; it becomes a voter once it has caught up\n`);
-}
-
 export async function runClusterPromote(id: string, flags: ClusterFlags): Promise<void> {
   const members = await clientOf(flags).change({ $case: 'promote', value: id }, (all) => {
     const member = find(all, id);
     return member !== undefined && member.role !== 'learner';
   });
   print(flags, members, `${id} is a voter`);
-}
-
-export async function runClusterRemove(id: string, flags: ClusterFlags): Promise<void> {
-  const client = clientOf(flags);
-  if (find(await client.members(), id) === undefined) {
-    throw new CliError(`${id} is not a member`, 'see: ringfs cluster list');
-  }
-  const remove: Change = { $case: 'remove', value: { id, force: flags.force === true } };
-  const members = await client.change(remove, (all) => find(all, id) === undefined);
-  print(flags, members, `${id} was removed; stop its process, and never start it with its old data again`);
 }
 
 export async function runClusterTransfer(id: string, flags: ClusterFlags): Promise<void> {

@@ -1,10 +1,13 @@
 import type { GarbageOfCluster, GarbageOfNode } from '../../gen/ringfs/v1/admin.ts';
 import { CallDenied, requestGarbage } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../cli-error.ts';
-import { collect } from '../cluster-report.ts';
+import type { ClusterChoice } from '../cluster-choice.ts';
+import { clusterReport } from '../cluster-report.ts';
+import { formatDuration } from '../duration.ts';
 import { findServers } from '../find-servers.ts';
 import { allDownError, deniedError } from '../no-servers.ts';
 import { formatBytes, printJson, table } from '../output.ts';
+import { withAddresses } from './status.ts';
 
 /** Long, because a pass reads and writes whole segments. */
 const PASS_TIMEOUT_MS = 600_000;
@@ -14,19 +17,22 @@ const HELD = `Implausibly many blocks belong to no file, so they are not collect
 wrong, restore the right one. To delete these blocks, run: ringfs gc --release
 `;
 
-export interface GcFlags {
-  readonly data?: string;
+export interface GcFlags extends ClusterChoice {
   readonly dryRun?: boolean;
   readonly release?: boolean;
+  readonly now?: boolean;
+  /** Seconds. */
+  readonly olderThan?: number;
   readonly json?: boolean;
 }
 
 /** Runs a pass of garbage collection, or shows what one would delete. Throws CliError. */
 export async function runGc(addresses: readonly string[] | undefined, flags: GcFlags): Promise<void> {
-  const servers = [...(await collect(findServers({ servers: addresses, data: flags.data }))).values()];
+  const { servers } = await clusterReport(findServers(withAddresses(addresses, flags)));
   const answering = servers.filter((server) => server.health !== 'down');
   if (answering.length === 0) throw allDownError(servers);
   const dryRun = flags.dryRun === true;
+  const olderThanMs = flags.now === true ? 0 : flags.olderThan && flags.olderThan * 1000;
   // The leader goes first. The nodes can then free the space of the blocks that it has deleted.
   const leads = (server: (typeof servers)[number]): boolean =>
     (server.raft as { role?: string } | null)?.role === 'leader';
@@ -36,7 +42,7 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
   for (const { address } of order) {
     const reply = await requestGarbage(
       address,
-      { dryRun, release: flags.release },
+      { dryRun, release: flags.release, olderThanMs },
       dryRun ? LOOK_TIMEOUT_MS : PASS_TIMEOUT_MS,
     ).catch((error: unknown) => {
       if (error instanceof CallDenied) throw deniedError(error.message);
@@ -46,6 +52,9 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
     if (reply.node !== undefined) nodes.push(reply.node);
   }
   if (cluster === undefined) throw new CliError('no leader answers', 'see: ringfs status');
+  if (olderThanMs !== undefined && cluster.graceChosen === undefined) {
+    throw new CliError('the leader is of version 0.1, and cannot end the grace period', 'upgrade it');
+  }
   nodes.sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }));
   if (flags.json === true) {
     printJson({ dryRun, cluster, nodes });
@@ -57,7 +66,7 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
 
 function clusterTable(cluster: GarbageOfCluster): string {
   const rows = [
-    [`kept for ${cluster.graceMs / 1000} s`, cluster.inGraceBlocks, formatBytes(cluster.inGraceBytes)],
+    [`kept for ${formatDuration(cluster.graceMs)}`, cluster.inGraceBlocks, formatBytes(cluster.inGraceBytes)],
     ['due', cluster.dueBlocks, formatBytes(cluster.dueBytes)],
     ['being deleted', cluster.deletingBlocks, formatBytes(cluster.deletingBytes)],
     ['found unreferenced by this leader', cluster.unreferencedBlocks, formatBytes(cluster.unreferencedBytes)],

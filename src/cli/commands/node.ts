@@ -150,11 +150,21 @@ export async function runNodeList(flags: NodeFlags): Promise<void> {
 export async function runNodeDrain(id: string, flags: NodeFlags): Promise<void> {
   const client = new NodeClient(clientOf(flags));
   const force = flags.force === true;
-  let nodes = await client.change({ id, mode: BlockNodeMode.DRAINING, force });
+  const nodes = await client.change({ id, mode: BlockNodeMode.DRAINING, force });
   if (flags.wait === false) {
     print(flags, nodes, `${id} is handing over its blocks; see its progress with: ringfs node list`);
     return;
   }
+  const drained = await drainWithProgress(client, id, flags);
+  print(flags, drained, `${id} has handed over all blocks: stop it, then: ringfs node remove ${id}`);
+}
+
+/** Waits until the draining node `id` has handed over its blocks. Throws CliError. */
+export function drainWithProgress(
+  client: NodeClient,
+  id: string,
+  flags: Pick<NodeFlags, 'json'>,
+): Promise<BlockNodes> {
   const bar = new ProgressBar({ quiet: flags.json === true, lines: true });
   let total = 0;
   const show = (node: NodeReport): void => {
@@ -167,8 +177,7 @@ export async function runNodeDrain(id: string, flags: NodeFlags): Promise<void> 
       `${id}: ${leftOf(node)} left${node.alive ? '' : ', but it does not answer'}`,
     );
   };
-  nodes = await client.drained(id, show).finally(() => bar.end());
-  print(flags, nodes, `${id} has handed over all blocks: stop it, then: ringfs node remove ${id}`);
+  return client.drained(id, show).finally(() => bar.end());
 }
 
 export async function runNodeAdd(id: string, flags: NodeFlags): Promise<void> {
@@ -184,11 +193,11 @@ export async function runNodeAdd(id: string, flags: NodeFlags): Promise<void> {
 export async function runNodeRemove(id: string, flags: NodeFlags): Promise<void> {
   const force = flags.force === true;
   const nodes = await new NodeClient(clientOf(flags)).change({ id, mode: BlockNodeMode.REMOVED, force });
-  warn(id, nodes.cost);
+  warnOfCost(id, nodes.cost);
   print(flags, nodes, `${id} was removed; stop its process`);
 }
 
-function warn(id: string, cost: RemovalCost | undefined): void {
+export function warnOfCost(id: string, cost: RemovalCost | undefined): void {
   if (cost === undefined) return;
   const { lostBlocks, lostBytes, thinBlocks, thinBytes } = cost;
   if (lostBlocks > 0) {

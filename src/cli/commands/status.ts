@@ -1,32 +1,41 @@
-import { clusterReport, type ServerReport } from '../cluster-report.ts';
+import { CliError } from '../cli-error.ts';
+import type { ClusterChoice } from '../cluster-choice.ts';
+import { type ClusterReport, clusterReport, type ServerReport } from '../cluster-report.ts';
 import { findServers } from '../find-servers.ts';
 import { allDownError } from '../no-servers.ts';
 import { formatBytes, printJson, table } from '../output.ts';
 import { drainFinding } from '../watch/cluster-findings.ts';
 import { lineOf } from '../watch/finding.ts';
+import { noticesOf } from '../watch/notices.ts';
 
-export interface StatusFlags {
-  readonly data?: string;
+export interface StatusFlags extends ClusterChoice {
   readonly json?: boolean;
+  readonly check?: boolean;
 }
 
 export async function runStatus(addresses: readonly string[] | undefined, flags: StatusFlags): Promise<void> {
-  const report = await clusterReport(findServers({ servers: addresses, data: flags.data }));
+  const report = await clusterReport(findServers(withAddresses(addresses, flags)));
   const { health, leader, servers } = report;
   const healthy = servers.filter((server) => server.health === 'ok').length;
   if (flags.json === true) {
     printJson(report);
   } else {
-    const notes = notesOn(servers)
-      .map((note) => `${note}\n`)
-      .join('');
-    process.stdout.write(
-      `${serverTable(servers)}\n${notes}${health}: ${healthy} of ${servers.length} servers healthy, leader ${leader ?? 'none'}\n`,
-    );
+    const summary = `${health}: ${healthy} of ${servers.length} servers healthy, leader ${leader ?? 'none'}`;
+    const risks = report.risks.map((risk) => `risk: ${lineOf(risk)}`);
+    process.stdout.write(`${[serverTable(servers), ...notesOn(report), ...risks, summary].join('\n')}\n`);
   }
   if (servers.every((server) => server.health === 'down')) {
     throw allDownError(servers);
   }
+  if (flags.check === true && health !== 'ok') throw new CliError(`the cluster is ${health}`);
+}
+
+/** The servers may be named by the argument, by --servers, or by both. */
+export function withAddresses(
+  addresses: readonly string[] | undefined,
+  { servers, data }: ClusterChoice,
+): ClusterChoice {
+  return { servers: addresses === undefined ? servers : [...addresses, ...(servers ?? [])], data };
 }
 
 /** Totals of the tree, from the server that has applied most. */
@@ -61,23 +70,30 @@ export function clientNotes({ clients }: Pick<ServerReport, 'clients'>): string[
 }
 
 /** Facts that have no column in the table, one line each. */
-function notesOn(servers: readonly ServerReport[]): string[] {
-  const notes: string[] = [];
-  let shared: string | undefined;
-  for (const server of servers) {
-    notes.push(...drainFinding(server).map(lineOf));
-    const { domains = null, replicas = 0 } = server.ring ?? {};
-    if (domains !== null && domains < replicas) {
-      shared = `${domains} failure domains for ${replicas} copies: some copies of a block share a domain`;
-    }
-  }
+function notesOn(report: ClusterReport): string[] {
+  const { servers, unusedAddresses } = report;
   return [
     ...contentNotes(servers),
     ...servers.flatMap(clientNotes),
-    ...notes,
-    ...(shared === undefined ? [] : [shared]),
+    ...servers.flatMap(drainFinding).map(lineOf),
     ...keyNotes(servers),
+    ...noticesOf(servers).map((notice) => `note: ${lineOf(notice)}`),
+    ...unusedAddresses.map(
+      (address) => `note: nothing answers at ${address}, and the cluster has no server there`,
+    ),
+    ...smallClusterNotes(report),
   ];
+}
+
+/** The limits of a cluster that was made small on purpose. */
+function smallClusterNotes({ health, mayFail, registry }: ClusterReport): string[] {
+  if (health !== 'ok' || registry === null) return [];
+  const copies = Math.min(registry.replicas, registry.nodes.filter(({ mode }) => mode === 'active').length);
+  const limits = [
+    ...(mayFail === 0 ? ['no metadata server may fail'] : []),
+    ...(copies === 1 ? ['each block has one copy'] : []),
+  ];
+  return limits.length === 0 ? [] : [`note: in a cluster of this size, ${limits.join(', and ')}`];
 }
 
 /** Says where people without a key get in. */

@@ -1,6 +1,7 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
+import { parseDuration } from '../duration.ts';
 import { parseAddresses, parsePeer, parseServerId } from '../values.ts';
-import { askingLeader, commands, json, lazily, ofCluster, SERVERS_HELP, scratch } from './common.ts';
+import { askingLeader, commands, json, lazily, ofCluster, SERVERS_HELP, scratch, servers } from './common.ts';
 
 const FSCK_HELP = `
 Exit status: 0 nothing is wrong, 1 damage was found and all of it repaired,
@@ -12,17 +13,28 @@ each block node reads and hashes its copies of every block that a file refers to
 node with a bad or missing copy fetches a good one from another node. Nothing else changes.`;
 
 export function addStatus(root: Command): void {
-  ofCluster(root.command('status'))
+  ofCluster(root.command('status').addOption(servers()))
     .description(
       'show members, roles, leader, Raft, ring, capacity and health; exit status 1 when no server answers',
     )
     .argument('[addresses]', SERVERS_HELP, parseAddresses)
+    .option('--check', 'exit status 1 unless the cluster is ok')
     .addOption(json())
     .action(lazily(commands.status, (module) => module.runStatus));
-  ofCluster(root.command('gc'))
+  ofCluster(root.command('gc').addOption(servers()))
     .description('delete blocks that no file refers to, and free their space; show what is left')
     .argument('[addresses]', SERVERS_HELP, parseAddresses)
     .option('--dry-run', 'only show')
+    .addOption(
+      new Option('--now', 'end the grace period of all deleted data; older dumps lose these files').conflicts(
+        ['dryRun', 'olderThan'],
+      ),
+    )
+    .addOption(
+      new Option('--older-than <time>', 'the same for data that was deleted this long ago, such as 3d')
+        .argParser(parseDuration)
+        .conflicts('dryRun'),
+    )
     .option('--release', 'delete the blocks that were held back because implausibly many belong to no file')
     .addOption(json())
     .action(lazily(commands.gc, (module) => module.runGc));
@@ -47,16 +59,17 @@ export function addCluster(root: Command): void {
     .description('add a server that runs with --join; it votes once it has caught up')
     .argument('<member>', 'the server, as id=host:port', parsePeer)
     .option('--learner', 'only let it copy the metadata; it votes after: ringfs cluster promote')
-    .action(lazily(commands.cluster, (module) => module.runClusterAdd));
+    .action(lazily(commands.clusterChange, (module) => module.runClusterAdd));
   add('promote')
     .description('let a learner vote')
     .argument('<id>', 'server', parseServerId)
     .action(lazily(commands.cluster, (module) => module.runClusterPromote));
   add('remove')
-    .description('remove a server, which may be down')
+    .description('remove a server, which may be down; one that runs hands over its blocks first')
     .argument('<id>', 'server', parseServerId)
     .option('--force', 'even if the remaining members that answer are no majority')
-    .action(lazily(commands.cluster, (module) => module.runClusterRemove));
+    .option('--keep-blocks', 'remove only its vote; it stays a block node')
+    .action(lazily(commands.clusterChange, (module) => module.runClusterRemove));
   add('upgrade')
     .description('raise the cluster level once all servers run this release; there is no way back')
     .option('--dry-run', 'only show the levels')

@@ -11,6 +11,7 @@ export const commands = {
   client: () => import('../commands/client.ts'),
   clusterUpgrade: () => import('../commands/cluster-upgrade.ts'),
   cluster: () => import('../commands/cluster.ts'),
+  clusterChange: () => import('../commands/cluster-change.ts'),
   completion: () => import('../commands/completion.ts'),
   cp: () => import('../commands/files/cp.ts'),
   doctor: () => import('../commands/doctor/doctor.ts'),

@@ -2,6 +2,7 @@ import type { ClusterReport, ServerReport } from '../cluster-report.ts';
 import { allDownError } from '../no-servers.ts';
 import { formatBytes } from '../output.ts';
 import { type Finding, failure, ok, warning } from './finding.ts';
+import { noticesOf } from './notices.ts';
 
 /** Below this part of a disk, a node soon accepts no blocks any more. */
 const FREE_RATIO_MIN = 0.1;
@@ -12,7 +13,10 @@ export const NO_LEADER = failure(
 );
 
 /** Checks of a cluster by its report. `version` is that of this program. */
-export function clusterFindings({ servers, leader }: ClusterReport, version: string): readonly Finding[] {
+export function clusterFindings(
+  { servers, leader, risks }: ClusterReport,
+  version: string,
+): readonly Finding[] {
   const answering = servers.filter(({ health }) => health !== 'down');
   if (answering.length === 0) {
     const { message, hint } = allDownError(servers);
@@ -22,7 +26,10 @@ export function clusterFindings({ servers, leader }: ClusterReport, version: str
     ...servers.map(serverFinding),
     leader === null ? NO_LEADER : ok(`the leader is ${leader}`),
     versionFinding(answering, version),
-    ...copyFindings(answering),
+    ...risks,
+    ...(risks.length === 0 && leader !== null ? [ok('no block is known to lack a copy')] : []),
+    ...damageFindings(answering),
+    ...noticesOf(answering),
     ...answering.flatMap(spaceFinding),
   ];
 }
@@ -42,16 +49,9 @@ function versionFinding(servers: readonly ServerReport[], own: string): Finding 
   return warning(`the versions differ: ${list}, this program ${own}`, 'install the newest one everywhere');
 }
 
-function copyFindings(servers: readonly ServerReport[]): readonly Finding[] {
-  const rings = servers.flatMap(({ ring }) => (ring === null ? [] : [ring]));
-  const lacking = rings.reduce((sum, ring) => sum + ring.underReplicated, 0);
-  const bad = rings.reduce((sum, ring) => sum + ring.badCopies, 0);
-  return [
-    lacking === 0
-      ? ok('no block is known to lack a copy')
-      : warning(`${lacking} blocks lack a copy`, 'wait for the repair, and start block nodes that are down'),
-    ...(bad === 0 ? [] : [failure(`${bad} copies are damaged`, 'run: ringfs fsck --repair')]),
-  ];
+function damageFindings(servers: readonly ServerReport[]): readonly Finding[] {
+  const bad = servers.reduce((sum, { ring }) => sum + (ring?.badCopies ?? 0), 0);
+  return bad === 0 ? [] : [failure(`${bad} copies are damaged`, 'run: ringfs fsck --repair')];
 }
 
 export function spaceFinding({ id, ring }: ServerReport): readonly Finding[] {

@@ -36,10 +36,10 @@ export function loadBetween(before: Sample | undefined, now: Sample): ReadonlyMa
   return new Map(now.report.servers.map((server) => [server.id, loadOf(server)]));
 }
 
-/** Log entries of the leader that are not on the server's disk yet. Undefined if unknown. */
+/** Log entries of the leader that are not on the server's disk yet. Undefined if it is silent. */
 export function entriesBehind({ servers, leader }: ClusterReport, id: string): number | undefined {
   if (id === leader) return 0;
   const progress = servers.find((server) => server.id === leader)?.raft;
-  const match = progress?.peers.find((peer) => peer.id === id)?.matchIndex;
+  const match = progress?.peers.find((peer) => peer.id === id && peer.recentlyActive)?.matchIndex;
   return progress == null || match === undefined ? undefined : Math.max(0, progress.lastIndex - match);
 }

@@ -58,7 +58,7 @@ export function raftRow({ id, raft, health }, { behind, commits, reads }) {
     'tr',
     {},
     make('th', { scope: 'row' }, id),
-    make('td', {}, role === 'leader' ? make('strong', {}, role) : role),
+    make('td', {}, role === 'leader' ? make('strong', {}, role) : raft === null ? mark(role) : role),
     number(raft?.term),
     number(behind),
     rateCell(commits),
@@ -84,6 +84,16 @@ export function nodeRow(id, ring, { gets, puts }, index) {
     rateCell(puts),
   );
 }
+
+/** @param {string} id */
+export const absentNodeRow = (id) =>
+  make(
+    'tr',
+    {},
+    make('th', { scope: 'row' }, id),
+    number(undefined),
+    make('td', { colspan: '4' }, mark('down'), ...note('its copies are out of reach')),
+  );
 
 /**
  * Repairs and drains.

@@ -1,6 +1,6 @@
 // @ts-check
 import { showCharts, startCharts } from './charts.js';
-import { eventRow, findingItem, mark, nodeRow, raftRow, serverRow } from './cluster-tables.js';
+import { absentNodeRow, eventRow, findingItem, mark, nodeRow, raftRow, serverRow } from './cluster-tables.js';
 import { ask, byId, bytes, make, messageOf, say, timeOf, update } from './dom.js';
 import { drawRing } from './ring.js';
 
@@ -18,7 +18,11 @@ import { drawRing } from './ring.js';
  *   id: string, address: string, roles: string[], health: string, detail: string,
  *   raft: Raft | null, ring: Ring | null, uptimeMs?: number, rssBytes?: number, version?: string
  * }} Server
- * @typedef {{ health: string, leader: string | null, servers: Server[] }} Report
+ * @typedef {{ id: string, mode: string, absentPositions: string[] }} RegisteredNode
+ * @typedef {{
+ *   health: string, leader: string | null, servers: Server[], mayFail: number,
+ *   registry: { nodes: RegisteredNode[] } | null
+ * }} Report
  * @typedef {{ state: 'ok' | 'warning' | 'failure', what: string, advice?: string }} Finding
  * @typedef {Finding & { atUnixMs: number }} Event
  * @typedef {{ perSecond: number, meanMs?: number }} Rate
@@ -87,11 +91,13 @@ function showActivity({ report, findings }) {
   const loadOf = (/** @type {Server} */ { id }) => now.servers[id] ?? {};
   const members = servers.filter(({ raft, health }) => raft !== null || health === 'down');
   update(byId('raft'), ...members.map((server) => raftRow(server, loadOf(server))));
-  const nodes = servers.flatMap((server, i) =>
-    server.ring === null ? [] : [nodeRow(server.id, server.ring, loadOf(server), i)],
-  );
+  const absent = absentNodes(report);
+  const nodes = servers.flatMap((server, i) => {
+    if (server.ring !== null) return [nodeRow(server.id, server.ring, loadOf(server), i)];
+    return absent.some(({ id }) => id === server.id) ? [absentNodeRow(server.id)] : [];
+  });
   update(byId('nodes'), ...nodes);
-  update(byId('ring'), drawRing(servers));
+  update(byId('ring'), drawRing(servers, absent));
   update(byId('servers'), ...servers.map(serverRow));
   const nothing = make(
     'tr',
@@ -105,8 +111,20 @@ function showActivity({ report, findings }) {
   );
 }
 
+/**
+ * Block nodes that should have copies, and tell nothing of them.
+ * @param {Report} report
+ */
+const absentNodes = ({ registry, servers }) =>
+  (registry?.nodes ?? []).filter(
+    ({ id, mode }) =>
+      mode === 'active' && !servers.some((server) => server.id === id && server.ring !== null),
+  );
+
 /** @param {Report} report */
-function showSummary({ health, leader, servers }) {
+function showSummary(report) {
+  const { health, leader, servers, mayFail } = report;
+  const absent = absentNodes(report).map(({ id }) => id);
   const sum = (/** @type {'storedBytes' | 'availableBytes' | 'underReplicated'} */ key) =>
     servers.reduce((total, { ring }) => total + (ring?.[key] ?? 0), 0);
   const healthy = servers.filter((server) => server.health === 'ok').length;
@@ -115,9 +133,15 @@ function showSummary({ health, leader, servers }) {
     ['Health', mark(health)],
     ['Servers', `${healthy} of ${servers.length} healthy`],
     ['Leader', leader ?? 'none'],
+    ['Voters that may fail', String(mayFail)],
     ['Copies stored', bytes(sum('storedBytes'))],
     ['Free for copies', bytes(sum('availableBytes'))],
-    ['Lacking copies', String(sum('underReplicated'))],
+    [
+      'Lacking copies',
+      absent.length === 0
+        ? String(sum('underReplicated'))
+        : make('span', { class: 'mark bad' }, `those on ${absent.join(', ')}`),
+    ],
   ];
   update(
     byId('summary'),

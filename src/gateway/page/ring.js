@@ -38,10 +38,14 @@ function shape(name, attributes, ...children) {
  * Each block belongs to the first position at or after its name. So a position owns the arc from
  * the position before it.
  * @param {import('./cluster.js').Server[]} servers
+ * @param {import('./cluster.js').RegisteredNode[]} absent nodes that are down
  */
-export function drawRing(servers) {
+export function drawRing(servers, absent) {
+  const absentOf = (/** @type {string} */ id) => absent.find((node) => node.id === id);
   const positions = servers
-    .flatMap(({ ring }, index) => (ring?.positions ?? []).map((hex) => ({ at: fractionOf(hex), index })))
+    .flatMap(({ id, ring }, index) =>
+      (ring?.positions ?? absentOf(id)?.absentPositions ?? []).map((hex) => ({ at: fractionOf(hex), index })),
+    )
     .sort((a, b) => a.at - b.at);
   /** @type {string[]} */
   const arcs = servers.map(() => '');
@@ -50,7 +54,10 @@ export function drawRing(servers) {
     arcs[index] += arc(from, at);
   });
   const paths = servers.flatMap(({ id, ring }, index) => {
-    if (ring === null) return [];
+    if (ring === null) {
+      const down = shape('title', {}, `${id} is down`);
+      return absentOf(id) ? [shape('path', { class: 'arc down', d: arcs[index] ?? '' }, down)] : [];
+    }
     const title = shape('title', {}, `${id}: ${(ring.share * 100).toFixed(1)} %`);
     const leaves = ring.mode === 'active' ? '' : ' leaves';
     return [paint(shape('path', { class: `arc${leaves}`, d: arcs[index] ?? '' }, title), index)];

@@ -1,7 +1,7 @@
 import type { ServerId } from '../../base/ids.ts';
 import { type ConfChangeStep, encodeConfChange } from '../../core/raft/conf-change.ts';
 import type { PeerProgress, ProposeConfChangeResult, RaftCoreStatus } from '../../core/raft/types.ts';
-import type { ChangeMembersRequest } from '../../gen/ringfs/v1/admin.ts';
+import type { ChangeMembersRequest, RemoveMember } from '../../gen/ringfs/v1/admin.ts';
 import type { RaftConfState } from '../../gen/ringfs/v1/raft.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { PROMOTE_INTERVAL_TICKS, PROMOTE_LAG_ENTRIES_MAX } from '../limits.ts';
@@ -161,26 +161,34 @@ function promoteStep(id: string, { confState, progress, commit }: RaftCoreStatus
   return { kind: 'promote', id: id as ServerId, address: '' };
 }
 
-/** Checks that the remaining voters can commit, like the strict reconfiguration check of etcd. */
 function removeStep(
-  { id, force }: { id: string; force: boolean },
+  removal: RemoveMember,
   { id: self, confState, progress }: RaftCoreStatus,
 ): ConfChangeStep {
+  const { id } = removal;
   const isMember = [...confState.voters, ...confState.learners].includes(id);
   if (!isMember) throw new MemberChangeRefusedError(`${id} is not a member`);
-  const left = confState.voters.filter((voter) => voter !== id);
-  if (left.length === 0) throw new MemberChangeRefusedError(`${id} is the last voter: nothing would be left`);
-  const answering = left.filter(
-    (voter) => voter === self || progress.some((p) => p.id === voter && p.recentActive),
-  );
-  const majority = Math.floor(left.length / 2) + 1;
-  if (confState.voters.includes(id) && answering.length < majority && !force) {
-    throw new MemberChangeRefusedError(
-      `without ${id} only ${answering.length} of ${left.length} voters answer, which is no majority: the cluster would stop. ` +
-        `Start the others again or add a voter first; --force removes it all the same`,
-    );
-  }
+  const answers = (voter: string): boolean =>
+    voter === self || progress.some((p) => p.id === voter && p.recentActive);
+  const refusal = removalRefusal(removal, confState.voters, answers);
+  if (refusal !== undefined) throw new MemberChangeRefusedError(refusal);
   return { kind: 'remove', id: id as ServerId, address: '' };
+}
+
+/** Why the remaining voters could not commit, like the strict reconfiguration check of etcd. */
+export function removalRefusal(
+  { id, force }: RemoveMember,
+  voters: readonly string[],
+  answers: (voter: string) => boolean,
+): string | undefined {
+  const left = voters.filter((voter) => voter !== id);
+  if (left.length === 0) return `${id} is the last voter: nothing would be left`;
+  const answering = left.filter(answers).length;
+  if (!voters.includes(id) || answering > left.length / 2 || force) return undefined;
+  return (
+    `without ${id} only ${answering} of ${left.length} voters answer, which is no majority: the cluster would stop. ` +
+    'Start the others again or add a voter first; --force removes it all the same'
+  );
 }
 
 function checkTransfer(to: string, { id: self, confState, progress }: RaftCoreStatus): void {

@@ -47,4 +47,8 @@ export const report = (...servers: ServerReport[]): ClusterReport => ({
   health: 'ok',
   leader: servers.find(({ raft }) => raft?.role === 'leader')?.id ?? null,
   servers,
+  risks: [],
+  mayFail: 0,
+  registry: null,
+  unusedAddresses: [],
 });

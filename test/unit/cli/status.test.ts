@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
-import { collect } from '../../../src/cli/cluster-report.ts';
+import { clusterReport } from '../../../src/cli/cluster-report.ts';
 import { type BlockNodesReply, RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -52,8 +52,8 @@ const node = (
 
 const leader = { id: 'm1', raft: { ...NO_RAFT, role: 'leader' } };
 const health = async (address: string): Promise<Record<string, string>> => {
-  const reports = await collect([{ id: address, address }]);
-  return Object.fromEntries([...reports.values()].map((report) => [report.id, report.health]));
+  const report = await clusterReport([{ id: address, address }]);
+  return Object.fromEntries(report.servers.map(({ id, health }) => [id, health]));
 };
 
 describe('the servers that status shows', () => {
@@ -77,8 +77,30 @@ describe('the servers that status shows', () => {
   it('have their names even if they are down and were asked for by address', async () => {
     const m1 = await serve({ ...leader, metaMembers: [{ id: 'm2', address: NOWHERE }] });
     const targets = [m1, NOWHERE].map((address) => ({ id: address, address }));
-    const reports = await collect(targets);
-    assert.deepEqual([reports.get(NOWHERE)?.id, reports.get(NOWHERE)?.health], ['m2', 'down']);
+    const report = await clusterReport(targets);
+    assert.deepEqual(
+      report.servers.map(({ id, health }) => `${id} ${health}`),
+      ['m1 ok', 'm2 down'],
+    );
+  });
+
+  it('include a server that has moved once, also if its old address is asked', async () => {
+    const b1 = await serve({ id: 'b1' });
+    const value = { nodes: [node('b1', NOWHERE)], replicas: 1, cost: undefined };
+    const m1 = await serve(leader, async () => ({ result: { $case: 'nodes', value } }));
+    const report = await clusterReport([m1, b1, NOWHERE].map((address) => ({ id: address, address })));
+    assert.deepEqual(
+      report.servers.map(({ id, address }) => `${id} ${address}`),
+      [`b1 ${b1}`, `m1 ${m1}`],
+    );
+    assert.deepEqual(report.unusedAddresses, [NOWHERE]);
+  });
+
+  it('include a server at whose address another one answers', async () => {
+    const b1 = await serve({ id: 'b1' });
+    const value = { nodes: [node('b1', b1), node('b2', b1)], replicas: 1, cost: undefined };
+    const m1 = await serve(leader, async () => ({ result: { $case: 'nodes', value } }));
+    assert.deepEqual(await health(m1), { m1: 'ok', b1: 'ok', b2: 'down' });
   });
 
   it('lack the registry of block nodes if the leader does not answer that request', async () => {

@@ -1,0 +1,142 @@
+import type { BlockNodes } from '../../gen/ringfs/v1/admin.ts';
+import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
+import { removalRefusal } from '../../meta/raft/membership.ts';
+import { CliError } from '../cli-error.ts';
+import { numbered } from '../output.ts';
+import type { Peer } from '../values.ts';
+import {
+  addVoter,
+  type ClusterClient,
+  type ClusterFlags,
+  clientOf,
+  find,
+  type Member,
+  print,
+} from './cluster.ts';
+import { drainWithProgress, NodeClient, type NodeReport, reportsOf, warnOfCost } from './node.ts';
+
+/** Adding and removing a server. By default it is a block node too, and both roles change. */
+
+/** The leader learns within this many looks that a node has come or gone. */
+const LOOKS_MAX = 25;
+
+export interface RemoveFlags extends Pick<ClusterFlags, 'force' | 'json'> {
+  readonly keepBlocks?: boolean;
+}
+
+const nodeIn = (nodes: BlockNodes, id: string): NodeReport | undefined =>
+  reportsOf(nodes).find((node) => node.id === id);
+
+export async function runClusterAdd({ id, address }: Peer, flags: ClusterFlags): Promise<void> {
+  const learner = flags.learner === true;
+  const client = clientOf(flags);
+  const before = find(await client.members(), id);
+  if (before !== undefined && before.role !== 'learner') {
+    const moved = `to move ${id}, start it with --advertise ${address}; the cluster follows by itself`;
+    throw new CliError(
+      `${id} is a member already`,
+      before.address === address ? 'see: ringfs cluster list' : moved,
+    );
+  }
+  const members = learner
+    ? await client.change(
+        { $case: 'add', value: { id, address, learner } },
+        (all) => find(all, id) !== undefined,
+      )
+    : await addVoter(client, { id, address }, (all) => progress(flags, id, find(all, id)));
+  // `cluster remove` has removed the block node of this name too.
+  const nodes = new NodeClient(client);
+  if (nodeIn(await nodes.list(), id)?.mode === 'removed' && (await client.runsBlockNode(id, address))) {
+    await nodes.change({ id, mode: BlockNodeMode.UNSPECIFIED, force: false });
+  }
+  print(flags, members, learner ? `${id} is a learner` : `${id} is a voter`);
+}
+
+function progress(flags: ClusterFlags, id: string, member: Member | undefined): void {
+  if (flags.json === true) return;
+  const state = member?.answers === true ? `${member.behind ?? '?'} entries behind` : 'does not answer yet';
+  process.stderr.write(`${id}: ${state}; it becomes a voter once it has caught up\n`);
+}
+
+export async function runClusterRemove(id: string, flags: ClusterFlags & RemoveFlags): Promise<void> {
+  const client = clientOf(flags);
+  const { members, line } = await removeServer(client, new NodeClient(client), id, flags);
+  print(flags, members, line);
+}
+
+/**
+ * Removes the block node first, and then the member. So a command that was interrupted can be
+ * repeated. Throws CliError.
+ */
+export async function removeServer(
+  client: ClusterClient,
+  nodes: NodeClient,
+  id: string,
+  flags: RemoveFlags,
+): Promise<{ readonly members: readonly Member[]; readonly line: string }> {
+  const force = flags.force === true;
+  const before = await client.members();
+  if (find(before, id) === undefined) {
+    throw new CliError(
+      `${id} is not a member`,
+      'see: ringfs cluster list, and for block nodes: ringfs node list',
+    );
+  }
+  const voters = before.filter(({ role }) => role !== 'learner').map((member) => member.id);
+  const refusal = removalRefusal({ id, force }, voters, (voter) => find(before, voter)?.answers === true);
+  if (refusal !== undefined) throw new CliError(refusal);
+  const holdsBlocks = (nodeIn(await nodes.list(), id)?.mode ?? 'removed') !== 'removed';
+  const keeps = holdsBlocks && flags.keepBlocks === true;
+  if (holdsBlocks && !keeps) await removeBlockNode(client, nodes, id, flags);
+  client.progressed();
+  const members = await client.change(
+    { $case: 'remove', value: { id, force } },
+    (all) => find(all, id) === undefined,
+  );
+  const line = keeps
+    ? `${id} has no vote any more, but is still a block node: keep it running, or first run: ringfs node drain ${id}`
+    : `${id} was removed${holdsBlocks ? ', also as a block node' : ''}; stop its process, and never start it with its old data again`;
+  return { members, line };
+}
+
+/** A node that runs hands over its blocks first. No block of a file is lost. Throws CliError. */
+async function removeBlockNode(
+  client: ClusterClient,
+  nodes: NodeClient,
+  id: string,
+  flags: RemoveFlags,
+): Promise<void> {
+  try {
+    // Forced, because a cluster may shrink below its number of copies. All nodes that are left then
+    // get every block.
+    if (await isAlive(client, nodes, id)) {
+      await nodes.change({ id, mode: BlockNodeMode.DRAINING, force: true });
+      await drainWithProgress(nodes, id, flags);
+    }
+    const after = await nodes.change({ id, mode: BlockNodeMode.REMOVED, force: false });
+    warnOfCost(id, after.cost);
+    const left = reportsOf(after).filter(({ mode }) => mode === 'active').length;
+    if (left >= after.replicas) return;
+    process.stderr.write(
+      `ringfs: warning: ${numbered(left, 'block node')} left for ${after.replicas} copies of each block\n`,
+    );
+  } catch (error) {
+    if (!(error instanceof CliError)) throw error;
+    const hint =
+      error.hint?.replace('--force', `ringfs node remove ${id} --force`) ?? 'see: ringfs node list';
+    throw new CliError(
+      `${id} was not removed, because it holds blocks: ${error.message}`,
+      `${hint}; --keep-blocks removes only its vote. Keep the data of ${id} until its blocks are drained`,
+    );
+  }
+}
+
+/** Waits until the leader knows what the node itself shows: a new leader takes all nodes for dead. */
+async function isAlive(client: ClusterClient, nodes: NodeClient, id: string): Promise<boolean> {
+  for (let look = 1; ; look++) {
+    const { alive = false, address = '' } = nodeIn(await nodes.list(), id) ?? {};
+    const runs = await client.runsBlockNode(id, address);
+    if (alive === runs || look === LOOKS_MAX) return alive || runs;
+    await client.pause(`the leader does not know yet whether ${id} runs`);
+  }
+}

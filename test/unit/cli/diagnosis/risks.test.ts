@@ -1,0 +1,122 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { type RegisteredNode, reportOf, type ServerReport } from '../../../../src/cli/server-report.ts';
+import { lineOf } from '../../../../src/cli/watch/finding.ts';
+import { noticesOf } from '../../../../src/cli/watch/notices.ts';
+import { mayFailOf, risksOf, type Seen } from '../../../../src/cli/watch/risks.ts';
+import {
+  type RaftPeerProgress,
+  RaftStatus,
+  type ServerChoices,
+  ServerStatus,
+} from '../../../../src/gen/ringfs/v1/admin.ts';
+import { NodeInfo, RepairProgress } from '../../../../src/gen/ringfs/v1/block.ts';
+import { DOWN } from '../../../support/cli/reports.ts';
+
+const NONE = new Uint8Array(0);
+
+interface Layout {
+  /** Servers s1, s2 and so on with the role meta. s1 leads. */
+  readonly voters: number;
+  /** Default: the voters. */
+  readonly nodes?: readonly string[];
+  readonly replicas?: number;
+  readonly choices?: Partial<ServerChoices>;
+  readonly down?: readonly string[];
+  readonly s2?: Partial<RaftPeerProgress>;
+  readonly block?: Partial<NodeInfo>;
+  readonly registered?: (id: string) => Partial<RegisteredNode>;
+  readonly removed?: boolean;
+}
+
+function seen(layout: Layout): Seen {
+  const voters = Array.from({ length: layout.voters }, (_, i) => `s${i + 1}`);
+  const { nodes = voters, replicas = 3, down = [] } = layout;
+  const progress = { matchIndex: 99, state: 'replicate', recentlyActive: true, lagMs: 200 };
+  const peers = voters.slice(1).map((id) => ({ id, ...progress, ...(id === 's2' && layout.s2) }));
+  const raft = { ...RaftStatus.decode(NONE), commitIndex: 100, voters };
+  const report = (id: string): ServerReport =>
+    reportOf({
+      ...{
+        ...ServerStatus.decode(NONE),
+        id,
+        health: 'ok',
+        choices: { peers: voters.length, ...layout.choices },
+      },
+      raft: voters.includes(id) ? { ...raft, peers: id === 's1' ? peers : [] } : undefined,
+      block: nodes.includes(id) ? { ...NodeInfo.decode(NONE), joined: true, ...layout.block } : undefined,
+    });
+  const servers = [...new Set([...voters, ...nodes])].map((id) =>
+    down.includes(id) ? { ...DOWN, id } : report(id),
+  );
+  const row = (id: string): RegisteredNode => ({
+    ...{ id, address: '', domain: null, mode: 'active', absentPositions: [] },
+    ...layout.registered?.(id),
+  });
+  const removed = layout.removed === true ? [{ ...row('old'), mode: 'removed' as const }] : [];
+  return { servers, leader: servers[0]!, registry: { replicas, nodes: [...nodes.map(row), ...removed] } };
+}
+
+describe('the risks of a cluster', () => {
+  const sound: readonly (readonly [string, Layout, number])[] = [
+    ['three servers', { voters: 3 }, 1],
+    ['five servers', { voters: 5 }, 2],
+    ['one server', { voters: 1, choices: { replicas: 3 } }, 0],
+    ['one server that has replaced another', { voters: 1, removed: true, choices: { peers: 0 } }, 0],
+    ['two servers from the start', { voters: 2 }, 0],
+    ['one copy', { voters: 3, replicas: 1 }, 1],
+    ['one metadata server and three block nodes', { voters: 1, nodes: ['b1', 'b2', 'b3'] }, 0],
+  ];
+  for (const [name, layout, mayFail] of sound) {
+    it(`are none with ${name}`, () => {
+      assert.deepEqual([risksOf(seen(layout)), mayFailOf(seen(layout))], [[], mayFail]);
+    });
+  }
+
+  const repair = { ...RepairProgress.decode(NONE), unsettled: true };
+  const weak: readonly (readonly [Layout, RegExp, number])[] = [
+    [{ voters: 3, s2: { lagMs: 4_000 } }, /s2 is 1 entries behind.*\none more failure/, 0],
+    [{ voters: 5, s2: { lagMs: 4_000, recentlyActive: false } }, /^s2 does not answer the leader[^\n]*$/, 1],
+    [{ voters: 3, s2: { lagMs: undefined, recentlyActive: false } }, /s2 does not answer/, 0],
+    [{ voters: 3, s2: { state: 'snapshot' } }, /s2 is receiving a snapshot/, 0],
+    [{ voters: 3, down: ['s3'] }, /one more failure.*\nthe copies on block node s3 are out of reach/, 0],
+    [
+      { voters: 2, choices: { peers: 3 }, removed: true },
+      /either stops all writes.*\n2 block nodes for 3/,
+      0,
+    ],
+    [{ voters: 2, choices: { replicas: 3 } }, /^2 block nodes for 3 copies/, 0],
+    [{ voters: 3, nodes: [] }, /0 block nodes/, 1],
+    [{ voters: 3, registered: (id) => (id === 's3' ? { mode: 'draining' } : {}) }, /2 block nodes/, 1],
+    [{ voters: 3, registered: (id) => ({ domain: id === 's3' ? 'b' : 'a' }) }, /2 failure domains/, 1],
+    [{ voters: 3, block: { joined: false } }, /s1 has not joined/, 1],
+    [{ voters: 3, block: { underReplicated: 2 } }, /6 blocks lack a copy/, 1],
+    [{ voters: 3, block: { repair } }, /repair is under way at s1, s2, s3/, 1],
+  ];
+  for (const [layout, expected, mayFail] of weak) {
+    it(`include ${expected.source}`, () => {
+      assert.match(risksOf(seen(layout)).map(lineOf).join('\n'), expected);
+      assert.equal(mayFailOf(seen(layout)), mayFail);
+    });
+  }
+});
+
+describe('the notices of a cluster', () => {
+  const [s1, s2] = seen({ voters: 2 }).servers as [ServerReport, ServerReport];
+  const told = (...servers: ServerReport[]): string => noticesOf(servers).map(lineOf).join('\n');
+  const graceMs = 14 * 86_400_000;
+
+  it('say what a full node means for the grace period', () => {
+    assert.equal(told({ ...s1, grace: { graceMs: 120_000, chosen: false, nearlyFull: [] } }, s2), '');
+    const chosen = { graceMs, chosen: true, nearlyFull: ['s2'] };
+    assert.match(
+      told({ ...s1, grace: chosen }),
+      /short at s2, and deleted data is kept for 14 days.*gc --now/,
+    );
+    assert.match(told({ ...s1, grace: { ...chosen, graceMs: 10_000, chosen: false } }), /for 10 s only/);
+  });
+
+  it('name servers whose grace periods differ', () => {
+    assert.match(told({ ...s1, choices: { peers: 2, gcGraceMs: graceMs } }, s2), /s1 14 days, s2 none/);
+  });
+});
