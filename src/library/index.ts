@@ -1,6 +1,7 @@
 import { hostname } from 'node:os';
 import { isAddress } from '../base/address.ts';
 import { Files } from '../files/files.ts';
+import type { ClusterStamp } from '../gen/ringfs/v1/namespace.ts';
 import { createLogger, type LogLevel } from '../io/log/pino-logger.ts';
 import { keepAlive } from '../io/os/keep-alive.ts';
 import { ownClusterAt } from '../io/os/own-clusters.ts';
@@ -79,7 +80,12 @@ export class RingFs extends Files {
     this.#release = release;
   }
 
-  /** Differs between clusters, and never changes. */
+  /** @internal */
+  get stamp(): ClusterStamp | undefined {
+    return this.#client.meta.stamp;
+  }
+
+  /** The name of the cluster. It never changes. */
   get clusterId(): string {
     return this.#client.clusterId;
   }

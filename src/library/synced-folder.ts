@@ -1,7 +1,6 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { hostname } from 'node:os';
 import path from 'node:path';
-import { z } from 'zod';
 import { ChangeSignal } from '../files/change-signal.ts';
 import { DiskFolder } from '../io/folder/disk-folder.ts';
 import { FileMap } from '../io/folder/file-map.ts';
@@ -12,8 +11,11 @@ import type { SyncedEntry } from '../sync/entries.ts';
 import { STATE_DIRECTORY } from '../sync/ignore-file.ts';
 import { FolderSync, type SyncOptions, type SyncResult, TooManyDeletions } from '../sync/sync.ts';
 import type { RingFs } from './index.ts';
+import { SyncPartner, WrongPartner } from './sync-partner.ts';
 
-export interface SyncedFolderOptions extends Omit<SyncOptions, 'root' | 'host'> {
+export interface SyncedFolderOptions extends Omit<SyncOptions, 'root' | 'host' | 'beforeSteps'> {
+  /** The cluster was restored, so this sync deletes and replaces nothing. */
+  readonly onRecovery?: () => void;
   /** Only `compare` will be called. Then nothing is written, and no lock is needed. */
   readonly readOnly?: boolean;
 }
@@ -25,13 +27,8 @@ const LOOK_AGAIN_MS = 3_600_000;
 /** Changes often come in groups. The sync begins when there was none for this long. */
 const QUIET_MS = 300;
 
-/** The folder belongs to another directory or cluster, or has lost its state. */
-export class WrongPartner extends Error {
-  override readonly name = 'WrongPartner';
-}
-
-const partnerSchema = z.object({ format: z.literal(1), clusterId: z.string(), directory: z.string() });
-type Partner = z.infer<typeof partnerSchema>;
+/** A recovery of the cluster has come between the beginning of a sync and its steps. */
+class EpochEnded extends Error {}
 
 /**
  * A local folder that is kept in step with a directory of the cluster. The state of the last sync
@@ -42,7 +39,9 @@ export class SyncedFolder {
   readonly #clock = new SystemTimers();
   readonly #files: RingFs;
   readonly #folder: string;
-  readonly #partner: Partner;
+  readonly #directory: string;
+  readonly #partner: SyncPartner;
+  readonly #onRecovery: (() => void) | undefined;
   readonly #index: FileMap<SyncedEntry>;
   readonly #sync: FolderSync;
   readonly #unlock: (() => void) | undefined;
@@ -52,45 +51,32 @@ export class SyncedFolder {
     const root = path.posix.join('/', directory).replace(/\/$/, '');
     this.#files = files;
     this.#folder = path.resolve(folder);
-    this.#partner = { format: 1, clusterId: files.clusterId, directory: root };
-    const known = this.#readPartner();
-    if (known !== undefined) this.#check(known);
+    this.#directory = root;
+    this.#onRecovery = options.onRecovery;
+    const wanted = { clusterId: files.clusterId, directory: root };
+    this.#partner = new SyncPartner(this.#state('partner.json'), this.#folder, wanted);
+    const continues = this.#partner.continuesIn(files.stamp);
     if (options.readOnly !== true) {
       mkdirSync(this.#state(''), { recursive: true });
       this.#unlock = lockFile(this.#state('lock'));
-      if (known === undefined) {
-        writeFileSync(this.#state('partner.json'), `${JSON.stringify(this.#partner)}\n`);
-      }
+      if (!this.#partner.exists) this.#partner.record(files.stamp);
     }
     this.#index = new FileMap(this.#state('index'));
+    if (options.readOnly === true && !continues) this.#index.entries.clear();
     const clock = this.#clock;
     const local = new DiskFolder(this.#folder, this.#state('incoming'), clock);
     const host = hostname().split('.')[0] ?? '';
-    this.#sync = new FolderSync({ files, local, index: this.#index, clock }, { ...options, root, host });
+    const beforeSteps = (): void => {
+      if (!this.#partner.continuesIn(files.stamp)) throw new EpochEnded();
+    };
+    this.#sync = new FolderSync(
+      { files, local, index: this.#index, clock },
+      { ...options, root, host, beforeSteps },
+    );
   }
 
   #state(name: string): string {
     return path.join(this.#folder, STATE_DIRECTORY, name);
-  }
-
-  #readPartner(): Partner | undefined {
-    try {
-      return partnerSchema.parse(JSON.parse(readFileSync(this.#state('partner.json'), 'utf8')));
-    } catch (thrown) {
-      if ((thrown as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-      throw thrown;
-    }
-  }
-
-  #check(known: Partner): void {
-    const { clusterId, directory } = this.#partner;
-    if (known.clusterId !== clusterId) {
-      throw new WrongPartner(`${this.#folder} is synced with another cluster`);
-    }
-    if (known.directory === directory) return;
-    throw new WrongPartner(
-      `${this.#folder} is synced with ${known.directory === '' ? '/' : known.directory}`,
-    );
   }
 
   /** See FolderSync.compare. */
@@ -101,12 +87,30 @@ export class SyncedFolder {
   /** See FolderSync.run. Creates the directory of the cluster if it is missing. */
   async run(): Promise<SyncResult> {
     // The disk of the folder may have been unmounted. Its files must not look deleted.
-    if (this.#readPartner() === undefined) {
+    if (!this.#partner.exists) {
       throw new WrongPartner(`${this.#folder} has lost ${STATE_DIRECTORY}; is its disk mounted?`);
     }
-    const { directory } = this.#partner;
-    if (directory !== '') await this.#files.mkdir(directory, { parents: true });
-    return await this.#sync.run();
+    if (this.#directory !== '') await this.#files.mkdir(this.#directory, { parents: true });
+    await this.#followRecovery();
+    try {
+      return await this.#sync.run();
+    } catch (thrown) {
+      if (!(thrown instanceof EpochEnded)) throw thrown;
+    } finally {
+      const { stamp } = this.#files;
+      if (this.#partner.exists && this.#partner.continuesIn(stamp)) this.#partner.record(stamp);
+    }
+    return await this.run();
+  }
+
+  /** Without an index, a sync keeps both sides, like the first one. */
+  async #followRecovery(): Promise<void> {
+    const { stamp } = this.#files;
+    if (this.#partner.continuesIn(stamp)) return;
+    // The index goes first. After a crash in between, the recovery is found again.
+    await this.#index.clear();
+    this.#partner.record(stamp);
+    this.#onRecovery?.();
   }
 
   /**
@@ -152,7 +156,7 @@ export class SyncedFolder {
   async #watchRemote(signal: AbortSignal, changes: Changes): Promise<void> {
     while (!signal.aborted) {
       try {
-        for await (const { complete } of this.#files.watch(this.#partner.directory, { signal })) {
+        for await (const { complete } of this.#files.watch(this.#directory, { signal })) {
           changes.tell();
           if (!complete) await this.#clock.sleep(RETRY_MS, signal);
         }

@@ -135,6 +135,11 @@ export interface MetaService {
    * next commit that names one of the inodes fails with EIO.
    */
   onLoss(listener: (inos: readonly Ino[], error: FsError) => void): void;
+  /**
+   * Called when the cluster was restored or recovered. Any file may have gone back to an earlier
+   * state, whose versions are given out again. A service with one history lacks this.
+   */
+  onRecovery?(listener: () => void): void;
 
   /** A lock that conflicts with `wanted`. Throws EINVAL. */
   getLock(

@@ -12,6 +12,8 @@ export interface SyncOptions extends Pick<ExecutorOptions, 'root' | 'host'> {
   readonly deleteMany?: boolean;
   readonly onProgress?: (done: number, total: number, what: string) => void;
   readonly signal?: AbortSignal;
+  /** Called after each comparison. If it throws, the steps are not taken. */
+  readonly beforeSteps?: () => void;
 }
 
 export interface SyncResult {
@@ -68,6 +70,7 @@ export class FolderSync {
     let sentBytes = 0;
     for (let round = 0; round < ROUNDS_MAX; round++) {
       const { scan: trees, plan: next } = await this.compare();
+      this.#options.beforeSteps?.();
       if (this.#options.deleteMany !== true) refuseManyDeletions(trees, next);
       const executor = new Executor(this.#c, {
         ...this.#options,

@@ -7,7 +7,7 @@ import type { Logger } from '../ports/logger.ts';
 import type { CommitOptions, MetaService } from '../ports/meta-service.ts';
 import { PositionTable } from './directory-positions.ts';
 import { DirtyBudget } from './dirty-budget.ts';
-import { HandleTable } from './handle-table.ts';
+import { HandleTable, staleError } from './handle-table.ts';
 import type { InodeState } from './inode-state.ts';
 import { InodeTable } from './inode-table.ts';
 import { KernelCache } from './kernel-cache.ts';
@@ -76,6 +76,7 @@ export class VfsCore {
     this.budget = new DirtyBudget(options.dirtyBytesMax);
     this.meta.setOpenInodesProbe((inos) => this.#openAmong(inos));
     this.meta.onLoss((inos, error) => this.#lost(inos, error));
+    this.meta.onRecovery?.(() => this.#recovered());
     this.meta.onChange((changes, isUnchanged = () => false) => {
       this.changeCount++;
       if (changes) this.kernel.changed(changes, (ino) => this.inodes.isOpen(ino));
@@ -142,6 +143,26 @@ export class VfsCore {
       this.#freeSpace = { bytes: possibleBytes, untilMs: this.timers.nowMs() + VFS_FREE_SPACE_MS };
     }
     return bytes <= this.#freeSpace.bytes;
+  }
+
+  /**
+   * A program that has a file open relies on its content, which may have gone back. Its further
+   * writes could damage the file, so they fail.
+   */
+  #recovered(): void {
+    for (const state of this.inodes.takeStale()) {
+      const error = staleError();
+      state.recordError(error);
+      this.dropUnflushed(state, error);
+    }
+  }
+
+  /** Gives up the unflushed data of a file. The caller records `error` for its handles. */
+  dropUnflushed(state: InodeState, error: FsError): void {
+    const bytes = state.dropAll();
+    this.budget.release(bytes);
+    this.kernel.dropPages(state.ino);
+    this.logLoss(state, bytes, error);
   }
 
   #lost(inos: readonly Ino[], error: FsError): void {

@@ -29,6 +29,9 @@ export interface OpenDirectory {
   readonly positions: DirectoryPositions;
 }
 
+export const staleError = (): FsError =>
+  new FsError('ESTALE', 'the file was open while the cluster was recovered');
+
 /** The open files and directories, by handle. */
 export class HandleTable {
   readonly #files = new Map<FileHandle, OpenFile>();
@@ -62,7 +65,15 @@ export class HandleTable {
     if (this.size >= VFS_HANDLES_MAX) throw new FsError('ENFILE');
   }
 
+  /** Throws EBADF, and ESTALE if the file was open during a recovery. */
   file(handle: FileHandle): OpenFile {
+    const file = this.fileToClose(handle);
+    if (file.state.stale) throw staleError();
+    return file;
+  }
+
+  /** Like `file`, also for a stale one. */
+  fileToClose(handle: FileHandle): OpenFile {
     const file = this.#files.get(handle);
     if (!file) throw new FsError('EBADF', 'no such file handle');
     return file;
@@ -80,7 +91,7 @@ export class HandleTable {
   }
 
   removeFile(handle: FileHandle): OpenFile {
-    const file = this.file(handle);
+    const file = this.fileToClose(handle);
     this.#files.delete(handle);
     return file;
   }

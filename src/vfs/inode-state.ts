@@ -25,6 +25,8 @@ export class InodeState {
   /** The committed attributes with the highest version seen. */
   attr: Attr;
   handles = 0;
+  /** The file was open during a recovery of the cluster. Its handles can only be closed. */
+  stale = false;
   /**
    * Number of lock owners on this mount with an exclusive lock in this inode. If such a lock is
    * lost, unflushed writes are dropped.

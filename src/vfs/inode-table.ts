@@ -43,6 +43,21 @@ export class InodeTable {
     return state;
   }
 
+  /**
+   * Marks the open inodes as stale and removes them, so that the next open(2) begins anew. Returns
+   * them.
+   */
+  takeStale(): InodeState[] {
+    const all = [...this.#states.values()];
+    for (const state of all) state.forgetVersion();
+    const open = all.filter((state) => state.handles > 0);
+    for (const state of open) {
+      state.stale = true;
+      this.#states.delete(state.ino);
+    }
+    return open;
+  }
+
   /** Removes the inode from the table, unless it is open or dirty. */
   collect(state: InodeState): void {
     if (state.handles === 0 && !state.dirty && this.#states.get(state.ino) === state) {

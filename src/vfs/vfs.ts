@@ -299,7 +299,7 @@ export class Vfs implements ConditionalFileSystem {
 
   flush(ctx: OpContext, ino: Ino, handle: FileHandle, lockOwner?: bigint): Promise<void> {
     return this.#run(ctx, 'flush', ino, async (ctx) => {
-      const file = ctx.core.handles.file(handle);
+      const file = ctx.core.handles.fileToClose(handle);
       // Started before the flush, so that the locks are released even if the flush fails.
       const unlocked = lockOwner === undefined ? undefined : this.#locks.releaseOwner(file.state, lockOwner);
       await flush(ctx, file);

@@ -4,7 +4,8 @@ import { isConflictName } from '../../base/conflict-name.ts';
 import { DamagedMap } from '../../io/folder/file-map.ts';
 import { LockHeld } from '../../io/folder/lock-file.ts';
 import { connect, FsError, NoServersError } from '../../library/index.ts';
-import { SyncedFolder, type SyncedFolderOptions, WrongPartner } from '../../library/synced-folder.ts';
+import { WrongPartner } from '../../library/sync-partner.ts';
+import { SyncedFolder, type SyncedFolderOptions } from '../../library/synced-folder.ts';
 import type { Plan, Step } from '../../sync/plan.ts';
 import { type SyncResult, TooManyDeletions } from '../../sync/sync.ts';
 import { CliError, usageError } from '../cli-error.ts';
@@ -28,6 +29,9 @@ export interface SyncFlags extends ClusterChoice {
 /** Problems that are printed. More would hide the first ones. */
 const PROBLEMS_SHOWN_MAX = 20;
 
+const RECOVERED =
+  'ringfs: the cluster was restored since the last sync; this sync deletes nothing, and keeps both sides\n';
+
 /** With --watch, ends when `stopped` resolves. Throws CliError. */
 export async function runSync(
   local: string,
@@ -45,6 +49,7 @@ export async function runSync(
   const options: SyncedFolderOptions = {
     readOnly: flags.dryRun === true,
     deleteMany: flags.deleteMany === true,
+    onRecovery: () => void process.stderr.write(RECOVERED),
     onProgress: (done, total, what) => bar.show(done, total, what),
   };
   try {

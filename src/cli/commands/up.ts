@@ -19,6 +19,7 @@ import { type ChildSpec, SupervisedChild } from '../supervisor.ts';
 import { untilStored } from '../until-stored.ts';
 import { formatPeers } from '../values.ts';
 import { addVoter, ClusterClient } from './cluster.ts';
+import { upgradeCluster } from './cluster-upgrade.ts';
 import { makeOwnKey } from './key.ts';
 import { unmountStale } from './umount.ts';
 import { withHttpPort } from './up-http-port.ts';
@@ -28,6 +29,7 @@ import { saveCluster, type UpFlags, type UpOptions, upOptions } from './up-optio
 const SERVER_READY_TIMEOUT_MS = 60_000;
 /** A new member first copies all metadata. */
 const JOIN_TIMEOUT_MS = 300_000;
+const UPGRADE_TIMEOUT_MS = 15_000;
 const MOUNT_READY_TIMEOUT_MS = 60_000;
 const SERVER_STOP_TIMEOUT_MS = 15_000;
 const MOUNT_STOP_TIMEOUT_MS = 60_000;
@@ -71,6 +73,7 @@ class LocalCluster {
     }
     await this.#addMembers();
     await this.#untilUsable();
+    await this.#raiseLevel();
     const mounting = this.#mount.start();
     const serving = this.#gateway?.start();
     this.#saveRun();
@@ -92,6 +95,18 @@ class LocalCluster {
     for (const { id, address } of joining) {
       await addVoter(client, { id, address });
       client.progressed();
+    }
+  }
+
+  /** All servers run this release. Those that were added by hand may not, which is no reason to fail. */
+  async #raiseLevel(): Promise<void> {
+    const client = new ClusterClient(addressesOf(this.#options).split(','), UPGRADE_TIMEOUT_MS);
+    try {
+      const { before, level } = await upgradeCluster(client, { dryRun: false, force: false });
+      if (level > before) this.#logger.info({ before, now: level }, 'raised the cluster level');
+    } catch (error) {
+      if (!(error instanceof CliError)) throw error;
+      this.#logger.warn({ reason: error.message }, 'the cluster level stays; see: ringfs cluster upgrade');
     }
   }
 

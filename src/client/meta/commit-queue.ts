@@ -226,7 +226,7 @@ export class CommitQueue {
 
   /** Commits that were planned before a recovery of the cluster must not be sent after it. */
   epochEnded(): void {
-    this.#rejectSessionBound();
+    this.#rejectWaiting((entry) => entry.isOrdinary || isSessionBound(entry));
   }
 
   /** The cluster does not know `session` any more. Nothing is sent until there is a new one. */
@@ -276,7 +276,7 @@ export class CommitQueue {
       if (entry.abandoned) entry.release();
     }
     this.#waiting.unshift(...unsent.filter((e) => !e.abandoned));
-    if (before !== 0) this.#rejectSessionBound();
+    if (before !== 0) this.#rejectWaiting(isSessionBound);
     const inDoubt = open.filter((e) => e.maybeLogged > 0);
     for (const entry of inDoubt) this.#endWithSession(entry, true);
     // A replay finds out what became of the others.
@@ -295,11 +295,11 @@ export class CommitQueue {
     this.#settle(entry, () => entry.reject(new SessionEnded(maybeApplied)));
   }
 
-  /** Rejects the waiting commits that rely on the lost session. */
-  #rejectSessionBound(): void {
-    const bound = this.#waiting.filter((entry) => entry.body.sameSession === true);
+  /** Rejects the waiting commits that rely on a session or an epoch that has ended. */
+  #rejectWaiting(isBound: (entry: Entry) => boolean): void {
+    const bound = this.#waiting.filter(isBound);
     if (bound.length === 0) return;
-    const left = this.#waiting.filter((entry) => entry.body.sameSession !== true);
+    const left = this.#waiting.filter((entry) => !isBound(entry));
     this.#waiting.splice(0, this.#waiting.length, ...left);
     for (const entry of bound) this.#endWithSession(entry, false);
   }
@@ -561,3 +561,5 @@ export class CommitQueue {
     for (const resolve of this.#idle.splice(0)) resolve();
   }
 }
+
+const isSessionBound = (entry: Entry): boolean => entry.body.sameSession === true;

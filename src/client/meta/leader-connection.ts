@@ -23,6 +23,8 @@ export interface LeaderLink {
   readonly hello: HelloReply;
   /** The session for which the stream was opened. */
   readonly session: number;
+  /** A restore or a forced recovery lies between the last link and this one. */
+  readonly recovered: boolean;
 }
 
 export interface LeaderHooks {
@@ -189,12 +191,13 @@ export class LeaderConnection {
       return;
     }
     const { session, logger } = this.#c;
-    session.opened(found.hello);
+    const recovered = session.opened(found.hello);
     const link: LeaderLink = {
       connection: found.connection,
       address: found.address,
       hello: found.hello,
       session: found.hello.session,
+      recovered,
     };
     this.#link = link;
     this.refusal.end();

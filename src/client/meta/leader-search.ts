@@ -204,6 +204,14 @@ export class LeaderSearch {
     if (this.#done) return 'failed';
     switch (reply.$case) {
       case 'hello':
+        if (!session.accepts(reply.value)) {
+          this.#noteRefusal(address, {
+            errno: ERRNO.EXDEV,
+            message: 'the server runs an older RingFS, so it is not of this cluster',
+          });
+          connection.close();
+          return 'failed';
+        }
         this.#finish(connection);
         this.#hooks.onFound({
           connection,

@@ -13,6 +13,7 @@ import type {
 import type {
   Attr,
   Chunk,
+  ClusterStamp,
   CommitOk,
   CommitRejected,
   CommitResult,
@@ -112,7 +113,6 @@ export class MetaClient implements MetaService {
   /** When the last request was sent whose answer has confirmed the session, by `#clock`. */
   #confirmedMs = 0;
   readonly #numbers = new Renumbering();
-  #seenIndex = 0;
   readonly #lease: Lease;
   readonly #cache: MetaCache;
   readonly #past: PastTree | undefined;
@@ -123,6 +123,7 @@ export class MetaClient implements MetaService {
   readonly #ahead: WorkAhead | undefined;
   readonly #reads: MetaReads;
   #onLoss: (inos: readonly Ino[], error: FsError) => void = () => undefined;
+  #onRecovery: () => void = () => undefined;
   #namesEnd: () => Promise<void> = () => Promise.resolve();
   readonly #listeners: Listeners;
   /** The leader gets them with each ping, for `ringfs status`. */
@@ -160,7 +161,7 @@ export class MetaClient implements MetaService {
         onUp: (link, sentMs, receivedMs) => this.#up(link, sentMs, receivedMs),
         onDown: () => this.#down(),
         onPing: (link, reply, sentMs, receivedMs) => {
-          this.#sawIndex(reply.appliedIndex);
+          this.#session.sawIndex(reply.appliedIndex);
           if (reply.time !== undefined) this.#time.sample(reply.time, sentMs, receivedMs);
           this.#confirmedMs = this.#clock.at(sentMs);
           // A closing client does not extend its lease, so it caches no late replies.
@@ -189,7 +190,7 @@ export class MetaClient implements MetaService {
       {
         now: () => this.#time.now(),
         cacheToken,
-        sawIndex: (index) => this.#sawIndex(index),
+        sawIndex: (index) => this.#session.sawIndex(index),
         // The cluster applies a queued commit before all changes that are answered from now on.
         onQueue: ({ ops }) => (this.#ahead === undefined ? () => undefined : this.#cache.changing(ops)),
         onSend: ({ ops }) => {
@@ -362,6 +363,11 @@ export class MetaClient implements MetaService {
     return this.#leader.addresses;
   }
 
+  /** The cluster as this client has last seen it. Undefined with servers of RingFS 0.1.0. */
+  get stamp(): ClusterStamp | undefined {
+    return this.#session.known;
+  }
+
   /** Known after the first `topology`. */
   get root(): Ino {
     return this.#root;
@@ -425,7 +431,7 @@ export class MetaClient implements MetaService {
     const preparing = lock && ahead.locks.prepare(lock);
     if (preparing !== undefined) await race(preparing);
     const ok = lock === undefined ? alone && ahead.apply(ops, options) : ahead.locks.decide(lock);
-    if (ok) return { results: ok.results, touched: ok.touched, index: this.#seenIndex };
+    if (ok) return { results: ok.results, touched: ok.touched, index: this.#session.seenIndex };
     await race(ahead.prepare(ops));
     if (lock === undefined && options.sameSession === true) await race(ahead.locks.confirmed(ops));
     return undefined;
@@ -445,7 +451,7 @@ export class MetaClient implements MetaService {
 
   packInto(blocks: BlockService): void {
     if (this.#ahead === undefined) return;
-    this.#ahead.log.packer = new Packer({ ...this.#c, blocks, seenIndex: () => this.#seenIndex });
+    this.#ahead.log.packer = new Packer({ ...this.#c, blocks, seenIndex: () => this.#session.seenIndex });
   }
 
   packs(attr: Attr): boolean {
@@ -464,6 +470,10 @@ export class MetaClient implements MetaService {
     this.#onLoss = listener;
   }
 
+  onRecovery(listener: () => void): void {
+    this.#onRecovery = listener;
+  }
+
   // The rest of the port --------------------------------------------------------------------------
 
   now(): Instant {
@@ -471,7 +481,7 @@ export class MetaClient implements MetaService {
   }
 
   seenIndex(): number {
-    return this.#seenIndex;
+    return this.#session.seenIndex;
   }
 
   onChange(listener: ChangeListener): void {
@@ -537,7 +547,7 @@ export class MetaClient implements MetaService {
 
   #up(link: LeaderLink, sentMs: number, receivedMs: number): void {
     this.#time.newServer();
-    this.#sawIndex(link.hello.appliedIndex);
+    if (link.recovered) this.#epochEnded();
     if (link.hello.time !== undefined) this.#time.sample(link.hello.time, sentMs, receivedMs);
     this.#confirmedMs = this.#clock.at(sentMs);
     this.#commits.connected(link);
@@ -569,13 +579,13 @@ export class MetaClient implements MetaService {
    * recovery. Must be called before the commits are sent under the new session. Closed files of the
    * pending changes are kept as copies, and nothing is applied by inode number or version.
    */
-  epochEnded(): void {
+  #epochEnded(): void {
+    this.#c.logger.warn({}, 'the cluster was restored or recovered; files that are open here are stale');
     this.#ahead?.epochEnded();
     this.#commits.epochEnded();
-  }
-
-  #sawIndex(index = 0): void {
-    this.#seenIndex = Math.max(this.#seenIndex, index);
+    this.#past?.forget();
+    this.#dropAll();
+    this.#onRecovery();
   }
 
   #leaseChanged(): void {

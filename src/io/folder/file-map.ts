@@ -101,6 +101,15 @@ export class FileMap<V> implements PersistentMap<V> {
     this.entries.delete(key);
   }
 
+  /** Durable when it resolves. */
+  async clear(): Promise<void> {
+    this.close();
+    this.entries.clear();
+    this.#outdated = true;
+    this.#descriptor = this.#open();
+    await this.flush();
+  }
+
   async flush(): Promise<void> {
     if (this.#descriptor === undefined) return;
     await fsyncAsync(this.#descriptor);

@@ -428,10 +428,7 @@ export class Locks {
     if (!state.dirty) return;
     const error = new FsError('EIO', 'the lock that protected the data was lost');
     state.recordError(error);
-    const bytes = state.dropAll();
-    this.#core.budget.release(bytes);
-    this.#core.kernel.dropPages(state.ino);
-    this.#core.logLoss(state, bytes, error);
+    this.#core.dropUnflushed(state, error);
   }
 }
 

@@ -68,6 +68,16 @@ class Scene {
     );
   }
 
+  /** Begins a new epoch, as a restore of a dump of this moment does. */
+  async recover(): Promise<void> {
+    const value = { id: 'e1', nextIno: 2 ** 50 };
+    await this.run(
+      this.cluster
+        .member(0)
+        .replica.propose(Command.encode({ body: { $case: 'beginEpoch', value } }).finish()),
+    );
+  }
+
   /** Cuts `a` off when the `count`th of its commits from now on has reached the server, or is about to. */
   loseAnswer(count: number, isApplied = true): () => boolean {
     const { network } = this.cluster;
@@ -465,9 +475,32 @@ for (const when of ['before', 'during']) {
       await scene.expire();
     }
     scene.blocks.clear();
-    scene.a.meta.epochEnded();
+    await scene.recover();
     await scene.heal();
     const copies = { 'recovered!/d/sub/n': LARGE, 'recovered!/d/f': 'oldA', 'recovered!/d/g': 'A' };
     await scene.check({ ...START, ...copies }, 3);
   });
 }
+
+it('files that are open during a recovery are stale, and can be opened again', async () => {
+  const scene = await Scene.begin();
+  const { a } = scene;
+  const [written, read] = [await scene.run(a.open('d/f')), await scene.run(a.open('d/g'))];
+  await scene.run(a.meta.durable());
+  scene.cut();
+  await scene.expire();
+  await scene.run(a.vfs.write(ROOT, written.ino, written.handle, 0, bytes('unflushed')));
+  await scene.cluster.timers.advance(1_000);
+  await scene.recover();
+  await scene.heal();
+  await scene.cluster.timers.until(() => a.meta.stamp?.epoch === 'e1', 60_000, 'the new epoch');
+  await assert.rejects(scene.run(a.write(written, 0, 'x')), { code: 'ESTALE' });
+  await assert.rejects(scene.run(a.vfs.fsync(ROOT, written.ino, written.handle, false)), { code: 'ESTALE' });
+  await assert.rejects(scene.run(a.read(read)), { code: 'ESTALE' });
+  await scene.run(a.put('d/g', 'again'));
+  for (const { ino, handle } of [written, read]) await scene.run(a.vfs.release(ino, handle));
+  await scene.run(a.put('d/new', 'new'));
+  assert.ok((await scene.run(a.ino('d/new'))) >= 2 ** 50);
+  assert.deepEqual(await scene.run(a.tree()), { ...START, 'd/g': 'again', 'd/new': 'new' });
+  assert.deepEqual([a.vfs.stats().dirtyBytes, a.vfs.stats().handles], [0, 0]);
+});
