@@ -14,6 +14,8 @@ export interface ClusterSpec {
   readonly volumeMegabytes: number | undefined;
   /** Whether the clocks of the servers can be set. */
   readonly clocks: boolean;
+  /** Machines that begin with the last release. */
+  readonly released: readonly string[];
 }
 
 export const CLUSTER_DEFAULT: ClusterSpec = {
@@ -24,6 +26,7 @@ export const CLUSTER_DEFAULT: ClusterSpec = {
   serverFlags: [],
   volumeMegabytes: undefined,
   clocks: false,
+  released: [],
 };
 
 export const PORT = 7400;

@@ -10,7 +10,7 @@ import { NEXT_SUFFIX } from './next-version.ts';
 const CLONE = path.resolve(import.meta.dirname, '../../..');
 const NETWORK = 'ringfs-rig';
 const LABEL = 'ringfs-rig.owner';
-const IMAGES: Readonly<Record<Build, string>> = { this: 'ringfs-rig:local', next: 'ringfs-rig:next' };
+const IMAGES = { this: 'ringfs-rig:local', next: 'ringfs-rig:next' };
 /** The same image with a higher version. */
 const NEXT_IMAGE = `FROM ${IMAGES.this}
 USER root
@@ -73,6 +73,8 @@ export class DockerBackend implements Backend {
     args: readonly string[],
     { build, env }: { readonly build: Build; readonly env: Readonly<Record<string, string>> },
   ): Promise<void> {
+    if (build === 'released')
+      throw new Error('the last release has no image: run this scenario without --docker');
     await this.#remove(machine);
     const forMount = [
       ...['--device', '/dev/fuse', '--cap-add', 'SYS_ADMIN'],

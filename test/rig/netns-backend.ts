@@ -8,6 +8,7 @@ import { type Backend, type Build, KEY_FILE } from './backend.ts';
 import type { Machine } from './cluster.ts';
 import { sh } from './commands.ts';
 import { writeNextManifest } from './next-version.ts';
+import { buildReleased } from './released-build.ts';
 
 const CLONE = path.resolve(import.meta.dirname, '../../..');
 const WORKER = path.join(import.meta.dirname, 'workers/main.js');
@@ -100,7 +101,7 @@ export class NetnsBackend implements Backend {
       mkdirSync(this.directory(machine), { recursive: true });
     }
     this.#directories.add(name);
-    const ringfs = path.join(build === 'this' ? CLONE : this.#nextBuild(), 'ringfs');
+    const ringfs = path.join(await this.#folderOf(build), 'ringfs');
     const log = openSync(this.#logFile(name), 'a');
     const child = spawn('nsenter', this.#entered(this.#namespace(name), [ringfs, ...args]), {
       stdio: ['ignore', log, log],
@@ -113,6 +114,13 @@ export class NetnsBackend implements Backend {
     };
     child.once('error', ended);
     child.once('exit', ended);
+  }
+
+  async #folderOf(build: Build): Promise<string> {
+    if (build !== 'released') return build === 'this' ? CLONE : this.#nextBuild();
+    const folder = path.join(this.root, 'released');
+    await buildReleased(CLONE, folder);
+    return folder;
   }
 
   /** A copy of this clone's build that reports a higher version. */

@@ -203,7 +203,7 @@ export class Rig {
     const machine = this.#machine(node);
     if ((await this.#backend.pid(machine)) !== undefined) throw new Error(`${node} is already running`);
     await this.#backend.run(machine, this.#argsOf(machine), {
-      build: this.#builds.get(node) ?? 'this',
+      build: this.#builds.get(node) ?? (this.spec.released.includes(node) ? 'released' : 'this'),
       env: this.#environmentOf(machine),
     });
     for (const cut of this.#cuts.values()) if (cut.to === machine) await this.#drop(cut);
@@ -324,6 +324,16 @@ export class Rig {
   operate(through: readonly string[], ...args: readonly string[]): Promise<string> {
     const addresses = through.map((server) => this.address(server)).join();
     return this.#backend.ringfs([...args, '--servers', addresses, '--key', this.#keyFile]);
+  }
+
+  /** Runs an operator's command on the data directory of a stopped server. */
+  onData(server: string, ...args: readonly string[]): Promise<string> {
+    return this.#backend.ringfs([...args, '--data', this.dataOf(server)]);
+  }
+
+  /** A path on this host for a file of the operator. It goes with the rig. */
+  scratch(name: string): string {
+    return path.join(this.#backend.root, name);
   }
 
   /** Runs a worker (workers/main.ts) on the machine of a mount, in the mounted directory. */

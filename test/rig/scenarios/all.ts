@@ -4,6 +4,7 @@ import { changeBlockNodes } from './change-block-nodes.ts';
 import { changeMetas } from './change-metas.ts';
 import { clockJump } from './clock-jump.ts';
 import { corruptVolume } from './corrupt-volume.ts';
+import { emptyMetaVolume } from './empty-meta-volume.ts';
 import { fullDisk } from './full-disk.ts';
 import { killBlockNodes } from './kill-block-nodes.ts';
 import { killFMetas } from './kill-f-metas.ts';
@@ -19,9 +20,11 @@ import { partitionLeader } from './partition-leader.ts';
 import { partitionMount } from './partition-mount.ts';
 import { partitionRing } from './partition-ring.ts';
 import { pauseLeader } from './pause-leader.ts';
+import { forcedRecovery, restoreDump } from './recoveries.ts';
 import { rollingRestart } from './rolling-restart.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
 import { slowNode } from './slow-node.ts';
+import { upgradeFromRelease } from './upgrade-from-release.ts';
 
 export const SCENARIOS: readonly Scenario[] = [
   killLeader,
@@ -40,11 +43,15 @@ export const SCENARIOS: readonly Scenario[] = [
   killMount,
   rollingRestart,
   rollingUpgrade,
+  upgradeFromRelease,
   changeMetas,
   changeBlockNodes,
   loseBlockVolume,
   loseMetaVolume,
   oldDiskImage,
   newAddresses,
+  emptyMetaVolume,
+  restoreDump,
+  forcedRecovery,
   allOff,
 ];

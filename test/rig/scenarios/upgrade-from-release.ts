@@ -1,0 +1,51 @@
+import assert from 'node:assert/strict';
+import type { Build } from '../backend.ts';
+import { until } from '../commands.ts';
+import { RELEASED_COMMIT } from '../released-build.ts';
+import type { Scenario, Stage } from '../scenario.ts';
+
+const REFUSED_MS = 60_000;
+
+async function replace(stage: Stage, server: string, build: Build): Promise<void> {
+  await stage.rig.stop(server);
+  stage.rig.install(server, build);
+  await stage.rig.start(server);
+  await stage.whole();
+  stage.note(`${server} runs ${build === 'this' ? 'this release' : RELEASED_COMMIT}`);
+}
+
+async function lead(stage: Stage, server: string): Promise<void> {
+  await stage.rig.operate(stage.rig.metas, 'cluster', 'transfer', server);
+  for (const mount of stage.rig.mounts) await stage.worksOn(mount);
+  stage.note(`both mounts work while ${server} leads`);
+}
+
+export const upgradeFromRelease: Scenario = {
+  name: 'upgrade-from-release',
+  summary: `the servers go from release ${RELEASED_COMMIT} to this one, one goes back, and the level is raised`,
+  // m1 stays old to the end. m2 is new from the start.
+  cluster: { released: ['s1', 's2', 's3', 'm1'] },
+  async run(stage) {
+    const { rig } = stage;
+    const upgrade = () => rig.operate(rig.metas, 'cluster', 'upgrade', '--json');
+    await replace(stage, 's1', 'this');
+    await lead(stage, 's1');
+    await assert.rejects(upgrade(), /unknown to the RingFS on s2, s3/);
+    stage.note('cluster upgrade is refused');
+    await replace(stage, 's1', 'released');
+    await lead(stage, 's1');
+    for (const server of ['s2', 's3', 's1']) await replace(stage, server, 'this');
+    const { before, level } = JSON.parse(await upgrade()) as { before: number; level: number };
+    assert.deepEqual([before, level], [1, 2]);
+    stage.note('raised the cluster to level 2');
+    await lead(stage, 's2');
+    await rig.stop('s3');
+    rig.install('s3', 'released');
+    await rig.start('s3');
+    await until('the old release refuses the data', REFUSED_MS, async () =>
+      /has format version 3/.test(await rig.log('s3')),
+    );
+    stage.note(`${RELEASED_COMMIT} refuses the data of s3`);
+    await replace(stage, 's3', 'this');
+  },
+};
