@@ -2,6 +2,7 @@ import { asFsError, ERRNO, errnoName } from '../base/errno.ts';
 import { KvDamagedError } from '../ports/kv-store.ts';
 import { AccessError, RevokedError } from './access-error.ts';
 import type { ReplyBody } from './context.ts';
+import { NoRoomError } from './leader/space-admission.ts';
 import { ReplicaStoppedError } from './raft/errors.ts';
 import { NotLeaderError, OverloadedError, ProposalLostError, type Replica } from './replica.ts';
 import { WrongClusterError } from './wrong-cluster-error.ts';
@@ -36,7 +37,10 @@ export function requestFailure(thrown: unknown, replica: Replica): RequestFailur
   }
   const error = asFsError(thrown);
   const isExpected =
-    EXPECTED.has(error.code) || error instanceof AccessError || error instanceof WrongClusterError;
+    error instanceof NoRoomError ||
+    EXPECTED.has(error.code) ||
+    error instanceof AccessError ||
+    error instanceof WrongClusterError;
   const level = error.code === 'EIO' ? 'error' : isExpected ? 'debug' : 'warn';
   // The message of an unknown error may contain paths of this machine. So only the log has it.
   const message = error.cause === undefined ? error.message : error.code;

@@ -20,13 +20,16 @@ export interface ServerMetricsInput {
 
 /** All metrics of a server. docs/metrics.md explains each name. */
 export function serverMetrics({ status, meta, blockRequests }: ServerMetricsInput): MetricFamily[] {
-  const { id, version, clusterId, roles, raft, block, keys } = status;
+  const { id, version, clusterId, roles, raft, block, keys, metadataRoomBytes } = status;
   const labels = { id, version, cluster_id: clusterId, roles: roles.join(',') };
   return [
     gauge('ringfs_server_info', 'Identity of this server; always 1', [{ labels, value: 1 }]),
     gauge('ringfs_healthy', '1 if ringfs status shows the health ok', flag(status.health === 'ok')),
     ...(keys === undefined ? [] : keyMetrics(keys)),
     ...(raft === undefined ? [] : raftMetrics(raft)),
+    ...(metadataRoomBytes === undefined
+      ? []
+      : [gauge('ringfs_meta_room_bytes', 'Room for more metadata on this disk', metadataRoomBytes)]),
     ...(meta === undefined
       ? []
       : [...raftCounters(meta.raft), ...sessionMetrics(meta.server), ...metaRequests(meta.requests)]),

@@ -99,15 +99,16 @@ export class ServerProcess implements MetricsSource {
     this.#state = 'running';
   }
 
-  /** Interrupts a start that waits for other servers. It then rejects with StartStoppedError. */
+  /** Interrupts a start that waits for other servers or for space. It then rejects with StartStoppedError. */
   stopWaiting(): void {
     this.#firstStart?.stop();
+    this.#disks.stopWaiting();
   }
 
   async #openRoles(firstStart: FirstStart, initialMembers: InitialMembers): Promise<void> {
     const { roles, data } = this.#options;
     const disks = this.#disks;
-    await disks.start(data, roles);
+    await disks.start(data, roles, () => this.#listen());
     const components: RoleComponents = {
       timers: this.#timers,
       random: this.#random,
@@ -227,6 +228,7 @@ export class ServerProcess implements MetricsSource {
         ...requestCounts('block', this.#block?.server.requests()),
       ],
       content: await this.#content(),
+      metadataRoomBytes: this.#meta?.replica.disk?.ownBytes,
       clients: this.#meta?.server.clientCounts(),
       choices: this.#choices(),
       levelMax: LEVEL_MAX,
@@ -314,7 +316,7 @@ export class ServerProcess implements MetricsSource {
     if (waiting.length > 0) {
       return { status: this.#state, detail: `waiting for ${waiting.join(', ')}: see the log of this server` };
     }
-    if (this.#state !== 'running') return { status: this.#state, detail: '' };
+    if (this.#state !== 'running') return { status: this.#state, detail: this.#disks.waiting ?? '' };
     const meta = this.#meta?.replica.health();
     if (meta !== undefined && meta.status !== 'ok') return meta;
     const problem = block === undefined ? undefined : this.#block?.problem(block);

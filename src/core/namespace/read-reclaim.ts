@@ -61,6 +61,14 @@ export async function unknownBlocks(source: RowSource, ids: readonly Uint8Array[
   return rows.map((row) => row === undefined);
 }
 
+/** For each extent: how many extents of all files refer to its block. 0 for inline content. */
+export async function referenceCounts(source: RowSource, extents: readonly Extent[]): Promise<number[]> {
+  const inBlocks = extents.filter(({ blockId }) => blockId.length > 0);
+  const rows = await source.getMany(inBlocks.map(({ blockId }) => blockKey(blockId)));
+  const counts = new Map(rows.map((row, at) => [inBlocks[at], row && BLOCK.decode(row).refs]));
+  return extents.map((extent) => counts.get(extent) ?? 0);
+}
+
 /**
  * The subset of `blocks` that are marked and still condemned at the same index. Each comes with the
  * index of its mark.

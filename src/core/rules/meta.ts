@@ -86,6 +86,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     first: judgedLater,
     count: upTo(CHUNKS_PER_REPLY_MAX),
     skipAbsent: free,
+    withReferences: free,
     nextFiles: listOf(judgedLater, NEXT_FILES_MAX),
   }),
   getXattr: message({ ino: judgedLater, name: bytesUpTo(XATTR_NAME_BYTES_MAX) }),

@@ -9,6 +9,8 @@ export interface DiskBudget {
   readonly logBytesMax: number;
   /** Free bytes with which the stores open, take deletions and flush their memtables. */
   readonly workingBytes: number;
+  /** Free bytes for a start. The reserve file keeps them while the server runs. */
+  readonly startBytes: number;
   /** Size of the reserve file. */
   readonly reserveFileBytes: number;
   /** Free bytes that a server leaves for other programs and for its own log lines. */
@@ -36,20 +38,23 @@ export const ROOM_BYTES_LOW = 2 * AHEAD_BYTES_PER_MOUNT;
 
 /** RocksDB allocates this much for the manifest of each database. */
 const MANIFEST_BYTES = 4 * MIB;
+/** With fewer free bytes, the three databases do not open: the log, the rows, and the block index. */
+export const START_BYTES_MIN = 3 * MANIFEST_BYTES + MIB;
 
 const clamp = (value: number, min: number, max: number): number =>
   Math.floor(Math.max(min, Math.min(max, value)));
 
 export function diskBudget(totalBytes: number): DiskBudget {
   const writeBufferBytes = clamp(totalBytes / 128, MIB, 16 * MIB);
-  // The three databases are the Raft log, the rows, and the index of the blocks.
   const workingBytes = 3 * MANIFEST_BYTES + 4 * writeBufferBytes;
+  const startBytes = 3 * MANIFEST_BYTES + 3 * writeBufferBytes;
   const spareBytes = clamp(totalBytes / 64, 0, 256 * MIB);
   return {
     writeBufferBytes,
     logBytesMax: clamp(4 * writeBufferBytes, 0, 32 * MIB),
     workingBytes,
-    reserveFileBytes: Math.max(workingBytes, spareBytes),
+    startBytes,
+    reserveFileBytes: Math.max(workingBytes + startBytes, spareBytes),
     spareBytes,
   };
 }

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { appendFile, mkdir, rm, stat, truncate } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { diskBudget } from '../../core/space/budget.ts';
+import { diskBudget, START_BYTES_MIN } from '../../core/space/budget.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { type FileSystemSpace, fileSystemSpace, isDiskFull } from './disk-usage.ts';
@@ -13,6 +13,9 @@ const MIB = 1024 * 1024;
 const CHECK_INTERVAL_MS = 500;
 /** A disk with more free bytes gets no reserve. Writing so many takes longer than making one. */
 const NEEDED_BELOW_BYTES = 4096 * MIB;
+
+/** Whether the stores of the server are about to be opened, are open, or were closed. */
+type Phase = 'starting' | 'running' | 'stopped';
 
 export interface ReserveFileComponents {
   readonly timers: Timers;
@@ -39,39 +42,56 @@ export class ReserveFile {
     this.#path = join(directory, RESERVE_FILE);
   }
 
-  /** Call it before the stores are opened, which needs space. Throws errors of the disk. */
-  async start(): Promise<void> {
+  /**
+   * Call it before the stores are opened. It waits until they have space, and calls `onWaiting`
+   * first. Throws errors of the disk, and the reason of `signal`.
+   */
+  async start(signal: AbortSignal, onWaiting: () => Promise<void>): Promise<void> {
     const made = await mkdir(this.#directory, { recursive: true });
     if (made !== undefined) await syncDirectory(dirname(made));
-    await this.check({ starting: true });
+    await this.check('starting');
+    for (let first = true; (await this.check('starting')) < START_BYTES_MIN; first = false) {
+      if (first) await onWaiting();
+      await this.#c.timers.sleep(CHECK_INTERVAL_MS, signal);
+    }
     this.#running = this.#run();
   }
 
+  /** Call it after the stores are closed. Never rejects. */
   async stop(): Promise<void> {
     this.#stopping.abort();
+    if (this.#running === undefined) return;
     await this.#running;
+    await this.check('stopped').catch((error: unknown) => this.#failed(error));
+  }
+
+  #failed(error: unknown): void {
+    this.#c.logger.warn({ err: error, file: this.#path }, 'the reserve file cannot be kept');
   }
 
   async #run(): Promise<void> {
-    const { timers, logger } = this.#c;
+    const { timers } = this.#c;
     const { signal } = this.#stopping;
     for (let failed = false; !signal.aborted; ) {
       try {
         await timers.sleep(CHECK_INTERVAL_MS, signal);
-        await this.check({ starting: false });
+        await this.check('running');
         failed = false;
       } catch (error) {
-        if (!signal.aborted && !failed) logger.warn({ err: error }, 'the reserve file cannot be kept');
+        if (!signal.aborted && !failed) this.#failed(error);
         failed = true;
       }
     }
   }
 
-  /** Gives the file the size that fits the free space. Throws errors of the disk. */
-  async check({ starting }: { readonly starting: boolean }): Promise<void> {
+  /**
+   * Gives the file the size that fits the free space. Returns the free bytes from before. Throws
+   * errors of the disk.
+   */
+  async check(phase: Phase): Promise<number> {
     const { space = fileSystemSpace } = this.#c;
     const { totalBytes, availableBytes: freeBytes } = await space(this.#directory);
-    const { workingBytes, reserveFileBytes } = diskBudget(totalBytes);
+    const { workingBytes, startBytes, reserveFileBytes } = diskBudget(totalBytes);
     // A program that is still filling the disk would take what is released.
     const falling = freeBytes < this.#lastFreeBytes - MIB;
     this.#lastFreeBytes = freeBytes;
@@ -79,13 +99,19 @@ export class ReserveFile {
       ({ size }) => size,
       () => 0,
     );
-    if (freeBytes < (starting ? workingBytes : workingBytes / 2)) {
-      if (heldBytes > 0 && !falling) await this.#shrink(Math.max(0, heldBytes - (workingBytes - freeBytes)));
-    } else if (freeBytes < NEEDED_BELOW_BYTES) {
-      await this.#grow(Math.min(reserveFileBytes - heldBytes, freeBytes - workingBytes));
-    } else if (heldBytes > 0 && freeBytes > 2 * NEEDED_BELOW_BYTES) {
-      await rm(this.#path, { force: true });
+    const lackingBytes = workingBytes + (phase === 'starting' ? startBytes : 0) - freeBytes;
+    if (freeBytes >= NEEDED_BELOW_BYTES) {
+      if (heldBytes > 0 && freeBytes > 2 * NEEDED_BELOW_BYTES) await rm(this.#path, { force: true });
+    } else if (phase === 'stopped') {
+      // The stores have just freed what they had allocated ahead, and the next start needs it.
+      await this.#grow(Math.min(reserveFileBytes - heldBytes, freeBytes));
+    } else if (lackingBytes <= 0) {
+      await this.#grow(Math.min(reserveFileBytes - heldBytes, -lackingBytes));
+    } else if (phase === 'starting' || (lackingBytes > workingBytes / 2 && !falling)) {
+      const leftBytes = Math.max(phase === 'starting' ? 0 : startBytes, heldBytes - lackingBytes);
+      if (leftBytes < heldBytes) await this.#shrink(leftBytes);
     }
+    return freeBytes;
   }
 
   async #shrink(leftBytes: number): Promise<void> {
@@ -95,7 +121,7 @@ export class ReserveFile {
 
   async #grow(bytes: number): Promise<void> {
     try {
-      for (let left = bytes; left >= MIB && !this.#stopping.signal.aborted; left -= MIB) {
+      for (let left = bytes; left >= MIB; left -= MIB) {
         // Zeros would take no space on a file system that compresses.
         await appendFile(this.#path, randomBytes(MIB), { mode: 0o600 });
       }

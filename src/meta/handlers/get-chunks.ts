@@ -6,6 +6,7 @@ import {
   NEXT_FILES_BYTES_MAX,
 } from '../../base/limits.ts';
 import { getFileStarts, nextChunks, getChunks as readChunks } from '../../core/namespace/read.ts';
+import { referenceCounts } from '../../core/namespace/read-reclaim.ts';
 import type { GetChunksReply, GetChunksRequest } from '../../gen/ringfs/v1/meta.ts';
 import type { SessionContext } from '../context.ts';
 import { leasedRead } from '../leased-read.ts';
@@ -28,8 +29,12 @@ export async function getChunks(ctx: SessionContext, request: GetChunksRequest):
       getFileStarts(state, nextFiles),
     ]);
     const attrs = [attr, ...starts.map((start) => start.attr!)];
-    const reply = { chunks, attr, leased: false, nextFiles: starts };
-    return { reply: ctx.rights?.subtree === undefined ? reply : await hidePacks(ctx, reply), attrs };
+    const reply: GetChunksReply = { chunks, attr, leased: false, nextFiles: starts };
+    // The counts would tell such a client of equal content outside its path.
+    if (ctx.rights?.subtree !== undefined) return { reply: await hidePacks(ctx, reply), attrs };
+    if (request.withReferences !== true) return { reply, attrs };
+    const counts = await referenceCounts(state, chunks[0]?.extents ?? []);
+    return { reply: { ...reply, references: { counts } }, attrs };
   });
 }
 

@@ -15,6 +15,13 @@ const ROOM_BYTES_AGAIN = 1024 * 1024;
 /** Refused commits that are remembered. A second copy of a commit follows within seconds. */
 const REFUSALS_MAX = 16_384;
 
+/** A commit was refused. The log tells only when that begins and ends, because its disk may be full. */
+export class NoRoomError extends FsError {
+  constructor() {
+    super('ENOSPC', 'the disks of the metadata servers are full');
+  }
+}
+
 export interface SpaceAdmissionComponents {
   readonly replica: Replica;
   readonly timers: Timers;
@@ -69,7 +76,7 @@ export class SpaceAdmission {
     return this.roomBytes >= (Math.max(1, this.#mounts) + 1) * AHEAD_BYTES_PER_MOUNT;
   }
 
-  /** Runs `decide`, which puts the changes into the log, or throws FsError ENOSPC. */
+  /** Runs `decide`, which puts the changes into the log, or throws NoRoomError. */
   async admit<T>(request: CommitRequest, changes: Commit | Batch, decide: () => Promise<T>): Promise<T> {
     const key = `${changes.session}:${changes.sequence}`;
     this.#check();
@@ -92,7 +99,7 @@ export class SpaceAdmission {
     this.#refused.set(key, true);
     await replica.readBarrier();
     if ((await replica.state.get(answerKey(session, sequence))) !== undefined) return;
-    throw new FsError('ENOSPC', 'the disks of the metadata servers are full');
+    throw new NoRoomError();
   }
 
   #count(key: string, step: 1 | -1, bytes: number): void {

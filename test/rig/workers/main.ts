@@ -11,6 +11,7 @@ import path from 'node:path';
 import { check } from './check.ts';
 import { emit, Inbox } from './emit.ts';
 import { appender, reader, writer } from './files.ts';
+import { hoard } from './hoard.ts';
 import { names } from './names.ts';
 import { banker, committer, counter, openBank, startCount } from './programs.ts';
 
@@ -35,6 +36,7 @@ const TASKS: Readonly<Record<string, (directory: string) => Promise<void>>> = {
     await openBank(directory);
   },
   check,
+  hoard,
 };
 
 const [kind = '', mount = '', name = ''] = process.argv.slice(2);

@@ -207,7 +207,11 @@ export interface ServerStatus {
     | ContentTotals
     | undefined;
   /** on the leader: sums of all present sessions */
-  clients?: ClientCounts | undefined;
+  clients?:
+    | ClientCounts
+    | undefined;
+  /** Role meta: bytes of its disk that the metadata does not need. New files get ENOSPC at 0. */
+  metadataRoomBytes?: number | undefined;
   choices?:
     | ServerChoices
     | undefined;
@@ -1557,6 +1561,7 @@ function createBaseServerStatus(): ServerStatus {
     requests: [],
     content: undefined,
     clients: undefined,
+    metadataRoomBytes: undefined,
     choices: undefined,
     grace: undefined,
     levelMax: undefined,
@@ -1622,6 +1627,9 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     if (message.clients !== undefined) {
       ClientCounts.encode(message.clients, writer.uint32(154).fork()).join();
+    }
+    if (message.metadataRoomBytes !== undefined) {
+      writer.uint32(360).sint64(message.metadataRoomBytes);
     }
     if (message.choices !== undefined) {
       ServerChoices.encode(message.choices, writer.uint32(242).fork()).join();
@@ -1801,6 +1809,14 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.clients = ClientCounts.decode(reader, reader.uint32());
+            continue;
+          }
+          case 45: {
+            if (tag !== 360) {
+              break;
+            }
+
+            message.metadataRoomBytes = longToNumber(reader.sint64());
             continue;
           }
           case 30: {

@@ -285,6 +285,8 @@ export interface GetChunksRequest {
     | undefined;
   /** Other files whose first chunk is wanted too, because the client will probably read them next. */
   nextFiles: number[];
+  /** not answered for clients with a path */
+  withReferences?: boolean | undefined;
 }
 
 export interface GetChunksReply {
@@ -294,6 +296,13 @@ export interface GetChunksReply {
   leased: boolean;
   /** those that exist */
   nextFiles: FileStart[];
+  references?: ReferenceCounts | undefined;
+}
+
+/** A hint: it changes without a recall. */
+export interface ReferenceCounts {
+  /** For each extent of the first chunk: how many extents of all files refer to its block; 0 for inline content. */
+  counts: number[];
 }
 
 export interface FileStart {
@@ -2454,7 +2463,7 @@ export const ReadDirReply: MessageFns<ReadDirReply> = {
 };
 
 function createBaseGetChunksRequest(): GetChunksRequest {
-  return { ino: 0, first: 0, count: 0, skipAbsent: undefined, nextFiles: [] };
+  return { ino: 0, first: 0, count: 0, skipAbsent: undefined, nextFiles: [], withReferences: undefined };
 }
 
 export const GetChunksRequest: MessageFns<GetChunksRequest> = {
@@ -2477,6 +2486,9 @@ export const GetChunksRequest: MessageFns<GetChunksRequest> = {
         writer.uint64(v);
       }
       writer.join();
+    }
+    if (message.withReferences !== undefined) {
+      writer.uint32(48).bool(message.withReferences);
     }
     return writer;
   },
@@ -2544,6 +2556,14 @@ export const GetChunksRequest: MessageFns<GetChunksRequest> = {
 
             break;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.withReferences = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2558,7 +2578,7 @@ export const GetChunksRequest: MessageFns<GetChunksRequest> = {
 };
 
 function createBaseGetChunksReply(): GetChunksReply {
-  return { chunks: [], attr: undefined, leased: false, nextFiles: [] };
+  return { chunks: [], attr: undefined, leased: false, nextFiles: [], references: undefined };
 }
 
 export const GetChunksReply: MessageFns<GetChunksReply> = {
@@ -2574,6 +2594,9 @@ export const GetChunksReply: MessageFns<GetChunksReply> = {
     }
     for (const v of message.nextFiles) {
       FileStart.encode(v!, writer.uint32(34).fork()).join();
+    }
+    if (message.references !== undefined) {
+      ReferenceCounts.encode(message.references, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -2622,6 +2645,74 @@ export const GetChunksReply: MessageFns<GetChunksReply> = {
 
             message.nextFiles.push(FileStart.decode(reader, reader.uint32()));
             continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.references = ReferenceCounts.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReferenceCounts(): ReferenceCounts {
+  return { counts: [] };
+}
+
+export const ReferenceCounts: MessageFns<ReferenceCounts> = {
+  encode(message: ReferenceCounts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.counts.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.counts) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReferenceCounts {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReferenceCounts();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.counts.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.counts.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

@@ -9,12 +9,14 @@ import { RESERVE_FILE, ReserveFile } from '../../../../src/io/os/reserve-file.ts
 import { SteppedTimers } from '../../../support/clock/stepped-timers.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 
+type Phase = Parameters<ReserveFile['check']>[0];
+
 const MIB = 1024 * 1024;
 const totalBytes = 128 * MIB;
-const { workingBytes, reserveFileBytes } = diskBudget(totalBytes);
+const { workingBytes, startBytes, reserveFileBytes } = diskBudget(totalBytes);
 
 /** Returns a function that checks with this many free bytes, and returns the size of the file. */
-function setUp(t: TestContext): (freeBytes: number, starting?: boolean) => Promise<number> {
+function setUp(t: TestContext): (freeBytes: number, phase?: Phase) => Promise<number> {
   const directory = mkdtempSync(join(tmpdir(), 'ringfs-reserve-'));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   let availableBytes = 0;
@@ -23,9 +25,9 @@ function setUp(t: TestContext): (freeBytes: number, starting?: boolean) => Promi
     { timers: new SteppedTimers(), logger: new RecordingLogger(), space },
     directory,
   );
-  return async (freeBytes, starting = false) => {
+  return async (freeBytes, phase = 'running') => {
     availableBytes = freeBytes;
-    await reserve.check({ starting });
+    await reserve.check(phase);
     return statSync(join(directory, RESERVE_FILE), { throwIfNoEntry: false })?.size ?? 0;
   };
 }
@@ -42,10 +44,21 @@ describe('the reserve file', () => {
     const check = setUp(t);
     await check(100 * MIB);
     assert.equal(await check(2 * MIB), reserveFileBytes);
-    assert.equal(await check(2 * MIB), 2 * MIB);
-    assert.equal(await check(workingBytes), 2 * MIB);
-    assert.equal(await check(workingBytes + 3 * MIB), 5 * MIB);
+    assert.equal(await check(2 * MIB), startBytes + 2 * MIB);
+    assert.equal(await check(workingBytes), startBytes + 2 * MIB);
+    assert.equal(await check(workingBytes + 3 * MIB), startBytes + 5 * MIB);
     assert.equal(await check(100 * MIB), reserveFileBytes);
+  });
+
+  it('keeps enough for a start, however often the disk is filled', async (t) => {
+    const check = setUp(t);
+    await check(100 * MIB);
+    for (let i = 0; i < 4; i++) await check(0);
+    assert.equal(await check(0), startBytes);
+    assert.equal(await check(0, 'starting'), 0);
+    assert.equal(await check(startBytes, 'stopped'), startBytes);
+    assert.equal(await check(workingBytes, 'stopped'), reserveFileBytes);
+    assert.equal(await check(0, 'starting'), 0);
   });
 });
 
