@@ -2,7 +2,9 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import path from 'node:path';
 import { z } from 'zod';
 import type { ReadableVersions } from '../base/format-version.ts';
+import { isDiskFull } from '../io/os/disk-usage.ts';
 import { processState } from '../io/os/process-state.ts';
+import { borrowFromReserve } from '../io/os/reserve-file.ts';
 import { CliError } from './cli-error.ts';
 import { clusterRefusal, migrationRefusal } from './migrate/refusals.ts';
 import { isRingfsProcess } from './processes.ts';
@@ -71,7 +73,14 @@ function readJson<T>(file: string, schema: z.ZodType<T>, advice = ADVICE): T | u
 function writeJson(file: string, value: unknown): void {
   mkdirSync(path.dirname(file), { recursive: true });
   const temporary = `${file}.tmp`;
-  writeFileSync(temporary, `${JSON.stringify(value, null, 2)}\n`, { flush: true });
+  const write = (): void => writeFileSync(temporary, `${JSON.stringify(value, null, 2)}\n`, { flush: true });
+  try {
+    write();
+  } catch (error) {
+    // The servers release their reserve only once they run.
+    if (!isDiskFull(error) || !borrowFromReserve(path.dirname(file))) throw error;
+    write();
+  }
   renameSync(temporary, file);
 }
 

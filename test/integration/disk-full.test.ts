@@ -2,12 +2,14 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import {
+  appendFileSync,
   closeSync,
   existsSync,
   fsyncSync,
   mkdirSync,
   mkdtempSync,
   openSync,
+  readFileSync,
   rmSync,
   unlinkSync,
   writeFileSync,
@@ -16,7 +18,7 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { freePorts, ringfs, sha256 } from '../support/processes/test-cluster.ts';
+import { freePorts, ringfs, sha256, until } from '../support/processes/test-cluster.ts';
 
 describe('a full disk', () => {
   let root = '';
@@ -67,5 +69,31 @@ describe('a full disk', () => {
     execFileSync('mount', ['-o', 'remount,size=800m', data]);
     write(1000);
     for (const [file, hash] of kept) assert.equal(sha256(file), hash);
+  });
+
+  it('stops, starts, reads and deletes while other data fills it, and then writes again', async () => {
+    const filler = path.join(data, 'filler');
+    const fill = (): void => {
+      const more = (): void => {
+        for (;;) appendFileSync(filler, Buffer.alloc(4 << 20));
+      };
+      assert.throws(more, { code: 'ENOSPC' });
+    };
+    const tryMkdir = (name: string): string => {
+      const { status, stderr } = ringfs('mkdir', `/${name}`, '--data', data);
+      return status === 0 ? 'made' : stderr;
+    };
+    fill();
+    const down = ringfs('down', '--data', data);
+    assert.equal(down.status, 0, down.stderr);
+    fill();
+    const up = ringfs('up', '--data', data, '--mount', mnt, '--base-port', String(port), '--detach');
+    assert.equal(up.status, 0, up.stderr);
+    assert.match(tryMkdir('refused'), /ENOSPC/);
+    assert.match(ringfs('status', '--data', data).stdout, /is full of other data: free at least/);
+    assert.equal(readFileSync(path.join(mnt, 'small'), 'utf8'), 'fits into the metadata');
+    unlinkSync(path.join(mnt, 'small'));
+    unlinkSync(filler);
+    await until('a directory is made', () => tryMkdir('again') === 'made' || undefined);
   });
 });

@@ -68,7 +68,11 @@ export class ServerProcess implements MetricsSource {
     this.#options = options;
     this.#logger = logger;
     this.#audit = new AuditLog({ timers: this.#timers, logger: auditLogger });
-    this.#disks = new ServerDisks({ timers: this.#timers, logger });
+    this.#disks = new ServerDisks({
+      timers: this.#timers,
+      logger,
+      isStalled: () => this.#meta?.replica.waitsForSpace === true,
+    });
     this.failed = new Promise((resolve) => {
       this.#fail = resolve;
     });

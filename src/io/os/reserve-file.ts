@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { readdirSync, statSync, truncateSync } from 'node:fs';
 import { appendFile, mkdir, rm, stat, truncate } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { diskBudget, START_BYTES_MIN } from '../../core/space/budget.ts';
@@ -14,12 +15,19 @@ const CHECK_INTERVAL_MS = 500;
 /** A disk with more free bytes gets no reserve. Writing so many takes longer than making one. */
 const NEEDED_BELOW_BYTES = 4096 * MIB;
 
+/** Servers that may start on one disk at the same time, each of which sees the same free space. */
+const STARTS_MAX = 4;
+/** After its start, a server leaves the released space to these others for so long. */
+const START_PAUSE_MS = 5_000;
+
 /** Whether the stores of the server are about to be opened, are open, or were closed. */
 type Phase = 'starting' | 'running' | 'stopped';
 
 export interface ReserveFileComponents {
   readonly timers: Timers;
   readonly logger: Logger;
+  /** Whether the server cannot go on without space. Then it gets the part for a start too. */
+  readonly isStalled: () => boolean;
   /** Default: statfs(2). */
   readonly space?: (directory: string) => Promise<FileSystemSpace>;
 }
@@ -34,6 +42,7 @@ export class ReserveFile {
   readonly #path: string;
   readonly #stopping = new AbortController();
   #lastFreeBytes = 0;
+  #growsFromMs = Number.NEGATIVE_INFINITY;
   #running: Promise<void> | undefined;
 
   constructor(components: ReserveFileComponents, directory: string) {
@@ -99,16 +108,22 @@ export class ReserveFile {
       ({ size }) => size,
       () => 0,
     );
-    const lackingBytes = workingBytes + (phase === 'starting' ? startBytes : 0) - freeBytes;
+    const lackingBytes = workingBytes - freeBytes;
     if (freeBytes >= NEEDED_BELOW_BYTES) {
       if (heldBytes > 0 && freeBytes > 2 * NEEDED_BELOW_BYTES) await rm(this.#path, { force: true });
     } else if (phase === 'stopped') {
       // The stores have just freed what they had allocated ahead, and the next start needs it.
       await this.#grow(Math.min(reserveFileBytes - heldBytes, freeBytes));
+    } else if (phase === 'starting') {
+      if (heldBytes === 0 || freeBytes >= STARTS_MAX * (workingBytes + startBytes)) return freeBytes;
+      this.#growsFromMs = this.#c.timers.nowMs() + START_PAUSE_MS;
+      await truncate(this.#path, 0);
     } else if (lackingBytes <= 0) {
+      if (this.#c.timers.nowMs() < this.#growsFromMs) return freeBytes;
       await this.#grow(Math.min(reserveFileBytes - heldBytes, -lackingBytes));
-    } else if (phase === 'starting' || (lackingBytes > workingBytes / 2 && !falling)) {
-      const leftBytes = Math.max(phase === 'starting' ? 0 : startBytes, heldBytes - lackingBytes);
+    } else if (lackingBytes > workingBytes / 2 && !falling) {
+      const keptBytes = this.#c.isStalled() ? 0 : startBytes;
+      const leftBytes = Math.max(keptBytes, heldBytes - lackingBytes);
       if (leftBytes < heldBytes) await this.#shrink(leftBytes);
     }
     return freeBytes;
@@ -129,4 +144,17 @@ export class ReserveFile {
       if (!isDiskFull(error)) throw error;
     }
   }
+}
+
+/** Frees a little of a reserve file of the servers in the subfolders of `data`. False: there is none. */
+export function borrowFromReserve(data: string): boolean {
+  for (const entry of readdirSync(data, { withFileTypes: true })) {
+    if (!entry.isDirectory()) continue;
+    const file = join(data, entry.name, 'meta', RESERVE_FILE);
+    const size = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+    if (size === 0) continue;
+    truncateSync(file, Math.max(0, size - MIB));
+    return true;
+  }
+  return false;
 }

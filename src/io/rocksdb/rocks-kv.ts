@@ -41,6 +41,9 @@ RocksDatabase.config({
 /** Rows that `clear` deletes in one batch. */
 const CLEAR_ROWS = 1000;
 
+/** No store has a key that is so long and so high. */
+const NO_CHANGE: KvWrite = { type: 'del', key: new Uint8Array(64).fill(0xff) };
+
 /** Directories that this process has open. The binding would share a database between callers. */
 const openDirectories = new Set<string>();
 
@@ -153,9 +156,14 @@ class RocksKv implements RocksStore {
   /** It can take minutes. So `close` does not wait for it, and the binding cancels it. */
   async compact({ blobs }: { readonly blobs: boolean }): Promise<void> {
     if (this.#closing !== undefined) return;
-    await this.#db.compact({ bottommost: blobs }).catch((error: unknown) => {
-      if (this.#closing === undefined) throw this.#failure(error);
-    });
+    try {
+      await this.#db.compact({ bottommost: blobs });
+      // RocksDB has begun a new log, and allocates it at the first write. The disk may be full later.
+      if (this.#closing === undefined)
+        await this.#call(() => this.#writer.write([NO_CHANGE], { sync: false }));
+    } catch (error) {
+      if (this.#closing === undefined) throw error instanceof FsError ? error : this.#failure(error);
+    }
   }
 
   scan(range: KvRange): AsyncIterableIterator<Pair> {

@@ -62,14 +62,14 @@ export class DiskRoom {
     if (this.#measuring || timers.nowMs() < this.#dueMs) return;
     this.#dueMs = timers.nowMs() + MEASURE_INTERVAL_MS;
     void this.measure();
-    storage.reclaim(this.#isUrgent()).catch((error: unknown) => {
+    if (this.#use === undefined) return;
+    const { totalBytes, freeBytes } = this.#use;
+    // A compaction first flushes the memtables. If that fails, the stores take no writes.
+    if (freeBytes < 3 * diskBudget(totalBytes).writeBufferBytes) return;
+    // Blocks on the same disk are refused long before metadata is.
+    storage.reclaim(freeBytes < 2 * this.keptBytes).catch((error: unknown) => {
       logger.warn({ err: error }, 'the space of deleted metadata could not be freed');
     });
-  }
-
-  /** Blocks on the same disk are refused long before metadata is. */
-  #isUrgent(): boolean {
-    return this.#use !== undefined && this.#use.freeBytes < 2 * this.keptBytes;
   }
 
   /** Never rejects. After a failure, the last measurement stays. */

@@ -380,6 +380,11 @@ export class RaftReplica implements Replica, RaftReceiver {
     return this.#running?.disk.clusterBytes() ?? Number.POSITIVE_INFINITY;
   }
 
+  /** True while a write is repeated because the disk is full. */
+  get waitsForSpace(): boolean {
+    return this.#running?.faults.waitsForSpace === true;
+  }
+
   /** The disk of this replica. Undefined unless it runs. */
   get disk(): Pick<DiskRoom, 'ownBytes' | 'keptBytes'> | undefined {
     return this.#running?.disk;

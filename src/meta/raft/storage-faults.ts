@@ -42,6 +42,10 @@ export class StorageFaults {
     return this.#fatal === undefined && this.#full.size === 0 && !this.#c.stopping.aborted;
   }
 
+  get waitsForSpace(): boolean {
+    return this.#full.size > 0;
+  }
+
   /** True if the replica has stopped for good. Only a restart may help. */
   get failed(): boolean {
     return this.#fatal !== undefined;

@@ -16,13 +16,16 @@ const totalBytes = 128 * MIB;
 const { workingBytes, startBytes, reserveFileBytes } = diskBudget(totalBytes);
 
 /** Returns a function that checks with this many free bytes, and returns the size of the file. */
-function setUp(t: TestContext): (freeBytes: number, phase?: Phase) => Promise<number> {
+function setUp(
+  t: TestContext,
+  isStalled = (): boolean => false,
+): (freeBytes: number, phase?: Phase) => Promise<number> {
   const directory = mkdtempSync(join(tmpdir(), 'ringfs-reserve-'));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   let availableBytes = 0;
   const space = async () => ({ totalBytes, availableBytes });
   const reserve = new ReserveFile(
-    { timers: new SteppedTimers(), logger: new RecordingLogger(), space },
+    { timers: new SteppedTimers(), logger: new RecordingLogger(), space, isStalled },
     directory,
   );
   return async (freeBytes, phase = 'running') => {
@@ -59,6 +62,15 @@ describe('the reserve file', () => {
     assert.equal(await check(startBytes, 'stopped'), startBytes);
     assert.equal(await check(workingBytes, 'stopped'), reserveFileBytes);
     assert.equal(await check(0, 'starting'), 0);
+  });
+});
+
+describe('the reserve file of a server that cannot write', () => {
+  it('gives all its space', async (t) => {
+    const check = setUp(t, () => true);
+    await check(100 * MIB);
+    for (let i = 0; i < 2; i++) await check(0);
+    assert.equal(await check(0), 0);
   });
 });
 
