@@ -103,6 +103,8 @@ export class Repair {
   #doubtsSettled = 0;
   /** The walk that is under way has met missing copies, so it may meet more. */
   #walkRepairs = false;
+  /** When the leader first answered a report of this node. */
+  #registeredMs: number | undefined;
 
   constructor(components: RepairComponents, options: RepairOptions) {
     this.#components = components;
@@ -127,6 +129,7 @@ export class Repair {
    */
   setDrain(draining: boolean, agreed: boolean, ownersExpected: number): void {
     this.#ownersExpected = Math.max(1, ownersExpected);
+    this.#registeredMs ??= this.#components.timers.nowMs();
     if (this.#progress.set(draining, agreed)) this.#scheduleWalk(0);
   }
 
@@ -146,6 +149,10 @@ export class Repair {
       copiedBlocks: this.#sent.blocks,
       copiedBytes: this.#sent.bytes,
       bytesPerSecondMax: this.#components.rateLimiter.bytesPerSecond,
+      // The others report every second, and so hear of this start within the debounce time.
+      justStarted:
+        this.#components.timers.nowMs() - (this.#registeredMs ?? Number.POSITIVE_INFINITY) <
+        REPAIR_DEBOUNCE_MS,
       unsettled: this.#doubts > this.#doubtsSettled || (walking && this.#walkRepairs),
     };
   }

@@ -90,9 +90,22 @@ function absenceOf({ id }: RegisteredNode, servers: readonly ServerReport[]): re
   const ring = servers.find((each) => each.id === id)?.ring ?? undefined;
   if (ring?.joined === true) return [];
   if (ring !== undefined) return [warning(`${id} has not joined the ring`, 'if that lasts, see its log')];
-  const advice = `start it with the role block; if it is lost for good: ringfs node remove ${id}`;
+  const isMember = servers.some(
+    ({ raft }) => raft?.role === 'leader' && raft.peers.some((peer) => peer.id === id),
+  );
+  const advice = `start it with the role block; if it is lost for good: ringfs ${isMember ? 'cluster' : 'node'} remove ${id}`;
   return [warning(`the copies on block node ${id} are out of reach`, advice)];
 }
+
+/** Nodes that start within this time of each other have missed nothing. */
+const COMMON_START_MS = 5_000;
+
+/** A node that ran before this one started may have blocks for it, and may not know that yet. */
+const hasMissedCopies = ({ ring, uptimeMs = 0 }: ServerReport, servers: readonly ServerReport[]): boolean =>
+  ring?.repair?.justStarted === true &&
+  servers.some(
+    (other) => (other.ring?.blocks ?? 0) > 0 && (other.uptimeMs ?? 0) > uptimeMs + COMMON_START_MS,
+  );
 
 function copyRisks({ servers }: Seen): readonly Finding[] {
   const lacking = servers.reduce((sum, { ring }) => sum + (ring?.underReplicated ?? 0), 0);
@@ -100,7 +113,9 @@ function copyRisks({ servers }: Seen): readonly Finding[] {
     const what = `${numbered(lacking, 'block lacks', 'blocks lack')} a copy`;
     return [warning(what, 'wait for the repair, and start block nodes that are down')];
   }
-  const unsettled = servers.filter(({ ring }) => ring?.repair?.unsettled === true).map(({ id }) => id);
+  const unsettled = servers
+    .filter((server) => server.ring?.repair?.unsettled === true || hasMissedCopies(server, servers))
+    .map(({ id }) => id);
   if (unsettled.length === 0) return [];
   const what = `blocks may lack a copy: repair is under way at ${unsettled.join(', ')}`;
   return [warning(what, 'wait before you stop another server')];

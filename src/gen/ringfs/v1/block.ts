@@ -446,7 +446,11 @@ export interface RepairProgress {
     | number
     | undefined;
   /** Copies of this node's blocks may be missing, and no walk has made them yet. */
-  unsettled?: boolean | undefined;
+  unsettled?:
+    | boolean
+    | undefined;
+  /** other nodes may not know of this node's start yet */
+  justStarted?: boolean | undefined;
 }
 
 export interface ScrubStatus {
@@ -3360,6 +3364,7 @@ function createBaseRepairProgress(): RepairProgress {
     droppedBytes: undefined,
     excessReplicas: undefined,
     unsettled: undefined,
+    justStarted: undefined,
   };
 }
 
@@ -3394,6 +3399,9 @@ export const RepairProgress: MessageFns<RepairProgress> = {
     }
     if (message.unsettled !== undefined) {
       writer.uint32(80).bool(message.unsettled);
+    }
+    if (message.justStarted !== undefined) {
+      writer.uint32(88).bool(message.justStarted);
     }
     return writer;
   },
@@ -3489,6 +3497,14 @@ export const RepairProgress: MessageFns<RepairProgress> = {
             }
 
             message.unsettled = reader.bool();
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.justStarted = reader.bool();
             continue;
           }
         }

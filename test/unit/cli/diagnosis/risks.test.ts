@@ -73,6 +73,23 @@ describe('the risks of a cluster', () => {
     });
   }
 
+  it('include a node that has just started, unless all have', () => {
+    const all = seen({
+      voters: 3,
+      block: { blocks: 1, repair: { ...RepairProgress.decode(NONE), justStarted: true } },
+    });
+    assert.deepEqual(risksOf(all), []);
+    const servers = all.servers.map((server) =>
+      server.id === 's3' ? server : { ...server, uptimeMs: 60_000 },
+    );
+    assert.match(
+      risksOf({ ...all, servers })
+        .map(lineOf)
+        .join(),
+      /under way at s3;/,
+    );
+  });
+
   const repair = { ...RepairProgress.decode(NONE), unsettled: true };
   const weak: readonly (readonly [Layout, RegExp, number])[] = [
     [{ voters: 3, s2: { lagMs: 4_000 } }, /s2 is 1 entries behind.*\none more failure/, 0],
