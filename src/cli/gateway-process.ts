@@ -111,9 +111,9 @@ export class GatewayProcess implements MetricsSource {
     this.#audit = new AuditLog({ timers: this.#timers, logger: auditLogger });
     this.#options = options;
     this.#logger = logger;
-    const { addresses, uid, gid, hosts, tokenKeys: keys } = options;
+    const { uid, gid, hosts, tokenKeys: keys } = options;
     const list = async (): Promise<readonly ClientState[]> =>
-      await askForClients(new ClusterClient(addresses, TOKEN_CLIENTS_TIMEOUT_MS), undefined);
+      await askForClients(new ClusterClient(this.#addresses(), TOKEN_CLIENTS_TIMEOUT_MS), undefined);
     const tokens = keys && new ClientTokens({ keys, timers: this.#timers, list });
     this.#tokens = tokens;
     this.#history = new ClusterHistory(this.#timers, options.version);
@@ -187,8 +187,16 @@ export class GatewayProcess implements MetricsSource {
     if (this.#client === undefined) throw new StartStoppedError();
   }
 
+  /** The configured servers may have been replaced since the start. */
+  #addresses(): readonly string[] {
+    return this.#client?.meta.servers.addresses ?? this.#options.addresses;
+  }
+
+  /** Of the members. A configured server that was removed must not count as down. */
   #report(): Promise<ClusterReport> {
-    return clusterReport(this.#options.addresses.map((address) => ({ id: address, address })));
+    const members = this.#client?.meta.servers.members ?? [];
+    const addresses = members.length > 0 ? members : this.#options.addresses;
+    return clusterReport(addresses.map((address) => ({ id: address, address })));
   }
 
   async #createS3({ root, keysFile }: S3Options): Promise<HttpServer> {

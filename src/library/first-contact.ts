@@ -58,7 +58,7 @@ export class FirstContact {
   }
 
   #whyLate(meta: MetaClient): string {
-    const reasons = [pendingLookUps(meta.addresses), meta.connectionProblem];
+    const reasons = [pendingLookUps(meta.servers.addresses), meta.connectionProblem];
     return reasons.filter((reason) => reason !== undefined).join('; ') || 'no answer in time';
   }
 

@@ -142,6 +142,7 @@ export class TreeClient {
         nodes: async () => livingOf(await meta.topology()),
         everyNode: async () => addressesOf((await meta.topology()).blockNodes),
         seenIndex: () => meta.seenIndex(),
+        refusal: meta.refusal,
         leafCache,
         cipher,
         openStoreFiles,

@@ -27,6 +27,7 @@ import {
   HEDGE_DELAY_MS_DEFAULT,
   PREFETCHES_IN_FLIGHT_MAX,
 } from '../limits.ts';
+import type { Refusal } from '../refusal.ts';
 import { BlockCache } from './block-cache.ts';
 import { BlockGet, type Fetched } from './block-get.ts';
 import { BlockPut } from './block-put.ts';
@@ -57,6 +58,8 @@ export interface BlockClientComponents {
   readonly everyNode?: () => Promise<readonly string[]>;
   /** `MetaService.seenIndex` of the service that commits the blocks. */
   readonly seenIndex: () => number;
+  /** Of the metadata client. Block nodes refuse a revoked key too, but their list may be old. */
+  readonly refusal?: Refusal | undefined;
   /** Undefined: blocks are not encrypted. The cache on disk has them as the nodes have. */
   readonly cipher?: ContentCipher | undefined;
   /** Keeps what was fetched for longer than this process lives. The caller flushes it. */
@@ -252,7 +255,7 @@ export class BlockClient implements BlockService {
 
   #deadline(what: string, signal?: AbortSignal): Deadline {
     if (this.#closed) throw new FsError('EIO', 'the client is closed');
-    return new Deadline(this.#c.timers, this.#timeoutMs, what, signal);
+    return new Deadline(this.#c.timers, this.#timeoutMs, what, signal, this.#c.refusal);
   }
 
   /**

@@ -17,6 +17,11 @@ export class KnownServers {
     return [...new Set([...this.#learned, ...this.#configured])].slice(0, META_ADDRESSES_MAX);
   }
 
+  /** Without configured addresses that are no members any more. Empty until a server has answered. */
+  get members(): readonly string[] {
+    return this.#learned;
+  }
+
   /** The leader has listed the members. Learned addresses that are not among them are forgotten. */
   setMembers(addresses: readonly string[]): void {
     const members = addresses.filter((address) => address !== '');

@@ -57,10 +57,10 @@ function closedError(): FsError {
  */
 export class LeaderConnection {
   readonly refusal = new Refusal();
+  readonly servers: KnownServers;
   readonly #c: SearchComponents;
   readonly #hooks: LeaderHooks;
   readonly #relays: boolean;
-  readonly #servers: KnownServers;
   #link: LeaderLink | undefined;
   #pinger: Pinger | undefined;
   #directTimer: TimerHandle | undefined;
@@ -81,7 +81,7 @@ export class LeaderConnection {
     this.#hooks = hooks;
     this.#absentSinceMs = components.timers.nowMs();
     this.#relays = options.relays;
-    this.#servers = new KnownServers(options.addresses);
+    this.servers = new KnownServers(options.addresses);
   }
 
   start(): void {
@@ -96,11 +96,6 @@ export class LeaderConnection {
   /** Time without a leader, in milliseconds. 0 while there is one. */
   get absentMs(): number {
     return this.#link === undefined ? this.#c.timers.nowMs() - this.#absentSinceMs : 0;
-  }
-
-  /** The known metadata servers. Any of them may lead. */
-  get addresses(): readonly string[] {
-    return this.#servers.addresses;
   }
 
   /** Why no server could be reached. Undefined if one was, or if it is not known. */
@@ -147,13 +142,13 @@ export class LeaderConnection {
     this.#hooks.onDown(link, reason);
     link.connection.close();
     const address = hint?.leaderAddress === '' ? undefined : hint?.leaderAddress;
-    if (address !== undefined) this.#servers.add(address);
+    if (address !== undefined) this.servers.add(address);
     if (!this.#closed) this.#beginSearch(address);
   }
 
   /** The search also asks the members of `topology`, besides the configured addresses. */
   learnTopology(topology: Topology): void {
-    this.#servers.setMembers(topology.members.map(({ address }) => address));
+    this.servers.setMembers(topology.members.map(({ address }) => address));
   }
 
   close(): void {
@@ -175,13 +170,13 @@ export class LeaderConnection {
       onSessionLost: (id) => this.#hooks.onSessionLost(id),
       onPush: (connection, body) => this.#hooks.onPush(connection, body),
       onClose: (connection, reason) => this.#ended(connection, reason),
-      onLearned: (address) => this.#servers.add(address),
+      onLearned: (address) => this.servers.add(address),
       onRefused: (reason) => this.refusal.begin(reason),
     };
     const search = new LeaderSearch(this.#c, hooks, { relays: this.#relays });
     this.#search = search;
     const first = [hint, this.#lastAddress].filter((a) => a !== undefined);
-    search.start([...new Set([...first, ...this.#shuffled(this.addresses)])]);
+    search.start([...new Set([...first, ...this.#shuffled(this.servers.addresses)])]);
   }
 
   #up(found: FoundLeader): void {
@@ -221,7 +216,7 @@ export class LeaderConnection {
   #ping(link: LeaderLink): void {
     this.#pinger = new Pinger(this.#c.timers, link.connection, {
       onReply: (reply, sentMs, receivedMs) => {
-        if (reply.members !== undefined) this.#servers.setMembers(reply.members.addresses);
+        if (reply.members !== undefined) this.servers.setMembers(reply.members.addresses);
         this.#hooks.onPing(link, reply, sentMs, receivedMs);
       },
       onNotLeader: (hint) => this.lost(link, 'not the leader any more', hint),

@@ -38,10 +38,12 @@ import type { RpcConnector } from '../../ports/rpc.ts';
 import type { MetaClientStats } from '../client-stats.ts';
 import { Deadline } from '../deadline.ts';
 import { CLIENT_CLOSE_WAIT_MS, CLIENT_GOODBYE_WAIT_MS, SESSION_CONFIRMED_MS_MAX } from '../limits.ts';
+import type { Refusal } from '../refusal.ts';
 import { RunningTime } from '../running-time.ts';
 import { ClusterTime } from './cluster-time.ts';
 import type { CommitBody } from './commit-entry.ts';
 import { CommitQueue } from './commit-queue.ts';
+import type { KnownServers } from './known-servers.ts';
 import { LeaderConnection, type LeaderLink } from './leader-connection.ts';
 import type { MetaConnection, MetaPush } from './leader-search.ts';
 import { Lease } from './lease.ts';
@@ -359,8 +361,13 @@ export class MetaClient implements MetaService {
   }
 
   /** The metadata servers that this client knows now. */
-  get addresses(): readonly string[] {
-    return this.#leader.addresses;
+  get servers(): Pick<KnownServers, 'addresses' | 'members'> {
+    return this.#leader.servers;
+  }
+
+  /** Whether the cluster refuses the key of this client. */
+  get refusal(): Refusal {
+    return this.#leader.refusal;
   }
 
   /** The cluster as this client has last seen it. Undefined with servers of RingFS 0.1.0. */

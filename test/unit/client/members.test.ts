@@ -38,7 +38,8 @@ describe('when every metadata server is replaced', () => {
     await cluster.timers.advance(1_000);
     assert.equal(client.stats().leader, 's4:1');
     assert.equal(client.stats().session, session);
-    assert.deepEqual(client.addresses, ['s4:1', 's1:1']);
+    assert.deepEqual(client.servers.addresses, ['s4:1', 's1:1']);
+    assert.deepEqual(client.servers.members, ['s4:1']);
     await cluster.timers.resolve(client.close());
   });
 
