@@ -46,7 +46,7 @@ export class ClientTokens implements Tokens {
   /** The token and the rights of the client with this name. Throws FsError EAGAIN. */
   async named(name: string): Promise<{ readonly token: string; readonly rights: TokenRights } | undefined> {
     const rights = (await this.#clients()).list.clients.find((client) => client.name === name);
-    if (rights === undefined) return undefined;
+    if (rights === undefined || rights.suspended === true) return undefined;
     const token = this.#c.keys.tokenOf({ role: 'client', name, keyId: rights.keyId });
     return token === undefined ? undefined : { token, rights: tokenRights(rights) };
   }

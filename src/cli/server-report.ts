@@ -38,6 +38,8 @@ export interface ServerReport {
   readonly clients?: ClientCounts | undefined;
   /** Only of the leader. */
   readonly grace?: GraceStatus | undefined;
+  /** Only of the leader. */
+  readonly suspendedClients?: number | undefined;
   /** Absent if the server is down, or of version 0.1. */
   readonly choices?: ServerChoices | undefined;
   /** null: everybody who reaches the port may do everything. Absent if the server is down. */
@@ -99,6 +101,7 @@ export function reportOf(status: ServerStatus): ServerReport {
     content: status.content,
     clients: status.clients,
     grace: status.grace,
+    suspendedClients: status.suspendedClients,
     choices: status.choices,
   };
 }

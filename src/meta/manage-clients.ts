@@ -47,7 +47,7 @@ export async function manageClients(
     }));
     return { $case: 'clients', value: { clients: list } };
   } catch (error) {
-    if (error instanceof FsError && change?.$case === 'add') {
+    if (error instanceof FsError && change !== undefined && change.$case !== 'revoke') {
       return { $case: 'refused', value: error.message };
     }
     if (!isTransient(error)) throw error;
@@ -62,8 +62,14 @@ async function commandOf(
   { replica, timers }: Pick<ManageClientsComponents, 'replica' | 'timers'>,
 ): Promise<NonNullable<Command['body']>> {
   if (change.$case === 'revoke') return { $case: 'removeClient', value: { name: change.value } };
+  if (change.$case === 'resume') {
+    await replica.readBarrier();
+    const client = (await readClients(replica.state)).clients.find(({ name }) => name === change.value);
+    if (client === undefined) throw new FsError('ENOENT', `there is no client ${change.value}`);
+    return { $case: 'setClient', value: { client: { ...client, suspended: undefined } } };
+  }
   const { subtree, ...rights } = change.value;
-  const client: ClientRights = { ...rights, added: clusterTime(timers) };
+  const client: ClientRights = { ...rights, suspended: undefined, added: clusterTime(timers) };
   if (subtree !== undefined) {
     await replica.readBarrier();
     const { state } = replica;

@@ -13,6 +13,7 @@ import { printSecret } from './key.ts';
 
 interface ClientFlags extends ClusterFlags, RightsFlags {
   readonly token?: boolean;
+  readonly all?: boolean;
 }
 
 /**
@@ -38,9 +39,27 @@ export async function runClientRevoke(name: string, flags: ClientFlags): Promise
   print(flags, clients, `${name} is revoked`);
 }
 
+export async function runClientResume(names: readonly string[], flags: ClientFlags): Promise<void> {
+  const all = flags.all === true;
+  if (all === names.length > 0)
+    throw usageError('name the clients, or give --all', 'see: ringfs client list');
+  let clients = await change(flags, undefined);
+  const unknown = names.find((name) => !clients.some(({ rights }) => rights?.name === name));
+  if (unknown !== undefined) throw new CliError(`there is no client ${unknown}`, 'see: ringfs client list');
+  const resumed = suspendedAmong(clients).filter((name) => all || names.includes(name));
+  for (const name of resumed) clients = await change(flags, { $case: 'resume', value: name });
+  print(flags, clients, `resumed: ${resumed.join(', ') || 'none'}`);
+}
+
+const suspendedAmong = (clients: readonly ClientState[]): string[] =>
+  clients.flatMap(({ rights }) => (rights?.suspended === true ? [rights.name] : []));
+
 export async function runClientList(flags: ClientFlags): Promise<void> {
   const clients = await change(flags, undefined);
-  print(flags, clients, `clients with keys of their own: ${clients.length}`);
+  const suspended = suspendedAmong(clients).length;
+  const advice =
+    suspended === 0 ? '' : `; suspended by a recovery: ${suspended}, see: ringfs client resume --help`;
+  print(flags, clients, `clients with keys of their own: ${clients.length}${advice}`);
 }
 
 function clusterKeyInUse(): {
@@ -64,10 +83,10 @@ const change = (flags: ClientFlags, wanted: ClientsRequest['change']): Promise<r
 function print(flags: ClientFlags, clients: readonly ClientState[], line: string): void {
   const rows = clients.flatMap(({ rights, connectedFrom }) => {
     if (rights === undefined) return [];
-    const { name, readOnly, squash, added, subtree } = rights;
+    const { name, readOnly, squash, added, subtree, suspended = false } = rights;
     const addedAt = new Date((added?.sec ?? 0) * 1000).toISOString();
     const owner = squash && `${squash.uid}:${squash.gid}`;
-    return [{ name, readOnly, path: subtree?.path ?? '/', squash: owner, addedAt, connectedFrom }];
+    return [{ name, readOnly, path: subtree?.path ?? '/', squash: owner, addedAt, connectedFrom, suspended }];
   });
   if (flags.json === true) {
     printJson({ clients: rows });
@@ -75,7 +94,7 @@ function print(flags: ClientFlags, clients: readonly ClientState[], line: string
   }
   const cells = rows.map((row) => [
     row.name,
-    row.readOnly ? 'read' : 'read, write',
+    `${row.readOnly ? 'read' : 'read, write'}${row.suspended ? ' (suspended)' : ''}`,
     row.path,
     row.squash ?? '-',
     row.addedAt.slice(0, 10),

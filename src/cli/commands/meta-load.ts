@@ -11,6 +11,7 @@ import { claimDataDirectory, recordInitialMembers, storedIdentity } from '../ser
 import { formatPeers, type Peer } from '../values.ts';
 import { readDumpFile } from './dump-file.ts';
 import { metaFolder, withAdvice } from './meta-data.ts';
+import { recoveredClientsLines } from './recovered-clients.ts';
 
 export interface LoadFlags {
   readonly data: string;
@@ -18,6 +19,7 @@ export interface LoadFlags {
   readonly peers: readonly Peer[];
   readonly clusterId?: string;
   readonly besideBlocks?: boolean;
+  readonly keepClients?: boolean;
   readonly json?: boolean;
 }
 
@@ -44,6 +46,7 @@ export async function runMetaLoad(file: string, flags: LoadFlags): Promise<void>
       const done = await loadDump(parts, await openMetaStorage(unfinished), {
         id: id as ServerId,
         members,
+        keepClients: flags.keepClients === true,
         ...(flags.clusterId === undefined ? {} : { clusterId: flags.clusterId }),
       });
       const claimed = claimDataDirectory(data, { clusterId: done.clusterId, serverId: id });
@@ -104,19 +107,22 @@ function refuseUsed(data: string, { besideBlocks, clusterId }: LoadFlags, id: st
 }
 
 function report(
-  { header, clusterId, index, rows, dropped }: LoadedDump,
+  { header, clusterId, index, rows, dropped, clients }: LoadedDump,
   data: string,
   flags: LoadFlags,
 ): void {
   const of = header.meta?.index ?? 0;
+  const kept = flags.keepClients === true;
+  const told = clients.length === 0 ? [] : recoveredClientsLines(`the clients ${clients.join(', ')}`, kept);
   if (flags.json === true) {
-    printJson({ data, clusterId, dumpIndex: of, index, rows, dropped });
+    printJson({ data, clusterId, dumpIndex: of, index, rows, dropped, clients, clientsSuspended: !kept });
     return;
   }
   process.stdout.write(
     `loaded ${rows} rows of cluster ${header.clusterId} as of index ${of} into ${data}; the new log starts at ${index}\n` +
       `left out ${dropped} rows of sessions and locks: every mount starts a new session\n` +
-      `load the dump for every server of --peers, then start them:\n` +
+      told.map((line) => `${line}\n`).join('') +
+      `load the dump for every server of --peers, with the same flags, then start them:\n` +
       `  ringfs server --id ${flags.id} --data ${data} --peers ${formatPeers(flags.peers)} ...\n`,
   );
 }

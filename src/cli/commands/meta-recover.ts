@@ -6,10 +6,12 @@ import { forceSingleMember, type Survivor, surveySurvivor } from '../../meta/mai
 import { CliError } from '../cli-error.ts';
 import { printJson } from '../output.ts';
 import { openStoppedServer, withAdvice } from './meta-data.ts';
+import { recoveredClientsLines } from './recovered-clients.ts';
 
 export interface RecoverFlags {
   readonly data: string;
   readonly forceNewCluster?: boolean;
+  readonly keepClients?: boolean;
   readonly json?: boolean;
 }
 
@@ -22,19 +24,19 @@ export async function runMetaRecover(flags: RecoverFlags): Promise<void> {
   // Only warnings: the error tells why a directory cannot be used.
   const logger = createLogger({ level: 'warn', format: 'auto' });
   const forced = flags.forceNewCluster === true;
+  const kept = flags.keepClients === true;
+  const epoch = { ...newEpoch(systemRandom, new SystemTimers().wallTime()), suspendClients: !kept };
   const survivor = await withAdvice(() =>
-    forced
-      ? forceSingleMember(storage, logger, newEpoch(systemRandom, new SystemTimers().wallTime()))
-      : surveySurvivor(storage, logger),
+    forced ? forceSingleMember(storage, logger, epoch) : surveySurvivor(storage, logger),
   );
-  if (flags.json === true) printJson({ ...survivor, forced });
-  else process.stdout.write(describe(survivor, forced));
+  if (flags.json === true) printJson({ ...survivor, forced, clientsSuspended: forced && !kept });
+  else process.stdout.write(describe(survivor, forced, kept));
   if (!forced) {
     throw new CliError('nothing was changed', 'to continue, repeat the command with --force-new-cluster');
   }
 }
 
-function describe(survivor: Survivor, forced: boolean): string {
+function describe(survivor: Survivor, forced: boolean, keepsClients: boolean): string {
   const { serverId, clusterId, applied, commit, last, term, confState, pendingConfChanges } = survivor;
   const others = [
     ...new Set([
@@ -67,5 +69,7 @@ function describe(survivor: Survivor, forced: boolean): string {
       '  ringfs cluster add ID=HOST:PORT --servers HOST:PORT',
     );
   }
+  if (forced) lines.push(...recoveredClientsLines('all clients with keys of their own', keepsClients));
+  else lines.push('Clients with keys of their own would be suspended, unless you add --keep-clients.');
   return `${lines.join('\n')}\n`;
 }

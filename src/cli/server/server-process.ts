@@ -5,7 +5,7 @@ import { afterHello } from '../../block/greeting.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import { stampOf } from '../../core/namespace/identity.ts';
 import { LEVEL_MAX } from '../../core/namespace/level.ts';
-import { readCluster, readCounters } from '../../core/namespace/read.ts';
+import { readClients, readCluster, readCounters } from '../../core/namespace/read.ts';
 import { blockRefusal } from '../../core/rules/client-rights.ts';
 import type {
   ContentTotals,
@@ -235,6 +235,7 @@ export class ServerProcess implements MetricsSource {
       metadataRoomBytes: this.#meta?.replica.disk?.ownBytes,
       clients: this.#meta?.server.clientCounts(),
       choices: this.#choices(),
+      suspendedClients: await this.#suspendedClients(),
       levelMax: LEVEL_MAX,
       cluster: await this.#stamp(),
       // A leader that has just stepped down has no grace period to tell.
@@ -247,6 +248,12 @@ export class ServerProcess implements MetricsSource {
     if (replica?.started !== true) return undefined;
     const cluster = await readCluster(replica.state);
     return cluster && stampOf(cluster, replica.appliedIndex());
+  }
+
+  async #suspendedClients(): Promise<number | undefined> {
+    const replica = this.#meta?.replica;
+    if (replica?.isLeader() !== true) return undefined;
+    return (await readClients(replica.state)).clients.filter(({ suspended }) => suspended === true).length;
   }
 
   #choices(): ServerChoices {

@@ -49,7 +49,7 @@ A new key for an existing client keeps each right that no flag names. These take
 export function addClient(root: Command): void {
   const client = root
     .command('client')
-    .description('clients with keys of their own: add, list, revoke')
+    .description('clients with keys of their own: add, list, revoke, resume')
     .addHelpText('after', CLIENT_HELP);
   const add = (name: string): Command => askingLeader(client.command(name), 'give up after this time');
   add('add')
@@ -67,6 +67,14 @@ export function addClient(root: Command): void {
   add('list')
     .description('show the clients, their rights, and where they are connected from')
     .action(lazily(commands.client, (module) => module.runClientList));
+  add('resume')
+    .description('accept the keys of clients again that a restore or a forced recovery has suspended')
+    .argument('[names...]', 'clients', (name: string, names: readonly string[] = []) => [
+      ...names,
+      parseServerId(name),
+    ])
+    .option('--all', 'all suspended clients; first revoke those that must stay out')
+    .action(lazily(commands.client, (module) => module.runClientResume));
   add('revoke')
     .description('disconnect a client, and refuse its key')
     .argument('<name>', 'client', parseServerId)

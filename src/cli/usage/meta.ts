@@ -2,6 +2,8 @@ import type { Command } from 'commander';
 import { parsePeers, parseServerId } from '../values.ts';
 import { commands, json, lazily, ofCluster, scratch, servers, timeout } from './common.ts';
 
+const KEEP_CLIENTS_HELP = 'do not suspend the keys of clients, although revoked ones may work again';
+
 export function addMeta(root: Command): void {
   const meta = root.command('meta').description('the metadata as a whole: dump, load, check, recover');
   ofCluster(
@@ -31,6 +33,7 @@ export function addMeta(root: Command): void {
       'another identity than in the dump; the new cluster cannot use the blocks of the old one',
     )
     .option('--beside-blocks', 'the directory has the blocks of this server and no metadata')
+    .option('--keep-clients', `${KEEP_CLIENTS_HELP}; the same for each server`)
     .addOption(json())
     .action(lazily(commands.metaLoad, (module) => module.runMetaLoad));
   meta
@@ -46,6 +49,7 @@ export function addMeta(root: Command): void {
     .description('continue with one server of a cluster that has lost its majority for good')
     .requiredOption('--data <dir>', 'data directory of the surviving server, which must be stopped')
     .option('--force-new-cluster', 'do it; without this flag, only print the consequences')
+    .option('--keep-clients', KEEP_CLIENTS_HELP)
     .addOption(json())
     .action(lazily(commands.metaRecover, (module) => module.runMetaRecover));
 }

@@ -4,7 +4,12 @@ import { type Finding, ok, warning } from './finding.ts';
 
 /** What an operator should know of a cluster, although it is no reason to call it degraded. */
 export function noticesOf(servers: readonly ServerReport[]): readonly Finding[] {
-  return [...servers.flatMap(setBackNotice), ...servers.flatMap(graceNotice), ...differentGraces(servers)];
+  return [
+    ...servers.flatMap(setBackNotice),
+    ...servers.flatMap(graceNotice),
+    ...differentGraces(servers),
+    ...servers.flatMap(suspensionNotice),
+  ];
 }
 
 function setBackNotice({ id, raft }: ServerReport): readonly Finding[] {
@@ -12,6 +17,11 @@ function setBackNotice({ id, raft }: ServerReport): readonly Finding[] {
   const { acknowledged, lastIndex } = raft.lostEntries;
   const what = `${id} was started from an older copy of its data, and has caught up: its log ended at ${lastIndex}, and it had acknowledged ${acknowledged}`;
   return [warning(what, 'check the copies of the blocks: ringfs fsck --fast')];
+}
+
+function suspensionNotice({ suspendedClients = 0 }: ServerReport): readonly Finding[] {
+  if (suspendedClients === 0) return [];
+  return [warning(`clients that a recovery has suspended: ${suspendedClients}`, 'see: ringfs client list')];
 }
 
 function graceNotice({ grace }: ServerReport): readonly Finding[] {

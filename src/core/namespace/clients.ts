@@ -30,6 +30,16 @@ export function removeClient(rows: Rows, index: number, { name }: RemoveClient):
   return write(rows, index, others);
 }
 
+/** The list after a recovery at `index`. The history that it has lost may have revoked any client. */
+export function suspendedList({ clients }: Pick<ClientList, 'clients'>, index: number): ClientList {
+  return { clients: clients.map((client) => ({ ...client, suspended: true })), version: index };
+}
+
+export function suspendClients(rows: Rows, index: number): void {
+  const list = rows.read(CLIENTS_KEY, CLIENTS);
+  if (list !== undefined) rows.write(CLIENTS_KEY, CLIENTS, suspendedList(list, index));
+}
+
 const clientsOf = (rows: Rows): readonly ClientRights[] => rows.read(CLIENTS_KEY, CLIENTS)?.clients ?? [];
 
 const withoutClient = (rows: Rows, name: string): readonly ClientRights[] =>

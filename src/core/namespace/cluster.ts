@@ -9,6 +9,7 @@ import type {
   SetGarbageHold,
   Time,
 } from '../../gen/ringfs/v1/namespace.ts';
+import { suspendClients } from './clients.ts';
 import { skipInos, takeIno } from './counters.ts';
 import { CLUSTER_KEY, inodeKey } from './keys.ts';
 import { LEVEL, LEVEL_MAX, levelOf, NAMESPACE_VERSIONS, rowsVersionOf } from './level.ts';
@@ -86,10 +87,12 @@ export function raiseLevel(rows: Rows, index: number, { level }: RaiseLevel): Ap
  * these are skipped. It may also have left copies without a row, so an earlier release of such
  * copies ends.
  */
-export function beginEpoch(rows: Rows, index: number, { id, nextIno }: BeginEpoch): ApplyOutcome {
+export function beginEpoch(rows: Rows, index: number, epoch: BeginEpoch): ApplyOutcome {
+  const { id, nextIno } = epoch;
   const cluster = rows.read(CLUSTER_KEY, CLUSTER);
   if (cluster === undefined) return refused(index, 'EINVAL', 'the cluster is not initialised');
   if (id === '') return refused(index, 'EINVAL', 'incomplete');
+  if (epoch.suspendClients === true) suspendClients(rows, index);
   skipInos(rows, index, nextIno);
   rows.write(CLUSTER_KEY, CLUSTER, {
     ...cluster,

@@ -50,7 +50,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
       return body.value.node === undefined ? [] : [blockNodeKey(body.value.node.id)];
     case 'initCluster':
     case 'beginEpoch':
-      return [CLUSTER_KEY, COUNTERS_KEY];
+      return [CLUSTER_KEY, COUNTERS_KEY, CLIENTS_KEY];
     case 'raiseLevel':
     case 'setGarbageHold':
       return [CLUSTER_KEY];

@@ -55,8 +55,11 @@ export const clientsRequest: Rule<ClientsRequest> = message({
         subtree: optional(message({ ino: free, path: textUpTo(PATH_LENGTH_MAX) })),
         // The leader sets the time.
         added: free,
+        // Only a recovery suspends a client.
+        suspended: free,
       }),
       revoke: serverId,
+      resume: serverId,
     }),
   ),
 });

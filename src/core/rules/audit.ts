@@ -15,6 +15,7 @@ import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 export type AuditAction =
   | 'client.add'
   | 'client.revoke'
+  | 'client.resume'
   | 'cluster.upgrade'
   | 'member.add'
   | 'member.promote'
@@ -77,6 +78,7 @@ export function upgradeDeed({ dryRun, force }: UpgradeRequest): Deed | undefined
 export function clientDeed({ change }: ClientsRequest): Deed | undefined {
   if (change === undefined) return undefined;
   if (change.$case === 'revoke') return { action: 'client.revoke', target: change.value };
+  if (change.$case === 'resume') return { action: 'client.resume', target: change.value };
   const { name, keyId, readOnly, squash, subtree } = change.value;
   return {
     action: 'client.add',

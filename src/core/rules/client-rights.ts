@@ -14,10 +14,10 @@ export class ClientTable {
     this.#byName = new Map(list.clients.map((client) => [client.name, client]));
   }
 
-  /** Undefined: the client was never added, or was revoked, or has a newer key. */
+  /** Undefined: the client was never added, was revoked, is suspended, or has a newer key. */
   rightsOf({ name, keyId }: Principal): ClientRights | undefined {
     const rights = this.#byName.get(name);
-    return rights?.keyId === keyId ? rights : undefined;
+    return rights?.keyId === keyId && rights.suspended !== true ? rights : undefined;
   }
 }
 

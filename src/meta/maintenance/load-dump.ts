@@ -2,9 +2,10 @@ import { defined } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { versionRefusal } from '../../base/format-version.ts';
 import type { ServerId } from '../../base/ids.ts';
-import { CLUSTER_KEY, TABLE } from '../../core/namespace/keys.ts';
+import { suspendedList } from '../../core/namespace/clients.ts';
+import { CLIENTS_KEY, CLUSTER_KEY, TABLE } from '../../core/namespace/keys.ts';
 import { LEVEL, levelOf, NAMESPACE_VERSIONS, rowsVersionOf } from '../../core/namespace/level.ts';
-import { CLUSTER } from '../../core/namespace/rows.ts';
+import { CLIENTS, CLUSTER } from '../../core/namespace/rows.ts';
 import { NO_MEMBERS } from '../../core/raft/conf-change.ts';
 import type { RaftSnapshotMeta, SnapshotHeader, SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
@@ -23,6 +24,8 @@ export interface LoadOptions {
   readonly members: readonly { readonly id: ServerId; readonly address: string }[];
   /** Default: the id in the dump. The blocks on the block nodes belong to that id. */
   readonly clusterId?: string;
+  /** Do not suspend the clients. All servers must get the same value. */
+  readonly keepClients?: boolean;
 }
 
 export interface LoadedDump {
@@ -36,6 +39,8 @@ export interface LoadedDump {
    * those of block nodes.
    */
   readonly dropped: number;
+  /** Names of the clients with keys of their own. */
+  readonly clients: readonly string[];
 }
 
 const STATE_NAME = 'state-1';
@@ -79,7 +84,8 @@ export async function copyRows(
  * the same dump with the same list of members.
  *
  * Sessions and locks are left out, because their clients may have seen changes that were made after
- * the dump. Throws MaintenanceError.
+ * the dump. Clients with keys of their own are suspended, because some may have been revoked since.
+ * Throws MaintenanceError.
  */
 export async function loadDump(
   parts: AsyncIterator<SnapshotPart>,
@@ -93,6 +99,15 @@ export async function loadDump(
   const install = new StateInstall(storage, STATE_NAME, kv);
   let rows = 0;
   let dropped = 0;
+  let clients: readonly string[] = [];
+  const restored = (row: Row): Row => {
+    if (!equalBytes(row[0], CLIENTS_KEY)) return restoredRow(row, clusterId);
+    const list = CLIENTS.decode(row[1]);
+    clients = list.clients.map(({ name }) => name);
+    return options.keepClients === true
+      ? row
+      : [CLIENTS_KEY, CLIENTS.encode(suspendedList(list, meta.index))];
+  };
   try {
     await asDumpErrors(
       readRows(parts, async (batch) => {
@@ -101,7 +116,7 @@ export async function loadDump(
         );
         rows += kept.length;
         dropped += batch.length - kept.length;
-        await install.write(kept.map((row) => restoredRow(row, clusterId)));
+        await install.write(kept.map(restored));
       }),
     );
     await install.seal(meta);
@@ -110,7 +125,7 @@ export async function loadDump(
   }
   await storage.switchTo(STATE_NAME);
   await writeLog(storage, { clusterId, serverId: options.id, formatVersion: META_FORMAT_VERSION }, meta);
-  return { header, clusterId, index: meta.index, rows, dropped };
+  return { header, clusterId, index: meta.index, rows, dropped, clients };
 }
 
 /**

@@ -219,6 +219,10 @@ export interface ServerStatus {
   grace?:
     | GraceStatus
     | undefined;
+  /** on the leader */
+  suspendedClients?:
+    | number
+    | undefined;
   /** the highest cluster level that the server knows; absent: 1 */
   levelMax?:
     | number
@@ -392,7 +396,9 @@ export interface RemovalCost {
 export interface ClientsRequest {
   change: { $case: "add"; value: ClientRights } | //
   /** name */
-  { $case: "revoke"; value: string } | undefined;
+  { $case: "revoke"; value: string } | //
+  /** name of a suspended client */
+  { $case: "resume"; value: string } | undefined;
 }
 
 export interface ClientsReply {
@@ -1564,6 +1570,7 @@ function createBaseServerStatus(): ServerStatus {
     metadataRoomBytes: undefined,
     choices: undefined,
     grace: undefined,
+    suspendedClients: undefined,
     levelMax: undefined,
     cluster: undefined,
   };
@@ -1636,6 +1643,9 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     if (message.grace !== undefined) {
       GraceStatus.encode(message.grace, writer.uint32(250).fork()).join();
+    }
+    if (message.suspendedClients !== undefined) {
+      writer.uint32(256).uint32(message.suspendedClients);
     }
     if (message.levelMax !== undefined) {
       writer.uint32(320).uint32(message.levelMax);
@@ -1833,6 +1843,14 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.grace = GraceStatus.decode(reader, reader.uint32());
+            continue;
+          }
+          case 32: {
+            if (tag !== 256) {
+              break;
+            }
+
+            message.suspendedClients = reader.uint32();
             continue;
           }
           case 40: {
@@ -3124,6 +3142,9 @@ export const ClientsRequest: MessageFns<ClientsRequest> = {
       case "revoke":
         writer.uint32(18).string(message.change.value);
         break;
+      case "resume":
+        writer.uint32(26).string(message.change.value);
+        break;
     }
     return writer;
   },
@@ -3155,6 +3176,14 @@ export const ClientsRequest: MessageFns<ClientsRequest> = {
             }
 
             message.change = { $case: "revoke", value: reader.string() };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.change = { $case: "resume", value: reader.string() };
             continue;
           }
         }

@@ -575,6 +575,8 @@ export interface BeginEpoch {
   id: string;
   /** lower inode numbers are not given out any more */
   nextIno: number;
+  /** the lost history may have revoked some of them */
+  suspendClients?: boolean | undefined;
 }
 
 export interface SetGarbageHold {
@@ -759,7 +761,11 @@ export interface ClientRights {
     | Time
     | undefined;
   /** absent: the whole tree */
-  subtree?: Subtree | undefined;
+  subtree?:
+    | Subtree
+    | undefined;
+  /** Since a recovery, until an operator resumes the client. Its key is refused. Needs level 2. */
+  suspended?: boolean | undefined;
 }
 
 /** The part of the tree that a client may use. It stays the same directory when that is moved or renamed. */
@@ -4909,7 +4915,7 @@ export const RaiseLevel: MessageFns<RaiseLevel> = {
 };
 
 function createBaseBeginEpoch(): BeginEpoch {
-  return { id: "", nextIno: 0 };
+  return { id: "", nextIno: 0, suspendClients: undefined };
 }
 
 export const BeginEpoch: MessageFns<BeginEpoch> = {
@@ -4919,6 +4925,9 @@ export const BeginEpoch: MessageFns<BeginEpoch> = {
     }
     if (message.nextIno !== 0) {
       writer.uint32(16).uint64(message.nextIno);
+    }
+    if (message.suspendClients !== undefined) {
+      writer.uint32(24).bool(message.suspendClients);
     }
     return writer;
   },
@@ -4950,6 +4959,14 @@ export const BeginEpoch: MessageFns<BeginEpoch> = {
             }
 
             message.nextIno = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.suspendClients = reader.bool();
             continue;
           }
         }
@@ -6472,7 +6489,15 @@ export const DrainProgress: MessageFns<DrainProgress> = {
 };
 
 function createBaseClientRights(): ClientRights {
-  return { name: "", keyId: "", readOnly: false, squash: undefined, added: undefined, subtree: undefined };
+  return {
+    name: "",
+    keyId: "",
+    readOnly: false,
+    squash: undefined,
+    added: undefined,
+    subtree: undefined,
+    suspended: undefined,
+  };
 }
 
 export const ClientRights: MessageFns<ClientRights> = {
@@ -6494,6 +6519,9 @@ export const ClientRights: MessageFns<ClientRights> = {
     }
     if (message.subtree !== undefined) {
       Subtree.encode(message.subtree, writer.uint32(50).fork()).join();
+    }
+    if (message.suspended !== undefined) {
+      writer.uint32(56).bool(message.suspended);
     }
     return writer;
   },
@@ -6557,6 +6585,14 @@ export const ClientRights: MessageFns<ClientRights> = {
             }
 
             message.subtree = Subtree.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.suspended = reader.bool();
             continue;
           }
         }
