@@ -21,12 +21,14 @@ export function checkCluster(hello: Hello, cluster: ClusterRow | undefined): voi
 const PROCESS_NAME = /^[^:]*:\d+:/;
 
 /**
- * Throws FsError EPROTO for a mount or gateway of commit bfeb8cb. It names blocks by another hash, so
- * it could use only the smallest files. Those of all later releases send `worksAhead`.
+ * The answer to all requests of a mount or gateway of commit bfeb8cb, which names blocks by another
+ * hash. Undefined for those of later releases, which all send `worksAhead`.
+ *
+ * Its hello is accepted, because it shows the user only why its first request has failed.
  */
-export function checkRelease({ observer, worksAhead, client }: Hello): void {
-  if (observer || worksAhead !== undefined || !PROCESS_NAME.test(client)) return;
-  throw new FsError(
+export function releaseRefusal({ observer, worksAhead, client }: Hello): FsError | undefined {
+  if (observer || worksAhead !== undefined || !PROCESS_NAME.test(client)) return undefined;
+  return new FsError(
     'EPROTO',
     'this client is RingFS 0.1.0 (commit bfeb8cb), and cannot use servers of RingFS 0.2.0 or later: upgrade the client',
   );

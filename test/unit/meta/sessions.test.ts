@@ -46,12 +46,15 @@ describe('hello', () => {
     assert.equal((await stub.ask(helloRequest(0, { nonce: nonce(3) }), 'error')).errno, ERRNO.EPROTO);
   });
 
-  it('of a mount of commit bfeb8cb is refused with both versions', async () => {
+  it('of a mount of commit bfeb8cb leads to a refusal with both versions', async () => {
     const fixture = await leaderFixture();
     const value = { session: 0, nonce: nonceOf(1), client: 'host:42:/mnt', clusterId: '', observer: false };
-    const refused = await fixture.stub().ask({ $case: 'hello', value }, 'error');
-    assert.match(refused.message, /bfeb8cb.*0\.2\.0/);
-    await fixture.stub().ask({ $case: 'hello', value: { ...value, worksAhead: false } }, 'hello');
+    const statFs = { $case: 'statFs', value: {} } as const;
+    const [old, later] = [fixture.stub(), fixture.stub()];
+    await old.ask({ $case: 'hello', value }, 'hello');
+    assert.match((await old.ask(statFs, 'error')).message, /bfeb8cb.*0\.2\.0/);
+    await later.ask({ $case: 'hello', value: { ...value, nonce: nonceOf(2), worksAhead: false } }, 'hello');
+    await later.ask(statFs, 'statFs');
   });
 
   it('requires the nonce of a session', async () => {
