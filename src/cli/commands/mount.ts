@@ -4,6 +4,7 @@ import path from 'node:path';
 import { checkMountPoint, findMount, isRingfs, unmountDead } from '../../../mount/mount-point.ts';
 import { setMountFlags } from '../../../mount/shared-mount.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
+import { ownClusterAt } from '../../io/os/own-clusters.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { NoServersError } from '../../library/tree-client.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -46,7 +47,7 @@ export async function runMount(
   const { addresses } = source;
   const options = parseMountOptions(flags.options ?? '');
   options.metricsListen = flags.metricsListen ?? options.metricsListen;
-  options.key ??= process.env[KEY_VARIABLE];
+  options.key ??= process.env[KEY_VARIABLE] ?? ownClusterAt(addresses)?.keyFile;
   const mountPoint = path.resolve(dir);
   if (options.remount) {
     await remount(mountPoint, options);
