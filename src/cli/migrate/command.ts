@@ -54,12 +54,12 @@ async function run(flags: MigrateFlags, onProgress: OnProgress): Promise<Report>
   }
   if (survey !== undefined) {
     const { serverId, blocks, end, damage } = await surveyToFile(data, survey, onProgress);
-    const metadata = end === undefined ? `no usable metadata` : `metadata up to entry ${end.index}`;
+    const metadata = end === undefined ? 'no metadata' : `metadata up to entry ${end.index}`;
     return {
       json: { survey, id: serverId, blocks, index: end?.index, damage },
       lines: [
         `wrote ${survey}: server ${serverId}, ${numbered(blocks, 'block')}, ${metadata}`,
-        ...(damage ? [damage] : []),
+        ...(damage === undefined ? [] : [`its metadata is damaged: ${damage}`]),
       ],
     };
   }
@@ -121,6 +121,6 @@ function explainFullDisk(error: unknown): never {
   if (code !== 'ENOSPC' && code !== 'EDQUOT' && code !== 'no-space') throw error;
   throw new CliError(
     `the disk is full, and the old data is unchanged (${message})`,
-    'the new data needs as much room as the old: free space and run the command again, or add --to DIR on another disk',
+    'the new data needs as much room as the old, and a reserve: free space and run the command again, or add --to DIR on another disk',
   );
 }

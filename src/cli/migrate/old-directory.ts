@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { access, constants, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -62,13 +62,11 @@ export async function whileLocked<T>(dirs: readonly string[], work: () => Promis
   }
 }
 
-function lockFiles(dir: string): string[] {
-  const meta = path.join(dir, 'meta');
-  const databases = existsSync(meta) ? readdirSync(meta).map((name) => path.join(meta, name)) : [];
-  return [...databases, path.join(dir, 'block', 'index')]
-    .map((database) => path.join(database, 'LOCK'))
+/** One for each role. */
+const lockFiles = (dir: string): string[] =>
+  ['meta/log/LOCK', 'block/index/LOCK']
+    .map((lock) => path.join(dir, lock))
     .filter((lock) => existsSync(lock));
-}
 
 const isOnReadOnlyDisk = (file: string): Promise<boolean> =>
   access(file, constants.W_OK).then(

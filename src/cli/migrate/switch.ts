@@ -1,5 +1,5 @@
 import { existsSync, lstatSync, statSync } from 'node:fs';
-import { link, mkdir, rename, rm, writeFile } from 'node:fs/promises';
+import { chown, link, mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { syncDirectory } from '../../io/os/sync-directory.ts';
 import { CliError } from '../cli-error.ts';
@@ -55,6 +55,8 @@ export async function switchAll(dirs: readonly string[], onProgress: OnProgress)
   for (const dir of staged.filter((each) => kindOf(each) === 'old')) {
     const kept = path.join(dir, BACKUP, IDENTITY_FILE);
     await mkdir(path.dirname(kept), { recursive: true, mode: 0o700 });
+    const { uid, gid } = statSync(dir);
+    if (process.getuid?.() === 0) await chown(path.dirname(kept), uid, gid);
     await rm(kept, { force: true });
     await link(path.join(dir, IDENTITY_FILE), kept);
     await syncDirectory(path.dirname(kept));
