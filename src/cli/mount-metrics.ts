@@ -65,6 +65,11 @@ function metaMetrics(meta: MetaClientStats): MetricFamily[] {
     ),
     counter('ringfs_mount_meta_requests_total', 'Requests sent to meta servers', meta.requests),
     counter('ringfs_mount_meta_retries_total', 'Reads sent again after a failure', meta.retries),
+    counter(
+      'ringfs_mount_follower_reads_total',
+      'Reads whose answer came through another server than the leader',
+      meta.followerReads,
+    ),
     counter('ringfs_mount_commits_total', 'Changes of metadata', meta.commits),
     counter(
       'ringfs_mount_commit_resends_total',

@@ -12,6 +12,8 @@ export interface MetaClientStats {
   readonly requests: number;
   /** Reads sent again after a failure. */
   readonly retries: number;
+  /** Reads whose answer came through a follower. */
+  readonly followerReads: number;
   readonly commits: number;
   /** Commits sent again with the same sequence number. */
   readonly commitResends: number;

@@ -522,6 +522,7 @@ export class MetaClient implements MetaService {
       leaseHeld: this.#lease.held,
       requests: this.#requests.sent,
       retries: this.#requests.retries,
+      followerReads: this.#requests.relayed,
       commits: this.#commitCount,
       commitResends: this.#commits.resends,
       commitsPending: this.#commits.pending,

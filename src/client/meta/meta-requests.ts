@@ -38,6 +38,8 @@ export class MetaRequests {
   readonly #c: MetaRequestsComponents;
   sent = 0;
   retries = 0;
+  /** Answers that a follower has carried from the leader. */
+  relayed = 0;
 
   constructor(components: MetaRequestsComponents) {
     this.#c = components;
@@ -62,6 +64,7 @@ export class MetaRequests {
       this.sent++;
       try {
         const reply = await this.#call(link, body, deadline);
+        if (reply.$case === question && link.hello.relayedTo !== undefined) this.relayed++;
         if (reply.$case === question) return { value: reply.value as ValuesOf<MetaReply>[Q], token };
         cause = this.#refused(link, body, reply);
       } catch (error) {
