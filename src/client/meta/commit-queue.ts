@@ -376,7 +376,8 @@ export class CommitQueue {
     entry.lastSend = ++this.#sends;
     entry.link = link;
     entry.token = entry.sends === 1 ? this.#hooks.cacheToken() : undefined;
-    const body = { $case: 'commit' as const, value: { command: entry.command } };
+    const answered = entry.body.replayedAt !== undefined || undefined;
+    const body = { $case: 'commit' as const, value: { command: entry.command, answered } };
     // The call reports no progress for its last bytes, which may wait in the buffers of a slow
     // link. So a large commit gets more time.
     const silenceMs = CLIENT_CALL_SILENCE_MS + (entry.command.length * 1_000) / SLOW_LINK_BYTES_PER_SECOND;

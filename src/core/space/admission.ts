@@ -1,3 +1,5 @@
+import { equalBytes } from '../../base/bytes.ts';
+import { isDirectory } from '../../base/posix.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
 
 /** The room on the disk of one voter, as the leader knows it. */
@@ -21,10 +23,21 @@ export function clusterRoomBytes(answering: readonly VoterRoom[], voters: number
 }
 
 /**
- * Whether an operation is refused while the metadata has no room. All that readers need is
+ * Whether a commit is refused while the metadata has no room. All that readers need is
  * accepted, and all that leads to less data.
  */
-export function needsRoom({ body }: Op): boolean {
+export function needsRoom(ops: readonly Op[]): boolean {
+  return ops.some(grows) && !emptiesDirectory(ops);
+}
+
+/** FLUSHDB of Redis moves a directory away, to delete it later, and puts an empty one in its place. */
+function emptiesDirectory([first, second, ...more]: readonly Op[]): boolean {
+  if (first?.body?.$case !== 'rename' || second?.body?.$case !== 'makeNode' || more.length > 0) return false;
+  const [away, made] = [first.body.value, second.body.value];
+  return isDirectory(made) && made.parent === away.parent && equalBytes(made.name, away.name);
+}
+
+function grows({ body }: Op): boolean {
   switch (body?.$case) {
     case 'makeNode':
     case 'link':

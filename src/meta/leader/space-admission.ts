@@ -120,5 +120,5 @@ export class SpaceAdmission {
 }
 
 function isRefusable({ answered }: CommitRequest, changes: Commit | Batch): boolean {
-  return answered !== true && 'ops' in changes && changes.ops.some(needsRoom);
+  return answered !== true && 'ops' in changes && needsRoom(changes.ops);
 }

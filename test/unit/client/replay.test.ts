@@ -504,3 +504,15 @@ it('files that are open during a recovery are stale, and can be opened again', a
   assert.deepEqual(await scene.run(a.tree()), { ...START, 'd/g': 'again', 'd/new': 'new' });
   assert.deepEqual([a.vfs.stats().dirtyBytes, a.vfs.stats().handles], [0, 0]);
 });
+
+describe('a replay while the disks of the metadata are full', () => {
+  it('is not refused, although a new change is', async () => {
+    const scene = await Scene.begin();
+    await scene.cutOff(put('d/new', 'answered'));
+    await scene.expire();
+    scene.cluster.member(0).replica.room = -1;
+    await scene.heal();
+    await assert.rejects(scene.run(scene.a.put('d/later', 'refused')), { code: 'ENOSPC' });
+    await scene.check({ ...START, 'd/new': 'answered' });
+  });
+});

@@ -62,6 +62,13 @@ describe('a leader without room for metadata', () => {
     }
   });
 
+  it('lets a directory be replaced by an empty one, as FLUSHDB does', async () => {
+    const { replica, commit } = await setUp();
+    replica.room = 0;
+    assert.equal(await commit(op.rename(1, 'd', 1, 'old'), op.mkdir(1, 'other')), 'ENOSPC');
+    assert.equal(await commit(op.rename(1, 'd', 1, 'old'), op.mkdir(1, 'd')), 'ok');
+  });
+
   it('takes a change that a mount has answered', async () => {
     const { replica, client, outcome } = await setUp();
     replica.room = -MIB;
