@@ -90,8 +90,8 @@ export class ControlServer {
   }
 
   /**
-   * Leaves `last` with each client, as the answer to all its further requests. Waits until they have
-   * read it: a write to a closed socket would make them discard it.
+   * Leaves `last` with each client, as the answer to all its further requests. Waits until they
+   * have read it: a write to a closed socket would make them discard it.
    */
   async close(last: StoreReport): Promise<void> {
     this.withdraw();

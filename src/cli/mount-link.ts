@@ -30,8 +30,8 @@ export async function linkToMount(directory: string): Promise<MountLink> {
 }
 
 /**
- * For a mount without a control socket: one of an earlier release, or of another container. fsync of
- * a directory waits for all closed files. A child calls it, because the call may never return.
+ * For a mount without a control socket: one of an earlier release, or of another container. fsync
+ * of a directory waits for all closed files. A child calls it, because the call may never return.
  */
 async function fsyncRoot({ mountPoint, device }: MountEntry): Promise<StoreReport> {
   if ((await findMount(mountPoint))?.device !== device) return STORED;

@@ -13,7 +13,8 @@ export const syncfs: Handler = async ({ ctx }, { fileSystem }) => {
 
 /**
  * True if the caller is umount(8). The kernel does not announce the unmount of the type fuse. But
- * given an absolute path, umount(8) first asks for the type with statfs(2), and waits for the answer.
+ * given an absolute path, umount(8) first asks for the type with statfs(2), and waits for the
+ * answer.
  */
 export function isUmountCommand(pid: number): boolean {
   try {

@@ -99,7 +99,9 @@ const STATX_OUT_BYTES = 32 + 256;
 const STATX_BASIC_STATS = 0x7ff;
 const STATX_BTIME = 0x800;
 
-/** The reply to STATX: struct fuse_statx_out. Linux 6.6 and later ask for it to get the birth time. */
+/**
+ * The reply to STATX: struct fuse_statx_out. Linux 6.6 and later ask for it to get the birth time.
+ */
 export function encodeStatx(attr: Attr, validities: Validities): Buffer {
   const validity = attrValidity(attr, validities);
   const hasBirthTime = attr.btimeSec !== 0 || attr.btimeNsec !== 0;

@@ -27,7 +27,9 @@ export class StoppingMounts {
     return new StoppingMounts(await Promise.all(linked), force);
   }
 
-  /** Call before a step that may kill a mount or a server. Throws CliError if it would lose data. */
+  /**
+   * Call before a step that may kill a mount or a server. Throws CliError if it would lose data.
+   */
   async store(): Promise<void> {
     for (const { link, mountPoint, pid } of this.#mounts) {
       const report = await link.ask(this.#force ? 'give-up' : 'store');

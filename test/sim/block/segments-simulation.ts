@@ -31,8 +31,9 @@ export interface SegmentsRun {
 const BLOCKS = 24;
 
 /**
- * Puts, deletes, touches and compactions of a store. The disk loses power at numbered steps, or only the
- * process is killed. The disk is sometimes full, and syncs sometimes fail. A map has the expected blocks.
+ * Puts, deletes, touches and compactions of a store. The disk loses power at numbered steps, or
+ * only the process is killed. The disk is sometimes full, and syncs sometimes fail. A map has the
+ * expected blocks.
  */
 export class SegmentsSimulation {
   readonly #random: Random;
