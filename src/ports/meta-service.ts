@@ -1,5 +1,5 @@
 import { FsError } from '../base/errno.ts';
-import type { Ino } from '../base/ids.ts';
+import type { BlockId, Ino } from '../base/ids.ts';
 import type { DirEntry, StatFsReply } from '../gen/ringfs/v1/meta.ts';
 import type { Attr, Chunk, CommitOk, Op, Precondition, SetLock } from '../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from './block-service.ts';
@@ -93,6 +93,8 @@ export interface MetaService {
   ): Promise<{ chunks: readonly Chunk[]; attr: Attr }>;
   /** Index of the first existing chunk row from `first` on, or undefined. Throws ESTALE. */
   nextChunk(ino: Ino, first: number, signal?: AbortSignal): Promise<number | undefined>;
+  /** How many extents of all files refer to each block of a chunk. A hint, which may lack blocks. */
+  references(ino: Ino, index: number): Promise<ReadonlyMap<BlockId, number>>;
   /** The value is shared with the cache: do not change it. Throws ENODATA. */
   getxattr(ino: Ino, name: Uint8Array, signal?: AbortSignal): Promise<Uint8Array>;
   /**

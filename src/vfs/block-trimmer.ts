@@ -159,8 +159,8 @@ export class BlockTrimmer {
   async #step({ ino, index, failures }: DueChunk): Promise<boolean> {
     const { meta, options } = this.#core;
     const [chunk] = (await meta.getChunks(ino, index, 1)).chunks;
-    if (chunk === undefined) return false;
-    const sparse = sparseBlocks(chunk.extents, this.#unusedBytesMin);
+    if (chunk === undefined || sparseBlocks(chunk.extents, this.#unusedBytesMin).length === 0) return false;
+    const sparse = sparseBlocks(chunk.extents, this.#unusedBytesMin, await meta.references(ino, index));
     if (sparse.length === 0) return false;
     // On full block nodes, the smallest copy may still fit. Its old block then makes room.
     const taken = firstThatFit(sparse.slice(0, failures > 0 ? 1 : STEP_BLOCKS_MAX), options.blockSizeBytes);

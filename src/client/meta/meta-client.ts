@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { errnoName, FsError } from '../../base/errno.ts';
-import { type Ino, ROOT_INO } from '../../base/ids.ts';
+import { type BlockId, type Ino, ROOT_INO } from '../../base/ids.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
 import type {
@@ -315,6 +315,10 @@ export class MetaClient implements MetaService {
 
   nextChunk(ino: Ino, first: number, signal?: AbortSignal): Promise<number | undefined> {
     return this.#reads.nextChunk(ino, first, signal);
+  }
+
+  references(ino: Ino, index: number): Promise<ReadonlyMap<BlockId, number>> {
+    return this.#reads.references(ino, index);
   }
 
   getxattr(ino: Ino, name: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {

@@ -1,7 +1,8 @@
 import { EMPTY_BYTES, toBinary } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
-import type { Ino } from '../../base/ids.ts';
+import type { BlockId, Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
+import { countsByBlock } from '../../core/namespace/read-reclaim.ts';
 import type { MetaRequest, StatFsReply } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr, Chunk } from '../../gen/ringfs/v1/namespace.ts';
 import type { CachedTree } from '../../ports/meta-service.ts';
@@ -171,6 +172,12 @@ export class MetaReads {
       deadline,
     );
     return reply.value.chunks[0]?.index;
+  }
+
+  async references(ino: Ino, index: number): Promise<ReadonlyMap<BlockId, number>> {
+    const request = { ino, first: index, count: 1, nextFiles: [], withReferences: true };
+    const { value } = await this.#ask(ino, 'getChunks', request, this.#c.deadline('getchunks', undefined));
+    return countsByBlock(value.chunks[0]?.extents ?? [], value.references?.counts ?? []);
   }
 
   async getxattr(ino: Ino, name: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {

@@ -1,4 +1,5 @@
-import { concatBytes, equalBytes } from '../../base/bytes.ts';
+import { concatBytes, equalBytes, toHex } from '../../base/bytes.ts';
+import type { BlockId } from '../../base/ids.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { ReclaimRow } from '../../gen/ringfs/v1/rows.ts';
 import { isPacked } from './extents.ts';
@@ -67,6 +68,11 @@ export async function referenceCounts(source: RowSource, extents: readonly Exten
   const rows = await source.getMany(inBlocks.map(({ blockId }) => blockKey(blockId)));
   const counts = new Map(rows.map((row, at) => [inBlocks[at], row && BLOCK.decode(row).refs]));
   return extents.map((extent) => counts.get(extent) ?? 0);
+}
+
+/** The result of `referenceCounts` for these extents, by block. */
+export function countsByBlock(extents: readonly Extent[], counts: readonly number[]): Map<BlockId, number> {
+  return new Map(extents.map(({ blockId }, at) => [toHex(blockId) as BlockId, counts[at] ?? 0]));
 }
 
 /**

@@ -43,7 +43,9 @@ const STORE_BYTES_MIN = 4 * MIB;
 export class Reclaimer {
   readonly #store: CompactedStore;
   readonly #nowMs: () => number;
-  /** The counts at the last compaction. Undefined: an earlier process may have left garbage. */
+  /** An earlier process may have ended between its deletions and their compaction. */
+  readonly #openedWithBlobs: boolean;
+  /** The counts at the last compaction. */
   #compacted: Pick<StoreSizes, 'writes' | 'deletes'> | undefined;
   #deletes = 0;
   #deletedAtMs: number;
@@ -54,6 +56,7 @@ export class Reclaimer {
     this.#store = store;
     this.#nowMs = nowMs;
     this.#deletedAtMs = nowMs();
+    this.#openedWithBlobs = store.sizes().blobBytes > 0;
   }
 
   /**
@@ -86,11 +89,13 @@ export class Reclaimer {
     }
   }
 
-  #mayHideGarbage({ bytes, keys, writes, deletes }: StoreSizes, urgent: boolean): boolean {
+  #mayHideGarbage({ bytes, blobBytes, keys, writes, deletes }: StoreSizes, urgent: boolean): boolean {
     // A value that is replaced is garbage too.
     if (urgent) return writes !== this.#compacted?.writes;
+    if (bytes < STORE_BYTES_MIN) return false;
+    if (this.#openedWithBlobs && this.#compacted === undefined && blobBytes > bytes / 2) return true;
     const deleted = deletes - (this.#compacted?.deletes ?? 0);
-    return bytes >= STORE_BYTES_MIN && deleted > 0 && deleted >= keys * DELETES_PER_KEY_MIN;
+    return deleted > 0 && deleted >= keys * DELETES_PER_KEY_MIN;
   }
 }
 

@@ -96,7 +96,7 @@ export class DiskRoom {
     const takenByOthers = before.freeBytes + before.folderBytes - (use.freeBytes + use.folderBytes);
     // The metadata itself stops at 0. So others have taken what is far below it.
     const isDeep = bytes < -(workingBytes / 2 + spareBytes);
-    const isSudden = takenByOthers > workingBytes / 4;
+    const isSudden = bytes <= 0 && takenByOthers > workingBytes / 4;
     const displaced = bytes < ROOM_BYTES_LOW && (this.#own?.displaced === true || isDeep || isSudden);
     this.#use = use;
     this.#own = { bytes, index, displaced };

@@ -1,10 +1,11 @@
 import { defined } from '../../../src/base/assert.ts';
 import { errnoName, FsError } from '../../../src/base/errno.ts';
-import type { Ino } from '../../../src/base/ids.ts';
+import type { BlockId, Ino } from '../../../src/base/ids.ts';
 import { OPS_PER_COMMIT_MAX } from '../../../src/base/limits.ts';
 import { FORMAT_VERSION } from '../../../src/core/namespace/cluster.ts';
 import { conflictingLock, requestOf } from '../../../src/core/namespace/ops/lock.ts';
 import * as read from '../../../src/core/namespace/read.ts';
+import { countsByBlock, referenceCounts } from '../../../src/core/namespace/read-reclaim.ts';
 import type { ApplyOutcome } from '../../../src/core/namespace/types.ts';
 import type { DirEntry, StatFsReply } from '../../../src/gen/ringfs/v1/meta.ts';
 import type {
@@ -257,6 +258,12 @@ export class MemoryMetaService implements MetaService {
   async nextChunk(ino: Ino, first: number, signal?: AbortSignal): Promise<number | undefined> {
     await this.#beforeRead('nextChunk', signal);
     return (await read.nextChunks(this.#shared.machine.store, ino, first, 1)).chunks[0]?.index;
+  }
+
+  async references(ino: Ino, index: number): Promise<ReadonlyMap<BlockId, number>> {
+    const { store } = this.#shared.machine;
+    const extents = (await read.getChunks(store, ino, index, 1)).chunks[0]?.extents ?? [];
+    return countsByBlock(extents, await referenceCounts(store, extents));
   }
 
   async getxattr(ino: Ino, name: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {

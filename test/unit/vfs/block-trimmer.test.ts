@@ -132,6 +132,19 @@ describe('unused parts of blocks', () => {
     assert.equal(await stored(), BLOCKS * 100);
   });
 
+  it('are not copied while another file keeps the blocks, unless the copy is small', async () => {
+    const { vfs, ino, handle, model, punch, stored, pass } = await setUp();
+    const copy = await createFile(vfs, 'copy');
+    await vfs.copyFileRange(ROOT, { ino, handle, offset: 0 }, { ...copy, offset: 0 }, model.length);
+    await punch(BLOCK / 4);
+    await pass(2);
+    assert.equal(await stored(), BLOCKS * BLOCK);
+    await punch(100);
+    await pass(2);
+    await vfs.setattr(ROOT, copy.ino, { size: 0 });
+    assert.equal(await stored(), BLOCKS * 100);
+  });
+
   it('leave a file alone that shares the blocks', async () => {
     const { vfs, ino, handle, model, punch, pass, content } = await setUp();
     const copy = await createFile(vfs, 'copy');

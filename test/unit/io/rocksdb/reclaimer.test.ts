@@ -66,6 +66,19 @@ describe('the space of deleted values', () => {
     assert.equal(store.sizes().garbageBytes, 0);
   });
 
+  it('comes back after a restart', async (t) => {
+    const { path, store } = await setUp(t);
+    await store.close();
+    const again = await openRocksKv(path);
+    let nowMs = 0;
+    const reclaimer = new Reclaimer(again, () => nowMs);
+    nowMs = 5_000;
+    await reclaimer.consider(false, async () => 2 ** 40);
+    const { bytes } = again.sizes();
+    await again.close();
+    assert.ok(bytes < 0.3 * VALUES * VALUE_BYTES);
+  });
+
   it('does not keep a store from closing', async (t) => {
     const { store, after } = await setUp(t);
     await Promise.all([after(0, true), store.close()]);
