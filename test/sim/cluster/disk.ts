@@ -24,7 +24,7 @@ export interface DiskObserver {
  * not at all.
  */
 export class SimDisk {
-  readonly memory = new MemoryMetaStorage();
+  readonly memory: MemoryMetaStorage;
   readonly #random: Random;
   readonly #syncMs: number;
   /** Writes in progress, in order. */
@@ -42,7 +42,8 @@ export class SimDisk {
     | ((batch: readonly KvWrite[], options: { readonly sync: boolean }) => { readonly sync: boolean })
     | undefined;
 
-  constructor(random: Random, syncMs: number) {
+  constructor(random: Random, syncMs: number, memory = new MemoryMetaStorage()) {
+    this.memory = memory;
     this.#random = random;
     this.#syncMs = syncMs;
   }

@@ -2,9 +2,14 @@ import type { ServerId } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { RaftMessage, SnapshotPart } from '../../../src/gen/ringfs/v1/raft.ts';
 import type { RaftReceiver, RaftTransport } from '../../../src/ports/raft-transport.ts';
-import type { SimProcess } from '../harness/world.ts';
-import { SimNetwork } from '../raft/network.ts';
-import type { SimWorld } from './world.ts';
+import type { SimProcess, World } from '../harness/world.ts';
+import { type NetworkEnvironment, SimNetwork } from '../raft/network.ts';
+import type { SimOptions } from './options.ts';
+
+interface LinksWorld extends World {
+  readonly options: Pick<SimOptions, 'loss' | 'duplication' | 'delayMs' | 'straggling' | 'snapshotLoss'>;
+  readonly counts: NetworkEnvironment['counts'];
+}
 
 /** A running server as an endpoint of the links. */
 export interface LinkEnd {
@@ -32,7 +37,7 @@ interface SnapshotStream {
  * overtaken on its own.
  */
 export class RaftLinks {
-  readonly #world: SimWorld;
+  readonly #world: World;
   readonly #random: Random;
   readonly #clusterId: string;
   readonly #ends = new Map<string, LinkEnd>();
@@ -41,7 +46,7 @@ export class RaftLinks {
   tampering: LinkTampering = {};
   #snapshotLoss: number;
 
-  constructor(world: SimWorld, clusterId: string) {
+  constructor(world: LinksWorld, clusterId: string) {
     const { loss, duplication, delayMs, straggling, snapshotLoss } = world.options;
     this.#world = world;
     this.#clusterId = clusterId;
