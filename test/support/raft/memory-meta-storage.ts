@@ -133,6 +133,11 @@ export class MemoryMetaStorage implements MetaStorage {
     return this.#log.durable;
   }
 
+  /** The rows of the current state. Undefined if there is none. */
+  get stateRows(): MemoryKvStore | undefined {
+    return this.#current === undefined ? undefined : this.#states.get(this.#current)?.live;
+  }
+
   fillDisk(): void {
     this.writeFailure = new FsError('ENOSPC', 'no space left');
   }
