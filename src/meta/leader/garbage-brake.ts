@@ -40,21 +40,25 @@ export class GarbageBrake {
   }
 
   /**
-   * Whether `rowless`, which were found among `listed` copies of a node, may be condemned. Must be
-   * called after a read barrier. Throws what propose throws.
+   * Whether those of `rowless` with an upload index up to `old` may be condemned. All were found
+   * among `listed` copies of a node. Must be called after a read barrier. Throws what propose throws.
    */
-  async allows(rowless: readonly BlockCopy[], listed: number): Promise<boolean> {
+  async allows(rowless: readonly BlockCopy[], listed: number, old: number): Promise<boolean> {
     const replica = this.#replica;
     const [cluster, reclaim] = await Promise.all([readCluster(replica.state), readReclaim(replica.state)]);
     const { found, releasedUpTo } = await this.load();
     const recovered = cluster?.epoch !== undefined;
     const appliedIndex = replica.appliedIndex();
-    if (found === 0 && !isImplausible({ listed, rowless, appliedIndex, recovered, releasedUpTo, reclaim }))
-      return true;
+    const evidence = { listed, rowless, appliedIndex, recovered, releasedUpTo, reclaim };
+    if (found === 0 && !isImplausible(evidence)) return true;
+    // Young copies may still get their commits, so they raise no alarm. But they hold back the old
+    // ones. Otherwise the copies of a lost history would go a few at a time, as each becomes old.
+    const suspects = rowless.filter(({ uploadedAt }) => uploadedAt <= old || uploadedAt > appliedIndex);
+    if (found === 0 && !isImplausible({ ...evidence, rowless: suspects })) return false;
     this.#heldUpTo = Math.max(this.#heldUpTo, ...rowless.map(({ uploadedAt }) => uploadedAt));
     if (found > 0) return false;
-    this.#logger.error({ withoutRow: rowless.length, listed }, ALARM);
-    await this.#set({ found: rowless.length, releasedUpTo });
+    this.#logger.error({ withoutRow: suspects.length, listed }, ALARM);
+    await this.#set({ found: suspects.length, releasedUpTo });
     return false;
   }
 

@@ -144,15 +144,13 @@ export class GarbageCollector {
     const old = this.#history.before(timers.nowMs() - age);
     if (old === undefined) return 0;
     await replica.readBarrier();
-    // The brake also counts copies from beyond the end of the log. They are of another history.
-    const due = copies.filter(({ uploadedAt }) => uploadedAt <= old || uploadedAt > replica.appliedIndex());
     const unknown = await unknownBlocks(
       replica.state,
-      due.map((copy) => copy.blockId),
+      copies.map((copy) => copy.blockId),
     );
     this.#abort.signal.throwIfAborted();
-    const rowless = due.filter((_, i) => unknown[i]);
-    if (rowless.length === 0 || !(await this.brake.allows(rowless, copies.length))) return 0;
+    const rowless = copies.filter((_, i) => unknown[i]);
+    if (rowless.length === 0 || !(await this.brake.allows(rowless, copies.length, old))) return 0;
     const garbage = rowless.filter((copy) => copy.uploadedAt <= old);
     if (garbage.length === 0) return 0;
     // The command skips blocks that have a row by the time it is applied.

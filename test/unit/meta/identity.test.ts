@@ -9,6 +9,7 @@ import type { BlockNodeReport } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { KnownCluster } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { GarbageCollector } from '../../../src/meta/leader/garbage-collector.ts';
 import { BLOCK_NODE_ALIVE_MS } from '../../../src/meta/limits.ts';
+import { proposeCommand } from '../../../src/meta/propose.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
 import { MemoryReplica } from '../../support/meta/memory-replica.ts';
 import { MetaServerFixture, turn } from '../../support/meta/meta-server-fixture.ts';
@@ -163,6 +164,34 @@ describe('the pin of a block node', () => {
 });
 
 describe('the brake of garbage collection', () => {
+  it('keeps the copies of a lost history while the new log grows past their upload indexes', async () => {
+    const [timers, replica, logger] = [new VirtualTimers(), new MemoryReplica(), new RecordingLogger()];
+    replica.init();
+    replica.becomeLeader();
+    await proposeCommand(replica, { $case: 'beginEpoch', value: { id: 'e1', nextIno: 0 } });
+    const collector = new GarbageCollector(
+      { replica, timers, logger, nodes: async () => [], deleteCopies: async () => {} },
+      { graceMs: 1000 },
+    );
+    collector.start();
+    const first = replica.appliedIndex();
+    const copies = Array.from({ length: 10 }, (_, n) => ({
+      blockId: blockId(n),
+      length: 1,
+      uploadedAt: first + n,
+    }));
+    await timers.advance(30_000);
+    while (replica.appliedIndex() < first + copies.length) {
+      await proposeCommand(replica, { $case: 'expireSessions', value: { sessions: [] } });
+    }
+    assert.equal(await collector.reconcile(copies), 0);
+    assert.equal(collector.brake.alarm(), undefined, 'young copies may be uploads under way');
+    await timers.advance(30_000);
+    assert.equal(await collector.reconcile(copies), 0);
+    assert.match(collector.brake.alarm() ?? '', /ringfs gc --release/);
+    collector.close();
+  });
+
   it('holds all copies without a row over terms, until it is released', async () => {
     const [timers, replica, logger] = [new VirtualTimers(), new MemoryReplica(), new RecordingLogger()];
     replica.init();
