@@ -1,29 +1,53 @@
-import type { TouchedInode } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { isRegular } from '../../../src/base/posix.ts';
+import type { Attr, Change, Command, Op, TouchedInode } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { Applied } from '../../../src/meta/replica.ts';
+import { text } from '../../support/namespace/namespace-ops.ts';
 import { Violation } from '../harness/world.ts';
 import type { SimWorld } from './world.ts';
 
 /** A change that a client has answered before the cluster had it. */
 interface AheadChange {
-  readonly session: number;
-  readonly touched: readonly TouchedInode[];
-  /** The client has reported a loss in one of its inodes since. */
-  reported: boolean;
+  readonly client: string;
+  readonly key: string;
+  readonly ops: readonly Op[];
+  readonly inodes: readonly string[];
+  readonly answeredAt: number;
+  /** Each time that the cluster has applied it. */
+  readonly applied: { readonly at: number; readonly inodes: readonly string[] }[];
 }
 
-const show = ({ touched }: AheadChange): string =>
-  touched.map(({ attr }) => `version ${attr?.version} of inode ${attr?.ino}`).join(' and ');
+/** A client has changed an inode in the cluster. */
+interface Touch {
+  readonly client: string;
+  readonly at: number;
+  readonly wrote: boolean;
+}
+
+/** An inode keeps its time of birth when a replay gives it another number. */
+const identityOf = ({ btimeSec, btimeNsec }: Attr): string => `${btimeSec}.${btimeNsec}`;
+const kindsOf = (ops: readonly Op[]): string => ops.map(({ body }) => body?.$case).join('+');
+const keyOf = (client: string, sec: number, nsec: number, ops: readonly Op[]): string =>
+  `${kindsOf(ops)} of ${client} at ${sec}.${nsec}`;
+const hasData = ({ ops }: AheadChange): boolean => /makeNode|Extents/.test(kindsOf(ops));
 
 /**
  * Compares the changes that clients have answered with those that the cluster has applied. A change
- * is known by its session, and by the versions that it gives to its inodes.
+ * is known by its client and its time, which a replay keeps.
  */
 export class AnsweredChanges {
   readonly #world: SimWorld;
-  /** By client, in the order of the answers. */
-  readonly #ahead = new Map<string, AheadChange[]>();
-  /** Each version that the cluster has, as `session/inode/version`. */
-  readonly #applied = new Set<string>();
+  /** By key, in the order of the answers. */
+  readonly #ahead = new Map<string, AheadChange>();
+  /** When the cluster has first applied each change or commit. */
+  readonly #appliedAt = new Map<string, number>();
+  /** Commits that the cluster has decided, with the time of their call. */
+  readonly #decided: { readonly client: string; readonly key: string; readonly calledAt: number }[] = [];
+  readonly #clients = new Map<number, string>();
+  readonly #touches = new Map<string, Touch[]>();
+  /** When each client has last reported a conflict. */
+  readonly #reportedAt = new Map<string, number>();
+  /** When each client has last used a conflict name. */
+  readonly #divertedAt = new Map<string, number>();
   /** The client that has made each inode. */
   readonly #makers = new Map<number, string>();
 
@@ -31,18 +55,78 @@ export class AnsweredChanges {
     this.#world = world;
   }
 
-  applied({ session, duplicate, result, touched = [] }: Applied['outcome']): void {
-    if (duplicate) return;
-    for (const { attr, previousVersion } of result.body?.$case === 'ok'
-      ? result.body.value.touched
-      : touched) {
-      for (let version = previousVersion + 1; version <= (attr?.version ?? 0); version++) {
-        this.#applied.add(`${session}/${attr?.ino}/${version}`);
+  /** Must be called once for each entry, in the order of the log. */
+  applied(command: Command['body'], outcome: Applied['outcome']): void {
+    const { duplicate, result, session } = outcome;
+    if (command?.$case === 'openSession') this.#clients.set(outcome.value, command.value.client);
+    const client = this.#clients.get(session);
+    if (duplicate || client === undefined) return;
+    const { body } = result;
+    if (command?.$case === 'commit' && body?.$case === 'ok') {
+      const change = this.#note(client, command.value, body.value.touched);
+      if (change !== undefined) this.#checkOverwrite(change, body.value.touched);
+      this.#touched(client, body.value.touched);
+      if (command.value.ops.some(hasConflictName)) this.#divertedAt.set(client, this.#world.moment());
+    } else if (command?.$case === 'batch' && body?.$case === 'batch' && !body.value.lost) {
+      const { failures } = body.value;
+      for (const [at, change] of command.value.changes.entries()) {
+        if (!failures.some((failure) => failure.change === at)) this.#note(client, change, undefined);
       }
+      this.#touched(client, outcome.touched ?? []);
     }
   }
 
-  answered(client: string, session: number, touched: readonly TouchedInode[]): void {
+  #note(
+    client: string,
+    { time, ops }: Pick<Change, 'time' | 'ops'>,
+    touched: readonly TouchedInode[] | undefined,
+  ): AheadChange | undefined {
+    const key = keyOf(client, time?.sec ?? 0, time?.nsec ?? 0, ops);
+    const at = this.#world.moment();
+    if (!this.#appliedAt.has(key)) this.#appliedAt.set(key, at);
+    const change = this.#ahead.get(key);
+    if (change === undefined) return undefined;
+    const inodes = touched?.map(({ attr }) => identityOf(attr!)) ?? change.inodes;
+    // A conflict copy is another inode. A new inode is made again only if no trace of it is left.
+    const earlier = change.applied.find((each) => each.inodes[0] === inodes[0]);
+    const isOnce = kindsOf(ops) === 'appendExtents' || !this.#isTouchedByOthers(change, inodes.slice(0, 1));
+    if (earlier !== undefined && isOnce) this.#world.fail(new Violation('replayed-twice', key));
+    change.applied.push({ at, inodes });
+    return change;
+  }
+
+  #touched(client: string, touched: readonly TouchedInode[]): void {
+    for (const { attr, previousDataVersion } of touched) {
+      const inode = identityOf(attr!);
+      const wrote = isRegular(attr!) && attr!.dataVersion !== previousDataVersion;
+      if (!this.#touches.has(inode)) this.#touches.set(inode, []);
+      this.#touches.get(inode)?.push({ client, at: this.#world.moment(), wrote });
+    }
+  }
+
+  /** A replay must not overwrite or remove bytes that its client has never seen. */
+  #checkOverwrite(change: AheadChange, touched: readonly TouchedInode[]): void {
+    if (kindsOf(change.ops) === 'appendExtents') return;
+    const hit = touched.filter(
+      ({ attr, removed, previousDataVersion }) => removed || attr?.dataVersion !== previousDataVersion,
+    );
+    const inodes = hit.map(({ attr }) => identityOf(attr!));
+    if (!this.#isTouchedByOthers(change, inodes, true)) return;
+    this.#world.fail(new Violation('overwritten', `${change.key} destroys what another client has written`));
+  }
+
+  #isTouchedByOthers(
+    { client, answeredAt }: AheadChange,
+    inodes: readonly string[],
+    onlyWrites = false,
+  ): boolean {
+    const touches = inodes.flatMap((inode) => this.#touches.get(inode) ?? []);
+    return touches.some(
+      (each) => each.client !== client && each.at > answeredAt && (each.wrote || !onlyWrites),
+    );
+  }
+
+  answered(client: string, ops: readonly Op[], touched: readonly TouchedInode[], calledAt: number): void {
     for (const { attr, previousVersion } of touched) {
       if (attr === undefined || previousVersion > 0) continue;
       const maker = this.#makers.get(attr.ino);
@@ -50,34 +134,69 @@ export class AnsweredChanges {
       if (maker === undefined) continue;
       this.#world.fail(new Violation('inode-number', `${client} made inode ${attr.ino}, as ${maker} had`));
     }
-    const change = { session, touched, reported: false };
-    if (this.#isApplied(change)) return;
-    if (!this.#ahead.has(client)) this.#ahead.set(client, []);
-    this.#ahead.get(client)?.push(change);
+    const first = touched[0]?.attr;
+    if (first === undefined) return;
+    const key = keyOf(client, first.ctimeSec, first.ctimeNsec, ops);
+    if (this.#appliedAt.has(key)) {
+      this.#decided.push({ client, key, calledAt });
+      return;
+    }
+    const inodes = touched.map(({ attr }) => identityOf(attr!));
+    this.#ahead.set(key, { client, key, ops, inodes, answeredAt: this.#world.moment(), applied: [] });
   }
 
-  lossReported(client: string, inos: readonly number[]): void {
-    for (const change of this.#ahead.get(client) ?? []) {
-      change.reported ||= change.touched.some(({ attr }) => inos.includes(attr?.ino ?? 0));
-    }
+  conflictReported(client: string): void {
+    this.#reportedAt.set(client, this.#world.moment());
+  }
+
+  hasUsedConflictName(client: string, since: number): boolean {
+    return (this.#divertedAt.get(client) ?? 0) > since;
   }
 
   /**
-   * To be called when no change is under way. Each change is applied or reported as lost, except
-   * for the last ones of a client that has died.
+   * To be called when no change is under way. A living client loses no file and no bytes. It leaves
+   * out another operation only if it has reported a conflict, or if another client has changed the
+   * same inodes. Of a client that has died, the cluster has a prefix.
    */
   check(isAlive: (client: string) => boolean): void {
-    for (const [client, changes] of this.#ahead) {
-      const at = changes.findIndex((change) => !change.reported && !this.#isApplied(change));
+    const all = [...this.#ahead.values()];
+    for (const client of new Set(all.map((change) => change.client))) {
+      const changes = all.filter((change) => change.client === client);
+      this.#checkOrder(client, changes);
+      const at = changes.findIndex((change) => change.applied.length === 0 && !this.#mayBeLeftOut(change));
       if (at < 0) continue;
-      const missing = `the cluster lacks ${show(changes[at]!)}, which ${client} has answered`;
-      const later = changes.slice(at).find((change) => this.#isApplied(change));
-      if (later !== undefined) this.#world.fail(new Violation('prefix', `${missing} before ${show(later)}`));
-      if (isAlive(client)) this.#world.fail(new Violation('unreported', `${missing} and not reported`));
+      const missing = `the cluster lacks ${changes[at]?.key}`;
+      const later = changes.slice(at).find((change) => change.applied.length > 0);
+      if (later !== undefined) this.#world.fail(new Violation('prefix', `${missing}, but has ${later.key}`));
+      if (isAlive(client)) this.#world.fail(new Violation('lost', missing));
     }
   }
 
-  #isApplied({ session, touched }: AheadChange): boolean {
-    return touched.every(({ attr }) => this.#applied.has(`${session}/${attr?.ino}/${attr?.version}`));
+  #mayBeLeftOut(change: AheadChange): boolean {
+    if (hasData(change)) return false;
+    const isReported = (this.#reportedAt.get(change.client) ?? 0) > change.answeredAt;
+    const isDiverted = this.hasUsedConflictName(change.client, change.answeredAt);
+    return isReported || isDiverted || this.#isTouchedByOthers(change, change.inodes);
   }
+
+  /** No change or commit takes effect before a change that was answered before its call. */
+  #checkOrder(client: string, changes: readonly AheadChange[]): void {
+    const calls = [
+      ...changes.map(({ key, answeredAt }) => ({ key, calledAt: answeredAt })),
+      ...this.#decided.filter((commit) => commit.client === client),
+    ];
+    let latest = { key: '', at: 0 };
+    for (const { key } of calls.sort((a, b) => a.calledAt - b.calledAt)) {
+      const at = this.#appliedAt.get(key);
+      if (at === undefined) continue;
+      if (at < latest.at) this.#world.fail(new Violation('order', `${key} has overtaken ${latest.key}`));
+      if (this.#ahead.has(key)) latest = { key, at };
+    }
+  }
+}
+
+function hasConflictName({ body }: Op): boolean {
+  const value = body?.value ?? {};
+  const name = 'newName' in value ? value.newName : 'name' in value ? value.name : undefined;
+  return name instanceof Uint8Array && text(name).includes('(conflict of');
 }

@@ -202,7 +202,6 @@ export class ClusterChecks {
         this.#outcomes.set(index, what);
         this.#onFirstOutcome(id, index, outcome, log);
         this.#delegations.applied(index, outcome);
-        this.changes.applied(outcome);
       } else if (known !== what) {
         this.#world.fail(new Violation('outcome', `${id} got another outcome from entry ${index}`));
       }
@@ -212,6 +211,7 @@ export class ClusterChecks {
   #onFirstOutcome(id: string, index: number, outcome: Applied['outcome'], log: MemoryKvStore): void {
     const entry = entryAt(log, index);
     const body = entry === undefined ? undefined : decodeCommand(entry.data).body;
+    this.changes.applied(body, outcome);
     if (body?.$case !== 'commit') return;
     if (outcome.duplicate) this.#world.counts.duplicates += 1;
     if (outcome.duplicate || outcome.result.body?.$case !== 'ok') return;

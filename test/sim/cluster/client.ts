@@ -86,6 +86,14 @@ export class SimClient {
   #running = 0;
   /** Answers since the cluster last had all changes of this client. */
   #doubtful: (() => void)[] = [];
+  /** The parts of the history that have these answers. */
+  readonly #doubtfulParts = new Set<string>();
+  /** The session in which the last change was answered. */
+  #session = 0;
+  /** The running replay. `isPlain`: it has applied the changes as they were answered. */
+  #replay: { readonly conflicts: number; isPlain: boolean } | undefined;
+  /** Some inodes may have other numbers here than in other clients. */
+  #hasOwnNumbers = false;
   #operations = 0;
 
   constructor(components: SimClientComponents, options: SimClientOptions, playground: Playground) {
@@ -115,10 +123,12 @@ export class SimClient {
         worksAhead: this.#random.next() < world.options.workingAhead,
       },
     );
-    this.client.onLoss((inos) => {
-      world.counts.losses += 1;
-      components.checks.changes.lossReported(name, inos);
+    this.client.onLoss(() => {
+      components.checks.changes.conflictReported(name);
       this.#doubt();
+    });
+    this.client.onChange((changes) => {
+      if (changes?.[0]?.replayed === true) this.#replayBeginsOrEnds();
     });
     this.locks = new LockUser(
       { ...components, client: this.client, process: this.process, random: world.random(`locks ${name}`) },
@@ -229,14 +239,14 @@ export class SimClient {
     const open = histories.begin(part, who, input);
     try {
       const { output, hint } = await execute();
-      this.#answered(open.end(output, hint));
+      this.#answered(part, open.end(output, hint));
       onAnswer?.(output);
       return output;
     } catch (error) {
       const { code } = asFsError(error);
       if (ANSWERS.has(code)) {
         const output = { ok: false, error: code } as const;
-        this.#answered(open.end(output));
+        this.#answered(part, open.end(output));
         return output;
       }
       world.trace(`${who} ${input.kind} fails: ${code}`);
@@ -246,9 +256,32 @@ export class SimClient {
     }
   }
 
-  #answered(takeBack: () => void): void {
-    if (this.client.stats().changesPending === 0) this.#doubtful = [];
-    else this.#doubtful.push(takeBack);
+  #answered(part: string, takeBack: () => void): void {
+    if (this.client.stats().changesPending === 0) {
+      this.#doubtful = [];
+      this.#doubtfulParts.clear();
+    } else {
+      this.#doubtful.push(takeBack);
+      this.#doubtfulParts.add(part);
+    }
+  }
+
+  /** The replayed changes take effect later than they were answered. */
+  #replayBeginsOrEnds(): void {
+    const { world, histories, checks } = this.#c;
+    const { conflicts, session } = this.client.stats();
+    if (this.#replay !== undefined) {
+      this.#replay.isPlain = conflicts === this.#replay.conflicts && session === this.#session;
+      this.#hasOwnNumbers ||= !this.#replay.isPlain;
+      this.#replay = undefined;
+      return;
+    }
+    const replay = { conflicts, isPlain: false };
+    const since = world.moment();
+    const diverges = (): boolean => !replay.isPlain || checks.changes.hasUsedConflictName(this.name, since);
+    this.#replay = replay;
+    for (const part of this.#doubtfulParts) histories.replaying(part, diverges);
+    this.#doubt();
   }
 
   /**
@@ -264,7 +297,8 @@ export class SimClient {
     const files = this.#playground.files[group]!;
     for (const file of [output.file, ...(output.entries ?? []).map(([, entry]) => entry)]) {
       if (file === undefined) continue;
-      this.#c.checks.cached(this.name, this.client.cached.attr(Number(file) as Ino));
+      const cached = this.client.cached.attr(Number(file) as Ino);
+      if (!this.#hasOwnNumbers) this.#c.checks.cached(this.name, cached);
       if (files.includes(file)) continue;
       files.push(file);
       if (files.length > FILES_KNOWN) files.shift();
@@ -303,11 +337,13 @@ export class SimClient {
 
   /** Throws FsError. */
   async commit(ops: readonly Op[]): Promise<CommitOk & { readonly index: number }> {
+    const calledAt = this.#c.world.moment();
     const ok = await this.client.commit(ops);
     this.#c.checks.acknowledged(this.name, ok.index);
     const { session, changesPending } = this.client.stats();
-    this.#c.checks.changes.answered(this.name, session, ok.touched);
-    if (changesPending === 0) this.#c.checks.changed(ok.touched);
+    this.#session = session;
+    this.#c.checks.changes.answered(this.name, ops, ok.touched, calledAt);
+    if (changesPending === 0 && !this.#hasOwnNumbers) this.#c.checks.changed(ok.touched);
     return ok;
   }
 

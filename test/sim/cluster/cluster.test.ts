@@ -15,6 +15,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['sessions', 2],
   ['ahead', 3],
   ['revoked', 3],
+  ['paused', 2],
   ['trees', 3],
   ['shared', 2],
   ['calm', 1],
@@ -67,7 +68,8 @@ describe('the simulated metadata cluster', () => {
       // A simulation without faults proves nothing.
       const rare: readonly (keyof SimCounts)[] = [
         'undecided',
-        'losses',
+        'replayed',
+        'conflicts',
         'doubts',
         'sessionsLost',
         'refusedStarts',

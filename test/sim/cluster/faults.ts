@@ -1,6 +1,7 @@
 import type { Random } from '../../../src/base/random.ts';
 import { DELEGATION_PATIENCE_MS } from '../../../src/meta/limits.ts';
 import type { MemberChange } from '../../../src/meta/raft/membership.ts';
+import type { SimProcess } from '../harness/world.ts';
 import type { OptionName } from './options.ts';
 import type { SimServer } from './server.ts';
 import type { SimWorld } from './world.ts';
@@ -21,6 +22,7 @@ export interface Breakable {
   addServer(): SimServer | undefined;
   clientNames(): readonly string[];
   hasPendingChanges(client: string): boolean;
+  clientProcess(name: string): SimProcess | undefined;
   /** Kills a client and starts another one in its place. */
   crashClient(name: string): void;
   cutRaft(from: string, to: string): void;
@@ -53,6 +55,8 @@ export class Faults {
       clientCuts: (random) => this.#cutClient(random),
       leaderCuts: (random) => this.#cutFromLeader(random),
       holderCuts: (random) => this.#cutHolder(random),
+      holderPauses: (random) => this.#pauseHolder(random),
+      sleeps: (random) => this.#sleep(random),
       clientCrashes: (random) => this.#crashClient(random),
       partitions: (random) => this.#partition(random),
       oneWayCuts: (random) => this.#cutOneWay(random),
@@ -207,6 +211,42 @@ export class Faults {
   }
 
   /** Only one client at a time, because another one has to need its directories. */
+  /** Two clients keep running, so that they change what the others have left. */
+  #pauseHolder(random: Random): void {
+    const target = this.#target;
+    const running = target.clientNames().filter((name) => target.clientProcess(name)?.paused === false);
+    const holders = running.filter((name) => target.hasPendingChanges(name));
+    if (running.length <= 2 || holders.length === 0) return;
+    const name = holders[random.below(holders.length)]!;
+    const pauseMs = DELEGATION_PATIENCE_MS + 1_000 + random.below(34_000);
+    const deafMs = random.below(2) * (1 + random.below(300));
+    if (deafMs > 0) for (const { address } of target.servers()) target.cutRpc(address, name, false);
+    this.#later(deafMs, () => {
+      if (target.world.healing) return;
+      target.world.trace(`${name} stands still for ${pauseMs} ms`);
+      target.clientProcess(name)?.pause(pauseMs);
+      if (deafMs === 0) return;
+      target.breakStreams(name);
+      target.healRpc();
+    });
+    // The next pause may hit the replay.
+    this.#later(deafMs + pauseMs + random.below(150), () => {
+      if (!target.world.healing && random.below(2) === 0) this.#pauseHolder(random);
+    });
+  }
+
+  /** The network of the machine is back a little later than its programs. */
+  #sleep(random: Random): void {
+    const target = this.#target;
+    const names = target.clientNames();
+    const name = names[random.below(names.length)]!;
+    const ms = 500 + random.below(2_500);
+    target.world.trace(`${name} sleeps for ${ms} ms`);
+    for (const { address } of target.servers()) target.cutRpc(name, address, true);
+    target.clientProcess(name)?.suspend(ms);
+    this.#later(ms + 500, () => target.healRpc());
+  }
+
   #cutHolder(random: Random): void {
     const holders = this.#target.clientNames().filter((name) => this.#target.hasPendingChanges(name));
     if (this.#isHolderCut || holders.length === 0) return;

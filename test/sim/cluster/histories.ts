@@ -40,6 +40,9 @@ export class Histories {
   /** Files whose create was answered. */
   readonly #created = new Set<string>();
 
+  /** By part: replays, and whether each has changed the tree in a way that no model has. */
+  readonly #replays: { readonly part: string; readonly at: number; readonly diverges: () => boolean }[] = [];
+
   constructor(world: SimWorld) {
     this.#world = world;
   }
@@ -86,6 +89,24 @@ export class Histories {
     }
   }
 
+  /**
+   * A replay of changes of `part` begins. The models know no conflict names and no second number of
+   * an inode. So if the replay `diverges`, the history of the part is checked only up to here.
+   */
+  replaying(part: string, diverges: () => boolean): void {
+    this.#replays.push({ part, at: this.#world.moment(), diverges });
+  }
+
+  /** The operation as it was known when the history of its part ended. */
+  #untilReplay(record: Record): Record[] {
+    const end = this.#replays.find(({ part, diverges }) => part === record.part && diverges())?.at;
+    if (end === undefined || record.ret < end) return [record];
+    if (record.call > end || isRead(record.input)) return [];
+    const { part, client, input, call, output } = record;
+    const numbered = output === undefined ? input : withNumber(input, output);
+    return [{ part, client, input: numbered, call, output: undefined, ret: Number.POSITIVE_INFINITY }];
+  }
+
   /** Reports an error that no caller should get. */
   broken(client: string, error: unknown): void {
     const why = error instanceof Error ? error.stack : String(error);
@@ -95,7 +116,7 @@ export class Histories {
   /** Searches for an order of the operations of each part. */
   check(): void {
     const parts = new Map<string, Record[]>();
-    for (const record of [...this.#done, ...this.#open.values()]) {
+    for (const record of [...this.#done, ...this.#open.values()].flatMap((each) => this.#untilReplay(each))) {
       const part = parts.get(record.part) ?? [];
       part.push(record);
       parts.set(record.part, part);

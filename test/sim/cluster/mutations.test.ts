@@ -85,7 +85,12 @@ const CASES: readonly Case[] = [
   { mistake: 'no-epoch-check', checks: ['delegation'], profile: 'revoked', from: 1 },
   { mistake: 'no-epoch-check', checks: ['linearizability'], profile: 'revoked', from: 5 },
   { mistake: 'skip-change', checks: ['prefix'], profile: 'ahead', from: 1 },
-  { mistake: 'hide-loss', checks: ['unreported'], profile: 'revoked', from: 1 },
+  { mistake: 'hide-loss', checks: ['lost'], profile: 'revoked', from: 1 },
+  { mistake: 'replay-unchecked', checks: ['overwritten'], profile: 'paused', from: 1 },
+  { mistake: 'replay-doubts', checks: ['replayed-twice'], profile: 'paused', from: 1 },
+  { mistake: 'trust-doubts', checks: ['lost'], profile: 'paused', from: 1 },
+  { mistake: 'overtake-replay', checks: ['order'], profile: 'paused', from: 1 },
+  { mistake: 'sleep-unnoticed', checks: ['linearizability'], profile: 'clock', from: 1 },
   { mistake: 'reuse-numbers', checks: ['inode-number'], profile: 'ahead', from: 1 },
   {
     mistake: 'endless-recall',

@@ -1,6 +1,10 @@
 import type { TestContext } from 'node:test';
+import { instantOfMs } from '../../../src/base/instant.ts';
 import { F_UNLCK } from '../../../src/base/posix.ts';
+import { Entry } from '../../../src/client/meta/commit-entry.ts';
 import { HeldDelegations } from '../../../src/client/meta/held-delegations.ts';
+import { OwnVersions } from '../../../src/client/meta/replay/own-versions.ts';
+import { Replay } from '../../../src/client/meta/replay/replay.ts';
 import { TABLE } from '../../../src/core/namespace/keys.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import { type Batch, Command, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -16,6 +20,7 @@ import { encodeSnapshot, type Row, readHeader, readRows } from '../../../src/met
 import { type Applied, NotLeaderError, type Replica } from '../../../src/meta/replica.ts';
 import type { KvWrite } from '../../../src/ports/kv-store.ts';
 import type { RpcConnection, RpcConnector } from '../../../src/ports/rpc.ts';
+import { SimProcess } from '../harness/world.ts';
 import type { SimDisk } from './disk.ts';
 import type { Breakable } from './faults.ts';
 import { figure8, ownEntriesLost } from './figure-8.ts';
@@ -313,6 +318,41 @@ export const MUTATIONS = {
   },
   /** The leader answers a batch that has come too late as if it were applied. */
   'hide-loss': { replica: hideLosses },
+  /** A replay takes every file for unchanged. */
+  'replay-unchecked': { methods: (mock) => mock.method(OwnVersions.prototype, 'hasOwnContent', () => true) },
+  /** A batch whose answer was lost with its session counts as not applied. */
+  'replay-doubts': {
+    methods: (mock) => {
+      const { run } = Replay.prototype;
+      mock.method(Replay.prototype, 'run', function (this: Replay, batches: Parameters<typeof run>[0]) {
+        return run.call(
+          this,
+          batches.map((batch) => ({ ...batch, maybeApplied: false })),
+        );
+      });
+    },
+  },
+  /** A batch that was sent into a session that has ended counts as applied. */
+  'trust-doubts': {
+    methods: (mock) => {
+      const { run } = Replay.prototype;
+      mock.method(Replay.prototype, 'run', function (this: Replay, batches: Parameters<typeof run>[0]) {
+        return run.call(
+          this,
+          batches.filter(({ maybeApplied }) => !maybeApplied),
+        );
+      });
+    },
+  },
+  /** Commits of programs do not wait for a replay. */
+  'overtake-replay': { methods: (mock) => void mock.getter(Entry.prototype, 'isOrdinary', () => false) },
+  /** A client does not notice that its machine has slept. */
+  'sleep-unnoticed': {
+    methods: (mock) =>
+      mock.method(SimProcess.prototype, 'wallTime', function (this: SimProcess) {
+        return instantOfMs(1_700_000_000_000 + this.nowMs());
+      }),
+  },
   /** A client does not note which of its reserved inode numbers it has used. */
   'reuse-numbers': {
     methods: (mock) => void mock.method(HeldDelegations.prototype, 'used', () => undefined),

@@ -44,6 +44,13 @@ export const DEFAULTS = {
   leaderCuts: 0.1,
   /** Cuts of a client with pending changes, long enough for it to lose its delegations. */
   holderCuts: 0,
+  /**
+   * A client with pending changes, or in a replay, stands still for 11 to 45 s. Half of the time,
+   * it has not got the last answers before.
+   */
+  holderPauses: 0,
+  /** The machine of a client sleeps for up to 3 s. Its monotonic clock stands still. */
+  sleeps: 0,
   clientCrashes: 0.02,
   /** Partitions into two groups of servers. Clients reach either. */
   partitions: 0.12,
@@ -102,6 +109,8 @@ export const FAULTS = [
   'clientCuts',
   'leaderCuts',
   'holderCuts',
+  'holderPauses',
+  'sleeps',
   'clientCrashes',
   'partitions',
   'oneWayCuts',
@@ -140,7 +149,7 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     oneWayCuts: 0.3,
     slowLinks: 0.3,
   },
-  clock: { ...NO_FAULTS, drift: 0.025, clockJumps: 1, pauses: 0.8, partitions: 0.1 },
+  clock: { ...NO_FAULTS, drift: 0.025, clockJumps: 1, pauses: 0.8, sleeps: 0.5, partitions: 0.1 },
   disk: { ...NO_FAULTS, diskStalls: 0.4, diskFull: 0.2, readErrors: 0.15, damage: 0.3, powerLosses: 0.3 },
   membership: {
     ...NO_FAULTS,
@@ -198,6 +207,23 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     workingAhead: 1,
     seconds: 18,
   },
+  /** Clients stand still with pending changes, and replay them into what others have changed. */
+  paused: {
+    ...NO_FAULTS,
+    holderPauses: 1,
+    clientCrashes: 0.01,
+    kills: 0.02,
+    transfers: 0.02,
+    drift: 0.015,
+    clients: 4,
+    groups: 4,
+    straying: 0.04,
+    workingAhead: 1,
+    seconds: 50,
+    thinkMs: 100,
+    locking: 0.03,
+    nesting: 0.3,
+  },
   /** Clients build and move nested directories, mostly ahead of the cluster. */
   trees: {
     ...NO_FAULTS,
@@ -250,7 +276,8 @@ export function noCounts() {
     /** Client streams relayed to the leader. */
     relayed: 0,
     unknownOutcomes: 0,
-    losses: 0,
+    replayed: 0,
+    conflicts: 0,
     /** Answers of clients that work ahead, which died before the cluster had their changes. */
     doubts: 0,
     changesAhead: 0,

@@ -201,8 +201,8 @@ class Simulation implements Breakable {
   }
 
   /**
-   * Repairs everything. All operations must then end, clients must have sent their changes or
-   * reported them as lost, and all members must agree.
+   * Repairs everything. All operations must then end, clients must have sent or replayed their
+   * changes, and all members must agree.
    */
   async #heal(): Promise<void> {
     this.world.trace('all faults are repaired');
@@ -249,7 +249,9 @@ class Simulation implements Breakable {
   }
 
   #countWays(client: MetaClient): void {
-    const { changesAhead, locksAhead, relayed } = client.stats();
+    const { changesAhead, locksAhead, relayed, changesReplayed, conflicts } = client.stats();
+    this.world.counts.replayed += changesReplayed;
+    this.world.counts.conflicts += conflicts;
     this.world.counts.changesAhead += changesAhead;
     this.world.counts.locksAhead += locksAhead;
     this.world.counts.relayed += relayed;
@@ -322,6 +324,10 @@ class Simulation implements Breakable {
 
   hasPendingChanges(client: string): boolean {
     return (this.#clients.get(client)?.client.stats().changesPending ?? 0) > 0;
+  }
+
+  clientProcess(name: string): SimProcess | undefined {
+    return this.#clients.get(name)?.process;
   }
 
   crashClient(name: string): void {

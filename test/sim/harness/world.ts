@@ -103,6 +103,7 @@ export class SimProcess implements Timers {
   readonly #bornMs: number;
   #wallMs: number;
   #pausedUntilMs = 0;
+  #sleptMs = 0;
   alive = true;
 
   constructor(world: World, name: string, clock: { readonly rate: number; readonly wallMs: number }) {
@@ -116,6 +117,14 @@ export class SimProcess implements Timers {
   /** Pauses the event loop. Clocks go on. */
   pause(ms: number): void {
     this.#pausedUntilMs = Math.max(this.#pausedUntilMs, this.world.nowMs + ms);
+  }
+
+  /** The machine sleeps. Only its wall clock goes on, and its timers wait. */
+  suspend(ms: number): void {
+    if (this.paused) return;
+    this.pause(ms);
+    this.#sleptMs += ms;
+    this.#wallMs += ms * this.#rate;
   }
 
   get paused(): boolean {
@@ -135,7 +144,7 @@ export class SimProcess implements Timers {
   }
 
   nowMs(): number {
-    return 1_000 + (this.world.nowMs - this.#bornMs) * this.#rate;
+    return 1_000 + (this.world.nowMs - this.#bornMs - this.#sleptMs) * this.#rate;
   }
 
   wallTime(): Instant {
@@ -150,11 +159,16 @@ export class SimProcess implements Timers {
     // could repeat that forever.
     const microseconds = Math.ceil((Math.max(0, delayMs) / this.#rate) * 1_000);
     const { queue } = this.world;
-    const event = queue.after(microseconds / 1_000, () =>
-      this.run(() => {
-        if (!cancelled) callback();
-      }),
-    );
+    const arm = (ms: number, sleptMs: number): ReturnType<typeof queue.after> =>
+      queue.after(ms, () =>
+        this.run(() => {
+          if (cancelled) return;
+          if (this.#sleptMs === sleptMs) callback();
+          else event = arm(Math.max(0, dueMs + this.#sleptMs - this.world.nowMs), this.#sleptMs);
+        }),
+      );
+    const dueMs = this.world.nowMs - this.#sleptMs + microseconds / 1_000;
+    let event = arm(microseconds / 1_000, this.#sleptMs);
     return {
       cancel: () => {
         cancelled = true;
