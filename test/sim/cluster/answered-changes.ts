@@ -135,7 +135,8 @@ export class AnsweredChanges {
       this.#world.fail(new Violation('inode-number', `${client} made inode ${attr.ino}, as ${maker} had`));
     }
     const first = touched[0]?.attr;
-    if (first === undefined) return;
+    // A replay leaves out changes of attributes of a removed directory.
+    if (first === undefined || touched.every(({ removed }) => removed)) return;
     const key = keyOf(client, first.ctimeSec, first.ctimeNsec, ops);
     if (this.#appliedAt.has(key)) {
       this.#decided.push({ client, key, calledAt });

@@ -68,6 +68,8 @@ export interface Playground {
   readonly lockFiles: Ino[];
   /** One in each group, if there are nested directories. */
   readonly trees: SharedTree[];
+  /** The homes of the clients that `holderPauses` has stopped. */
+  readonly deserted: () => readonly number[];
 }
 
 const FILES_KNOWN = 6;
@@ -80,7 +82,7 @@ export class SimClient {
   readonly locks: LockUser;
   readonly #c: SimClientComponents;
   readonly #playground: Playground;
-  readonly #home: number;
+  readonly home: number;
   readonly #random: Random;
   readonly #treeUsers: TreeUser[] = [];
   #running = 0;
@@ -101,7 +103,7 @@ export class SimClient {
     const { name } = options;
     this.#c = components;
     this.#playground = playground;
-    this.#home = options.home;
+    this.home = options.home;
     this.name = name;
     this.#random = world.random(`client ${name}`);
     const { drift } = world.options;
@@ -178,8 +180,11 @@ export class SimClient {
 
   #group(): number {
     const { groups, straying } = this.#c.world.options;
+    // Other clients are drawn to the directories of one that stands still.
+    const deserted = this.#playground.deserted();
+    if (deserted.length > 0 && this.#random.below(8) === 0) return this.#pick(deserted) % groups;
     const strays = straying === 1 || this.#random.next() < straying;
-    return strays ? this.#random.below(groups) : this.#home % groups;
+    return strays ? this.#random.below(groups) : this.home % groups;
   }
 
   #pick<T>(from: readonly T[]): T {
@@ -223,7 +228,7 @@ export class SimClient {
 
   #treeUser(group: number): TreeUser {
     const components = { client: this.client, random: this.#random, commit: this.commit.bind(this) };
-    const isVisitor = group !== this.#home % this.#c.world.options.groups;
+    const isVisitor = group !== this.home % this.#c.world.options.groups;
     this.#treeUsers[group] ??= new TreeUser(components, this.#playground.trees[group]!, isVisitor);
     return this.#treeUsers[group];
   }

@@ -219,7 +219,7 @@ export class Faults {
     if (running.length <= 2 || holders.length === 0) return;
     const name = holders[random.below(holders.length)]!;
     const pauseMs = DELEGATION_PATIENCE_MS + 1_000 + random.below(34_000);
-    const deafMs = random.below(2) * (1 + random.below(300));
+    const deafMs = random.below(2) * (1 + random.below(900));
     if (deafMs > 0) for (const { address } of target.servers()) target.cutRpc(address, name, false);
     this.#later(deafMs, () => {
       if (target.world.healing) return;

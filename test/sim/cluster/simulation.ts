@@ -117,7 +117,11 @@ class Simulation implements Breakable {
     this.#checks = new ClusterChecks(this.world);
     this.#histories = new Histories(this.world);
     const files = Array.from({ length: options.groups }, () => []);
-    this.#playground = { directories: new Map(), files, lockFiles: [], trees: [] };
+    const deserted = (): number[] =>
+      [...this.#clients.values()].flatMap(({ process, home }) =>
+        options.holderPauses > 0 && process.paused ? [home] : [],
+      );
+    this.#playground = { directories: new Map(), files, lockFiles: [], trees: [], deserted };
   }
 
   #makeNetwork(): MemoryNetwork<MetaRequest, MetaReply> {

@@ -168,7 +168,8 @@ function staleStep(state: FileState, input: FileInput, error: string): FileState
   if (!('file' in input) || input.kind === 'create') return undefined;
   if (linksOf(state, input.file) > 0) return undefined;
   if (error === 'ENOENT') return input.kind === 'link' && !state.gone.has(input.file) ? state : undefined;
-  if (state.gone.has(input.file)) return state;
+  // A replay may make the file later, under the number that its client has answered.
+  if (state.gone.has(input.file) || !state.texts.has(input.file)) return state;
   return { names: state.names, texts: state.texts, gone: new Set(state.gone).add(input.file) };
 }
 
