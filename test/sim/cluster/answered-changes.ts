@@ -106,7 +106,7 @@ export class AnsweredChanges {
 
   /** A replay must not overwrite or remove bytes that its client has never seen. */
   #checkOverwrite(change: AheadChange, touched: readonly TouchedInode[]): void {
-    if (kindsOf(change.ops) === 'appendExtents') return;
+    if (['appendExtents', 'makeNode'].includes(kindsOf(change.ops))) return;
     const hit = touched.filter(
       ({ attr, removed, previousDataVersion }) => removed || attr?.dataVersion !== previousDataVersion,
     );
