@@ -14,6 +14,7 @@ import { appender, reader, writer } from './files.ts';
 import { hoard } from './hoard.ts';
 import { names } from './names.ts';
 import { banker, committer, counter, openBank, startCount } from './programs.ts';
+import { saved, saver } from './unsynced.ts';
 
 type Worker = (directory: string, name: string, inbox: Inbox) => Promise<void>;
 
@@ -26,10 +27,11 @@ const WORKERS: Readonly<Record<string, Worker>> = {
   committer,
   banker,
   counter,
+  saver,
 };
 
 /** These run once, before or after the others. */
-const TASKS: Readonly<Record<string, (directory: string) => Promise<void>>> = {
+const TASKS: Readonly<Record<string, (directory: string, name: string) => Promise<void>>> = {
   prepare: async (directory) => {
     await mkdir(directory);
     await startCount(directory);
@@ -37,6 +39,7 @@ const TASKS: Readonly<Record<string, (directory: string) => Promise<void>>> = {
   },
   check,
   hoard,
+  saved,
 };
 
 const [kind = '', mount = '', name = ''] = process.argv.slice(2);
@@ -51,7 +54,7 @@ if ((worker ?? task) === undefined || mount === '') {
   process.exit(2);
 }
 try {
-  await task?.(directory);
+  await task?.(directory, name);
   await worker?.(directory, name, new Inbox());
   process.exit(0);
 } catch (error) {

@@ -26,8 +26,14 @@ interface Touch {
 /** An inode keeps its time of birth when a replay gives it another number. */
 const identityOf = ({ btimeSec, btimeNsec }: Attr): string => `${btimeSec}.${btimeNsec}`;
 const kindsOf = (ops: readonly Op[]): string => ops.map(({ body }) => body?.$case).join('+');
+/** Tells apart the changes that two callers of one client make at the same instant. */
+function markOf({ body }: Op): string {
+  if (body?.$case === 'setAttr') return `${body.value.gid ?? ''}`;
+  if (body?.$case !== 'writeExtents' && body?.$case !== 'appendExtents') return '';
+  return body.value.extents.map(({ inline }) => text(inline)).join('');
+}
 const keyOf = (client: string, sec: number, nsec: number, ops: readonly Op[]): string =>
-  `${kindsOf(ops)} of ${client} at ${sec}.${nsec}`;
+  `${kindsOf(ops)} ${ops.map(markOf).join('')} of ${client} at ${sec}.${nsec}`;
 const hasData = ({ ops }: AheadChange): boolean => /makeNode|Extents/.test(kindsOf(ops));
 
 /**
@@ -41,7 +47,10 @@ export class AnsweredChanges {
   /** When the cluster has first applied each change or commit. */
   readonly #appliedAt = new Map<string, number>();
   /** Commits that the cluster has decided, with the time of their call. */
-  readonly #decided: { readonly client: string; readonly key: string; readonly calledAt: number }[] = [];
+  readonly #decided = new Map<
+    string,
+    { readonly client: string; readonly key: string; readonly calledAt: number }
+  >();
   readonly #clients = new Map<number, string>();
   readonly #touches = new Map<string, Touch[]>();
   /** When each client has last reported a conflict. */
@@ -139,7 +148,8 @@ export class AnsweredChanges {
     if (first === undefined || touched.every(({ removed }) => removed)) return;
     const key = keyOf(client, first.ctimeSec, first.ctimeNsec, ops);
     if (this.#appliedAt.has(key)) {
-      this.#decided.push({ client, key, calledAt });
+      const firstCall = Math.min(calledAt, this.#decided.get(key)?.calledAt ?? calledAt);
+      this.#decided.set(key, { client, key, calledAt: firstCall });
       return;
     }
     const inodes = touched.map(({ attr }) => identityOf(attr!));
@@ -184,7 +194,7 @@ export class AnsweredChanges {
   #checkOrder(client: string, changes: readonly AheadChange[]): void {
     const calls = [
       ...changes.map(({ key, answeredAt }) => ({ key, calledAt: answeredAt })),
-      ...this.#decided.filter((commit) => commit.client === client),
+      ...[...this.#decided.values()].filter((commit) => commit.client === client),
     ];
     let latest = { key: '', at: 0 };
     for (const { key } of calls.sort((a, b) => a.calledAt - b.calledAt)) {
