@@ -87,6 +87,16 @@ function metaMetrics(meta: MetaClientStats): MetricFamily[] {
       'Answered changes that the cluster never got',
       meta.changesLost,
     ),
+    counter(
+      'ringfs_mount_replayed_changes_total',
+      'Changes that were sent again after their delegation had ended',
+      meta.changesReplayed,
+    ),
+    counter(
+      'ringfs_mount_conflicts_total',
+      'Files that a replay kept under another name, and operations that it left out',
+      meta.conflicts,
+    ),
     gauge('ringfs_mount_commits_pending', 'Commits without an answer yet', meta.commitsPending),
     counter(
       'ringfs_mount_commits_unknown_total',

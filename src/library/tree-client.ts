@@ -95,9 +95,16 @@ export class TreeClient {
 
   #counts(): ClientCounts {
     const { gets, cacheHits, disk } = this.blocks.stats();
-    const { changesLost } = this.meta.stats();
+    const { changesLost, conflicts } = this.meta.stats();
     const { bytesLost } = this.vfs.stats().writeBack;
-    return { changesLost, bytesLost, blockReads: gets, memoryHits: cacheHits, diskHits: disk.hits };
+    return {
+      changesLost,
+      bytesLost,
+      conflicts,
+      blockReads: gets,
+      memoryHits: cacheHits,
+      diskHits: disk.hits,
+    };
   }
 
   /**

@@ -54,7 +54,7 @@ function contentNotes(servers: readonly ServerReport[]): string[] {
 /** Cache hits and losses of the present clients, since each of them has started. */
 export function clientNotes({ clients }: Pick<ServerReport, 'clients'>): string[] {
   if (clients === undefined) return [];
-  const { blockReads, memoryHits, diskHits, changesLost, bytesLost } = clients;
+  const { blockReads, memoryHits, diskHits, changesLost, bytesLost, conflicts = 0 } = clients;
   const notes: string[] = [];
   if (blockReads > 0) {
     notes.push(
@@ -64,6 +64,11 @@ export function clientNotes({ clients }: Pick<ServerReport, 'clients'>): string[
   if (changesLost + bytesLost > 0) {
     notes.push(
       `clients have lost ${changesLost} changes and ${formatBytes(bytesLost)} that were not synced; the log of the leader names them`,
+    );
+  }
+  if (conflicts > 0) {
+    notes.push(
+      `clients have met ${conflicts} conflicts after a pause; their files are kept as "NAME (conflict of HOST, ...)"; the log of the leader names the clients`,
     );
   }
   return notes;

@@ -73,7 +73,14 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
   hello,
   ping: message({
     counts: optional(
-      message({ changesLost: free, bytesLost: free, blockReads: free, memoryHits: free, diskHits: free }),
+      message({
+        changesLost: free,
+        bytesLost: free,
+        blockReads: free,
+        memoryHits: free,
+        diskHits: free,
+        conflicts: free,
+      }),
     ),
   }),
   commit: message({ command: bytesUpTo(COMMAND_BYTES_MAX), answered: free }),

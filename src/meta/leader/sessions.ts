@@ -160,11 +160,15 @@ export class SessionTable {
     return ids;
   }
 
-  /** Keeps the counts of a ping. Logs the first loss of a client, so that an operator finds it. */
+  /** Keeps the counts of a ping. Logs the first loss and conflict of a client, for operators. */
   counted(session: Session, counts: ClientCounts | undefined): void {
     if (counts === undefined) return;
+    const { changesLost, bytesLost, conflicts = 0 } = counts;
+    if (conflicts > 0 && (session.counts?.conflicts ?? 0) === 0) {
+      const fields = { ...sessionFields(session), conflicts };
+      this.#c.logger.warn(fields, 'a client has met conflicts; its own log has the paths');
+    }
     session.counts = counts;
-    const { changesLost, bytesLost } = counts;
     if (session.hasLost || changesLost + bytesLost === 0) return;
     session.hasLost = true;
     const fields = { ...sessionFields(session), changesLost, bytesLost };
@@ -173,7 +177,7 @@ export class SessionTable {
 
   /** Sums of all sessions. */
   counts(): ClientCounts {
-    const sums = { changesLost: 0, bytesLost: 0, blockReads: 0, memoryHits: 0, diskHits: 0 };
+    const sums = { changesLost: 0, bytesLost: 0, blockReads: 0, memoryHits: 0, diskHits: 0, conflicts: 0 };
     for (const { counts } of this.values()) {
       for (const name of Object.keys(sums) as (keyof ClientCounts)[]) {
         sums[name] = addSaturating(sums[name], counts?.[name] ?? 0);

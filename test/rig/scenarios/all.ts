@@ -20,6 +20,7 @@ import { partitionLeader } from './partition-leader.ts';
 import { partitionMount } from './partition-mount.ts';
 import { partitionRing } from './partition-ring.ts';
 import { pauseLeader } from './pause-leader.ts';
+import { pauseMount } from './pause-mount.ts';
 import { forcedRecovery, restoreDump } from './recoveries.ts';
 import { rollingRestart } from './rolling-restart.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
@@ -40,6 +41,7 @@ export const SCENARIOS: readonly Scenario[] = [
   fullDisk,
   corruptVolume,
   clockJump,
+  pauseMount,
   killMount,
   rollingRestart,
   rollingUpgrade,

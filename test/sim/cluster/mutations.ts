@@ -350,7 +350,7 @@ export const MUTATIONS = {
   'sleep-unnoticed': {
     methods: (mock) =>
       mock.method(SimProcess.prototype, 'wallTime', function (this: SimProcess) {
-        return instantOfMs(1_700_000_000_000 + this.nowMs());
+        return instantOfMs(1_700_000_000_000 + Math.floor(this.nowMs()));
       }),
   },
   /** A client does not note which of its reserved inode numbers it has used. */

@@ -55,6 +55,7 @@ describe('a lease', () => {
 
   it('comes back with the first ping after the sleep', () => {
     const machine = new Machine();
+    machine.pingAnswered();
     machine.stepMs += 60_000;
     assert.equal(machine.lease.held, false);
     machine.advance(1);

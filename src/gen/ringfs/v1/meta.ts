@@ -176,6 +176,8 @@ export interface ClientCounts {
   blockReads: number;
   memoryHits: number;
   diskHits: number;
+  /** met by replays: files kept under another name, and operations left out */
+  conflicts?: number | undefined;
 }
 
 export interface PingReply {
@@ -1634,7 +1636,7 @@ export const Ping: MessageFns<Ping> = {
 };
 
 function createBaseClientCounts(): ClientCounts {
-  return { changesLost: 0, bytesLost: 0, blockReads: 0, memoryHits: 0, diskHits: 0 };
+  return { changesLost: 0, bytesLost: 0, blockReads: 0, memoryHits: 0, diskHits: 0, conflicts: undefined };
 }
 
 export const ClientCounts: MessageFns<ClientCounts> = {
@@ -1653,6 +1655,9 @@ export const ClientCounts: MessageFns<ClientCounts> = {
     }
     if (message.diskHits !== 0) {
       writer.uint32(40).uint64(message.diskHits);
+    }
+    if (message.conflicts !== undefined) {
+      writer.uint32(48).uint64(message.conflicts);
     }
     return writer;
   },
@@ -1708,6 +1713,14 @@ export const ClientCounts: MessageFns<ClientCounts> = {
             }
 
             message.diskHits = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.conflicts = longToNumber(reader.uint64());
             continue;
           }
         }
