@@ -193,10 +193,12 @@ export class GatewayProcess implements MetricsSource {
   }
 
   /** Of the members. A configured server that was removed must not count as down. */
-  #report(): Promise<ClusterReport> {
+  async #report(): Promise<ClusterReport> {
     const members = this.#client?.meta.servers.members ?? [];
     const addresses = members.length > 0 ? members : this.#options.addresses;
-    return clusterReport(addresses.map((address) => ({ id: address, address })));
+    const report = await clusterReport(addresses.map((address) => ({ id: address, address })));
+    // Every client of the gateway reads the report. It must not name the machines of the others.
+    return { ...report, servers: report.servers.map((server) => ({ ...server, silentClients: undefined })) };
   }
 
   async #createS3({ root, keysFile }: S3Options): Promise<HttpServer> {

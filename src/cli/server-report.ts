@@ -9,6 +9,7 @@ import type {
   RequestCount,
   ServerChoices,
   ServerStatus,
+  SilentClient,
 } from '../gen/ringfs/v1/admin.ts';
 import type { NodeInfo, ScrubStatus } from '../gen/ringfs/v1/block.ts';
 import type { ClientCounts } from '../gen/ringfs/v1/meta.ts';
@@ -36,6 +37,8 @@ export interface ServerReport {
   readonly content?: ContentTotals | undefined;
   /** Only of the leader. */
   readonly clients?: ClientCounts | undefined;
+  /** Only of the leader, and not for the key of a client. */
+  readonly silentClients?: readonly SilentClient[] | undefined;
   /** Only of the leader. */
   readonly grace?: GraceStatus | undefined;
   /** Only of the leader. */
@@ -100,6 +103,7 @@ export function reportOf(status: ServerStatus): ServerReport {
     ring: block === undefined ? null : ringReport(block),
     content: status.content,
     clients: status.clients,
+    silentClients: status.silentClients?.clients,
     grace: status.grace,
     suspendedClients: status.suspendedClients,
     choices: status.choices,

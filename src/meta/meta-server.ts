@@ -8,6 +8,7 @@ import type {
   GarbageOfCluster,
   GraceStatus,
   ServerLevel,
+  SilentClients,
   UpgradeReply,
   UpgradeRequest,
 } from '../gen/ringfs/v1/admin.ts';
@@ -140,6 +141,12 @@ export class MetaServer {
   /** Sums of what the clients have counted. Undefined: this server does not lead. */
   clientCounts(): ClientCounts | undefined {
     return this.#leadership?.sessions.counts();
+  }
+
+  /** Undefined if this server does not lead. */
+  silentClients(): SilentClients | undefined {
+    const clients = this.#leadership?.sessions.silent.list(this.#c.timers.nowMs());
+    return clients && { clients };
   }
 
   stats(): MetaServerStats {

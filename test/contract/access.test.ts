@@ -12,16 +12,19 @@ import { ERRNO } from '../../src/base/errno.ts';
 import { afterHello } from '../../src/block/greeting.ts';
 import type { AdminCase, BlockBody, BlockCase, MetaCase, PeerRole } from '../../src/core/rules/access.ts';
 import { blockRefusal, ClientTable } from '../../src/core/rules/client-rights.ts';
+import { ServerStatus } from '../../src/gen/ringfs/v1/admin.ts';
 import { BlockErrorCode, BlockRequest } from '../../src/gen/ringfs/v1/block.ts';
 import { MetaRequest } from '../../src/gen/ringfs/v1/meta.ts';
 import type { ClientRights } from '../../src/gen/ringfs/v1/namespace.ts';
+import { fetchServerStatus } from '../../src/io/grpc/admin-client.ts';
 import { blockConnector, metaConnector } from '../../src/io/grpc/connectors.ts';
 import { openClient } from '../../src/io/grpc/open-client.ts';
-import { GrpcServer } from '../../src/io/grpc/server.ts';
+import { type AdminHandlers, GrpcServer } from '../../src/io/grpc/server.ts';
 import { SystemTimers } from '../../src/io/os/system-timers.ts';
 import { formatClientKey, issueClientKey } from '../../src/io/tls/client-key.ts';
 import { ClusterKey, formatClusterKey } from '../../src/io/tls/cluster-key.ts';
 import { KeyRing } from '../../src/io/tls/key-ring.ts';
+import { setProcessKeys } from '../../src/io/tls/process-keys.ts';
 import type { AuditEvent } from '../../src/ports/audit.ts';
 import { Events } from '../support/clock/events.ts';
 import { leaderFixture, type MetaServerFixture } from '../support/meta/meta-server-fixture.ts';
@@ -115,6 +118,7 @@ function requests<Body extends { readonly $case: string }>(codec: {
 
 let folder = '';
 let grpc: GrpcServer;
+let admin: AdminHandlers;
 let meta: MetaServerFixture;
 let address = '';
 const rings = new Map<PeerRole, KeyRing>();
@@ -140,7 +144,7 @@ before(async () => {
   grpc.addBlock(({ principal }) => afterHello('', served, (body) => blockRefusal(body, principal, table)));
   grpc.addRaft({ onMessages: () => undefined, onSnapshot: async () => undefined });
   const reached = (): Promise<never> => Promise.reject(new Error('reached'));
-  grpc.addAdmin({
+  admin = {
     status: reached,
     changeMembers: reached,
     upgrade: reached,
@@ -149,7 +153,8 @@ before(async () => {
     manageBlockNodes: reached,
     clients: reached,
     bootstrap: reached,
-  });
+  };
+  grpc.addAdmin(admin);
   address = `127.0.0.1:${await grpc.listen('127.0.0.1:0')}`;
 });
 after(() => {
@@ -255,6 +260,20 @@ describe('the audit log', () => {
     assert.match(String(event?.reason), /^no certificate of this cluster/);
     assert.match(String(event?.from), /^127\.0\.0\.1:\d+$/);
     stranger.destroy();
+  });
+});
+
+describe('the status of a server', () => {
+  it('names silent clients to administrators, but not to a client', async (t) => {
+    const silentClients = { clients: [{ session: 1, name: 'host:7:/mnt', remote: '', silentMs: 5_000 }] };
+    const all = { ...ServerStatus.decode(new Uint8Array(0)), silentClients };
+    t.mock.method(admin, 'status', () => Promise.resolve(all));
+    t.after(() => setProcessKeys(undefined));
+    for (const role of ['admin', 'client'] as const) {
+      setProcessKeys(rings.get(role));
+      const answer = await fetchServerStatus(address, PATIENT.connectTimeoutMs);
+      assert.deepEqual(answer.silentClients, role === 'admin' ? silentClients : undefined);
+    }
   });
 });
 

@@ -4,7 +4,7 @@ import { type ClusterReport, clusterReport, type ServerReport } from '../cluster
 import { findServers } from '../find-servers.ts';
 import { allDownError } from '../no-servers.ts';
 import { formatBytes, printJson, table } from '../output.ts';
-import { drainFinding } from '../watch/cluster-findings.ts';
+import { drainFinding, silentClientFindings } from '../watch/cluster-findings.ts';
 import { lineOf } from '../watch/finding.ts';
 import { noticesOf } from '../watch/notices.ts';
 
@@ -80,6 +80,7 @@ function notesOn(report: ClusterReport): string[] {
   return [
     ...contentNotes(servers),
     ...servers.flatMap(clientNotes),
+    ...servers.flatMap(silentClientFindings).map(lineOf),
     ...servers.flatMap(drainFinding).map(lineOf),
     ...keyNotes(servers),
     ...noticesOf(servers).map((notice) => `note: ${lineOf(notice)}`),

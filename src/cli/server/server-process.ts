@@ -234,6 +234,7 @@ export class ServerProcess implements MetricsSource {
       content: await this.#content(),
       metadataRoomBytes: this.#meta?.replica.disk?.ownBytes,
       clients: this.#meta?.server.clientCounts(),
+      silentClients: this.#meta?.server.silentClients(),
       choices: this.#choices(),
       suspendedClients: await this.#suspendedClients(),
       levelMax: LEVEL_MAX,

@@ -1,6 +1,8 @@
+import { SESSION_TTL_MS } from '../../base/limits.ts';
 import type { ClusterReport, ServerReport } from '../cluster-report.ts';
 import { allDownError } from '../no-servers.ts';
 import { formatBytes } from '../output.ts';
+import { printable } from '../terminal-text.ts';
 import { type Finding, failure, ok, warning } from './finding.ts';
 import { noticesOf } from './notices.ts';
 
@@ -31,6 +33,7 @@ export function clusterFindings(
     ...damageFindings(answering),
     ...noticesOf(answering),
     ...answering.flatMap(spaceFinding),
+    ...answering.flatMap(silentClientFindings),
   ];
 }
 
@@ -40,6 +43,18 @@ export function serverFinding({ id, address, health, detail }: ServerReport): Fi
     return failure(`${id} at ${address} does not answer`, 'start it, or check the network and its port');
   }
   return warning(`${id} at ${address} is ${health}: ${detail}`, 'see its log');
+}
+
+/** The servers work without a silent client, so it does not change the health of the cluster. */
+export function silentClientFindings({
+  silentClients = [],
+}: Pick<ServerReport, 'silentClients'>): readonly Finding[] {
+  return silentClients.map(({ name, remote, silentMs }) =>
+    warning(
+      `client ${printable(name)}${remote === '' ? '' : ` at ${remote}`} has been silent for ${Math.floor(silentMs / 1000)} s`,
+      `others may wait for its locks and directories; its session ends after ${SESSION_TTL_MS / 1000} s of silence`,
+    ),
+  );
 }
 
 function versionFinding(servers: readonly ServerReport[], own: string): Finding {

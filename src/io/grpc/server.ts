@@ -159,7 +159,11 @@ export class GrpcServer {
   addAdmin(handlers: AdminHandlers): void {
     const [admit, audit] = [this.#admit, this.#audit];
     this.#server.addService(AdminService, {
-      status: unary(admit, 'status', statusRequest, handlers.status),
+      status: unary(admit, 'status', statusRequest, async (_request, { who }) => {
+        const all = await handlers.status();
+        // A client must not learn the machines and mount points of the others.
+        return who?.role === 'client' ? { ...all, silentClients: undefined } : all;
+      }),
       changeMembers: unary(
         admit,
         'changeMembers',

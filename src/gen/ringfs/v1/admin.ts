@@ -228,7 +228,25 @@ export interface ServerStatus {
     | number
     | undefined;
   /** role meta: as of its applied index */
-  cluster?: ClusterStamp | undefined;
+  cluster?:
+    | ClusterStamp
+    | undefined;
+  /** on the leader; not for the key of a client */
+  silentClients?: SilentClients | undefined;
+}
+
+/** Clients that have a session, but have sent nothing for some seconds. */
+export interface SilentClients {
+  clients: SilentClient[];
+}
+
+export interface SilentClient {
+  session: number;
+  /** as in its Hello: usually host:pid:mount point */
+  name: string;
+  /** empty if it has not connected to this leader */
+  remote: string;
+  silentMs: number;
 }
 
 /** What the operator has asked of this server. An absent value was left to its default. */
@@ -1573,6 +1591,7 @@ function createBaseServerStatus(): ServerStatus {
     suspendedClients: undefined,
     levelMax: undefined,
     cluster: undefined,
+    silentClients: undefined,
   };
 }
 
@@ -1652,6 +1671,9 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     if (message.cluster !== undefined) {
       ClusterStamp.encode(message.cluster, writer.uint32(330).fork()).join();
+    }
+    if (message.silentClients !== undefined) {
+      SilentClients.encode(message.silentClients, writer.uint32(490).fork()).join();
     }
     return writer;
   },
@@ -1867,6 +1889,139 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.cluster = ClusterStamp.decode(reader, reader.uint32());
+            continue;
+          }
+          case 61: {
+            if (tag !== 490) {
+              break;
+            }
+
+            message.silentClients = SilentClients.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSilentClients(): SilentClients {
+  return { clients: [] };
+}
+
+export const SilentClients: MessageFns<SilentClients> = {
+  encode(message: SilentClients, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.clients) {
+      SilentClient.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SilentClients {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSilentClients();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.clients.push(SilentClient.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSilentClient(): SilentClient {
+  return { session: 0, name: "", remote: "", silentMs: 0 };
+}
+
+export const SilentClient: MessageFns<SilentClient> = {
+  encode(message: SilentClient, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.session !== 0) {
+      writer.uint32(8).uint64(message.session);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.remote !== "") {
+      writer.uint32(26).string(message.remote);
+    }
+    if (message.silentMs !== 0) {
+      writer.uint32(32).uint64(message.silentMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SilentClient {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSilentClient();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.session = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.remote = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.silentMs = longToNumber(reader.uint64());
             continue;
           }
         }
