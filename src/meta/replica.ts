@@ -92,6 +92,8 @@ export interface Replica {
   members(): readonly MetaMember[];
   /** The highest cluster level that a member knows. Undefined if it has sent nothing yet. */
   levelMaxOf(id: string): number | undefined;
+  /** A checksum of the entries from `first` to `last`. Undefined if the log lacks one of them. */
+  logSum(first: number, last: number): number | undefined;
   /** At the leader: bytes by which the metadata may grow on the fullest disk. May be negative. */
   roomBytes(): number;
   appliedIndex(): number;

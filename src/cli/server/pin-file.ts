@@ -17,13 +17,21 @@ const schema = z.object({
   level: z.number(),
   index: z.number(),
   formerEpochs: z.array(z.string()),
+  logSum: z.number().optional(),
   checksum: z.string(),
 });
 
 export async function openPinFile(folder: string, logger: Logger): Promise<PinStore> {
   const file = path.join(folder, FILE);
-  const save = async ({ identity, epoch, level, index, formerEpochs }: KnownCluster): Promise<void> => {
-    const content = { identity, epoch, level, index, formerEpochs };
+  const save = async ({
+    identity,
+    epoch,
+    level,
+    index,
+    formerEpochs,
+    logSum,
+  }: KnownCluster): Promise<void> => {
+    const content = { identity, epoch, level, index, formerEpochs, logSum };
     await writeFile(`${file}.tmp`, `${JSON.stringify({ ...content, checksum: checksumOf(content) })}\n`, {
       flush: true,
     });

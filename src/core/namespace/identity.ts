@@ -70,8 +70,8 @@ export function relationOf(known: KnownCluster, seen: ClusterStamp | undefined):
 
 /** What is known after `seen` was accepted. */
 export function followed(known: KnownCluster | undefined, seen: ClusterStamp): KnownCluster {
-  const { identity, epoch, level, index } = seen;
+  const { identity, epoch, level, index, logSum } = seen;
   const former = known?.identity === identity ? [...known.formerEpochs, known.epoch] : [];
   const formerEpochs = former.filter((id) => id !== epoch && id !== '').slice(-FORMER_EPOCHS_MAX);
-  return { identity, epoch, level, index, formerEpochs };
+  return { identity, epoch, level, index, formerEpochs, ...(logSum !== undefined && { logSum }) };
 }

@@ -3,6 +3,7 @@ import type { ServerId } from '../../base/ids.ts';
 import {
   EntryType,
   type RaftConfState,
+  type RaftEntry,
   type RaftMessage,
   RaftMessageType,
   type RaftSnapshotMeta,
@@ -202,6 +203,12 @@ export class RawNode implements RaftCore {
 
   term(index: number): number | undefined {
     return this.#s.log.term(index);
+  }
+
+  /** Undefined if the log does not have the entry, or not any more. */
+  entry(index: number): RaftEntry | undefined {
+    const { log } = this.#s;
+    return index < log.firstIndex || index > log.lastIndex ? undefined : log.entry(index);
   }
 
   snapshotMetaAt(index: number, confState: RaftConfState): RaftSnapshotMeta {

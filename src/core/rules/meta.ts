@@ -53,6 +53,7 @@ const known = optional<KnownCluster>(
     level: free,
     index: logIndex,
     formerEpochs: listOf(historyId, FORMER_EPOCHS_MAX),
+    logSum: free,
   }),
 );
 

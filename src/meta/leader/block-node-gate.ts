@@ -10,6 +10,9 @@ import { BLOCK_NODE_ALIVE_MS } from '../limits.ts';
 import type { Replica } from '../replica.ts';
 import { WrongClusterError } from '../wrong-cluster-error.ts';
 
+/** One entry is not enough: two histories may have the same comparison of replicas at one index. */
+const LOG_SUM_ENTRIES = 8;
+
 const PROBLEMS: Readonly<Record<Mismatch, string>> = {
   foreign:
     'has the blocks of another cluster of the same name. If the metadata server was started with an empty ' +
@@ -52,9 +55,12 @@ export class BlockNodeGate {
     const { replica, timers, logger, nodes } = this.#c;
     const states = await nodes();
     if ((report.known?.index ?? 0) > replica.appliedIndex()) await replica.readBarrier();
-    const stamp = stampOf(cluster, replica.appliedIndex());
+    const index = replica.appliedIndex();
+    const stamp = { ...stampOf(cluster, index), logSum: this.#logSum(cluster, index) };
     const isRegistered = states.some(({ info }) => info?.id === id);
-    const mismatch = mismatchOf(report, stamp, isRegistered || isMadeAtBase(stamp));
+    const mismatch =
+      mismatchOf(report, stamp, isRegistered || isMadeAtBase(stamp)) ??
+      (this.#hasOtherEntries(report, stamp, cluster) ? 'setBack' : undefined);
     this.#forgetSilent();
     if (mismatch === undefined) {
       this.#refused.delete(id);
@@ -71,6 +77,16 @@ export class BlockNodeGate {
     ).length;
     if (this.fence() !== undefined) this.onFenced();
     throw new WrongClusterError(problem);
+  }
+
+  /** The log of an old disk grows, by elections and expired sessions. So it may pass a known index. */
+  #hasOtherEntries({ known }: BlockNodeReport, stamp: ClusterStamp, cluster: ClusterRow): boolean {
+    if (known?.logSum === undefined || relationOf(known, stamp) !== 'same') return false;
+    return (this.#logSum(cluster, known.index) ?? known.logSum) !== known.logSum;
+  }
+
+  #logSum({ epoch }: ClusterRow, last: number): number | undefined {
+    return this.#c.replica.logSum(Math.max(epoch?.index ?? 1, last - LOG_SUM_ENTRIES + 1), last);
   }
 
   /** The highest cluster level that a node knows. Undefined if it has not reported in this term. */

@@ -36,6 +36,7 @@ import { type Failpoint, noFailpoint } from './failpoint.ts';
 import { firstCommand, type NewClusterOptions } from './first-commands.ts';
 import { Leadership, type RoleListener } from './leadership.ts';
 import type { RaftLogStore } from './log-store.ts';
+import { logSum } from './log-sum.ts';
 import { LogWatch } from './log-watch.ts';
 import { type MemberChange, Membership } from './membership.ts';
 import { Messenger } from './messenger.ts';
@@ -374,6 +375,10 @@ export class RaftReplica implements Replica, RaftReceiver {
   levelMaxOf(id: string): number | undefined {
     const gate = this.#running?.gate;
     return id === this.id ? gate?.levelMax : gate?.levelMaxOf(id);
+  }
+
+  logSum(first: number, last: number): number | undefined {
+    return logSum((index) => this.#running?.core.entry(index), first, last);
   }
 
   roomBytes(): number {

@@ -73,6 +73,11 @@ export class MemoryReplica implements Replica {
     return id === this.id ? LEVEL_MAX : this.peerLevels.get(id);
   }
 
+  /** There is no log. */
+  logSum(): number | undefined {
+    return undefined;
+  }
+
   becomeLeader(): void {
     this.#term++;
     this.#leading = true;

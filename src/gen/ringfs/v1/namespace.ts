@@ -599,6 +599,8 @@ export interface ClusterStamp {
   level: number;
   /** a committed log index */
   index: number;
+  /** for block nodes: a checksum of the last entries up to `index` */
+  logSum?: number | undefined;
 }
 
 /** What a client or a block node remembers of its cluster: a ClusterStamp, and more. */
@@ -609,6 +611,7 @@ export interface KnownCluster {
   index: number;
   /** that it has followed before, oldest first */
   formerEpochs: string[];
+  logSum?: number | undefined;
 }
 
 /** Makes files refer to a new pack, which has the used bytes of old ones. No version changes. */
@@ -5086,7 +5089,7 @@ export const GarbageHold: MessageFns<GarbageHold> = {
 };
 
 function createBaseClusterStamp(): ClusterStamp {
-  return { identity: "", epoch: "", level: 0, index: 0 };
+  return { identity: "", epoch: "", level: 0, index: 0, logSum: undefined };
 }
 
 export const ClusterStamp: MessageFns<ClusterStamp> = {
@@ -5102,6 +5105,9 @@ export const ClusterStamp: MessageFns<ClusterStamp> = {
     }
     if (message.index !== 0) {
       writer.uint32(32).uint64(message.index);
+    }
+    if (message.logSum !== undefined) {
+      writer.uint32(40).uint32(message.logSum);
     }
     return writer;
   },
@@ -5151,6 +5157,14 @@ export const ClusterStamp: MessageFns<ClusterStamp> = {
             message.index = longToNumber(reader.uint64());
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.logSum = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5165,7 +5179,7 @@ export const ClusterStamp: MessageFns<ClusterStamp> = {
 };
 
 function createBaseKnownCluster(): KnownCluster {
-  return { identity: "", epoch: "", level: 0, index: 0, formerEpochs: [] };
+  return { identity: "", epoch: "", level: 0, index: 0, formerEpochs: [], logSum: undefined };
 }
 
 export const KnownCluster: MessageFns<KnownCluster> = {
@@ -5184,6 +5198,9 @@ export const KnownCluster: MessageFns<KnownCluster> = {
     }
     for (const v of message.formerEpochs) {
       writer.uint32(42).string(v!);
+    }
+    if (message.logSum !== undefined) {
+      writer.uint32(48).uint32(message.logSum);
     }
     return writer;
   },
@@ -5239,6 +5256,14 @@ export const KnownCluster: MessageFns<KnownCluster> = {
             }
 
             message.formerEpochs.push(reader.string());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.logSum = reader.uint32();
             continue;
           }
         }
