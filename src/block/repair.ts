@@ -4,9 +4,11 @@ import { putRequest, receivedBlock } from '../compression/compressed-block.ts';
 import { toPosition } from '../core/chord/identifiers.ts';
 import type { Member } from '../core/chord/types.ts';
 import type { RepairProgress } from '../gen/ringfs/v1/block.ts';
+import { BlockErrorCode } from '../gen/ringfs/v1/block.ts';
 import type { DrainProgress } from '../gen/ringfs/v1/namespace.ts';
 import type { BlockNodePool } from '../pool/block-node-pool.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
+import { BlockStoreError } from '../ports/block-store.ts';
 import type { Timers } from '../ports/clock.ts';
 import type { Logger } from '../ports/logger.ts';
 import { type Amount, WalkProgress } from './drain.ts';
@@ -92,6 +94,8 @@ export class Repair {
   #running: Promise<void> | undefined;
   readonly #sleeper: Sleeper;
   #walkDueMs: number;
+  /** Owners that have refused a copy for lack of space. They get none before this time. */
+  readonly #fullUntilMs = new Map<string, number>();
   #retryDueMs = Number.POSITIVE_INFINITY;
   #repaired = 0;
   #sent = { blocks: 0, bytes: 0 };
@@ -201,7 +205,9 @@ export class Repair {
       healing = this.#copying
         .run(() => this.#heal(id))
         .catch((error: unknown) => {
-          this.#components.logger.warn({ err: error, block: id }, 'healing a block failed');
+          // The status tells of a full disk, on which the log may lie too.
+          const level = error instanceof BlockStoreError && error.code === 'no-space' ? 'debug' : 'warn';
+          this.#components.logger[level]({ err: error, block: id }, 'healing a block failed');
           return false;
         })
         .finally(() => this.#healing.delete(id));
@@ -398,9 +404,11 @@ export class Repair {
   }
 
   async #send(member: Member, id: BlockId, length: number): Promise<boolean> {
-    const { local, pool, rateLimiter, logger } = this.#components;
+    const { local, pool, rateLimiter, logger, timers } = this.#components;
     const { signal } = this.#abort;
     if (signal.aborted) return false;
+    if (timers.nowMs() < (this.#fullUntilMs.get(member.nodeId) ?? 0))
+      return !(await local.store.has([id]))[0];
     await rateLimiter.take(length, signal);
     // Another node may have sent the block while this copy waited for its turn.
     if ((await this.#ask(member, [id]))?.get(id) === true) return true;
@@ -415,6 +423,12 @@ export class Repair {
     }
     const rest = { blockId: blockIdToWire(id), replicate: false, uploadedAt: entry?.uploadedAt };
     const reply = await pool.call(member.address, putRequest(block, rest), { lane: 'data', signal });
+    if (reply.$case === 'error' && reply.value.code === BlockErrorCode.NO_SPACE) {
+      if (!this.#fullUntilMs.has(member.nodeId))
+        logger.warn({ to: member.nodeId }, 'an owner is full: repair waits');
+      this.#fullUntilMs.set(member.nodeId, timers.nowMs() + REPAIR_RETRY_MS / 2);
+      return false;
+    }
     if (reply.$case !== 'put') {
       logger.warn(
         { block: id, to: member.nodeId, reply: reply.$case },
@@ -422,6 +436,7 @@ export class Repair {
       );
       return false;
     }
+    this.#fullUntilMs.delete(member.nodeId);
     this.#repaired++;
     this.#sent = { blocks: this.#sent.blocks + 1, bytes: this.#sent.bytes + length };
     return true;

@@ -333,6 +333,22 @@ describe('block server with failures', () => {
     await cluster.stop();
   });
 
+  it('sends a full owner few copies, and all of them once it has space', async () => {
+    const cluster = await ringOf(THREE);
+    const full = cluster.node('c').store;
+    full.capacityBytes = 0;
+    const blocks = Array.from({ length: 100 }, (_, n) => testBlock(n));
+    for (const block of blocks) await cluster.put('a', block);
+    await cluster.timers.advance(5_000);
+    let offered = 0;
+    full.beforePut = async () => void offered++;
+    await cluster.timers.advance(20_000);
+    assert.ok(offered > 0 && offered < blocks.length, `${offered} copies`);
+    full.capacityBytes = 1e9;
+    await cluster.timers.until(() => full.blocks.size === blocks.length, 60_000, 'all copies');
+    await cluster.stop();
+  });
+
   it('replaces a corrupt copy when the block is put again', async () => {
     const cluster = await ringOf(THREE);
     const block = testBlock(1);
