@@ -6,6 +6,7 @@ import { clockJump } from './clock-jump.ts';
 import { corruptVolume } from './corrupt-volume.ts';
 import { emptyMetaVolume } from './empty-meta-volume.ts';
 import { fullDisk } from './full-disk.ts';
+import { fullMetadata } from './full-metadata.ts';
 import { killBlockNodes } from './kill-block-nodes.ts';
 import { killFMetas } from './kill-f-metas.ts';
 import { killFollower } from './kill-follower.ts';
@@ -39,6 +40,7 @@ export const SCENARIOS: readonly Scenario[] = [
   pauseLeader,
   slowNode,
   fullDisk,
+  fullMetadata,
   corruptVolume,
   clockJump,
   pauseMount,
