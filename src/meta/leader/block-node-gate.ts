@@ -56,7 +56,8 @@ export class BlockNodeGate {
     const states = await nodes();
     if ((report.known?.index ?? 0) > replica.appliedIndex()) await replica.readBarrier();
     const index = replica.appliedIndex();
-    const stamp = { ...stampOf(cluster, index), logSum: this.#logSum(cluster, index) };
+    const logSum = this.#logSum(cluster, index);
+    const stamp = { ...stampOf(cluster, index), ...(logSum !== undefined && { logSum }) };
     const isRegistered = states.some(({ info }) => info?.id === id);
     const mismatch =
       mismatchOf(report, stamp, isRegistered || isMadeAtBase(stamp)) ??
