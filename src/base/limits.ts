@@ -105,9 +105,9 @@ export const ORPHAN_BATCH_MAX = 1024;
 /** A block without references is kept for this long, for reads and for clients that reuse it. */
 export const GC_GRACE_MS_DEFAULT = 120_000;
 /**
- * Some waits grow with the grace period: for sparse packs, for uploads without a commit, and between
- * two walks of a node. They stop growing at this period, because the blocks that they condemn get
- * the whole grace period afterwards.
+ * Some waits grow with the grace period: for sparse packs, for uploads without a commit, and
+ * between two walks of a node. They stop growing at this period, because the blocks that they
+ * condemn get the whole grace period afterwards.
  */
 export const GC_PACE_MS_MAX = 3_600_000;
 /** Copies in one request of a block node to the leader, and the pause after it. */

@@ -46,7 +46,7 @@ export class RegistryView {
     return placementOf(located, this.#options.replicas);
   }
 
-  /** Whether a node has restarted since the last call. It may have an older or an empty disk now. */
+  /** Whether a node has restarted since the last call. Its disk may be older or empty now. */
   takeRestarts(): boolean {
     let restarted = false;
     for (const { info, startId } of this.#nodes) {

@@ -8,7 +8,8 @@ const ADVICE: Readonly<Record<ProblemKind, string>> = {
   dns: 'check the name with: getent hosts NAME, or name the servers by IP address',
 };
 
-export const NEW_KEY_ADVICE = 'an administrator makes a new key with: ringfs client add NAME';
+export const NEW_KEY_ADVICE =
+  'an administrator makes a new key with: ringfs client add NAME, or ends a suspension with: ringfs client resume NAME';
 const START = 'start the cluster with: ringfs up, or name other servers: --servers HOST:PORT[,HOST:PORT...]';
 
 /** What to do about a failed connection. `otherwise` is the advice for servers that are down. */

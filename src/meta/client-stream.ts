@@ -60,7 +60,8 @@ const HELLO_EXPECTED = 'the first message must be a hello';
 /** These two have no reply, because they answer messages of the leader. */
 const isAnswered = ({ $case }: RequestBody): boolean => $case !== 'recallAck' && $case !== 'openInodesReply';
 
-const revoked = ({ name }: Principal): string => `client ${name} was revoked, or has a newer key`;
+const revoked = ({ name }: Principal): string =>
+  `client ${name} was revoked, or has a newer key, or is suspended since a recovery`;
 
 interface Attached {
   readonly lead: Leadership;

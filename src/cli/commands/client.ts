@@ -41,8 +41,9 @@ export async function runClientRevoke(name: string, flags: ClientFlags): Promise
 
 export async function runClientResume(names: readonly string[], flags: ClientFlags): Promise<void> {
   const all = flags.all === true;
-  if (all === names.length > 0)
+  if (all === names.length > 0) {
     throw usageError('name the clients, or give --all', 'see: ringfs client list');
+  }
   let clients = await change(flags, undefined);
   const unknown = names.find((name) => !clients.some(({ rights }) => rights?.name === name));
   if (unknown !== undefined) throw new CliError(`there is no client ${unknown}`, 'see: ringfs client list');

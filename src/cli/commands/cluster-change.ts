@@ -131,7 +131,7 @@ async function removeBlockNode(
   }
 }
 
-/** Waits until the leader knows what the node itself shows: a new leader takes all nodes for dead. */
+/** Waits until the leader and the node agree: a new leader takes all nodes for dead. */
 async function isAlive(client: ClusterClient, nodes: NodeClient, id: string): Promise<boolean> {
   for (let look = 1; ; look++) {
     const { alive = false, address = '' } = nodeIn(await nodes.list(), id) ?? {};

@@ -5,7 +5,7 @@ import { crc32 } from '../../base/checksum.ts';
 import type { StoredRetention } from '../../meta/retention.ts';
 import type { Logger } from '../../ports/logger.ts';
 
-/** meta/retention.json (FORMAT.md). It is in that folder, because its indexes are those of the log. */
+/** meta/retention.json (FORMAT.md). It belongs to the log, whose indexes it names. */
 
 const FORMAT = 1;
 const count = z.number().int().nonnegative();

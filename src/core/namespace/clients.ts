@@ -30,7 +30,7 @@ export function removeClient(rows: Rows, index: number, { name }: RemoveClient):
   return write(rows, index, others);
 }
 
-/** The list after a recovery at `index`. The history that it has lost may have revoked any client. */
+/** The list after a recovery at `index`. The lost history may have revoked any client. */
 export function suspendedList({ clients }: Pick<ClientList, 'clients'>, index: number): ClientList {
   return { clients: clients.map((client) => ({ ...client, suspended: true })), version: index };
 }

@@ -16,7 +16,7 @@ interface Follower {
 const lossOf = ({ acknowledged, lastIndex }: LostEntries): string =>
   `this server was started from an older copy of its data: it had acknowledged entry ${acknowledged}, and its log ended at ${lastIndex}`;
 
-/** Tells operators of logs that fall behind or have lost entries: this one, and a leader's followers. */
+/** Tells operators if this log, or that of a follower, falls behind or has lost entries. */
 export class LogWatch {
   readonly #core: Pick<RawNode, 'status' | 'term'>;
   readonly #logger: Logger;
@@ -45,8 +45,9 @@ export class LogWatch {
   #watch({ id, match, recentActive, lostMatch }: PeerProgress, commit: number): void {
     const follower = this.#followers.get(id) ?? { goal: commit, sinceTick: this.#ticks, lostMatch: 0 };
     this.#followers.set(id, follower);
-    if (recentActive && match >= follower.goal)
+    if (recentActive && match >= follower.goal) {
       Object.assign(follower, { goal: commit, sinceTick: this.#ticks });
+    }
     if (lostMatch <= follower.lostMatch) return;
     follower.lostMatch = lostMatch;
     const message = `${id} has lost entries that it had acknowledged, as after a start from an older copy of its data; they are sent again`;
@@ -70,7 +71,7 @@ export class LogWatch {
   alarm(): string | undefined {
     const { lost } = this.#core.status();
     if (lost === undefined || lost.regained) return undefined;
-    return `${lossOf(lost)}; it catches up, and needs a new leader for that only if this one is of version 0.1: ringfs cluster transfer`;
+    return `${lossOf(lost)}; it is catching up. A leader of version 0.1 must hand over first: ringfs cluster transfer`;
   }
 
   /**

@@ -41,8 +41,9 @@ async function serve(t: TestContext, storage: MemoryMetaStorage) {
 async function lostCluster(t: TestContext) {
   const storage = new MemoryMetaStorage();
   const { cluster, replica, change, admitted } = await serve(t, storage);
-  for (const name of NAMES)
+  for (const name of NAMES) {
     await change({ $case: 'add', value: { name, keyId, readOnly: true, added: undefined } });
+  }
   assert.deepEqual(await admitted(), NAMES);
   const dump = await fileOf(await cluster.during(replica.capture(), 'a dump'));
   await cluster.stopAll();
