@@ -28,6 +28,7 @@ import {
   PREFETCHES_IN_FLIGHT_MAX,
 } from '../limits.ts';
 import type { Refusal } from '../refusal.ts';
+import { RunningTime } from '../running-time.ts';
 import { BlockCache } from './block-cache.ts';
 import { BlockGet, type Fetched } from './block-get.ts';
 import { BlockPut } from './block-put.ts';
@@ -101,6 +102,7 @@ interface Flight {
 export class BlockClient implements BlockService {
   readonly #c: BlockClientComponents;
   readonly #timeoutMs: number;
+  readonly #runningTime: RunningTime;
   readonly #pool: BlockNodePool;
   readonly #ring: RingCache;
   readonly #cache: BlockCache;
@@ -121,6 +123,7 @@ export class BlockClient implements BlockService {
   constructor(components: BlockClientComponents, options: BlockClientOptions) {
     const { timers, random, logger, seenIndex } = components;
     this.#c = components;
+    this.#runningTime = new RunningTime(components.timers);
     this.#timeoutMs = options.operationTimeoutMs ?? CLIENT_OPERATION_TIMEOUT_MS_DEFAULT;
     this.#pool = new BlockNodePool(components, {
       name: options.clientName,
@@ -247,6 +250,7 @@ export class BlockClient implements BlockService {
 
   close(): Promise<void> {
     this.#closed = true;
+    this.#runningTime.close();
     this.#local.close();
     this.#pool.close();
     this.#cache.clear();
@@ -255,7 +259,7 @@ export class BlockClient implements BlockService {
 
   #deadline(what: string, signal?: AbortSignal): Deadline {
     if (this.#closed) throw new FsError('EIO', 'the client is closed');
-    return new Deadline(this.#c.timers, this.#timeoutMs, what, signal, this.#c.refusal);
+    return new Deadline(this.#runningTime, this.#timeoutMs, what, signal, this.#c.refusal);
   }
 
   /**

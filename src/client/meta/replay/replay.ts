@@ -33,6 +33,8 @@ export interface Conflict {
 export interface ReplayReport {
   /** Changes that the cluster did not have before. */
   readonly replayed: number;
+  /** Those of them that the cluster may have had already. No inode could tell. */
+  readonly doubtful: number;
   readonly conflicts: readonly Conflict[];
   /** Changes whose files or bytes could not be stored anywhere. */
   readonly losses: ReadonlyMap<AnsweredChange, FsError>;
@@ -74,7 +76,7 @@ export class Replay {
       this.#left.shift();
     }
     const conflicts = [...this.#displaced(), ...this.#refused.values()];
-    return { replayed: changes.length, conflicts, losses: this.#losses };
+    return { replayed: changes.length, doubtful: doubtful.size, conflicts, losses: this.#losses };
   }
 
   /** The cluster applies batches in order, so it has a prefix of them. */

@@ -49,7 +49,10 @@ export class StrandedChanges {
     this.replayed += report.replayed - report.losses.size;
     this.conflicts += report.conflicts.length;
     for (const conflict of report.conflicts) this.#logConflict(conflict);
-    const { replayed, conflicts, losses } = report;
+    const { replayed, doubtful, conflicts, losses } = report;
+    if (doubtful > 0) {
+      this.#logger.warn({ changes: doubtful }, 'changes in doubt were replayed; deleted files may be back');
+    }
     this.#logger.info({ replayed, conflicts: conflicts.length, lost: losses.size }, 'the replay has ended');
     return report;
   }
@@ -62,7 +65,7 @@ export class StrandedChanges {
       } catch (error) {
         if (error instanceof EpochEnded) continue;
         const losses = new Map(changes.map((change) => [change, asFsError(error)]));
-        return { replayed: changes.length, conflicts: [], losses };
+        return { replayed: changes.length, doubtful: 0, conflicts: [], losses };
       }
     }
   }
