@@ -63,7 +63,7 @@ function serversOfVariable(env: Surroundings['env']): readonly string[] | undefi
   return text === undefined || text === '' ? undefined : parseNamed(SERVERS_VARIABLE, text, parseAddresses);
 }
 
-/** The source of a mount names its servers. With the driver fuse-native only `ringfs up` knows them. */
+/** The source of a mount names its servers. With fuse-native, only `ringfs up` knows them. */
 function serversOfMount({ mounts, directory }: Surroundings): readonly string[] | undefined {
   const mount = mountOf(parseMountInfo(mounts), directory);
   if (mount === undefined || !isRingfs(mount)) return undefined;

@@ -13,8 +13,9 @@ const keyOf = (oldName: Uint8Array): Uint8Array => concatBytes([Uint8Array.of(1)
 export async function joinNames(surveys: readonly Survey[], workspace: Workspace): Promise<NewNameOf> {
   const names: KvStore = await workspace.newStore();
   const writer = new ScratchWriter(names);
-  for (const survey of surveys)
+  for (const survey of surveys) {
     await survey.eachName(({ oldName, newName }) => writer.put(keyOf(oldName), newName));
+  }
   await writer.flush();
   return (oldName) => names.get(keyOf(oldName));
 }

@@ -35,8 +35,9 @@ export const UNCHANGED_TABLES: readonly number[] = [
 const LINK_TAG = 1;
 
 /**
- * Rows of version 2 from rows of version 1. The result depends only on the arguments, so all servers
- * compute the same rows. A block in use without a new name keeps its old one, and stays unreadable.
+ * Rows of version 2 from rows of version 1. The result depends only on the arguments, so all
+ * servers compute the same rows. A block in use without a new name keeps its old one, and stays
+ * unreadable.
  */
 export async function convertRows(
   old: KvStore,

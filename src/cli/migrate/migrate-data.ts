@@ -47,7 +47,8 @@ const SCRATCH = `${STAGING}.scratch`;
 
 /**
  * Converts data directories of the old release. The old files are never changed, and keep their
- * names until all new data is verified. It may be killed at any time, and run again. Throws CliError.
+ * names until all new data is verified. It may be killed at any time, and run again.
+ * Throws CliError.
  */
 export async function migrateData(options: MigrateOptions): Promise<Migrated> {
   const { data, to, onProgress } = options;

@@ -111,8 +111,9 @@ async function verifyBlocks(old: OldServer, store: BlockStore, onProgress: OnPro
     const id = toHex(newName) as BlockId;
     const stored = await store.get(id);
     const block = stored && blockOf(stored);
-    if (block?.id !== id || !equalBytes(oldNameOf(block.data), oldName))
+    if (block?.id !== id || !equalBytes(oldNameOf(block.data), oldName)) {
       throw differs(`block ${id}`, old.dir);
+    }
     onProgress(`verifying ${old.identity.serverId}`, block.data.length);
   }
 }

@@ -96,7 +96,7 @@ async function serversOf(members: RaftConfState, old: KvStore): Promise<Readonly
   return ids;
 }
 
-/** Machines with different surveys would compute different metadata. So none may lack by accident. */
+/** Machines with different surveys would compute different metadata, so all are needed. */
 function requireSurveys(
   ids: ReadonlySet<string>,
   surveys: readonly Survey[],

@@ -27,8 +27,9 @@ export async function surveyToFile(data: string, file: string, onProgress: OnPro
       `run: ringfs migrate --data ${data}`,
     );
   }
-  if (existsSync(file))
+  if (existsSync(file)) {
     throw new CliError(`${file} exists`, 'a survey is not overwritten: name another file');
+  }
   return await Workspace.run(`${file}.scratch`, async (workspace) => {
     const content = await surveyDirectory(data, workspace, onProgress);
     await writeSurvey(file, content);

@@ -7,8 +7,8 @@ import type { OnProgress } from './progress.ts';
 import { IDENTITY_FILE, kindOf, OLD_IDENTITY_FORMAT } from './refusals.ts';
 
 /**
- * Puts verified data in the place of the old. That takes several renames. During them ringfs.json is
- * a marker, which every release refuses. So no server starts with half of the old data.
+ * Puts verified data in the place of the old. That takes several renames. Meanwhile ringfs.json
+ * is a marker, which every release refuses. So no server starts with half of the old data.
  *
  * All directories get their marker before the first rename. A marker therefore proves that all were
  * verified, and the next run only repeats the steps. Each step may be repeated.

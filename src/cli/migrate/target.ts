@@ -53,8 +53,9 @@ export function elsewhere(data: string, oldDirs: readonly string[], root: string
       for (const dir of dirs) {
         await mkdir(dir, { recursive: true, mode: 0o700 });
         await writeMarker(dir, 'copying');
-        for (const name of [...FOLDERS, STAGING])
+        for (const name of [...FOLDERS, STAGING]) {
           await rm(path.join(dir, name), { recursive: true, force: true });
+        }
       }
       const cluster = path.join(data, 'cluster.json');
       if (existsSync(cluster)) {
@@ -70,13 +71,14 @@ export function elsewhere(data: string, oldDirs: readonly string[], root: string
   };
 }
 
-/** A run that was killed before its first marker has left at most empty folders and a part of it. */
+/** A run that was killed before its first marker has left only folders and a part of that. */
 function refuseUsed(root: string, dirs: readonly string[]): void {
   const harmless = (file: string): boolean =>
     dirs.includes(file) || ['lost+found', `${IDENTITY_FILE}.tmp`].includes(path.basename(file));
   const found = [...new Set([root, ...dirs])]
     .flatMap((dir) => (existsSync(dir) ? readdirSync(dir).map((name) => path.join(dir, name)) : []))
     .find((file) => !harmless(file));
-  if (found !== undefined)
+  if (found !== undefined) {
     throw new CliError(`${root} is not empty: it has ${found}`, 'name a new directory');
+  }
 }

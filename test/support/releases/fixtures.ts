@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-/** What each release has written and offered. test/fixtures/releases/README.md tells how it is made. */
+/** What each release has written and offered. See test/fixtures/releases/README.md. */
 
 export const RELEASES = ['bfeb8cb6', 'd28b2845'] as const;
 export type Release = (typeof RELEASES)[number];

@@ -6,7 +6,7 @@ import { declaredInterface, mountOptionCandidates } from './declared-interface.t
 import { FIXTURES, type Release, ReleaseData } from './fixtures.ts';
 import { fieldsOf, portsFrom, runningInterface } from './running-interface.ts';
 
-/** record-interface.js CLONE RELEASE [BASE_PORT]: writes RELEASE.interface.txt from a built clone. */
+/** record-interface.js CLONE RELEASE [BASE_PORT]: writes RELEASE.interface.txt. */
 
 /** What lies below these fields depends on the moment. */
 const PASSING = /(lastPass\.|findings\[\]|events\[\]|points\[\]|rates\.)/;

@@ -44,7 +44,7 @@ export async function runningInterface(cluster: RunningCluster): Promise<string[
   return [...(await routeLines(cluster)), ...(await commandLines(cluster)), ...(await metricLines(cluster))];
 }
 
-/** Commands name the servers by address. One that fails, or that the release lacks, has no lines. */
+/** Commands name the servers by address. One that fails or is unknown has no lines. */
 async function commandLines({ ringfs, env, folder, servers }: RunningCluster): Promise<string[]> {
   mkdirSync(path.join(folder, 'synced'));
   writeFileSync(path.join(folder, 'synced/file'), 'content');

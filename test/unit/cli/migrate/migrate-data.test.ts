@@ -50,7 +50,7 @@ function filesIn(dir: string): string[] {
     .sort();
 }
 
-/** All servers have the same rows, and with their blocks these are the files that the old mount showed. */
+/** All servers have the same rows. With the blocks, they are what the old mount showed. */
 async function assertWhole(old: ReleaseData, dirs: readonly string[]): Promise<void> {
   const rows = await rowsOfServer(dirs[0]!);
   for (const dir of dirs.slice(1)) assert.deepEqual(await rowsOfServer(dir), rows);
