@@ -52,10 +52,18 @@ export function reserveInos(rows: Rows, index: number, count: number): InoRange 
  */
 export const RECOVERY_INO_GAP = 2 ** 26;
 
-/** Gives up the next RECOVERY_INO_GAP inode numbers, and all below `atLeast`. */
+/** The numbers that the clock passes in 70 minutes. */
+const RECOVERY_INO_SPREAD = 2 ** 32;
+
+/**
+ * Gives up the next RECOVERY_INO_GAP inode numbers, and all below `atLeast`, which follows the clock.
+ * The counter may be ahead of the clock, as after another recovery. Then the clock lengthens the
+ * gap, so two recoveries from the same rows still get different numbers.
+ */
 export function skipInos(rows: Rows, index: number, atLeast: number): void {
   const counters = readCounters(rows);
-  const nextIno = Math.max(counters.nextIno + RECOVERY_INO_GAP, atLeast);
+  const afterGap = counters.nextIno + RECOVERY_INO_GAP;
+  const nextIno = atLeast >= afterGap ? atLeast : afterGap + (atLeast % RECOVERY_INO_SPREAD);
   rows.write(COUNTERS_KEY, COUNTERS, { ...counters, nextIno, version: index });
 }
 

@@ -1,12 +1,16 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { seededRandom } from '../../../../src/base/random.ts';
+import { FORMAT_VERSION } from '../../../../src/core/namespace/cluster.ts';
+import { RECOVERY_INO_GAP } from '../../../../src/core/namespace/counters.ts';
 import { followed, newEpoch, relationOf } from '../../../../src/core/namespace/identity.ts';
+import { readCounters } from '../../../../src/core/namespace/read.ts';
 import {
   isImplausible,
   OTHER_HISTORY_COPIES_MIN,
   UNEXPLAINED_COPIES_MIN,
 } from '../../../../src/core/namespace/suspect-copies.ts';
+import { NamespaceMachine } from '../../../support/namespace/namespace-machine.ts';
 
 const first = { identity: 'a', epoch: '', level: 2, index: 100 };
 
@@ -42,6 +46,27 @@ describe('the inode numbers of an epoch', () => {
   it('begin a million higher for each second', () => {
     assert.ok(at(1_800_000_001) - at(1_800_000_000) >= 1_000_000);
     assert.ok(Number.isSafeInteger(2 * at(4_000_000_000)));
+  });
+
+  it('differ for two recoveries from the same rows, also if those are ahead of the clock', async () => {
+    const firstAfter = async (...secs: number[]) => {
+      const machine = new NamespaceMachine();
+      const value = { clusterId: 'c', replicas: 3, formatVersion: FORMAT_VERSION, time: undefined };
+      machine.apply({ body: { $case: 'initCluster', value } });
+      for (const sec of secs)
+        machine.apply({ body: { $case: 'beginEpoch', value: { id: 'e', nextIno: at(sec) } } });
+      return (await readCounters(machine.store)).nextIno;
+    };
+    const now = 1_800_000_000;
+    for (const earlier of [now - 86_400, now - 10, now + 86_400]) {
+      const [before, one, other] = [
+        await firstAfter(earlier),
+        await firstAfter(earlier, now),
+        await firstAfter(earlier, now + 1),
+      ];
+      assert.ok(Math.min(one, other) >= before + RECOVERY_INO_GAP);
+      assert.ok(Math.abs(other - one) >= 1_000_000);
+    }
   });
 
   it('ignore a clock that would use them up', () => {
