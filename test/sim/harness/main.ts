@@ -11,7 +11,16 @@ import { WorkerPool } from './worker-pool.ts';
 
 const SEED_LIMIT = 2 ** 32;
 /** One profile of each simulation. The help lists their options. */
-const HELP_PROFILES = ['mixed', 'ring', 'blocks', 'bootstrap', 'hostile-commits', 'hostile-messages', 'sync'];
+const HELP_PROFILES = [
+  'mixed',
+  'ring',
+  'blocks',
+  'bootstrap',
+  'hostile-commits',
+  'hostile-messages',
+  'sync',
+  'operator',
+];
 const HELP_WIDTH = 100;
 
 interface Flags {

@@ -3,6 +3,7 @@ import { BOOTSTRAP } from '../bootstrap/simulator.ts';
 import { RING } from '../chord/simulator.ts';
 import { METADATA } from '../cluster/simulator.ts';
 import { HOSTILE_COMMITS, HOSTILE_MESSAGES } from '../hostile/simulator.ts';
+import { OPERATOR } from '../operator/simulation.ts';
 import { PACKS } from '../packs/simulation.ts';
 import { SPACE } from '../space/simulation.ts';
 import { SYNC } from '../sync/simulator.ts';
@@ -18,6 +19,7 @@ const SIMULATORS: readonly Simulator[] = [
   HOSTILE_COMMITS,
   HOSTILE_MESSAGES,
   SYNC,
+  OPERATOR,
 ];
 
 const PROFILE_NAMES: readonly string[] = SIMULATORS.flatMap(({ profiles }) => Object.keys(profiles));

@@ -1,0 +1,79 @@
+import { equalBytes, toHex } from '../../../src/base/bytes.ts';
+import type { BlockId } from '../../../src/base/ids.ts';
+import { decodeCommand } from '../../../src/core/namespace/apply.ts';
+import { CLUSTER_KEY } from '../../../src/core/namespace/keys.ts';
+import { CLUSTER } from '../../../src/core/namespace/rows.ts';
+import type { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { ClusterRow } from '../../../src/gen/ringfs/v1/rows.ts';
+import { carriesCommand } from '../../../src/meta/raft/applier.ts';
+import { decodeEntry, entryKey, unseal } from '../../../src/meta/raft/log-codec.ts';
+import type { DiskObserver } from '../cluster/disk.ts';
+import type { MetaDisk } from './meta-machine.ts';
+import type { OperatorWorld } from './world.ts';
+
+/** What RingFS 0.1.0 knows. It is not taken from the product's table, which is being checked. */
+const BASE_COMMANDS: ReadonlySet<string | undefined> = new Set([
+  ...['initCluster', 'commit', 'batch', 'delegate', 'revokeDelegations', 'openSession', 'expireSessions'],
+  ...['reapOrphans', 'registerBlockNode', 'setBlockNodeMode', 'condemnBlocks', 'markBlocks', 'dropBlocks'],
+  ...['repack', 'checkState', 'stateVerdict', 'setClient', 'removeClient'],
+]);
+const BASE_ROWS_VERSION = 2;
+const ENTRY_KEY = entryKey(0);
+
+const isBaseRow = ({ formatVersion, identity, epoch, garbageHold }: Partial<ClusterRow>): boolean =>
+  formatVersion === BASE_ROWS_VERSION && (identity ?? epoch ?? garbageHold) === undefined;
+
+/** Watches what the metadata servers write to their disks. */
+export class LogChecks {
+  readonly #world: OperatorWorld;
+  /** True until the operator does something that raises the level. */
+  isAtBase = false;
+  /** Blocks of the files that a recovery has lost. They must stay until the operator releases them. */
+  guarded: ReadonlySet<BlockId> = new Set();
+
+  constructor(world: OperatorWorld) {
+    this.#world = world;
+  }
+
+  observer(id: string, disk: MetaDisk): DiskObserver {
+    // Servers with empty disks make a cluster of their own, at their own level.
+    const isOwn = (): boolean => !disk.isWrong || disk.isImage;
+    return {
+      onInstalled: () => this.#world.trace(`${id} has installed a snapshot`),
+      onStateOpened: () => undefined,
+      onLogWrite: (batch) => {
+        if (!isOwn() || (!this.isAtBase && this.guarded.size === 0)) return;
+        for (const write of batch) {
+          const { key } = write;
+          if (write.type !== 'put' || key.length !== ENTRY_KEY.length || key[0] !== ENTRY_KEY[0]) continue;
+          const entry = decodeEntry(unseal(key, write.value));
+          if (carriesCommand(entry)) this.#onCommand(id, disk, decodeCommand(entry.data));
+        }
+      },
+      onStateWrite: (_name, batch) => {
+        if (!isOwn() || !this.isAtBase) return;
+        for (const write of batch) {
+          if (write.type !== 'put' || !equalBytes(write.key, CLUSTER_KEY)) continue;
+          this.#world.expect(
+            isBaseRow(CLUSTER.decode(write.value)),
+            'level',
+            `${id} has a cluster row of level 2`,
+          );
+        }
+      },
+    };
+  }
+
+  #onCommand(id: string, disk: MetaDisk, { body }: Command): void {
+    const world = this.#world;
+    const isBase = body?.$case === 'initCluster' ? isBaseRow(body.value) : BASE_COMMANDS.has(body?.$case);
+    world.expect(isBase || !this.isAtBase, 'level', `${id} logs a ${body?.$case} of level 2 at level 1`);
+    if (body?.$case !== 'condemnBlocks' || disk.isWrong) return;
+    const hit = body.value.copies.filter(({ blockId }) => this.guarded.has(toHex(blockId) as BlockId));
+    world.expect(
+      hit.length === 0,
+      'brake',
+      `${hit.length} of ${this.guarded.size} blocks of lost files are condemned`,
+    );
+  }
+}

@@ -1,0 +1,194 @@
+import { fromHex } from '../../../src/base/bytes.ts';
+import type { BlockId, ServerId } from '../../../src/base/ids.ts';
+import type { InitialMembers } from '../../../src/core/bootstrap/decide.ts';
+import { blockKey } from '../../../src/core/namespace/keys.ts';
+import { LEVEL_MAX } from '../../../src/core/namespace/level.ts';
+import { BLOCK } from '../../../src/core/namespace/rows.ts';
+import type { BootstrapReply } from '../../../src/gen/ringfs/v1/admin.ts';
+import { Bootstrap, BootstrapRefusedError, bootstrapReply } from '../../../src/meta/bootstrap.ts';
+import { MetaServer } from '../../../src/meta/meta-server.ts';
+import { DataDirectoryError } from '../../../src/meta/raft/errors.ts';
+import { decodeEntry, entryKey, unseal } from '../../../src/meta/raft/log-codec.ts';
+import { RaftReplica } from '../../../src/meta/raft/raft-replica.ts';
+import type { MemoryMetaStorage } from '../../support/raft/memory-meta-storage.ts';
+import { SimDisk } from '../cluster/disk.ts';
+import { addressOf } from '../cluster/server.ts';
+import { SimLogger, type SimProcess } from '../harness/world.ts';
+import type { LogChecks } from './log-checks.ts';
+import type { Ring } from './ring.ts';
+import { CLUSTER_ID, GRACE_MS, type OperatorWorld } from './world.ts';
+
+const SYNC_MS = 1;
+/** Small, so that a server that was away gets a snapshot. */
+const LOG_LIMITS = { bytesMax: 1 << 20, entriesMax: 60, entriesKept: 20, bytesHeldMax: 1 << 20 };
+
+/** The data directory of a metadata server. */
+export class MetaDisk extends SimDisk {
+  readonly #world: OperatorWorld;
+  instanceId: string;
+  /** Undefined until the server has taken part in Raft. */
+  initialMembers: InitialMembers | undefined;
+  /** It has, or will get, metadata that does not describe the files of the users. */
+  isWrong = false;
+  isImage = false;
+
+  constructor(world: OperatorWorld, memory?: MemoryMetaStorage) {
+    const instanceId = `disk ${world.moment()}`;
+    super(world.random(instanceId), SYNC_MS, memory);
+    this.#world = world;
+    this.instanceId = instanceId;
+  }
+
+  image(): MetaDisk {
+    const image = new MetaDisk(this.#world, this.memory.image());
+    image.isImage = true;
+    image.instanceId = this.instanceId;
+    image.initialMembers = this.initialMembers;
+    return image;
+  }
+
+  /** Undefined if the log has no such entry. */
+  termAt(index: number): number | undefined {
+    const row = this.memory.logRows.getSync(entryKey(index));
+    return row && decodeEntry(unseal(entryKey(index), row)).term;
+  }
+
+  /** The number of references to a block. Undefined if it has no row. */
+  referencesTo(id: BlockId): number | undefined {
+    const row = this.memory.stateRows?.getSync(blockKey(fromHex(id)));
+    return row && BLOCK.decode(row).refs;
+  }
+}
+
+export interface RunningServer {
+  readonly replica: RaftReplica;
+  readonly server: MetaServer;
+}
+
+export interface MetaMachineComponents {
+  readonly world: OperatorWorld;
+  readonly ring: Ring;
+  readonly logs: LogChecks;
+  readonly machines: readonly MetaMachine[];
+}
+
+/** A machine with the role `meta`. The operator changes its disk and its release while it is off. */
+export class MetaMachine {
+  readonly id: ServerId;
+  readonly address: string;
+  readonly #c: MetaMachineComponents;
+  #process: SimProcess | undefined;
+  #running: RunningServer | undefined;
+  disk: MetaDisk;
+  /** The highest level that the installed release knows. */
+  levelMax = LEVEL_MAX;
+  /** Started with --join instead of --peers. */
+  joins = false;
+  /** Why the last start has ended. */
+  refusal: string | undefined;
+
+  constructor(components: MetaMachineComponents, id: string) {
+    this.#c = components;
+    this.id = id as ServerId;
+    this.address = addressOf(id);
+    this.disk = new MetaDisk(components.world);
+  }
+
+  get replica(): RaftReplica | undefined {
+    return this.#running?.replica;
+  }
+
+  get running(): RunningServer | undefined {
+    return this.#running;
+  }
+
+  /** What `ringfs status` would show for this server. Undefined: `ok`. */
+  problem(): string | undefined {
+    if (this.#running === undefined) return this.refusal ?? 'down';
+    const { replica, server } = this.#running;
+    const { status, detail } = replica.health();
+    if (status !== 'ok') return detail;
+    return replica.leader() === undefined ? 'no leader' : server.doubt();
+  }
+
+  start(): void {
+    if (this.#process !== undefined) return;
+    const { world } = this.#c;
+    const process = world.spawn(this.address);
+    this.#process = process;
+    this.refusal = undefined;
+    world.trace(`${this.id} starts with ${this.disk.instanceId}, and knows level ${this.levelMax}`);
+    const started = this.#start(process).catch((error: unknown) => {
+      if (!process.alive) return;
+      if (!(error instanceof BootstrapRefusedError || error instanceof DataDirectoryError)) throw error;
+      world.trace(`${this.id} refuses to start: ${error.message}`);
+      world.counts.refusedStarts++;
+      this.stop();
+      this.refusal = error.message;
+    });
+    world.background(started);
+  }
+
+  /** `power`: what was not synced may be lost. */
+  stop(power = false): void {
+    const process = this.#process;
+    if (process === undefined) return;
+    const { world } = this.#c;
+    world.trace(`${this.id} ${power ? 'loses power' : 'stops'}`);
+    this.#process = undefined;
+    this.#running = undefined;
+    world.kill(process);
+    world.links.detach(this.id);
+    this.disk.crash(power);
+  }
+
+  get #peers(): { readonly id: ServerId; readonly address: string }[] {
+    return this.joins ? [] : this.#c.machines.map(({ id, address }) => ({ id, address }));
+  }
+
+  async #start(process: SimProcess): Promise<void> {
+    const { world, ring, logs } = this.#c;
+    const { id, address, disk, levelMax } = this;
+    const logger = new SimLogger(process);
+    const random = world.random(`${id} ${world.moment()}`);
+    const initialMembers = disk.initialMembers ?? (this.joins ? {} : await this.#bootstrap(process));
+    const replica = new RaftReplica(
+      {
+        ...{ timers: process, random, logger },
+        transport: world.links.transport(id, process, () => undefined),
+        storage: disk.storage(process, logs.observer(id, disk)),
+        beforeTakingPart: () => {
+          disk.initialMembers = initialMembers;
+        },
+        onFailed: (reason) => world.expect(!process.alive, 'replica-failed', `${id}: ${reason}`),
+      },
+      { id, clusterId: CLUSTER_ID, members: this.#peers, replicas: 3, levelMax, logLimits: LOG_LIMITS },
+    );
+    const server = new MetaServer({
+      ...{ replica, timers: process, random, logger },
+      blocks: ring.client(process, () => replica.appliedIndex()),
+      garbage: { graceMs: GRACE_MS, deleteCopies: ring.deletesOf(process, disk) },
+    });
+    server.start();
+    await replica.start();
+    if (!process.alive) return;
+    this.#running = { replica, server };
+    world.network.listen(address, server.accept);
+    world.links.attach({ id, address, process, receiver: replica });
+  }
+
+  #bootstrap(process: SimProcess): Promise<InitialMembers> {
+    const ask = async (address: string): Promise<BootstrapReply> => {
+      await process.sleep(2);
+      const peer = this.#c.machines.find((machine) => machine.address === address);
+      if (peer === undefined || peer.#process === undefined) throw new Error('connection refused');
+      const { instanceId, initialMembers } = peer.disk;
+      const self = { id: peer.id, clusterId: CLUSTER_ID, instanceId };
+      return bootstrapReply(self, { meta: true, peers: peer.#peers, initialMembers });
+    };
+    return new Bootstrap(
+      { ask, timers: process, logger: new SimLogger(process) },
+      { id: this.id, instanceId: this.disk.instanceId, clusterId: CLUSTER_ID, peers: this.#peers },
+    ).decided(new AbortController().signal);
+  }
+}

@@ -1,0 +1,62 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { addCounts, type Counts } from '../harness/simulator.ts';
+import { MISTAKES, type Mistake } from './mistakes.ts';
+import { DEFAULTS, type OperatorOptions, STEP_WEIGHTS } from './options.ts';
+import { runOperator } from './simulation.ts';
+
+/** Seeds that have found a fault of the product. */
+const FOUND: readonly number[] = [];
+const SEEDS_PER_MISTAKE_MAX = 60;
+
+/** One step of this kind. */
+function optionsFor(step: Mistake['step'], servers = 1): OperatorOptions {
+  const weights = Object.fromEntries(Object.keys(STEP_WEIGHTS).map((kind) => [kind, Number(kind === step)]));
+  return {
+    ...DEFAULTS,
+    ...weights,
+    steps: 1,
+    upgrades: Number(step === 'upgrades'),
+    alone: Number(servers === 1),
+  };
+}
+
+describe('a cluster with an operator', () => {
+  it('keeps its promises in each kind of step', async () => {
+    const total: Counts = {};
+    for (const step of [...Object.keys(STEP_WEIGHTS), 'upgrades'] as Mistake['step'][]) {
+      for (const [seed, servers] of [
+        [1, 3],
+        [2, step === 'memberDisks' ? 3 : 1],
+      ] as const) {
+        const { violation, counts } = await runOperator(seed, optionsFor(step, servers));
+        assert.equal(violation, undefined, `${step}, seed ${seed}: ${violation?.message}`);
+        assert.equal(counts[step], 1);
+        addCounts(total, counts);
+      }
+    }
+    for (const name of ['givenUp', 'replayed', 'deletedCopies']) assert.ok((total[name] ?? 0) > 0, name);
+  });
+
+  it('keeps them with the seeds that have found a fault', async () => {
+    for (const seed of FOUND) {
+      const { violation } = await runOperator(seed, DEFAULTS);
+      assert.equal(violation, undefined, `seed ${seed}: ${violation?.message}`);
+    }
+  });
+
+  it('meets the same events for the same seed', async () => {
+    assert.deepEqual(await runOperator(7, DEFAULTS), await runOperator(7, DEFAULTS));
+  });
+
+  for (const { name, step, check, servers, plant } of MISTAKES) {
+    it(`is checked so that ${check} notices if ${name}`, async (t) => {
+      plant(t.mock);
+      for (let seed = 1; seed <= SEEDS_PER_MISTAKE_MAX; seed++) {
+        const { violation } = await runOperator(seed, optionsFor(step, servers), { only: [check] });
+        if (violation !== undefined) return;
+      }
+      assert.fail('unnoticed');
+    });
+  }
+});
