@@ -30,8 +30,8 @@ export class RunningTime implements Timers {
   }
 
   /**
-   * Work for which all operations wait has made a step. The time since its last step does not count,
-   * unless the step was slow.
+   * Work for which all operations wait has made a step. The time since its last step does not
+   * count, unless the step was slow.
    */
   progress(): void {
     const stepMs = this.nowMs() - this.#progressMs;

@@ -321,11 +321,8 @@ export class ChangeLog {
     const { conflicts, losses } = await this.replays.replay(batches);
     this.#hooks.onReplay(inos);
     const [error] = losses.values();
-    if (error !== undefined)
-      this.#lost(
-        changes.filter((change) => losses.has(change)),
-        error,
-      );
+    const lost = changes.filter((change) => losses.has(change));
+    if (error !== undefined) this.#lost(lost, error);
     if (conflicts.length === 0) return;
     const conflict = new FsError('EIO', `a change conflicts with another one: ${conflicts[0]?.path}`);
     const conflicting = [...new Set(conflicts.flatMap((each) => each.inos))];

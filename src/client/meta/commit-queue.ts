@@ -155,7 +155,7 @@ export class CommitQueue {
     return await answer;
   }
 
-  /** To be called once for each batch that was answered as lost, or has failed with SessionEnded. */
+  /** To be called once for each batch that was answered as lost, or failed with SessionEnded. */
   replayed(): void {
     this.#stranded--;
     this.#pump();

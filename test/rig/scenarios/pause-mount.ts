@@ -5,7 +5,7 @@ import { SESSION_TTL_MS } from '../../../src/base/limits.ts';
 import { DELEGATION_PATIENCE_MS } from '../../../src/meta/limits.ts';
 import type { Scenario, Stage } from '../scenario.ts';
 
-/** Beyond the time after which the cluster gives up on the mount. `--scale` must not shorten that. */
+/** A pause lasts this much longer than the cluster waits. `--scale` does not shorten it. */
 const MARGIN_MS = 5_000;
 
 /** The last line that a worker prints. Rejects if the worker fails. */

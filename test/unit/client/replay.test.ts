@@ -78,14 +78,15 @@ class Scene {
     );
   }
 
-  /** Cuts `a` off when the `count`th of its commits from now on has reached the server, or is about to. */
+  /** Cuts `a` off just after or before the server gets the `count`th commit from now on. */
   loseAnswer(count: number, isApplied = true): () => boolean {
     const { network } = this.cluster;
     let left = count;
     network.onDeliver = ({ from, to, kind, body }) => {
       const isCounted = body.$case === 'commit' && (isApplied ? to : from) === 'a';
-      if (!isCounted || (kind === 'request' && !hasOps(body.value as CommitRequest)) || --left > 0)
+      if (!isCounted || (kind === 'request' && !hasOps(body.value as CommitRequest)) || --left > 0) {
         return true;
+      }
       network.onDeliver = undefined;
       this.cut();
       return false;

@@ -22,8 +22,9 @@ export async function wasApplied(
     if (since === 0) return true;
     // Versions never go back.
     if (now.version < after.version) return false;
-    if (now.version === after.version)
+    if (now.version === after.version) {
       return now.ctimeSec === after.ctimeSec && now.ctimeNsec === after.ctimeNsec;
+    }
     if (after.dataVersion <= since || now.dataVersion > after.dataVersion) continue;
     return now.dataVersion === after.dataVersion && hasSameContent(now, after);
   }

@@ -6,7 +6,7 @@ import { type Base, changesContent, type Place } from './steps.ts';
 
 const NO_BASES: readonly Base[] = [];
 
-/** The files whose content `ops` change, as the cache has them before. `attrs` were read by them. */
+/** The files whose content `ops` change, as the cache has them before. `ops` have read `attrs`. */
 export function basesOf(
   cache: MetaCache,
   ops: readonly Op[],

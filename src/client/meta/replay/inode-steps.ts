@@ -48,8 +48,9 @@ export class InodeSteps {
     if (await this.#apply(step, mayBeApplied)) return;
     const { base, steps } = history!;
     await untilDone(async () => {
-      if (!(await this.#copies.make(base, this.#hooks.upcomingName(step.ino))))
+      if (!(await this.#copies.make(base, this.#hooks.upcomingName(step.ino)))) {
         this.#hooks.onIncomplete(step);
+      }
       for (const earlier of steps) if (!(await this.#apply(earlier, true))) return false;
       return true;
     });

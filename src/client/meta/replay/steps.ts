@@ -105,7 +105,7 @@ function follow(names: Map<string, number>, op: NameOp, ino: number): number {
   return replaced;
 }
 
-/** Replaces the numbers that refer to earlier operations, and the length of a copy by the true one. */
+/** Resolves numbers that refer to earlier operations. A copy gets the length that it has copied. */
 function withNumbers({ $case, value }: OpBody, { results }: CommitOk, at: number): OpBody {
   const fields: Record<string, unknown> = { ...value };
   for (const field of ['ino', 'parent', 'newParent', 'source']) {
