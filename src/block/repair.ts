@@ -407,8 +407,9 @@ export class Repair {
     const { local, pool, rateLimiter, logger, timers } = this.#components;
     const { signal } = this.#abort;
     if (signal.aborted) return false;
-    if (timers.nowMs() < (this.#fullUntilMs.get(member.nodeId) ?? 0))
+    if (timers.nowMs() < (this.#fullUntilMs.get(member.nodeId) ?? 0)) {
       return !(await local.store.has([id]))[0];
+    }
     await rateLimiter.take(length, signal);
     // Another node may have sent the block while this copy waited for its turn.
     if ((await this.#ask(member, [id]))?.get(id) === true) return true;
@@ -424,8 +425,9 @@ export class Repair {
     const rest = { blockId: blockIdToWire(id), replicate: false, uploadedAt: entry?.uploadedAt };
     const reply = await pool.call(member.address, putRequest(block, rest), { lane: 'data', signal });
     if (reply.$case === 'error' && reply.value.code === BlockErrorCode.NO_SPACE) {
-      if (!this.#fullUntilMs.has(member.nodeId))
+      if (!this.#fullUntilMs.has(member.nodeId)) {
         logger.warn({ to: member.nodeId }, 'an owner is full: repair waits');
+      }
       this.#fullUntilMs.set(member.nodeId, timers.nowMs() + REPAIR_RETRY_MS / 2);
       return false;
     }

@@ -8,7 +8,9 @@ import type { VfsCore } from './core.ts';
 import { copyExtents } from './rewrite-extents.ts';
 import { type BlockUse, cutOf, sparseBlocks } from './sparse-blocks.ts';
 
-/** A chunk is looked at when it has not changed for so long, and after the longer time in any case. */
+/**
+ * A chunk is looked at when it has not changed for so long, and after the longer time in any case.
+ */
 const QUIET_MS = 1_000;
 const DELAY_MS_MAX = 30_000;
 /** Pause after a failure, and failures in a row after which a chunk is left as it is. */
@@ -36,8 +38,8 @@ interface DueChunk {
 
 /**
  * Frees the parts of blocks that holes, truncations and overwrites have left unused. It copies the
- * rest of such blocks into new ones. The mount does this, because only clients have the content key.
- * See docs/internals/space.md.
+ * rest of such blocks into new ones. The mount does this, because only clients have the content
+ * key. See docs/internals/space.md.
  */
 export class BlockTrimmer {
   readonly #core: VfsCore;
@@ -106,8 +108,9 @@ export class BlockTrimmer {
   }
 
   #arm(): void {
-    if (this.#timer !== undefined || this.#worker !== undefined || this.#closing || this.#due.size === 0)
+    if (this.#timer !== undefined || this.#worker !== undefined || this.#closing || this.#due.size === 0) {
       return;
+    }
     this.#timer = this.#core.timers.after(QUIET_MS, () => {
       this.#timer = undefined;
       this.#worker = this.#work().finally(() => {
@@ -135,7 +138,8 @@ export class BlockTrimmer {
     const { inodes, timers, logger } = this.#core;
     try {
       for (let steps = 0; steps < STEPS_MAX && !this.#closed; steps++) {
-        // The writes of this mount may always come in between. An unmount must not wait for the lock.
+        // The writes of this mount may always come in between. An unmount must not wait for the
+        // lock.
         const lock = chunk.failures > 0 && !this.#closing ? inodes.get(chunk.ino)?.commitLock : undefined;
         if (!(await (lock?.run(() => this.#step(chunk)) ?? this.#step(chunk)))) return true;
       }

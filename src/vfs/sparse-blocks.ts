@@ -16,8 +16,8 @@ export interface BlockUse {
 }
 
 /**
- * The blocks of a chunk whose used bytes are worth a copy, the least used first. `references` counts
- * the extents in all files. Packs are left to the leader.
+ * The blocks of a chunk whose used bytes are worth a copy, the least used first. `references`
+ * counts the extents in all files. Packs are left to the leader.
  */
 export function sparseBlocks(
   extents: readonly Extent[],

@@ -21,8 +21,8 @@ export class ServerDisks {
   }
 
   /**
-   * Call it before the stores of the roles are opened. If it has to wait for space, it calls `listen`
-   * first, so that the status tells why. Throws errors of the disk, and StartStoppedError.
+   * Call it before the stores of the roles are opened. If it has to wait for space, it calls
+   * `listen` first, so that the status tells why. Throws errors of the disk, and StartStoppedError.
    */
   async start(data: string, roles: readonly string[], listen: () => Promise<void>): Promise<void> {
     for (const role of ['meta', 'block'] as const) {
@@ -47,7 +47,9 @@ export class ServerDisks {
     this.#abort.abort(new StartStoppedError());
   }
 
-  /** Names the file system of the blocks. All processes of this machine get the same name for it. */
+  /**
+   * Names the file system of the blocks. All processes of this machine get the same name for it.
+   */
   get blockDiskId(): string {
     return this.#ids.get('block') ?? '';
   }

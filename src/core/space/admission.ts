@@ -30,7 +30,9 @@ export function needsRoom(ops: readonly Op[]): boolean {
   return ops.some(grows) && !emptiesDirectory(ops);
 }
 
-/** FLUSHDB of Redis moves a directory away, to delete it later, and puts an empty one in its place. */
+/**
+ * FLUSHDB of Redis moves a directory away, to delete it later, and puts an empty one in its place.
+ */
 function emptiesDirectory([first, second, ...more]: readonly Op[]): boolean {
   if (first?.body?.$case !== 'rename' || second?.body?.$case !== 'makeNode' || more.length > 0) return false;
   const [away, made] = [first.body.value, second.body.value];

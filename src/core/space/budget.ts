@@ -38,7 +38,9 @@ export const ROOM_BYTES_LOW = 2 * AHEAD_BYTES_PER_MOUNT;
 
 /** RocksDB allocates this much for the manifest of each database. */
 const MANIFEST_BYTES = 4 * MIB;
-/** With fewer free bytes, the three databases do not open: the log, the rows, and the block index. */
+/**
+ * With fewer free bytes, the three databases do not open: the log, the rows, and the block index.
+ */
 export const START_BYTES_MIN = 3 * MANIFEST_BYTES + MIB;
 
 const clamp = (value: number, min: number, max: number): number =>

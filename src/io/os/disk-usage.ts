@@ -17,7 +17,9 @@ export interface BlockCounts {
   readonly bavail: number;
 }
 
-/** A larger `bsize` may be the best size of a transfer, as on shared folders of virtual machines. */
+/**
+ * A larger `bsize` may be the best size of a transfer, as on shared folders of virtual machines.
+ */
 const PLAIN_BLOCK_BYTES_MAX = 4096;
 const STAT_TIMEOUT_MS = 5_000;
 

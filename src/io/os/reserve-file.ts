@@ -33,8 +33,9 @@ export interface ReserveFileComponents {
 }
 
 /**
- * Holds space on the disk in a file without meaning. If other data fills the disk, the file shrinks.
- * So the server can still start, open sessions and delete. The file grows again when there is space.
+ * Holds space on the disk in a file without meaning. If other data fills the disk, the file
+ * shrinks. So the server can still start, open sessions and delete. The file grows again when there
+ * is space.
  */
 export class ReserveFile {
   readonly #c: ReserveFileComponents;
@@ -146,7 +147,10 @@ export class ReserveFile {
   }
 }
 
-/** Frees a little of a reserve file of the servers in the subfolders of `data`. False: there is none. */
+/**
+ * Frees a little of a reserve file of the servers in the subfolders of `data`. False: there is
+ * none.
+ */
 export function borrowFromReserve(data: string): boolean {
   for (const entry of readdirSync(data, { withFileTypes: true })) {
     if (!entry.isDirectory()) continue;

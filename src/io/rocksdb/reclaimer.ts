@@ -14,8 +14,8 @@ export interface StoreSizes {
 export interface CompactedStore {
   sizes(): StoreSizes;
   /**
-   * Drops deleted rows, and blob files without a live value. With `blobs`, it copies all live values
-   * to new blob files, and so needs free space for them.
+   * Drops deleted rows, and blob files without a live value. With `blobs`, it copies all live
+   * values to new blob files, and so needs free space for them.
    */
   compact(options: { readonly blobs: boolean }): Promise<void>;
 }

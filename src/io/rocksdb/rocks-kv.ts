@@ -158,9 +158,11 @@ class RocksKv implements RocksStore {
     if (this.#closing !== undefined) return;
     try {
       await this.#db.compact({ bottommost: blobs });
-      // RocksDB has begun a new log, and allocates it at the first write. The disk may be full later.
-      if (this.#closing === undefined)
+      // RocksDB has begun a new log, and allocates it at the first write. The disk may be full
+      // later.
+      if (this.#closing === undefined) {
         await this.#call(() => this.#writer.write([NO_CHANGE], { sync: false }));
+      }
     } catch (error) {
       if (this.#closing === undefined) throw error instanceof FsError ? error : this.#failure(error);
     }

@@ -7,7 +7,9 @@ import type { LeaderContext } from '../context.ts';
 const ROOM_BYTES_PER_INODE = 1024;
 const CONTENT_BYTES_PER_ROOM_BYTE = 1024;
 
-/** Inodes and bytes of the whole tree, and what still fits on the block nodes and in the metadata. */
+/**
+ * Inodes and bytes of the whole tree, and what still fits on the block nodes and in the metadata.
+ */
 export async function statFs(ctx: LeaderContext): Promise<StatFsReply> {
   const { replica, lead } = ctx;
   await replica.readBarrier();

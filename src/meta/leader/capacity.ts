@@ -23,7 +23,9 @@ export interface Capacity {
   readonly possibleBytes: number;
 }
 
-/** Computes what fits on the block nodes. The shares of the nodes are kept until the ring changes. */
+/**
+ * Computes what fits on the block nodes. The shares of the nodes are kept until the ring changes.
+ */
 export class CapacityMeter {
   #ring = '';
   #shares: ReadonlyMap<string, number> = new Map();

@@ -15,7 +15,9 @@ const ROOM_BYTES_AGAIN = 1024 * 1024;
 /** Refused commits that are remembered. A second copy of a commit follows within seconds. */
 const REFUSALS_MAX = 16_384;
 
-/** A commit was refused. The log tells only when that begins and ends, because its disk may be full. */
+/**
+ * A commit was refused. The log tells only when that begins and ends, because its disk may be full.
+ */
 export class NoRoomError extends FsError {
   constructor() {
     super('ENOSPC', 'the disks of the metadata servers are full');

@@ -140,8 +140,9 @@ export class DiskRoom {
     if (bytes >= ROOM_BYTES_LOW) return undefined;
     const { location } = this.#c.storage;
     const wanted = `${Math.ceil((ROOM_BYTES_LOW - bytes) / MIB)} MiB`;
-    if (displaced)
+    if (displaced) {
       return `the disk of ${location} is full of other data: free at least ${wanted} there, or delete files`;
+    }
     return (
       `the disk of ${location} is ${bytes > 0 ? 'nearly ' : ''}full, so new files get ENOSPC${bytes > 0 ? ' soon' : ''}: ` +
       `delete files, or add at least ${wanted} to that disk`

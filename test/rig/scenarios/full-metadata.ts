@@ -8,7 +8,7 @@ const WAIT_MS = 60_000;
 export const fullMetadata: Scenario = {
   name: 'full-metadata',
   summary: 'small files fill all volumes and are deleted; then other data fills them',
-  cluster: { volumeMegabytes: 256, serverFlags: ['--gc-grace', '2'] },
+  cluster: { volumeMegabytes: 384, serverFlags: ['--gc-grace', '2'] },
   marksSpans: true,
   async run(stage) {
     await stage.during('small files', () => fillWithSmallFiles(stage));

@@ -44,8 +44,9 @@ describe('metadata disks in a simulated cluster', () => {
     it(`are checked so that it is noticed if ${name}`, async (t) => {
       plant(t);
       for (let seed = 1; seed <= SEEDS; seed++) {
-        if ((await run(seed, { otherData: 0, transfers: 0, streamBreaks: 0 })).violation?.check === check)
+        if ((await run(seed, { otherData: 0, transfers: 0, streamBreaks: 0 })).violation?.check === check) {
           return;
+        }
       }
       assert.fail('unnoticed');
     });

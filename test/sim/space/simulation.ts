@@ -188,8 +188,9 @@ class SpaceRun {
 
   #checkRoom(): void {
     const room = this.#roomBytes();
-    if (room < -OVERDRAFT_BYTES_MAX)
+    if (room < -OVERDRAFT_BYTES_MAX) {
       this.#world.fail(new Violation('room', `a disk has ${room} bytes of room`));
+    }
   }
 
   async #cleanUp(writers: readonly Writer[]): Promise<void> {
@@ -213,8 +214,9 @@ class SpaceRun {
   async #checkAndRemove(meta: MetaClient, directory: Ino, name: string, hasValue: boolean): Promise<void> {
     const attr = await meta.lookup(directory, bytes(name));
     if (attr === undefined) throw new Violation('lost', `${name} was answered, and is missing`);
-    if (attr.hasXattrs !== hasValue)
+    if (attr.hasXattrs !== hasValue) {
       throw new Violation(hasValue ? 'lost' : 'refused', `the value of ${name}`);
+    }
     if (name === 'f0' && hasValue) await meta.getxattr(attr.ino as Ino, XATTR);
     await meta.commit([unlink(directory, name)]);
   }

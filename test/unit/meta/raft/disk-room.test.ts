@@ -30,8 +30,9 @@ async function setUp() {
   await disk.measure();
   const take = async (bytes: number, by: 'rows' | 'others'): Promise<boolean | undefined> => {
     use.freeBytes -= bytes;
-    if (by === 'rows')
+    if (by === 'rows') {
       Object.assign(use, { folderBytes: use.folderBytes + bytes, stateBytes: use.stateBytes + bytes });
+    }
     await disk.measure();
     return disk.outgoing([ANSWER])[0]?.room?.displaced;
   };
