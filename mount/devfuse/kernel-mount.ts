@@ -38,9 +38,10 @@ export function kernelMountOptions(options: KernelMountOptions): string {
 export async function mountKernel(fd: number, directory: string, options: KernelMountOptions): Promise<void> {
   const { fsName, fuseblk = 'off' } = options;
   const list = [kernelMountOptions(options), ...umountHelperOptions()].join(',');
-  if (fuseblk !== 'off') {
+  const name = sourceName(fsName);
+  // `mount -a` recognises a line of fstab(5) by its source, so `auto` must not change that.
+  if (fuseblk === 'on' || (fuseblk === 'auto' && name === fsName)) {
     // -c: pass the relative name of the device as it is.
-    const name = sourceName(fsName);
     const args = ['-i', '-c', '-t', 'fuseblk', '-o', list, name, directory];
     try {
       await withLoopDevice(name, (cwd) => runMount(args, { fd, directory, cwd }));

@@ -148,7 +148,7 @@ const DEFAULTS: ParsedOptions = {
   locks: 'cluster',
   followers: 'on',
   durable: 'fsync',
-  fuseblk: 'off',
+  fuseblk: 'auto',
   key: undefined,
   log: undefined,
   logLevel: 'info',

@@ -94,7 +94,7 @@ export async function runMount(
 async function remount(mountPoint: string, options: ParsedOptions): Promise<void> {
   const mounted = await findMount(mountPoint);
   if (mounted === undefined || !isRingfs(mounted)) {
-    throw new CliError(`${mountPoint} is not a mounted RingFS`, 'see: mount -t fuse.ringfs');
+    throw new CliError(`${mountPoint} is not a mounted RingFS`, 'see: findmnt -t fuse.ringfs,fuseblk.ringfs');
   }
   await setMountFlags(mountPoint, options);
 }

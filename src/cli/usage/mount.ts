@@ -20,7 +20,7 @@ Mount options:
                        for the disks of a majority
   fuseblk=on|off|auto  mount with the type fuseblk.ringfs, on a loop device. umount(8) then
                        always waits for the data, and so do sync and syncfs from Linux 6.18
-                       on; auto: if there is a loop device (default: off)
+                       on; auto (default): for root, unless the source ends with :/
   followers=on|off     reach the leader through other servers while there is no direct
                        connection (default: on)
   noallow_other        only the user who mounts has access

@@ -12,7 +12,7 @@ const EXT4_IMAGE_BYTES = 8 * 2 ** 30;
  * Starts a cluster and removes it at the end. Setuid programs and devices work, as on a local disk.
  */
 export async function clusterVolume(cleanUp: CleanUp): Promise<Volume> {
-  const options = 'allow_suid,allow_dev';
+  const options = 'allow_suid,allow_dev,fuseblk=off';
   const starting = TestCluster.start('-o', options);
   cleanUp.add(() =>
     starting.then(

@@ -20,7 +20,7 @@ const DEFAULTS = {
   locks: 'cluster',
   followers: 'on',
   durable: 'fsync',
-  fuseblk: 'off',
+  fuseblk: 'auto',
   key: undefined,
   log: undefined,
   logLevel: 'info',
@@ -33,7 +33,7 @@ describe('mount options', () => {
 
   it('are all read', () => {
     const text =
-      'driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,timeout=5,noallow_other,ro,suid,dev,noexec,nosharecache,remount,locks=local,followers=off,durable=always,fuseblk=auto,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
+      'driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,timeout=5,noallow_other,ro,suid,dev,noexec,nosharecache,remount,locks=local,followers=off,durable=always,fuseblk=off,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
     assert.deepEqual(parseMountOptions(text), {
       driver: 'devfuse',
       cacheBytes: 1 << 30,
@@ -50,7 +50,7 @@ describe('mount options', () => {
       locks: 'local',
       followers: 'off',
       durable: 'always',
-      fuseblk: 'auto',
+      fuseblk: 'off',
       key: path.resolve('a/b.key'),
       log: path.resolve('a/b.log'),
       logLevel: 'debug',
