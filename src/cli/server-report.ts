@@ -1,5 +1,6 @@
 import { hostname } from 'node:os';
 import { toHex } from '../base/bytes.ts';
+import { LEVEL } from '../core/namespace/level.ts';
 import type {
   BlockNodes,
   ContentTotals,
@@ -13,6 +14,7 @@ import type {
 } from '../gen/ringfs/v1/admin.ts';
 import type { NodeInfo, ScrubStatus } from '../gen/ringfs/v1/block.ts';
 import type { ClientCounts } from '../gen/ringfs/v1/meta.ts';
+import type { ClusterStamp } from '../gen/ringfs/v1/namespace.ts';
 import { virtualPositions } from '../hash/virtual-positions.ts';
 import { modeName, type NodeMode } from './node-mode.ts';
 
@@ -26,6 +28,10 @@ export interface ServerReport {
   readonly health: string;
   readonly detail: string;
   readonly version?: string;
+  /** The highest cluster level that the server knows. Absent if it is down. */
+  readonly levelMax?: number;
+  /** As this server has applied it. Absent without metadata, and for version 0.1. */
+  readonly cluster?: Omit<ClusterStamp, 'index'> | undefined;
   readonly uptimeMs?: number;
   readonly rssBytes?: number;
   readonly eventLoopP99Ms?: number;
@@ -94,6 +100,12 @@ export function reportOf(status: ServerStatus): ServerReport {
     health: status.health,
     detail: status.healthDetail,
     version: status.version,
+    levelMax: status.levelMax ?? LEVEL.base,
+    cluster: status.cluster && {
+      identity: status.cluster.identity,
+      epoch: status.cluster.epoch,
+      level: status.cluster.level,
+    },
     uptimeMs: status.uptimeMs,
     rssBytes: status.rssBytes,
     eventLoopP99Ms: status.eventLoopP99Ms,

@@ -83,11 +83,22 @@ function notesOn(report: ClusterReport): string[] {
     ...servers.flatMap(silentClientFindings).map(lineOf),
     ...servers.flatMap(drainFinding).map(lineOf),
     ...keyNotes(servers),
+    ...levelNotes(servers),
     ...noticesOf(servers).map((notice) => `note: ${lineOf(notice)}`),
     ...unusedAddresses.map(
       (address) => `note: nothing answers at ${address}, and the cluster has no server there`,
     ),
     ...smallClusterNotes(report),
+  ];
+}
+
+/** Tells when an upgrade of all servers has not been finished. */
+export function levelNotes(servers: readonly Pick<ServerReport, 'levelMax' | 'cluster'>[]): string[] {
+  const level = Math.max(...servers.flatMap(({ cluster }) => cluster?.level ?? []));
+  const known = Math.min(...servers.map(({ levelMax = 0 }) => levelMax));
+  if (!Number.isFinite(level) || known <= level) return [];
+  return [
+    `note: the cluster has level ${level}, and all servers know level ${known}; to raise it, run: ringfs cluster upgrade`,
   ];
 }
 

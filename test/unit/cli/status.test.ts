@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
 import { clusterReport } from '../../../src/cli/cluster-report.ts';
+import { levelNotes } from '../../../src/cli/commands/status.ts';
 import { type BlockNodesReply, RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -106,5 +107,24 @@ describe('the servers that status shows', () => {
   it('lack the registry of block nodes if the leader does not answer that request', async () => {
     const m1 = await serve(leader);
     assert.deepEqual(await health(m1), { m1: 'ok' });
+  });
+});
+
+describe('the note on the cluster level', () => {
+  const at = (level: number, levelMax: number) => ({
+    levelMax,
+    cluster: { identity: 'a', epoch: '', level },
+  });
+
+  it('appears only when all servers answer and know a higher one', () => {
+    assert.match(levelNotes([at(1, 2), { levelMax: 2 }]).join(), /ringfs cluster upgrade/);
+    for (const servers of [
+      [at(2, 2), at(1, 2)],
+      [at(1, 2), { levelMax: 1 }],
+      [at(1, 2), {}],
+      [{ levelMax: 2 }],
+    ]) {
+      assert.deepEqual(levelNotes(servers), []);
+    }
   });
 });
