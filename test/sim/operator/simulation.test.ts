@@ -5,8 +5,12 @@ import { MISTAKES, type Mistake } from './mistakes.ts';
 import { DEFAULTS, type OperatorOptions, STEP_WEIGHTS } from './options.ts';
 import { runOperator } from './simulation.ts';
 
-/** Seeds that have found a fault of the product. */
-const FOUND: readonly number[] = [];
+/** Seeds that show a fault which the product has had. */
+const FOUND: readonly number[] = [
+  17, // The log of an old image grew past the index of the block nodes, and their blocks were deleted.
+  26, // Two recoveries soon after a third one gave the same inode numbers.
+  28, // The blocks of a lost history were collected a few at a time, below the brake's threshold.
+];
 const SEEDS_PER_MISTAKE_MAX = 60;
 
 /** One step of this kind. */

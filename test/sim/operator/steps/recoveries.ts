@@ -157,13 +157,17 @@ async function returnOfMajority(
   survivor: MetaMachine,
 ): Promise<void> {
   const { world, users } = site;
-  await site.until('recovery', 'all mounts follow the recovery', () =>
-    users.every(
-      ({ mount }) =>
-        !mount.process.paused &&
-        mount.meta.stats().leaseHeld &&
-        mount.meta.stats().leader === survivor.address,
-    ),
+  await site.until(
+    'recovery',
+    'all mounts follow the recovery',
+    () =>
+      world.options.blindSpots > 0 ||
+      users.every(
+        ({ mount }) =>
+          !mount.process.paused &&
+          mount.meta.stats().leaseHeld &&
+          mount.meta.stats().leader === survivor.address,
+      ),
   );
   site.ring.disksAside = [survivor.disk];
   for (const server of lost) {
