@@ -91,6 +91,28 @@ describe('a revoked key', () => {
     await timers.resolve(meta.close());
   });
 
+  it('lets a mount that works ahead store and close its files after a new key has come', async () => {
+    const cluster = await clusterWithBob();
+    const { timers, logger } = cluster;
+    const meta = await cluster.leased('bob', { worksAhead: true });
+    const vfs = new Vfs({ meta, blocks: new MemoryBlockService(), timers, logger });
+    const { ino, handle } = await timers.resolve(createFile(vfs, 'f'));
+    const data = new Uint8Array(1_000_000).fill(7);
+    await timers.resolve(vfs.write(ROOT, ino, handle, 0, data));
+    await cluster.revokeBob();
+    await timers.advance(5_000);
+    await cluster.addBob();
+    await timers.until(() => vfs.stats().dirtyBytes === 0, 60_000, 'the flush');
+    // The handle reports the earlier failure once.
+    await timers.resolve(
+      vfs.flush(ROOT, ino, handle).catch(() => undefined),
+      AT_ONCE_MS,
+    );
+    await timers.resolve(vfs.fsync(ROOT, ino, handle, false), 10_000);
+    assert.deepEqual(await timers.resolve(readPath(vfs, 'f')), data);
+    await timers.resolve(meta.close());
+  });
+
   it('is not believed from a server that may be behind, but is named as the problem', async () => {
     const cluster = new MetaCluster({ members: 1 });
     const value = { errno: ERRNO.EACCES, message: 'client bob was revoked' };
