@@ -241,11 +241,12 @@ export class GatewayProcess implements MetricsSource {
         if (this.#stopping.signal.aborted) return;
         if (!(error instanceof NoServersError || error instanceof KeyError)) throw error;
         if (error instanceof KeyError && alone) throw new CliError(error.message, 'correct --key');
-        if (error instanceof NoServersError && alone)
+        if (error instanceof NoServersError && alone) {
           throw new CliError(
             error.message,
             contactAdvice(error, 'correct --servers, or start the cluster first'),
           );
+        }
         this.#logger.warn({ err: error }, 'the gateway cannot use its cluster yet');
         // A key that does not fit fails at once. The loop ends if the signal has ended the pause.
         await this.#timers.sleep(GATEWAY_RECONNECT_MS, this.#stopping.signal).catch(() => undefined);

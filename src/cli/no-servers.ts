@@ -18,7 +18,9 @@ export function noServersAdvice(reason = '', otherwise = START): string {
   return kind === undefined ? otherwise : ADVICE[kind];
 }
 
-/** What to do after a client could not connect. `otherwise` is the advice for servers that are down. */
+/**
+ * What to do after a client could not connect. `otherwise` is the advice for servers that are down.
+ */
 export function contactAdvice({ message, refused }: NoServersError, otherwise?: string): string {
   return noServersAdvice(message, refused ? NEW_KEY_ADVICE : otherwise);
 }
@@ -32,8 +34,9 @@ export const isRejection = (reason: string): boolean => {
 /** The failure of a command that reaches none of its servers. Each has a reason in `reasons`. */
 export function noServersError(addresses: readonly string[], reasons: readonly string[]): CliError {
   const rejection = reasons.find(isRejection);
-  if (rejection !== undefined)
+  if (rejection !== undefined) {
     return new CliError(`cannot connect to ${rejection}`, noServersAdvice(rejection));
+  }
   const reason = reasons.find((each) => problemKind(each) !== undefined) ?? reasons[0] ?? '';
   const detail = reason === '' ? '' : ` (${reason})`;
   return new CliError(`no server answers at ${addresses.join(', ')}${detail}`, noServersAdvice(reason));

@@ -51,7 +51,9 @@ export class Deadline {
     return Math.max(0, this.#atMs - this.#timers.nowMs());
   }
 
-  /** Throws FsError EINTR if the signal is aborted, KeyRefused, and ETIMEDOUT after the deadline. */
+  /**
+   * Throws FsError EINTR if the signal is aborted, KeyRefused, and ETIMEDOUT after the deadline.
+   */
   check(cause?: unknown): void {
     if (this.signal?.aborted) throw this.interrupted();
     if (this.#refusal?.error !== undefined) throw this.#refusal.error;

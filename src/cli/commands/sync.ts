@@ -177,8 +177,9 @@ function withAdvice(thrown: unknown, local: string): unknown {
   if (thrown instanceof DamagedMap) {
     return new CliError(thrown.message, 'delete this file; the next sync compares all contents');
   }
-  if (thrown instanceof NoServersError)
+  if (thrown instanceof NoServersError) {
     return new CliError(thrown.message, contactAdvice(thrown, 'see: ringfs status'));
+  }
   const { code, message } = thrown as NodeJS.ErrnoException;
   if (thrown instanceof FsError || code !== undefined) {
     return new CliError(`the sync has stopped: ${printable(message)}`, 'run it again to go on');

@@ -17,7 +17,9 @@ export class KnownServers {
     return [...new Set([...this.#learned, ...this.#configured])].slice(0, META_ADDRESSES_MAX);
   }
 
-  /** Without configured addresses that are no members any more. Empty until a server has answered. */
+  /**
+   * Without configured addresses that are no members any more. Empty until a server has answered.
+   */
   get members(): readonly string[] {
     return this.#learned;
   }

@@ -28,7 +28,9 @@ export interface Attempt {
   readonly serverValidFromMs: number | undefined;
 }
 
-/** The kind of the reason in a message. Reasons travel as text, in reports and between processes. */
+/**
+ * The kind of the reason in a message. Reasons travel as text, in reports and between processes.
+ */
 export function problemKind(message: string): ProblemKind | undefined {
   if ([KEY_MISSING, KEY_UNWANTED, OTHER_KEY].some((reason) => message.includes(reason))) return 'key';
   if (message.includes(CLOCKS)) return 'clock';
@@ -75,8 +77,8 @@ function ownCertificateProblem(keys: TransportKeys, serverValidFromMs: number): 
 }
 
 /**
- * A server with keys closes a connection without TLS. So does a proxy whose server is down, and only
- * a handshake tells the two apart. The certificate is only looked at, and no data is sent.
+ * A server with keys closes a connection without TLS. So does a proxy whose server is down, and
+ * only a handshake tells the two apart. The certificate is only looked at, and no data is sent.
  */
 function hasKeys(endpoint: string): Promise<boolean> {
   return new Promise((resolve) => {

@@ -28,7 +28,9 @@ export interface PeerComponents {
   readonly onUnreachable?: (id: ServerId) => void;
 }
 
-/** The outgoing stream to one peer. It reconnects until it is closed, and follows the peer's name. */
+/**
+ * The outgoing stream to one peer. It reconnects until it is closed, and follows the peer's name.
+ */
 export class PeerStream {
   readonly #id: ServerId;
   readonly #address: string;

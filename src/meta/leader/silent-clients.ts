@@ -59,8 +59,9 @@ export class SilentClients {
 
   /** The session has ended. */
   forget(session: NamedSession): void {
-    if (this.#silent.delete(session))
+    if (this.#silent.delete(session)) {
       this.#logger.warn(sessionFields(session), 'the session of a silent client has ended');
+    }
   }
 
   /** At most NAMED_MAX, as of the last check. */

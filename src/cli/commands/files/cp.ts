@@ -43,8 +43,9 @@ export async function runCp(paths: readonly string[], flags: CpFlags): Promise<v
 async function checkSource(session: Session, { from, to }: Errand, recursive: boolean): Promise<void> {
   const source = await atPath(from, session.files.stat(from));
   if (source.type !== 'directory') return;
-  if (!recursive)
+  if (!recursive) {
     throw new CliError(`${printable(from)} is a directory`, 'to copy it with its content, add -r');
+  }
   if (await atPath(to, isWithin(session, to, source.ino))) {
     throw new CliError(`${printable(from)} cannot be copied into itself`);
   }

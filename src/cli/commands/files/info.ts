@@ -131,8 +131,9 @@ export function infoText(
   lines.push(`content   ${extents.length} extents in ${blocks.size} blocks`);
   const unchecked = extents.some(({ copies }) => copies.some(({ state }) => state === 'unchecked'));
   if (unchecked) lines.push('copies    not checked; that needs the key of the cluster');
-  else if (blocks.size > 0)
+  else if (blocks.size > 0) {
     lines.push(`copies    ${complete} of ${blocks.size} blocks have ${replicas} copies`);
+  }
   const shown = all ? extents : extents.slice(0, EXTENTS_SHOWN);
   const rows = shown.map(({ offset, length, block, copies }) => [
     offset,
@@ -140,8 +141,9 @@ export function infoText(
     block?.slice(0, HASH_SHOWN) ?? '-',
     block === null ? 'in the metadata' : copies.map(copyText).join(', '),
   ]);
-  if (rows.length > 0)
+  if (rows.length > 0) {
     lines.push(table(['offset', 'length', 'block', unchecked ? 'owners' : 'copies on'], rows));
+  }
   if (shown.length < extents.length) {
     lines.push(`${extents.length - shown.length} more extents: ringfs info --all`);
   }

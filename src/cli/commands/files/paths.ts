@@ -35,8 +35,9 @@ export function errandsOf(
   nameOf: (source: string) => string = baseName,
 ): readonly Errand[] {
   if (!targetIsDirectory) {
-    if (sources.length > 1)
+    if (sources.length > 1) {
       throw usageError(`${printable(target)} is not a directory`, 'several sources need one');
+    }
     if (target.endsWith('/')) {
       throw new CliError(`${printable(target)} is not a directory`, 'make it, or leave out the last /');
     }

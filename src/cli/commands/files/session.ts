@@ -95,8 +95,9 @@ async function withoutMajority(addresses: readonly string[]): Promise<CliError> 
 
 async function explained(error: unknown, addresses: readonly string[]): Promise<unknown> {
   if (error instanceof FsError && error.code === 'ETIMEDOUT') return await withoutMajority(addresses);
-  if (error instanceof KeyRefused)
+  if (error instanceof KeyRefused) {
     return new CliError(`the cluster refuses the key: ${error.reason}`, NEW_KEY_ADVICE);
+  }
   return error instanceof FsError || error instanceof RpcError
     ? new CliError(printable(reasonOf(error)))
     : error;
@@ -118,8 +119,8 @@ const HINTS: Readonly<Record<string, string>> = {
 };
 
 /**
- * A failure with `path`, or with a file of the local disk, for the user. Errors that are no fault of
- * a path stay as they are.
+ * A failure with `path`, or with a file of the local disk, for the user. Errors that are no fault
+ * of a path stay as they are.
  */
 export function pathError(path: string, error: unknown): unknown {
   if (!(error instanceof FsError)) {
