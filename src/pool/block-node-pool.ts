@@ -149,7 +149,10 @@ export class BlockNodePool {
         options.onProgress?.();
       };
       const request = typeof body === 'function' ? body(node.takesCompressed) : body;
-      return await this.#watched(node, () => connection.call(request, { ...options, onProgress }));
+      const reply = await this.#watched(node, () => connection.call(request, { ...options, onProgress }));
+      // A connection keeps the key that it was opened with. The key file may have a newer one.
+      if (reply.$case === 'error' && reply.value.code === BlockErrorCode.DENIED) connection.close();
+      return reply;
     } catch (error) {
       if (error instanceof RpcError && (error.code === 'unavailable' || error.code === 'deadline')) {
         node.downUntilMs = this.#c.timers.nowMs() + NODE_DOWN_MS;

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { seededRandom } from '../../../src/base/random.ts';
+import { BlockErrorCode } from '../../../src/gen/ringfs/v1/block.ts';
 import { BlockNodePool } from '../../../src/pool/block-node-pool.ts';
 import { NODE_BACKOFF_MS_MAX } from '../../../src/pool/limits.ts';
 import { FakeRing } from '../../support/blocks/fake-ring.ts';
@@ -76,6 +77,16 @@ describe('BlockNodePool', () => {
     pool.heardFrom(NODE);
     await timers.resolve(pool.call(NODE, lookup));
     assert.deepEqual(events.slice(2), [`up ${NODE}`]);
+    pool.close();
+  });
+
+  it('takes a new connection after a denial, which shows the present key', async () => {
+    const { timers, ring, pool } = rig();
+    await timers.resolve(pool.call(NODE, lookup));
+    const denied = { $case: 'error', value: { code: BlockErrorCode.DENIED, message: 'revoked' } } as const;
+    ring.script = () => (ring.asked('hello').length === 1 ? denied : undefined);
+    assert.deepEqual(await timers.resolve(pool.call(NODE, lookup)), denied);
+    assert.equal((await timers.resolve(pool.call(NODE, lookup))).$case, 'owners');
     pool.close();
   });
 
