@@ -65,14 +65,16 @@ export class BlockNodeGate {
     this.#forgetSilent();
     if (mismatch === undefined) {
       this.#refused.delete(id);
-      if (isRegistered || this.#levels.size < BLOCK_NODES_MAX)
+      if (isRegistered || this.#levels.size < BLOCK_NODES_MAX) {
         this.#levels.set(id, report.levelMax ?? LEVEL.base);
+      }
       return stamp;
     }
     const problem = `block node ${id} ${PROBLEMS[mismatch]}`;
     if (!this.#refused.has(id)) logger.error({ node: id, mismatch }, problem);
-    if (this.#refused.size < BLOCK_NODES_MAX || this.#refused.has(id))
+    if (this.#refused.size < BLOCK_NODES_MAX || this.#refused.has(id)) {
       this.#refused.set(id, { problem, atMs: timers.nowMs() });
+    }
     this.#others = states.filter(
       ({ info, mode }) => mode !== BlockNodeMode.REMOVED && !this.#refused.has(info?.id ?? ''),
     ).length;
@@ -80,7 +82,9 @@ export class BlockNodeGate {
     throw new WrongClusterError(problem);
   }
 
-  /** The log of an old disk grows, by elections and expired sessions. So it may pass a known index. */
+  /**
+   * The log of an old disk grows, by elections and expired sessions. So it may pass a known index.
+   */
   #hasOtherEntries({ known }: BlockNodeReport, stamp: ClusterStamp, cluster: ClusterRow): boolean {
     if (known?.logSum === undefined || relationOf(known, stamp) !== 'same') return false;
     return (this.#logSum(cluster, known.index) ?? known.logSum) !== known.logSum;
@@ -109,8 +113,9 @@ export class BlockNodeGate {
 
   #forgetSilent(): void {
     const nowMs = this.#c.timers.nowMs();
-    for (const [id, { atMs }] of this.#refused)
+    for (const [id, { atMs }] of this.#refused) {
       if (nowMs - atMs > BLOCK_NODE_ALIVE_MS) this.#refused.delete(id);
+    }
   }
 }
 

@@ -41,7 +41,8 @@ export class GarbageBrake {
 
   /**
    * Whether those of `rowless` with an upload index up to `old` may be condemned. All were found
-   * among `listed` copies of a node. Must be called after a read barrier. Throws what propose throws.
+   * among `listed` copies of a node. Must be called after a read barrier. Throws what propose
+   * throws.
    */
   async allows(rowless: readonly BlockCopy[], listed: number, old: number): Promise<boolean> {
     const replica = this.#replica;

@@ -10,7 +10,9 @@ import type { MetaMachine } from './meta-machine.ts';
 import { type Mount, outcomeOf } from './mount.ts';
 import type { Site } from './site.ts';
 
-/** A mount may refuse one change for each inode of a conflict, and a user leaves a directory then. */
+/**
+ * A mount may refuse one change for each inode of a conflict, and a user leaves a directory then.
+ */
 const TRIES_MAX = 4;
 /** Keys of a replica's own records begin with this byte. */
 const PRIVATE_PREFIX = 0;
@@ -100,8 +102,9 @@ class TreeReader {
     const files: Promise<FoundFile[]>[] = [];
     for (let after = bytes(''), end = false; !end; ) {
       const page = await meta.readdir(directory, after, READDIR_ENTRIES_MAX, true);
-      for (const { name, ino } of page.entries)
+      for (const { name, ino } of page.entries) {
         files.push(this.#entry(ino as Ino, `${prefix}/${text(name)}`));
+      }
       after = page.entries.at(-1)?.name ?? after;
       end = page.end;
     }

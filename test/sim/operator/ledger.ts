@@ -22,7 +22,10 @@ export type Promised =
 export interface FoundFile {
   readonly path: string;
   readonly ino: number;
-  /** Undefined: it cannot be read, because the operator went back to before a deletion of its blocks. */
+  /**
+   * Undefined: it cannot be read, because the operator went back to before a deletion of its
+   * blocks.
+   */
   readonly content: string | undefined;
 }
 
@@ -91,7 +94,9 @@ export class Ledger {
     this.#world.counts.givenUp += Math.max(0, before - this.#promises.size);
   }
 
-  /** Compares the whole tree with the promises. All replicas must have it, so its lines are durable. */
+  /**
+   * Compares the whole tree with the promises. All replicas must have it, so its lines are durable.
+   */
   check(files: readonly FoundFile[]): void {
     const found = new Set(files.flatMap((file) => this.#linesIn(file)));
     for (const { path, content } of files) if (content === undefined) this.deletes(nameIn(path) ?? '');

@@ -28,7 +28,9 @@ export class LogChecks {
   readonly #world: OperatorWorld;
   /** True until the operator does something that raises the level. */
   isAtBase = false;
-  /** Blocks of the files that a recovery has lost. They must stay until the operator releases them. */
+  /**
+   * Blocks of the files that a recovery has lost. They must stay until the operator releases them.
+   */
   guarded: ReadonlySet<BlockId> = new Set();
 
   constructor(world: OperatorWorld) {

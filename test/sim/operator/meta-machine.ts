@@ -72,7 +72,9 @@ export interface MetaMachineComponents {
   readonly machines: readonly MetaMachine[];
 }
 
-/** A machine with the role `meta`. The operator changes its disk and its release while it is off. */
+/**
+ * A machine with the role `meta`. The operator changes its disk and its release while it is off.
+ */
 export class MetaMachine {
   readonly id: ServerId;
   readonly address: string;

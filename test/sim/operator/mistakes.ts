@@ -1,5 +1,7 @@
 import type { MockTracker } from 'node:test';
 import { FsError } from '../../../src/base/errno.ts';
+import type { Ino } from '../../../src/base/ids.ts';
+import { O_APPEND, O_RDWR } from '../../../src/base/posix.ts';
 import { ClusterPin } from '../../../src/block/cluster-pin.ts';
 import { Replay } from '../../../src/client/meta/replay/replay.ts';
 import { TABLE } from '../../../src/core/namespace/keys.ts';
@@ -16,6 +18,7 @@ import { RaftReplica } from '../../../src/meta/raft/raft-replica.ts';
 import { StateInstall } from '../../../src/meta/raft/state-store.ts';
 import { StorageFaults } from '../../../src/meta/raft/storage-faults.ts';
 import { WrongClusterError } from '../../../src/meta/wrong-cluster-error.ts';
+import { Vfs } from '../../../src/vfs/vfs.ts';
 import type { StepKind } from './options.ts';
 
 /** A bug that is planted in the product, and the check that has to find it in one kind of step. */
@@ -133,6 +136,24 @@ export const MISTAKES: readonly Mistake[] = [
       around(mock, StateInstall.prototype, 'write', (real, rows) =>
         real(rows.filter(([key]) => key[0] !== TABLE.chunk)),
       ),
+  },
+  {
+    name: 'a write to a stale file goes to the latest file instead',
+    step: 'recoveries',
+    check: 'stray-write',
+    plant(mock) {
+      const { write } = Vfs.prototype;
+      const latest = new WeakMap<Vfs, Ino>();
+      mock.method(Vfs.prototype, 'write', async function (this: Vfs, ...args: Parameters<typeof write>) {
+        const [ctx, ino, , offset, data] = args;
+        const other = latest.get(this) ?? ino;
+        latest.set(this, ino);
+        return await write.apply(this, args).catch(async () => {
+          const { handle } = await this.open(ctx, other, O_RDWR | O_APPEND);
+          return await write.call(this, ctx, other, handle, offset, data);
+        });
+      });
+    },
   },
   { name: 'the blocks of lost files are collected', step: 'recoveries', check: 'brake', plant: withoutBrake },
   {

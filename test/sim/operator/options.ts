@@ -21,7 +21,9 @@ export const DEFAULTS = {
   ...STEP_WEIGHTS,
   /** Share of the runs with one metadata server. The others have three. */
   alone: 0.35,
-  /** Share of the runs that begin with the release of level 1, and upgrade before the first step. */
+  /**
+   * Share of the runs that begin with the release of level 1, and upgrade before the first step.
+   */
   upgrades: 0.2,
   /** Probability that a server crashes while the operator lets the mounts work. */
   crashes: 0.15,

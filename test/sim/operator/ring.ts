@@ -12,8 +12,8 @@ import type { OperatorWorld } from './world.ts';
 const RETRY_MS = 200;
 
 /**
- * Three block nodes, each of which owns all blocks. Clients have no cache, so each read of a deleted
- * block fails. test/sim/block simulates placement and repair.
+ * Three block nodes, each of which owns all blocks. Clients have no cache, so each read of a
+ * deleted block fails. test/sim/block simulates placement and repair.
  */
 export class Ring {
   readonly nodes: readonly BlockMachine[];

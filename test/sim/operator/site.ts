@@ -133,8 +133,9 @@ export class Site {
 
   /** Sometimes a mount misses the beginning of a step. */
   async maybePause(): Promise<void> {
-    if (this.chance(this.world.options.sleepers))
+    if (this.chance(this.world.options.sleepers)) {
       await this.pause(this.pick(this.users), this.between(500, 8_000));
+    }
   }
 
   // The cluster

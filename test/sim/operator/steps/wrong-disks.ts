@@ -25,8 +25,9 @@ export async function memberDisk(site: Site): Promise<void> {
   server.joins = false;
   server.start();
   await site.sleep(site.between(500, 3_000));
-  if (isEmpty)
+  if (isEmpty) {
     world.expect(server.running === undefined, 'health', `${server.id} takes part with an empty disk`);
+  }
   if (site.chance(0.5)) {
     if (isEmpty) await site.rejoin(server);
     return;
@@ -50,8 +51,9 @@ export async function emptyDisks(site: Site): Promise<void> {
   if (!oneByOne) site.stopServers();
   for (const server of site.shuffled(site.servers)) {
     const isMixed = site.servers.some(({ disk }) => !disk.isWrong);
-    if (isMixed)
+    if (isMixed) {
       site.world.expect(site.problems().length > 0, 'health', 'all is ok with disks of two clusters');
+    }
     server.stop();
     server.disk = right[site.servers.indexOf(server)]!;
     server.start();

@@ -53,8 +53,9 @@ describe('the inode numbers of an epoch', () => {
       const machine = new NamespaceMachine();
       const value = { clusterId: 'c', replicas: 3, formatVersion: FORMAT_VERSION, time: undefined };
       machine.apply({ body: { $case: 'initCluster', value } });
-      for (const sec of secs)
+      for (const sec of secs) {
         machine.apply({ body: { $case: 'beginEpoch', value: { id: 'e', nextIno: at(sec) } } });
+      }
       return (await readCounters(machine.store)).nextIno;
     };
     const now = 1_800_000_000;
