@@ -8,7 +8,7 @@ import type { ClusterRow } from '../../../src/gen/ringfs/v1/rows.ts';
 import { carriesCommand } from '../../../src/meta/raft/applier.ts';
 import { decodeEntry, entryKey, unseal } from '../../../src/meta/raft/log-codec.ts';
 import type { DiskObserver } from '../cluster/disk.ts';
-import type { MetaDisk } from './meta-machine.ts';
+import type { MetaDisk } from './meta-disk.ts';
 import type { OperatorWorld } from './world.ts';
 
 /** What RingFS 0.1.0 knows. It is not taken from the product's table, which is being checked. */

@@ -1,64 +1,20 @@
-import { fromHex } from '../../../src/base/bytes.ts';
-import type { BlockId, ServerId } from '../../../src/base/ids.ts';
+import type { ServerId } from '../../../src/base/ids.ts';
 import type { InitialMembers } from '../../../src/core/bootstrap/decide.ts';
-import { blockKey } from '../../../src/core/namespace/keys.ts';
 import { LEVEL_MAX } from '../../../src/core/namespace/level.ts';
-import { BLOCK } from '../../../src/core/namespace/rows.ts';
 import type { BootstrapReply } from '../../../src/gen/ringfs/v1/admin.ts';
 import { Bootstrap, BootstrapRefusedError, bootstrapReply } from '../../../src/meta/bootstrap.ts';
 import { MetaServer } from '../../../src/meta/meta-server.ts';
 import { DataDirectoryError } from '../../../src/meta/raft/errors.ts';
-import { decodeEntry, entryKey, unseal } from '../../../src/meta/raft/log-codec.ts';
 import { RaftReplica } from '../../../src/meta/raft/raft-replica.ts';
-import type { MemoryMetaStorage } from '../../support/raft/memory-meta-storage.ts';
-import { SimDisk } from '../cluster/disk.ts';
 import { addressOf } from '../cluster/server.ts';
 import { SimLogger, type SimProcess } from '../harness/world.ts';
 import type { LogChecks } from './log-checks.ts';
+import { MetaDisk } from './meta-disk.ts';
 import type { Ring } from './ring.ts';
 import { CLUSTER_ID, GRACE_MS, type OperatorWorld } from './world.ts';
 
-const SYNC_MS = 1;
 /** Small, so that a server that was away gets a snapshot. */
 const LOG_LIMITS = { bytesMax: 1 << 20, entriesMax: 60, entriesKept: 20, bytesHeldMax: 1 << 20 };
-
-/** The data directory of a metadata server. */
-export class MetaDisk extends SimDisk {
-  readonly #world: OperatorWorld;
-  instanceId: string;
-  /** Undefined until the server has taken part in Raft. */
-  initialMembers: InitialMembers | undefined;
-  /** It has, or will get, metadata that does not describe the files of the users. */
-  isWrong = false;
-  isImage = false;
-
-  constructor(world: OperatorWorld, memory?: MemoryMetaStorage) {
-    const instanceId = `disk ${world.moment()}`;
-    super(world.random(instanceId), SYNC_MS, memory);
-    this.#world = world;
-    this.instanceId = instanceId;
-  }
-
-  image(): MetaDisk {
-    const image = new MetaDisk(this.#world, this.memory.image());
-    image.isImage = true;
-    image.instanceId = this.instanceId;
-    image.initialMembers = this.initialMembers;
-    return image;
-  }
-
-  /** Undefined if the log has no such entry. */
-  termAt(index: number): number | undefined {
-    const row = this.memory.logRows.getSync(entryKey(index));
-    return row && decodeEntry(unseal(entryKey(index), row)).term;
-  }
-
-  /** The number of references to a block. Undefined if it has no row. */
-  referencesTo(id: BlockId): number | undefined {
-    const row = this.memory.stateRows?.getSync(blockKey(fromHex(id)));
-    return row && BLOCK.decode(row).refs;
-  }
-}
 
 export interface RunningServer {
   readonly replica: RaftReplica;

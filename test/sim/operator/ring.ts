@@ -6,7 +6,7 @@ import type { DeleteCopies } from '../../../src/meta/leader/garbage-collector.ts
 import type { BlockService } from '../../../src/ports/block-service.ts';
 import type { SimProcess } from '../harness/world.ts';
 import type { BlockMachine } from './block-machine.ts';
-import type { MetaDisk } from './meta-machine.ts';
+import type { MetaDisk } from './meta-disk.ts';
 import type { OperatorWorld } from './world.ts';
 
 const RETRY_MS = 200;

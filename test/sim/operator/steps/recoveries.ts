@@ -9,7 +9,8 @@ import { fileOf, inOrder } from '../../../support/meta/dumps.ts';
 import { SimLogger } from '../../harness/world.ts';
 import { audit } from '../audit.ts';
 import type { Line } from '../ledger.ts';
-import { MetaDisk, type MetaMachine } from '../meta-machine.ts';
+import { MetaDisk } from '../meta-disk.ts';
+import type { MetaMachine } from '../meta-machine.ts';
 import type { Site } from '../site.ts';
 import { CLUSTER_ID, GRACE_MS } from '../world.ts';
 

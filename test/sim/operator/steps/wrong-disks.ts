@@ -1,5 +1,5 @@
 import { BlockDisk, REPORT_INTERVAL_MS } from '../block-machine.ts';
-import { MetaDisk } from '../meta-machine.ts';
+import { MetaDisk } from '../meta-disk.ts';
 import { outcomeOf } from '../mount.ts';
 import type { Site } from '../site.ts';
 
