@@ -62,6 +62,8 @@ export class MetaServer {
   readonly #requests = new RequestStats();
   readonly unleased: UnleasedReads;
   #leadership: Leadership | undefined;
+  /** This process has seen a leader at work, itself or another. */
+  #knewLeader = false;
   #started = false;
   #stopped = false;
 
@@ -103,7 +105,10 @@ export class MetaServer {
     if (this.#started) return;
     this.#started = true;
     const { replica } = this.#c;
-    replica.onApplied((batch) => this.#leadership?.onApplied(batch));
+    replica.onApplied((batch) => {
+      this.#knewLeader ||= (replica.leader()?.id ?? replica.id) !== replica.id;
+      this.#leadership?.onApplied(batch);
+    });
     replica.onRoleChange((role, term) => {
       this.#endLeadership();
       if (role === 'leader') this.#beginLeadership(term);
@@ -260,6 +265,8 @@ export class MetaServer {
     this.#leadership.nodeGate.onFenced = () => {
       for (const stream of [...this.#streams]) stream.closeIfAttached();
     };
+    if (!this.#knewLeader) this.#leadership.nodeGate.beginUnconfirmed();
+    this.#knewLeader = true;
     this.#leadership.start();
   }
 

@@ -51,6 +51,8 @@ export async function checkHistory(
   { known }: Hello,
   cluster: ClusterRow,
 ): Promise<void> {
+  // The log of an old disk may have passed the client's index. Only the block nodes notice that.
+  if (known !== undefined) await lead.nodeGate.firstReports();
   const fence = lead.nodeGate.fence();
   if (fence !== undefined) throw new WrongClusterError(fence);
   if (known === undefined) return;

@@ -13,6 +13,10 @@ import { WrongClusterError } from '../wrong-cluster-error.ts';
 /** One entry is not enough: two histories may have the same comparison of replicas at one index. */
 const LOG_SUM_ENTRIES = 8;
 
+/** Block nodes report every second. */
+const FIRST_REPORTS_MS = 1_500;
+const FIRST_REPORTS_POLL_MS = 20;
+
 const PROBLEMS: Readonly<Record<Mismatch, string>> = {
   foreign:
     'has the blocks of another cluster of the same name. If the metadata server was started with an empty ' +
@@ -43,6 +47,7 @@ export class BlockNodeGate {
   readonly #levels = new Map<string, number>();
   /** Registered nodes that are neither removed nor refused, as of the last refusal. */
   #others = 0;
+  #unconfirmedUntilMs = 0;
   /** Called after each refusal that leaves the leader fenced. */
   onFenced: () => void = () => undefined;
 
@@ -92,6 +97,21 @@ export class BlockNodeGate {
 
   #logSum({ epoch }: ClusterRow, last: number): number | undefined {
     return this.#c.replica.logSum(Math.max(epoch?.index ?? 1, last - LOG_SUM_ENTRIES + 1), last);
+  }
+
+  /** This leader has only its disk to go by, and no earlier leader. That disk may be an old one. */
+  beginUnconfirmed(): void {
+    this.#unconfirmedUntilMs = this.#c.timers.nowMs() + FIRST_REPORTS_MS;
+  }
+
+  /** Waits until the reports tell whether such a leader is fenced, or until they are overdue. */
+  async firstReports(): Promise<void> {
+    const { timers, nodes } = this.#c;
+    while (timers.nowMs() < this.#unconfirmedUntilMs && this.fence() === undefined) {
+      const serving = (await nodes()).filter(({ mode }) => mode !== BlockNodeMode.REMOVED);
+      if (2 * serving.filter(({ alive }) => alive).length >= serving.length) return;
+      await timers.sleep(FIRST_REPORTS_POLL_MS);
+    }
   }
 
   /** The highest cluster level that a node knows. Undefined if it has not reported in this term. */

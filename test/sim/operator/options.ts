@@ -29,7 +29,7 @@ export const DEFAULTS = {
   crashes: 0.15,
   /** Probability that a mount sleeps through a step. */
   sleepers: 0.3,
-  /** 1: a mount wakes up where the design cannot protect it. Runs fail then. */
+  /** 1: the lost majority may come back before all mounts have followed. Some runs fail then. */
   blindSpots: 0,
   /** The network, as in test/sim/cluster. */
   loss: 0.005,

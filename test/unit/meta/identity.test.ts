@@ -19,7 +19,7 @@ import { blockId } from '../../support/namespace/namespace-ops.ts';
 import { RecordingLogger } from '../../support/output/recording-logger.ts';
 
 /** The leader of a cluster named `c`. Without an identity, it was made at level 1. */
-async function leader(identity?: string) {
+async function leader(identity?: string, registered: readonly string[] = []) {
   const machine = new NamespaceMachine();
   const value = {
     clusterId: 'c',
@@ -29,6 +29,10 @@ async function leader(identity?: string) {
     identity,
   };
   machine.apply({ body: { $case: 'initCluster', value } });
+  for (const id of registered) {
+    const node = { id, address: `${id}:1`, capacityBytes: 1 << 30, usedBytes: 0, virtualNodes: 1 };
+    machine.apply({ body: { $case: 'registerBlockNode', value: { node } } });
+  }
   const f = new MetaServerFixture({}, { machine });
   f.replica.becomeLeader();
   await turn();
@@ -110,6 +114,26 @@ describe('a client', () => {
       const reply = await hello(stamp);
       assert.match(reply.$case === 'error' ? reply.value.message : '', message);
       assert.equal(f.server.stats().sessions, 0);
+    });
+  }
+
+  for (const [what, pin, waitMs, answer] of [
+    ['object', known({ index: 500 }), 100, 'error'],
+    ['agree', known(), 100, 'hello'],
+    ['are silent', undefined, 2_000, 'hello'],
+  ] as const) {
+    it(`comes back to a server that has just started only after its block nodes ${what}`, async () => {
+      const { f, hello, report } = await leader('a', ['b1']);
+      let answered: string | undefined;
+      const reply = hello(known()).then(({ $case }) => {
+        answered = $case;
+      });
+      await f.timers.advance(500);
+      assert.equal(answered, undefined);
+      if (pin !== undefined) await report('b1', { known: pin, holdsBlocks: true });
+      await f.timers.advance(waitMs);
+      await reply;
+      assert.equal(answered, answer);
     });
   }
 

@@ -63,7 +63,10 @@ export async function emptyDisks(site: Site): Promise<void> {
 
 /** All metadata servers start with the images of one earlier moment. */
 export async function oldImages(site: Site): Promise<void> {
-  if (site.world.options.blindSpots > 0) await site.pause(site.pick(site.users), site.between(1_500, 3_000));
+  // A mount that sleeps from now on knows nothing that the images lack.
+  if (site.world.random('early sleeper').next() < site.world.options.sleepers) {
+    await site.pause(site.pick(site.users), site.between(1_500, 3_000));
+  }
   const images = site.servers.map(({ disk }) => disk.image());
   const lastIndex = Math.max(...site.servers.map(({ replica }) => replica?.status().lastIndex ?? 0));
   // The log of a young image soon grows to the length of the right one.
