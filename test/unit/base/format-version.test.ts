@@ -60,13 +60,13 @@ const start = (storage: MemoryMetaStorage): Promise<unknown> =>
  * Of a server that does not start; not the advice for damage, which would have a good directory
  * thrown away.
  */
-const newerThan = (pattern: RegExp, known: number) => (error: unknown) =>
-  error instanceof DataDirectoryError &&
-  pattern.test(error.message) &&
-  error.message.includes(
-    `format version ${known + 1}; this RingFS reads version ${known}: use the newer RingFS`,
-  ) &&
-  !/damaged|backup/.test(error.message);
+const newerThan =
+  (pattern: RegExp, known: number, range = `version ${known}`) =>
+  (error: unknown) =>
+    error instanceof DataDirectoryError &&
+    pattern.test(error.message) &&
+    error.message.includes(`format version ${known + 1}; this RingFS reads ${range}: use the newer RingFS`) &&
+    !/damaged|backup/.test(error.message);
 
 describe('what a newer RingFS has stored is refused, and left as it is', () => {
   it('a Raft log', async () => {
@@ -83,9 +83,9 @@ describe('what a newer RingFS has stored is refused, and left as it is', () => {
     const storage = await stoppedServer();
     const state = await storage.openState('state-1');
     const row = CLUSTER.decode((await state.get(CLUSTER_KEY))!);
-    const value = CLUSTER.encode({ ...row, formatVersion: 3 });
+    const value = CLUSTER.encode({ ...row, formatVersion: 4 });
     await state.write([{ type: 'put', key: CLUSTER_KEY, value }], { sync: true });
-    await assert.rejects(start(storage), newerThan(/^the namespace in memory has/, 2));
+    await assert.rejects(start(storage), newerThan(/^the namespace in memory has/, 3, 'versions 2 to 3'));
     await state.write([{ type: 'put', key: CLUSTER_KEY, value: CLUSTER.encode(row) }], { sync: true });
     await start(storage);
   });
