@@ -43,7 +43,10 @@ export interface BlockNodeGateComponents {
  */
 export class BlockNodeGate {
   readonly #c: BlockNodeGateComponents;
-  readonly #refused = new Map<string, { readonly problem: string; readonly atMs: number }>();
+  readonly #refused = new Map<
+    string,
+    { readonly problem: string; readonly atMs: number; readonly logSum: number | undefined }
+  >();
   readonly #levels = new Map<string, number>();
   /** Registered nodes that are neither removed nor refused, as of the last refusal. */
   #others = 0;
@@ -66,7 +69,7 @@ export class BlockNodeGate {
     const isRegistered = states.some(({ info }) => info?.id === id);
     const mismatch =
       mismatchOf(report, stamp, isRegistered || isMadeAtBase(stamp)) ??
-      (this.#hasOtherEntries(report, stamp, cluster) ? 'setBack' : undefined);
+      (this.#hasOtherEntries(id, report, stamp, cluster) ? 'setBack' : undefined);
     this.#forgetSilent();
     if (mismatch === undefined) {
       this.#refused.delete(id);
@@ -78,7 +81,7 @@ export class BlockNodeGate {
     const problem = `block node ${id} ${PROBLEMS[mismatch]}`;
     if (!this.#refused.has(id)) logger.error({ node: id, mismatch }, problem);
     if (this.#refused.size < BLOCK_NODES_MAX || this.#refused.has(id)) {
-      this.#refused.set(id, { problem, atMs: timers.nowMs() });
+      this.#refused.set(id, { problem, atMs: timers.nowMs(), logSum: report.known?.logSum });
     }
     this.#others = states.filter(
       ({ info, mode }) => mode !== BlockNodeMode.REMOVED && !this.#refused.has(info?.id ?? ''),
@@ -90,9 +93,16 @@ export class BlockNodeGate {
   /**
    * The log of an old disk grows, by elections and expired sessions. So it may pass a known index.
    */
-  #hasOtherEntries({ known }: BlockNodeReport, stamp: ClusterStamp, cluster: ClusterRow): boolean {
+  #hasOtherEntries(
+    id: string,
+    { known }: BlockNodeReport,
+    stamp: ClusterStamp,
+    cluster: ClusterRow,
+  ): boolean {
     if (known?.logSum === undefined || relationOf(known, stamp) !== 'same') return false;
-    return (this.#logSum(cluster, known.index) ?? known.logSum) !== known.logSum;
+    const own = this.#logSum(cluster, known.index);
+    // A verdict stays when the log is compacted.
+    return own === undefined ? this.#refused.get(id)?.logSum === known.logSum : own !== known.logSum;
   }
 
   #logSum({ epoch }: ClusterRow, last: number): number | undefined {

@@ -69,10 +69,13 @@ export async function oldImages(site: Site): Promise<void> {
   }
   const images = site.servers.map(({ disk }) => disk.image());
   const lastIndex = Math.max(...site.servers.map(({ replica }) => replica?.status().lastIndex ?? 0));
+  const termNow = (): number => Math.max(...site.servers.map(({ replica }) => replica?.status().term ?? 0));
+  const term = termNow();
   // The log of a young image soon grows to the length of the right one.
   await site.work(0, site.chance(0.6) ? 300 : 5_000);
+  // The empty entry of an election is the same in both histories, so it tells a node nothing.
   await site.until('recovery', 'the block nodes see a later index', () =>
-    site.ring.nodes.every(({ knownIndex }) => knownIndex > lastIndex),
+    site.ring.nodes.every(({ knownIndex }) => knownIndex > lastIndex + termNow() - term),
   );
   const right = await runWith(site, images);
   site.stopServers();

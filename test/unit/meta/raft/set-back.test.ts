@@ -33,4 +33,20 @@ describe('the only metadata server, set back to an image', () => {
     await assert.rejects(run(image, [], known), /set back/, 'and after a restart');
     assert.ok((await run(right, [7], known)).index > known.index);
   });
+
+  it('keeps refusing it after the entries were compacted', async (t) => {
+    const cluster = new ReplicaCluster({ ids: ['s1'], storage: async () => new MemoryMetaStorage() });
+    await cluster.startAll();
+    const replica = await cluster.elect();
+    const { timers, logger } = cluster;
+    const gate = new BlockNodeGate({ replica, timers, logger, nodes: async () => [] });
+    const row = (await readCluster(replica.state))!;
+    const own = followed(undefined, await gate.admit('b1', { node: undefined }, row));
+    const other = { node: undefined, known: { ...own, logSum: own.logSum! ^ 1 } };
+    await assert.rejects(gate.admit('b1', other, row), /set back/);
+    t.mock.method(replica, 'logSum', () => undefined);
+    await assert.rejects(gate.admit('b1', other, row), /set back/);
+    await gate.admit('b1', { node: undefined, known: own }, row);
+    await cluster.stopAll();
+  });
 });
