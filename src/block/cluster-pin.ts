@@ -43,8 +43,8 @@ export class ClusterPin {
   }
 
   /**
-   * The fields of a report, for a node that has `blocks` now. A new node may get blocks from the ring
-   * before its first report is accepted. These do not make it a node of another cluster.
+   * The fields of a report, for a node that has `blocks` now. A new node may get blocks from the
+   * ring before its first report is accepted. These do not make it a node of another cluster.
    */
   claim(blocks: number): Pick<BlockNodeReport, 'known' | 'holdsBlocks'> {
     const known = this.#known;
@@ -94,8 +94,9 @@ export class ClusterPin {
       this.#saved = known;
       this.#saveFailed = false;
     } catch (error) {
-      if (!this.#saveFailed)
+      if (!this.#saveFailed) {
         this.#c.logger.warn({ err: error }, 'could not store which cluster the blocks belong to');
+      }
       this.#saveFailed = true;
     }
   }

@@ -58,7 +58,8 @@ export class SyncPartner {
       );
     }
     if (relation !== undefined) return relation === 'same';
-    // The last sync was by RingFS 0.1.0. A cluster that was made or recovered by a later one is in doubt.
+    // The last sync was by RingFS 0.1.0. A cluster that was made or recovered by a later one is in
+    // doubt.
     return stamp === undefined || (stamp.epoch === '' && isMadeAtBase(stamp));
   }
 

@@ -216,7 +216,9 @@ export class MetaServer {
     return { result: await manageBlockNodes(components, request) };
   }
 
-  /** Raises the cluster level. A refusal is an answer, so it rejects only with unexpected errors. */
+  /**
+   * Raises the cluster level. A refusal is an answer, so it rejects only with unexpected errors.
+   */
   async upgrade(request: UpgradeRequest): Promise<UpgradeReply> {
     const { replica } = this.#c;
     const lead = this.#leadership;
@@ -228,7 +230,9 @@ export class MetaServer {
     return { result: await raiseLevel({ replica, blockNodes }, request) };
   }
 
-  /** Lets garbage collection delete the copies that it holds back. Only the leader does anything. */
+  /**
+   * Lets garbage collection delete the copies that it holds back. Only the leader does anything.
+   */
   async releaseGarbage(): Promise<void> {
     await this.#leadership?.garbage?.brake.release();
   }

@@ -93,7 +93,9 @@ export interface MetaService {
   ): Promise<{ chunks: readonly Chunk[]; attr: Attr }>;
   /** Index of the first existing chunk row from `first` on, or undefined. Throws ESTALE. */
   nextChunk(ino: Ino, first: number, signal?: AbortSignal): Promise<number | undefined>;
-  /** How many extents of all files refer to each block of a chunk. A hint, which may lack blocks. */
+  /**
+   * How many extents of all files refer to each block of a chunk. A hint, which may lack blocks.
+   */
   references(ino: Ino, index: number): Promise<ReadonlyMap<BlockId, number>>;
   /** The value is shared with the cache: do not change it. Throws ENODATA. */
   getxattr(ino: Ino, name: Uint8Array, signal?: AbortSignal): Promise<Uint8Array>;
@@ -133,15 +135,15 @@ export interface MetaService {
   mayKeepNames(directory: Ino): boolean;
   onNamesEnd(listener: () => Promise<void>): void;
   /**
-   * Called when changes that `commit` had answered were lost, or have met a conflict in a replay. The
-   * next commit that names one of the inodes fails with EIO.
+   * Called when changes that `commit` had answered were lost, or have met a conflict in a replay.
+   * The next commit that names one of the inodes fails with EIO.
    */
   onLoss(listener: (inos: readonly Ino[], error: FsError) => void): void;
   /**
    * Called when the cluster was restored or recovered. Any file may have gone back to an earlier
-   * state, whose versions are given out again. A service with one history lacks this.
+   * state, whose versions are given out again.
    */
-  onRecovery?(listener: () => void): void;
+  onRecovery(listener: () => void): void;
 
   /** A lock that conflicts with `wanted`. Throws EINVAL. */
   getLock(

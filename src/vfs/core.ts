@@ -76,7 +76,7 @@ export class VfsCore {
     this.budget = new DirtyBudget(options.dirtyBytesMax);
     this.meta.setOpenInodesProbe((inos) => this.#openAmong(inos));
     this.meta.onLoss((inos, error) => this.#lost(inos, error));
-    this.meta.onRecovery?.(() => this.#recovered());
+    this.meta.onRecovery(() => this.#recovered());
     this.meta.onChange((changes, isUnchanged = () => false) => {
       this.changeCount++;
       if (changes) this.kernel.changed(changes, (ino) => this.inodes.isOpen(ino));

@@ -10,8 +10,8 @@ import { VFS_INLINE_EXTENTS_MAX } from './limits.ts';
 import { blockExtent, inlineExtent, writeExtents } from './op.ts';
 
 /**
- * These functions keep the content and change only how it is stored. The commit takes effect only if
- * the chunk has not changed since it was read, so no concurrent write is lost. They throw
+ * These functions keep the content and change only how it is stored. The commit takes effect only
+ * if the chunk has not changed since it was read, so no concurrent write is lost. They throw
  * PreconditionFailed otherwise. They return false if there was nothing to do.
  */
 

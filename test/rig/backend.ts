@@ -1,7 +1,9 @@
 import type { ChildProcess } from 'node:child_process';
 import type { Machine } from './cluster.ts';
 
-/** The RingFS build on a machine: this clone, the same with a higher version, or the last release. */
+/**
+ * The RingFS build on a machine: this clone, the same with a higher version, or the last release.
+ */
 export type Build = 'this' | 'next' | 'released';
 
 /** The key of the cluster, below the root of its backend. */

@@ -73,8 +73,9 @@ export class DockerBackend implements Backend {
     args: readonly string[],
     { build, env }: { readonly build: Build; readonly env: Readonly<Record<string, string>> },
   ): Promise<void> {
-    if (build === 'released')
+    if (build === 'released') {
       throw new Error('the last release has no image: run this scenario without --docker');
+    }
     await this.#remove(machine);
     const forMount = [
       ...['--device', '/dev/fuse', '--cap-add', 'SYS_ADMIN'],

@@ -5,7 +5,9 @@ import { sh } from './commands.ts';
 /** The last release, RingFS 0.1.0. */
 export const RELEASED_COMMIT = 'd28b2845';
 
-/** Builds the last release in `folder` from the history of `clone`, with the packages of `clone`. */
+/**
+ * Builds the last release in `folder` from the history of `clone`, with the packages of `clone`.
+ */
 export async function buildReleased(clone: string, folder: string): Promise<void> {
   if (existsSync(folder)) return;
   mkdirSync(folder);

@@ -23,8 +23,9 @@ export async function runUmount(dir: string, flags: UmountFlags): Promise<void> 
   const absolute = path.resolve(dir);
   const mounted = await resolveMount(absolute);
   if (process.platform === 'linux') {
-    if (mounted === undefined)
+    if (mounted === undefined) {
       throw new CliError(`${dir} is not mounted`, 'see: findmnt -t fuse.ringfs,fuseblk.ringfs');
+    }
     if (!isRingfs(mounted)) {
       throw new CliError(`${dir} is a mount of type ${mounted.fsType}, not a RingFS`, `use: umount ${dir}`);
     }

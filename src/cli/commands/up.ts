@@ -98,7 +98,10 @@ class LocalCluster {
     }
   }
 
-  /** All servers run this release. Those that were added by hand may not, which is no reason to fail. */
+  /**
+   * All servers run this release. Those that were added by hand may not, which is no reason to
+   * fail.
+   */
   async #raiseLevel(): Promise<void> {
     const client = new ClusterClient(addressesOf(this.#options).split(','), UPGRADE_TIMEOUT_MS);
     try {

@@ -48,8 +48,9 @@ async function read(file: string, logger: Logger): Promise<KnownCluster | undefi
     if (checksum !== checksumOf(content)) throw new Error('its checksum is wrong');
     return content;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') {
       logger.warn({ err: error, file }, 'a file is damaged, and will be written again');
+    }
     return undefined;
   }
 }

@@ -103,7 +103,10 @@ export class ServerProcess implements MetricsSource {
     this.#state = 'running';
   }
 
-  /** Interrupts a start that waits for other servers or for space. It then rejects with StartStoppedError. */
+  /**
+   * Interrupts a start that waits for other servers or for space. It then rejects with
+   * StartStoppedError.
+   */
   stopWaiting(): void {
     this.#firstStart?.stop();
     this.#disks.stopWaiting();

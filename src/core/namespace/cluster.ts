@@ -28,8 +28,9 @@ const NO_TIME: Time = { sec: 0, nsec: 0 };
  */
 export function initCluster(rows: Rows, index: number, command: InitCluster): ApplyOutcome {
   if (rows.read(CLUSTER_KEY, CLUSTER) !== undefined) return done(index, 0, true);
-  if (versionRefusal(command.formatVersion, NAMESPACE_VERSIONS) !== undefined)
+  if (versionRefusal(command.formatVersion, NAMESPACE_VERSIONS) !== undefined) {
     return refused(index, 'EINVAL', 'unknown format version');
+  }
   if (command.clusterId === '' || command.replicas === 0) return refused(index, 'EINVAL', 'incomplete');
   const time = command.time ?? NO_TIME;
   const { clusterId, replicas, formatVersion, rootUid = 0, rootGid = 0, contentKey } = command;

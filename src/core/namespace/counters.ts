@@ -56,9 +56,9 @@ export const RECOVERY_INO_GAP = 2 ** 26;
 const RECOVERY_INO_SPREAD = 2 ** 32;
 
 /**
- * Gives up the next RECOVERY_INO_GAP inode numbers, and all below `atLeast`, which follows the clock.
- * The counter may be ahead of the clock, as after another recovery. Then the clock lengthens the
- * gap, so two recoveries from the same rows still get different numbers.
+ * Gives up the next RECOVERY_INO_GAP inode numbers, and all below `atLeast`, which follows the
+ * clock. The counter may be ahead of the clock, as after another recovery. Then the clock lengthens
+ * the gap, so two recoveries from the same rows still get different numbers.
  */
 export function skipInos(rows: Rows, index: number, atLeast: number): void {
   const counters = readCounters(rows);

@@ -12,7 +12,9 @@ export const OTHER_HISTORY_COPIES_MIN = 8;
 export const UNEXPLAINED_COPIES_MIN = 128;
 
 export interface Evidence {
-  /** Number of copies that a node has listed. They are sorted by hash, so they are a fair sample. */
+  /**
+   * Number of copies that a node has listed. They are sorted by hash, so they are a fair sample.
+   */
   readonly listed: number;
   /** Those of them that have no row. */
   readonly rowless: readonly BlockCopy[];

@@ -389,6 +389,10 @@ export class MemoryMetaService implements MetaService {
     // Nothing is answered that could be lost.
   }
 
+  onRecovery(): void {
+    // This service has one history.
+  }
+
   packInto(): void {
     // Each commit is applied at once, so there are no batches.
   }

@@ -123,8 +123,9 @@ describe('the servers of before a forced recovery', () => {
   it('cannot take the recovered one back, and it says so', async () => {
     const { cluster, storages, pass } = await started(LEVEL_MAX);
     await cluster.stop(s3);
-    for (let n = 0; n < 5; n++)
+    for (let n = 0; n < 5; n++) {
       await cluster.during((await cluster.elect()).propose(openSessionCommand(n)), 'a session');
+    }
     await forceSingleMember(storages.get(s3)!, cluster.logger, { id: 'e1', nextIno: 0 });
     const recovered = await cluster.start(s3);
     await pass(4000);
