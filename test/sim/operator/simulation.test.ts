@@ -7,7 +7,7 @@ import { runOperator } from './simulation.ts';
 
 /** Seeds that show a fault which the product has had. */
 const FOUND: readonly number[] = [
-  17, // The log of an old image grew past the index of the block nodes, and their blocks were deleted.
+  17, // The log of an old image passed the index of the block nodes, and blocks were deleted.
   26, // Two recoveries soon after a third one gave the same inode numbers.
   28, // The blocks of a lost history were collected a few at a time, below the brake's threshold.
   3096850479, // An old image was accepted once its log was compacted.
