@@ -21,6 +21,7 @@ export class DataKeeper {
    */
   #filesBefore: number | undefined;
   #hasDropped = false;
+  #conclusion: StoreReport | undefined;
 
   constructor(vfs: Pick<Vfs, 'storeAll' | 'lossCounts'>, timers: Pick<Timers, 'after'>) {
     this.#vfs = vfs;
@@ -34,6 +35,11 @@ export class DataKeeper {
 
   get isGivenUp(): boolean {
     return this.#lastAttempt !== undefined;
+  }
+
+  /** The clients are closed next, so further attempts would fail. `report` is the answer instead. */
+  conclude(report: StoreReport): void {
+    this.#conclusion = report;
   }
 
   /** Never rejects. */
@@ -52,6 +58,7 @@ export class DataKeeper {
     try {
       await this.#vfs.storeAll(this.#over.signal);
     } catch (thrown) {
+      if (this.#conclusion !== undefined) return this.#conclusion;
       const state = this.isGivenUp ? 'lost' : 'pending';
       return { state, reason: reasonOf(asFsError(thrown)), pid: process.pid };
     }

@@ -13,7 +13,7 @@ export interface StopMountComponents {
   /** Waits until all written data is stored, lost or given up. Never rejects. */
   readonly store: () => Promise<StoreReport>;
   /** Tells when the user has given the data up. */
-  readonly keeper: Pick<DataKeeper, 'givenUp' | 'isGivenUp'>;
+  readonly keeper: Pick<DataKeeper, 'givenUp' | 'isGivenUp' | 'conclude'>;
   /** Flushes and closes the clients behind the front end. */
   readonly close: () => Promise<void>;
   /** Called if this process stays for other mount points of the file system. */
@@ -34,6 +34,7 @@ export async function stopMount(components: StopMountComponents): Promise<StoreR
     // Programs may have written meanwhile.
     report = await store();
   }
+  keeper.conclude(report);
   // Closing would wait for the servers again.
   if (keeper.isGivenUp) await frontEnd.stop({ force: true, lazy: true }).catch(ignoreMountError);
   if (!keeper.isGivenUp || report.state === 'stored') await close();

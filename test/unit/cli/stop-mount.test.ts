@@ -57,6 +57,13 @@ describe('stopping a mount', () => {
     assert.deepEqual(events, ['store', 'unmount', 'store', 'close']);
   });
 
+  it('gives a command that asks while the clients close the last report', async () => {
+    const { stopped, keeper, vfs } = rig();
+    await stopped;
+    vfs.storeAll = () => Promise.reject(new FsError('EIO', 'the client is closed'));
+    assert.deepEqual(await keeper.ask('store'), { state: 'stored' });
+  });
+
   it('stays mounted while the data cannot be stored, and ends once it is', async () => {
     let isFull = true;
     const { events, timers, stopped } = rig(undefined, [], async () => {
