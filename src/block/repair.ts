@@ -180,8 +180,15 @@ export class Repair {
 
   /** Owners may lack copies: a node has restarted, or the registry has other owners. */
   copiesInDoubt(): void {
-    this.#doubts++;
+    const doubts = ++this.#doubts;
     this.#scheduleWalk(REPAIR_DEBOUNCE_MS);
+    // An empty node has nothing to doubt. So the first files of a new cluster do not look at risk.
+    this.#components.local.store.stats().then(
+      ({ blocks }) => {
+        if (blocks === 0) this.#doubtsSettled = Math.max(this.#doubtsSettled, doubts);
+      },
+      () => undefined,
+    );
   }
 
   /** Reports a block that one of its owners lacks. */
@@ -307,7 +314,7 @@ export class Repair {
       await this.#pause();
     }
     this.#progress.end();
-    this.#doubtsSettled = doubts;
+    this.#doubtsSettled = Math.max(this.#doubtsSettled, doubts);
     const full = this.#failed.size >= REPAIR_QUEUE_MAX;
     this.#failedMore = full ? Math.max(0, failedBlocks - this.#failed.size) : 0;
     this.#planRetry(0);

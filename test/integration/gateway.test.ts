@@ -146,6 +146,7 @@ describe('a gateway beside a mount', () => {
   });
 
   it('reports the same cluster status as ringfs status, and is healthy', async () => {
+    await until('the repair after the restart is over', () => cluster.status().health === 'ok');
     const told = (await (await fetch(`${base}/v1/cluster`)).json()) as StatusJson;
     const { health, leader, servers } = cluster.status();
     assert.deepEqual(
