@@ -8,7 +8,14 @@ import { ownClusters } from '../../src/io/os/own-clusters.ts';
 import { ringfsProcesses } from '../../src/io/os/ringfs-processes.ts';
 import { connect } from '../../src/library/index.ts';
 import { cliError } from '../support/cli/cli-errors.ts';
-import { environment, freePorts, isAlive, RINGFS_MAIN, ringfs } from '../support/processes/test-cluster.ts';
+import {
+  environment,
+  freePorts,
+  isAlive,
+  RINGFS_MAIN,
+  ringfs,
+  until,
+} from '../support/processes/test-cluster.ts';
 import {
   FIXTURES,
   RELEASES,
@@ -51,6 +58,9 @@ describe('a cluster that a release has left behind in a crash', () => {
     const today = fieldsOf('json up ', json('up', '--detach', '--data', old.data, ...flags));
     assertMountShowsAll(old);
 
+    await until('the gateway has seen a comparison of the replicas', async () => {
+      return (await (await fetch(`http://${addresses.gateway}/v1/activity`)).text()).includes('"agreed":["');
+    });
     // Nothing names the key.
     const folder = old.path('folder');
     mkdirSync(folder);
