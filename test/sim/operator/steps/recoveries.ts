@@ -2,10 +2,12 @@ import type { BlockId } from '../../../../src/base/ids.ts';
 import { newEpoch } from '../../../../src/core/namespace/identity.ts';
 import { OTHER_HISTORY_COPIES_MIN } from '../../../../src/core/namespace/suspect-copies.ts';
 import { decodeDump } from '../../../../src/meta/maintenance/dump-format.ts';
-import { forceSingleMember } from '../../../../src/meta/maintenance/force-single.ts';
+import { MaintenanceError } from '../../../../src/meta/maintenance/errors.ts';
+import { forceSingleMember, surveySurvivor } from '../../../../src/meta/maintenance/force-single.ts';
 import { loadDump } from '../../../../src/meta/maintenance/load-dump.ts';
 import { offlineDump } from '../../../../src/meta/maintenance/offline-dump.ts';
 import { fileOf, inOrder } from '../../../support/meta/dumps.ts';
+import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 import { SimLogger } from '../../harness/world.ts';
 import { audit } from '../audit.ts';
 import type { Line } from '../ledger.ts';
@@ -90,17 +92,18 @@ async function load(site: Site, { file, lines }: Dump): Promise<void> {
 /** A majority is lost, or the only server has only an old image. One server goes on alone. */
 export async function recovery(site: Site): Promise<void> {
   const { world, servers, ledger } = site;
-  const survivor = site.pick(servers);
-  const others = servers.filter((server) => server !== survivor);
-  const image = others.length === 0 ? survivor.disk.image() : undefined;
+  const chosen = site.pick(servers);
+  const image = servers.length === 1 ? chosen.disk.image() : undefined;
   await site.work(200, 2_000);
-  if (others.length > 0 && site.chance(0.6)) survivor.stop(site.chance(0.5));
+  if (servers.length > 1 && site.chance(0.6)) chosen.stop(site.chance(0.5));
   await site.sleep(site.between(0, 4_000));
   await site.maybePause();
   const leader = await site.leader();
   const abandoned = leader.disk.image();
   site.stopServers();
-  survivor.disk = image ?? survivor.disk;
+  chosen.disk = image ?? chosen.disk;
+  const survivor = await firstVoter([chosen, ...servers]);
+  const others = servers.filter((server) => server !== survivor);
   await recoverFrom(site, survivor, abandoned, (index) => ledger.synced(index));
   if (others.length > 0 && site.chance(0.5)) {
     world.counts.returnedMajorities++;
@@ -108,6 +111,22 @@ export async function recovery(site: Site): Promise<void> {
   }
   for (const server of others) await site.rejoin(server);
   await expectBrake(site);
+}
+
+/**
+ * A server that has just joined may have lost its promotion with the power. `meta recover` refuses
+ * it, and the operator takes another one, as the message says.
+ */
+async function firstVoter(servers: readonly MetaMachine[]): Promise<MetaMachine> {
+  for (const server of servers) {
+    try {
+      await surveySurvivor(server.disk.image().memory, new RecordingLogger());
+      return server;
+    } catch (error) {
+      if (!(error instanceof MaintenanceError && error.message.includes('is not a voter'))) throw error;
+    }
+  }
+  throw new Error('no server is a voter by its own disk');
 }
 
 /** `linesUpTo` gives the lines that must survive, by the last index that is surely committed. */
