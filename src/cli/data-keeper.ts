@@ -37,7 +37,7 @@ export class DataKeeper {
     return this.#lastAttempt !== undefined;
   }
 
-  /** The clients are closed next, so further attempts would fail. `report` is the answer instead. */
+  /** The clients are closed next. `report` then answers in place of a failed attempt. */
   conclude(report: StoreReport): void {
     this.#conclusion = report;
   }
