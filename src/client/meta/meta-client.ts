@@ -507,6 +507,11 @@ export class MetaClient implements MetaService {
     return this.#lease.held && this.#cache.has(ino);
   }
 
+  /** Whether a change of the inode was answered, and the cluster does not have it yet. */
+  hasPendingChange(ino: Ino): boolean {
+    return this.#ahead?.log.touches(ino) ?? false;
+  }
+
   setOpenInodesProbe(probe: (inos: readonly Ino[]) => Promise<readonly Ino[]>): void {
     this.#listeners.setOpenInodesProbe(probe);
   }

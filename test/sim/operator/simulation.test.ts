@@ -5,12 +5,13 @@ import { MISTAKES, type Mistake } from './mistakes.ts';
 import { DEFAULTS, type OperatorOptions, STEP_WEIGHTS } from './options.ts';
 import { runOperator } from './simulation.ts';
 
-/** Seeds that show a fault which the product has had. */
+/** Seeds that show a fault which the product or a check has had. */
 const FOUND: readonly number[] = [
   17, // The log of an old image passed the index of the block nodes, and blocks were deleted.
   26, // Two recoveries soon after a third one gave the same inode numbers.
   28, // The blocks of a lost history were collected a few at a time, below the brake's threshold.
   3096850479, // An old image was accepted once its log was compacted.
+  3141834853, // A line that a lost majority had committed was taken for pending.
   3707245032, // Mounts replayed their changes into an old image, before it was fenced.
 ];
 const SEEDS_PER_MISTAKE_MAX = 60;

@@ -171,10 +171,12 @@ export class User {
     const { vfs, meta } = this.mount;
     const line = this.#ledger.newLine(name, LINE_BYTES[this.#random.below(LINE_BYTES.length)]!);
     await this.mount.write(file, 0, `${line.text}\n`);
+    // The counters are of the whole mount. They say nothing of a line that was committed directly.
+    const isAhead = meta.hasPendingChange(file.ino);
     const change = meta.stats().changesAhead;
     const isPending = (): boolean => {
       const { changesAhead, changesPending } = meta.stats();
-      return change > changesAhead - changesPending;
+      return isAhead && change > changesAhead - changesPending;
     };
     this.#ledger.promise(line, { kind: 'closed', isPending });
     if (!sync) return line;
