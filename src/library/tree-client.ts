@@ -1,4 +1,5 @@
 import type { Ino } from '../base/ids.ts';
+import { VERSION } from '../base/version.ts';
 import { addressesOf, livingOf } from '../client/blocks/block-addresses.ts';
 import { BlockClient } from '../client/blocks/block-client.ts';
 import { ContentCipher } from '../client/blocks/content-cipher.ts';
@@ -96,14 +97,17 @@ export class TreeClient {
   #counts(): ClientCounts {
     const { gets, cacheHits, disk } = this.blocks.stats();
     const { changesLost, conflicts } = this.meta.stats();
-    const { bytesLost } = this.vfs.stats().writeBack;
+    const { writeBack, handles, dirtyBytes } = this.vfs.stats();
     return {
       changesLost,
-      bytesLost,
+      bytesLost: writeBack.bytesLost,
       conflicts,
       blockReads: gets,
       memoryHits: cacheHits,
       diskHits: disk.hits,
+      version: VERSION,
+      openFiles: handles,
+      unsentBytes: dirtyBytes,
     };
   }
 

@@ -1,5 +1,6 @@
 import { type RequestSnapshot, RequestStats } from '../base/request-stats.ts';
 import { readCluster } from '../core/namespace/read.ts';
+import type { Principal } from '../core/rules/access.ts';
 import type {
   BlockNodesReply,
   BlockNodesRequest,
@@ -8,6 +9,8 @@ import type {
   GarbageOfCluster,
   GraceStatus,
   ServerLevel,
+  SessionsReply,
+  SessionsRequest,
   SilentClients,
   UpgradeReply,
   UpgradeRequest,
@@ -20,6 +23,7 @@ import { ClientStream, type RequestCounters } from './client-stream.ts';
 import type { MetaServerComponents, ServerContext } from './context.ts';
 import { readPoint } from './handlers/read-point.ts';
 import { Leadership, servingNodes } from './leader/leadership.ts';
+import { listSessions } from './list-sessions.ts';
 import { manageBlockNodes } from './manage-block-nodes.ts';
 import { manageClients } from './manage-clients.ts';
 import { raiseLevel } from './raise-level.ts';
@@ -255,6 +259,11 @@ export class MetaServer {
         .map(({ remote }) => remote);
     const { clients } = this.#context;
     return { result: await manageClients({ replica, timers, clients, connectedFrom }, request) };
+  }
+
+  /** The sessions that `asker` may know of. Rejects only with unexpected errors. */
+  async sessions(request: SessionsRequest, asker: Principal | undefined): Promise<SessionsReply> {
+    return { result: await listSessions(this.#context, request, asker) };
   }
 
   #beginLeadership(term: number): void {

@@ -82,6 +82,7 @@ const ADMIN: Readonly<Record<AdminCase, readonly [who: string, path: string, req
   upgrade: ['a', 'Admin/Upgrade', []],
   listClients: ['sa', 'Admin/ManageClients', []],
   changeClients: ['a', 'Admin/ManageClients', [0x12, 0]],
+  listSessions: ['sca', 'Admin/ListSessions', []],
   garbage: ['a', 'Admin/Garbage', []],
   dump: ['a', 'Admin/Dump', []],
 };
@@ -152,6 +153,7 @@ before(async () => {
     garbage: reached,
     manageBlockNodes: reached,
     clients: reached,
+    sessions: reached,
     bootstrap: reached,
   };
   grpc.addAdmin(admin);

@@ -194,6 +194,10 @@ export class ServerProcess implements MetricsSource {
         if (this.#meta !== undefined) return await this.#meta.server.clients(request);
         return { result: { $case: 'refused', value: this.#withoutMetadata() } };
       },
+      sessions: async (request, { who }) => {
+        if (this.#meta !== undefined) return await this.#meta.server.sessions(request, who);
+        return { result: { $case: 'refused', value: this.#withoutMetadata() } };
+      },
       bootstrap: async (request) => firstStart.answer(request),
     };
   }

@@ -46,6 +46,7 @@ export type AdminCase =
   | 'upgrade'
   | 'listClients'
   | 'changeClients'
+  | 'listSessions'
   | 'garbage'
   | 'dump';
 
@@ -106,6 +107,8 @@ export const ADMIN_ACCESS: Table<AdminCase> = {
   upgrade: ADMINS,
   listClients: OPERATION,
   changeClients: ADMINS,
+  // A client is told only its own.
+  listSessions: ALL,
   garbage: ADMINS,
   dump: ADMINS,
 };

@@ -4,6 +4,7 @@ import type {
   ChangeMembersRequest,
   ClientsRequest,
   GarbageRequest,
+  SessionsRequest,
   UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
@@ -21,6 +22,7 @@ const PATH_LENGTH_MAX = 4096;
 
 export const statusRequest = nothing;
 export const upgradeRequest: Rule<UpgradeRequest> = message({ dryRun: free, force: free });
+export const sessionsRequest: Rule<SessionsRequest> = message({ session: free, withItems: free });
 export const garbageRequest: Rule<GarbageRequest> = message({
   release: free,
   dryRun: free,

@@ -57,6 +57,8 @@ const known = optional<KnownCluster>(
   }),
 );
 
+const VERSION_LENGTH_MAX = 64;
+
 const hello: Rule<Hello> = message({
   session: logIndex,
   // Observers send an empty nonce.
@@ -81,6 +83,9 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
         memoryHits: free,
         diskHits: free,
         conflicts: free,
+        version: optional(textUpTo(VERSION_LENGTH_MAX)),
+        openFiles: free,
+        unsentBytes: free,
       }),
     ),
   }),

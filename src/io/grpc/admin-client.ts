@@ -12,6 +12,8 @@ import {
   GarbageReply,
   GarbageRequest,
   ServerStatus,
+  SessionsReply,
+  SessionsRequest,
   StatusRequest,
   UpgradeReply,
   UpgradeRequest,
@@ -25,6 +27,11 @@ import { endpointsOf, targetOf } from './resolved-target.ts';
 /** The key of this process lacks the right to make a call. Another attempt is useless. */
 export class CallDenied extends Error {
   override readonly name = 'CallDenied';
+}
+
+/** The server is of a release that lacks the call. */
+export class CallUnknown extends Error {
+  override readonly name = 'CallUnknown';
 }
 
 interface UnaryCall<Request, Reply> {
@@ -152,6 +159,20 @@ export function requestUpgrade(
   });
 }
 
+/** The sessions that the leader knows. Rejects if it does not answer within `timeoutMs`. */
+export function requestSessions(
+  address: string,
+  request: SessionsRequest,
+  timeoutMs: number,
+): Promise<SessionsReply> {
+  return call(address, timeoutMs, {
+    method: AdminService.listSessions,
+    requestCodec: SessionsRequest,
+    replyCodec: SessionsReply,
+    request,
+  });
+}
+
 /** Asks a server whether its cluster is being formed. Rejects if it does not answer in time. */
 export function askBootstrap(
   address: string,
@@ -183,6 +204,8 @@ async function call<Request, Reply>(
         { deadline: Date.now() + timeoutMs },
         (error, reply) => {
           if (error?.code === status.PERMISSION_DENIED) reject(new CallDenied(error.details));
+          else if (error?.code === status.UNIMPLEMENTED)
+            reject(new CallUnknown(`${address}: ${error.details}`));
           else if (error !== null) opened.problem(error).then((problem) => reject(failed(problem)), reject);
           else if (reply === undefined) reject(failed('empty answer'));
           else resolve(reply);

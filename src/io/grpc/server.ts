@@ -12,6 +12,7 @@ import {
   changeMembersRequest,
   clientsRequest,
   garbageRequest,
+  sessionsRequest,
   statusRequest,
   upgradeRequest,
 } from '../../core/rules/admin.ts';
@@ -30,6 +31,8 @@ import type {
   GarbageReply,
   GarbageRequest,
   ServerStatus,
+  SessionsReply,
+  SessionsRequest,
   UpgradeReply,
   UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
@@ -72,6 +75,7 @@ export interface AdminHandlers {
   garbage(request: GarbageRequest): Promise<GarbageReply>;
   manageBlockNodes(request: BlockNodesRequest): Promise<BlockNodesReply>;
   clients(request: ClientsRequest): Promise<ClientsReply>;
+  sessions(request: SessionsRequest, peer: AuditPeer): Promise<SessionsReply>;
   bootstrap(request: BootstrapRequest): Promise<BootstrapReply>;
 }
 
@@ -190,6 +194,7 @@ export class GrpcServer {
         clientsRequest,
         audited(audit, clientDeed, handlers.clients),
       ),
+      listSessions: unary(admit, 'listSessions', sessionsRequest, handlers.sessions),
       bootstrap: unary(admit, 'bootstrap', bootstrapRequest, handlers.bootstrap),
     });
   }

@@ -179,7 +179,7 @@ export class SessionTable {
   counts(): ClientCounts {
     const sums = { changesLost: 0, bytesLost: 0, blockReads: 0, memoryHits: 0, diskHits: 0, conflicts: 0 };
     for (const { counts } of this.values()) {
-      for (const name of Object.keys(sums) as (keyof ClientCounts)[]) {
+      for (const name of Object.keys(sums) as (keyof typeof sums)[]) {
         sums[name] = addSaturating(sums[name], counts?.[name] ?? 0);
       }
     }

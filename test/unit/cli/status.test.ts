@@ -35,6 +35,7 @@ async function serve(
     garbage: unexpected,
     manageBlockNodes: blockNodes,
     clients: unexpected,
+    sessions: unexpected,
     bootstrap: unexpected,
   });
   address = `127.0.0.1:${await server.listen('127.0.0.1:0')}`;

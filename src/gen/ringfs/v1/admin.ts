@@ -8,7 +8,7 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { NodeInfo } from "./block.ts";
 import { BlockNodeState, ClientCounts } from "./meta.ts";
-import { BlockNodeMode, ClientRights, ClusterStamp } from "./namespace.ts";
+import { BlockNodeMode, ClientRights, ClusterStamp, LockRange, Time } from "./namespace.ts";
 
 export const protobufPackage = "ringfs.v1";
 
@@ -439,6 +439,78 @@ export interface ClientState {
     | undefined;
   /** addresses of its streams to the leader */
   connectedFrom: string[];
+}
+
+/**
+ * The sessions of clients, and what they hold. Only the leader answers. A client with a key of its
+ * own is told only the sessions of that key, with paths that begin at its root directory.
+ */
+export interface SessionsRequest {
+  /** only this one */
+  session?:
+    | number
+    | undefined;
+  /** list each lock and delegation */
+  withItems: boolean;
+}
+
+export interface SessionsReply {
+  result: { $case: "sessions"; value: Sessions } | //
+  /** the leader; empty if it is unknown */
+  { $case: "notLeader"; value: ServerAddress } | //
+  /** the reason, for people */
+  { $case: "refused"; value: string } | undefined;
+}
+
+export interface Sessions {
+  /** oldest first */
+  sessions: SessionState[];
+  /** sessions or items were left out, because there are too many */
+  incomplete: boolean;
+}
+
+export interface SessionState {
+  id: number;
+  /** as in its Hello: usually host:pid:mount point */
+  name: string;
+  opened:
+    | Time
+    | undefined;
+  /** absent if it has not connected to this leader */
+  remote?:
+    | string
+    | undefined;
+  /** name of the client, if it has a key of its own */
+  key?: string | undefined;
+  silentMs?:
+    | number
+    | undefined;
+  /** of its last ping */
+  counts?: ClientCounts | undefined;
+  locks: number;
+  awaitedLocks: number;
+  delegations: number;
+  items: HeldItem[];
+}
+
+/** A lock, or a delegated directory. */
+export interface HeldItem {
+  ino: number;
+  /** absent if it was not found */
+  path?:
+    | string
+    | undefined;
+  /** absent for a delegation */
+  lock?: ItemLock | undefined;
+}
+
+export interface ItemLock {
+  flock: boolean;
+  exclusive: boolean;
+  range: LockRange | undefined;
+  pid: number;
+  /** the session waits for it */
+  awaited: boolean;
 }
 
 /**
@@ -3523,6 +3595,516 @@ export const ClientState: MessageFns<ClientState> = {
             }
 
             message.connectedFrom.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSessionsRequest(): SessionsRequest {
+  return { session: undefined, withItems: false };
+}
+
+export const SessionsRequest: MessageFns<SessionsRequest> = {
+  encode(message: SessionsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.session !== undefined) {
+      writer.uint32(8).uint64(message.session);
+    }
+    if (message.withItems !== false) {
+      writer.uint32(16).bool(message.withItems);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSessionsRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.session = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.withItems = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSessionsReply(): SessionsReply {
+  return { result: undefined };
+}
+
+export const SessionsReply: MessageFns<SessionsReply> = {
+  encode(message: SessionsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.result?.$case) {
+      case "sessions":
+        Sessions.encode(message.result.value, writer.uint32(10).fork()).join();
+        break;
+      case "notLeader":
+        ServerAddress.encode(message.result.value, writer.uint32(18).fork()).join();
+        break;
+      case "refused":
+        writer.uint32(26).string(message.result.value);
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSessionsReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.result = { $case: "sessions", value: Sessions.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.result = { $case: "notLeader", value: ServerAddress.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.result = { $case: "refused", value: reader.string() };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSessions(): Sessions {
+  return { sessions: [], incomplete: false };
+}
+
+export const Sessions: MessageFns<Sessions> = {
+  encode(message: Sessions, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.sessions) {
+      SessionState.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.incomplete !== false) {
+      writer.uint32(16).bool(message.incomplete);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Sessions {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSessions();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.sessions.push(SessionState.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.incomplete = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSessionState(): SessionState {
+  return {
+    id: 0,
+    name: "",
+    opened: undefined,
+    remote: undefined,
+    key: undefined,
+    silentMs: undefined,
+    counts: undefined,
+    locks: 0,
+    awaitedLocks: 0,
+    delegations: 0,
+    items: [],
+  };
+}
+
+export const SessionState: MessageFns<SessionState> = {
+  encode(message: SessionState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== 0) {
+      writer.uint32(8).uint64(message.id);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.opened !== undefined) {
+      Time.encode(message.opened, writer.uint32(26).fork()).join();
+    }
+    if (message.remote !== undefined) {
+      writer.uint32(34).string(message.remote);
+    }
+    if (message.key !== undefined) {
+      writer.uint32(42).string(message.key);
+    }
+    if (message.silentMs !== undefined) {
+      writer.uint32(48).uint64(message.silentMs);
+    }
+    if (message.counts !== undefined) {
+      ClientCounts.encode(message.counts, writer.uint32(58).fork()).join();
+    }
+    if (message.locks !== 0) {
+      writer.uint32(64).uint32(message.locks);
+    }
+    if (message.awaitedLocks !== 0) {
+      writer.uint32(72).uint32(message.awaitedLocks);
+    }
+    if (message.delegations !== 0) {
+      writer.uint32(80).uint32(message.delegations);
+    }
+    for (const v of message.items) {
+      HeldItem.encode(v!, writer.uint32(90).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionState {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSessionState();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.opened = Time.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.remote = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.silentMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.counts = ClientCounts.decode(reader, reader.uint32());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.locks = reader.uint32();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.awaitedLocks = reader.uint32();
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.delegations = reader.uint32();
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.items.push(HeldItem.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHeldItem(): HeldItem {
+  return { ino: 0, path: undefined, lock: undefined };
+}
+
+export const HeldItem: MessageFns<HeldItem> = {
+  encode(message: HeldItem, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ino !== 0) {
+      writer.uint32(8).uint64(message.ino);
+    }
+    if (message.path !== undefined) {
+      writer.uint32(18).string(message.path);
+    }
+    if (message.lock !== undefined) {
+      ItemLock.encode(message.lock, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HeldItem {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHeldItem();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ino = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.path = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.lock = ItemLock.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseItemLock(): ItemLock {
+  return { flock: false, exclusive: false, range: undefined, pid: 0, awaited: false };
+}
+
+export const ItemLock: MessageFns<ItemLock> = {
+  encode(message: ItemLock, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.flock !== false) {
+      writer.uint32(8).bool(message.flock);
+    }
+    if (message.exclusive !== false) {
+      writer.uint32(16).bool(message.exclusive);
+    }
+    if (message.range !== undefined) {
+      LockRange.encode(message.range, writer.uint32(26).fork()).join();
+    }
+    if (message.pid !== 0) {
+      writer.uint32(32).uint32(message.pid);
+    }
+    if (message.awaited !== false) {
+      writer.uint32(40).bool(message.awaited);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ItemLock {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseItemLock();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.flock = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.exclusive = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.range = LockRange.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.pid = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.awaited = reader.bool();
             continue;
           }
         }

@@ -167,7 +167,7 @@ export interface Ping {
   counts?: ClientCounts | undefined;
 }
 
-/** Counts of a client since its start, for `ringfs status`. */
+/** What a client tells of itself, for `ringfs status` and `ringfs sessions`. Counts begin at its start. */
 export interface ClientCounts {
   /** answered to programs, and never applied */
   changesLost: number;
@@ -177,7 +177,19 @@ export interface ClientCounts {
   memoryHits: number;
   diskHits: number;
   /** met by replays: files kept under another name, and operations left out */
-  conflicts?: number | undefined;
+  conflicts?:
+    | number
+    | undefined;
+  /** of RingFS */
+  version?:
+    | string
+    | undefined;
+  /** handles of files and directories, now */
+  openFiles?:
+    | number
+    | undefined;
+  /** written by programs and not stored yet, now */
+  unsentBytes?: number | undefined;
 }
 
 export interface PingReply {
@@ -1636,7 +1648,17 @@ export const Ping: MessageFns<Ping> = {
 };
 
 function createBaseClientCounts(): ClientCounts {
-  return { changesLost: 0, bytesLost: 0, blockReads: 0, memoryHits: 0, diskHits: 0, conflicts: undefined };
+  return {
+    changesLost: 0,
+    bytesLost: 0,
+    blockReads: 0,
+    memoryHits: 0,
+    diskHits: 0,
+    conflicts: undefined,
+    version: undefined,
+    openFiles: undefined,
+    unsentBytes: undefined,
+  };
 }
 
 export const ClientCounts: MessageFns<ClientCounts> = {
@@ -1658,6 +1680,15 @@ export const ClientCounts: MessageFns<ClientCounts> = {
     }
     if (message.conflicts !== undefined) {
       writer.uint32(48).uint64(message.conflicts);
+    }
+    if (message.version !== undefined) {
+      writer.uint32(162).string(message.version);
+    }
+    if (message.openFiles !== undefined) {
+      writer.uint32(168).uint32(message.openFiles);
+    }
+    if (message.unsentBytes !== undefined) {
+      writer.uint32(176).uint64(message.unsentBytes);
     }
     return writer;
   },
@@ -1721,6 +1752,30 @@ export const ClientCounts: MessageFns<ClientCounts> = {
             }
 
             message.conflicts = longToNumber(reader.uint64());
+            continue;
+          }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.version = reader.string();
+            continue;
+          }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.openFiles = reader.uint32();
+            continue;
+          }
+          case 22: {
+            if (tag !== 176) {
+              break;
+            }
+
+            message.unsentBytes = longToNumber(reader.uint64());
             continue;
           }
         }

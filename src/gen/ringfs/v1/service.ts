@@ -36,6 +36,8 @@ import {
   GarbageReply,
   GarbageRequest,
   ServerStatus,
+  SessionsReply,
+  SessionsRequest,
   StatusRequest,
   UpgradeReply,
   UpgradeRequest,
@@ -241,6 +243,15 @@ export const AdminService = {
     responseSerialize: (value: ClientsReply): Buffer => Buffer.from(ClientsReply.encode(value).finish()),
     responseDeserialize: (value: Buffer): ClientsReply => ClientsReply.decode(value),
   },
+  listSessions: {
+    path: "/ringfs.v1.Admin/ListSessions" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SessionsRequest): Buffer => Buffer.from(SessionsRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): SessionsRequest => SessionsRequest.decode(value),
+    responseSerialize: (value: SessionsReply): Buffer => Buffer.from(SessionsReply.encode(value).finish()),
+    responseDeserialize: (value: Buffer): SessionsReply => SessionsReply.decode(value),
+  },
   bootstrap: {
     path: "/ringfs.v1.Admin/Bootstrap" as const,
     requestStream: false as const,
@@ -260,6 +271,7 @@ export interface AdminServer extends UntypedServiceImplementation {
   garbage: handleUnaryCall<GarbageRequest, GarbageReply>;
   manageBlockNodes: handleUnaryCall<BlockNodesRequest, BlockNodesReply>;
   manageClients: handleUnaryCall<ClientsRequest, ClientsReply>;
+  listSessions: handleUnaryCall<SessionsRequest, SessionsReply>;
   bootstrap: handleUnaryCall<BootstrapRequest, BootstrapReply>;
 }
 
@@ -355,6 +367,21 @@ export interface AdminClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ClientsReply) => void,
+  ): ClientUnaryCall;
+  listSessions(
+    request: SessionsRequest,
+    callback: (error: ServiceError | null, response: SessionsReply) => void,
+  ): ClientUnaryCall;
+  listSessions(
+    request: SessionsRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SessionsReply) => void,
+  ): ClientUnaryCall;
+  listSessions(
+    request: SessionsRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SessionsReply) => void,
   ): ClientUnaryCall;
   bootstrap(
     request: BootstrapRequest,

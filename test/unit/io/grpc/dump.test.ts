@@ -31,6 +31,7 @@ describe('a dump over gRPC', () => {
       garbage: unused,
       manageBlockNodes: unused,
       clients: unused,
+      sessions: unused,
       bootstrap: unused,
     };
     server.addAdmin({ ...others, dump: () => open() });
