@@ -18,6 +18,7 @@ export const msOfInstant = ({ sec, nsec }: Instant): number => sec * 1000 + Math
 
 /**
  * A time in milliseconds as the seconds that `utimes` of Node.js takes. It has a microsecond more,
- * because the conversion of a fraction may round down, and lose a whole millisecond.
+ * because the conversion of a fraction may round down, and lose a whole millisecond. It is text,
+ * because Node.js takes a negative number for the present time.
  */
-export const utimesSeconds = (ms: number): number => (ms + 0.001) / 1000;
+export const utimesSeconds = (ms: number): string => String((ms + 0.001) / 1000);

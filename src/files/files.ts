@@ -112,12 +112,17 @@ export class Files {
 
   /**
    * The files below a directory, as a tree of their own. Neither `..` nor a symbolic link leads out
-   * of it, as with chroot(2).
+   * of it, as with chroot(2). If `followLinks` is false, that tree follows no link at all: a path
+   * through a link gives ENOTDIR.
    */
-  async below(path: FilePath, options: CallOptions = {}): Promise<Files> {
+  async below(
+    path: FilePath,
+    options: CallOptions & { readonly followLinks?: boolean } = {},
+  ): Promise<Files> {
     const directory = await this.#find(path, true, options.signal);
     if (!isDirectory(directory)) throw new FsError('ENOTDIR', 'it is not a directory', at(path));
-    return new Files({ ...this.#tree, root: directory.ino as Ino }, this.#caller);
+    const followLinks = options.followLinks ?? this.#tree.followLinks ?? true;
+    return new Files({ ...this.#tree, root: directory.ino as Ino, followLinks }, this.#caller);
   }
 
   /** Follows a symbolic link at the end of the path, unless `followLinks` is false. */

@@ -30,7 +30,7 @@ export interface ResolveOptions {
 }
 
 /** The metadata of a tree, and the directory at which paths begin. */
-export interface TreeNames extends Pick<Tree, 'root'> {
+export interface TreeNames extends Pick<Tree, 'root' | 'followLinks'> {
   readonly meta: Pick<MetaService, 'getattr' | 'lookup' | 'root'>;
 }
 
@@ -40,7 +40,7 @@ export interface TreeNames extends Pick<Tree, 'root'> {
  * leads out of it, even while other clients move directories. Throws ENOENT, ENOTDIR, ELOOP.
  */
 export async function resolve(
-  { meta, root = meta.root ?? ROOT_INO }: TreeNames,
+  { meta, root = meta.root ?? ROOT_INO, followLinks = true }: TreeNames,
   path: TreePath,
   { followLast }: ResolveOptions,
   signal?: AbortSignal,
@@ -56,7 +56,8 @@ export async function resolve(
     const entry = { parent: directory.ino as Ino, name };
     const attr = await meta.lookup(entry.parent, name, signal);
     const last = todo.length === 0;
-    if (attr !== undefined && isSymlink(attr) && (!last || followLast || path.directory)) {
+    const follows = followLinks && (!last || followLast || path.directory);
+    if (follows && attr !== undefined && isSymlink(attr)) {
       if (++followed > SYMLINKS_FOLLOWED_MAX) throw new FsError('ELOOP');
       const target = attr.symlinkTarget;
       if (target[0] === SLASH) {

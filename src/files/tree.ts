@@ -11,4 +11,6 @@ export interface Tree {
   readonly files: ConditionalFileSystem;
   /** The directory at which paths begin. Default: the root of the client. */
   readonly root?: Ino;
+  /** If false, no path leads through a symbolic link. Default: true. */
+  readonly followLinks?: boolean;
 }

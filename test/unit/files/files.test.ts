@@ -212,6 +212,20 @@ describe('files by path', () => {
     assert.equal(await codeOf(part.rename('/own', '/../x')), 'EINVAL');
   });
 
+  it('follows no link below a directory if it is told so', async () => {
+    await files.write('/part/own/file', 'own', { parents: true });
+    await files.symlink('own', '/part/folder');
+    await files.symlink('own/file', '/part/link');
+    const part = await other.below('/part', { followLinks: false });
+    assert.equal((await part.stat('link')).type, 'symlink');
+    assert.equal(await codeOf(part.readFile('link')), 'EOPNOTSUPP');
+    assert.equal(await codeOf(part.write('link', 'new')), 'EEXIST');
+    assert.equal(await codeOf(part.write('folder/new', 'new')), 'ENOTDIR');
+    assert.equal(await codeOf(part.rename('own/file', 'folder/moved')), 'ENOTDIR');
+    assert.equal(await codeOf(part.remove('folder/file')), 'ENOTDIR');
+    assert.equal(await content('/part/own/file'), 'own');
+  });
+
   it('walks the same tree with directories ahead, and ends at a depth', async () => {
     for (const name of ['a/b/c/1', 'a/b/2', 'a/3', 'd/e/4', 'd/f/5', 'g/6']) {
       await files.write(name, '', { parents: true });
