@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import Table from 'cli-table3';
-import { jsonText } from './terminal-text.ts';
+import { jsonText, printable } from './terminal-text.ts';
 
 /** Answers of commands on standard output. */
 
@@ -8,9 +8,11 @@ export function printJson(value: unknown): void {
   process.stdout.write(`${jsonText(value, 2)}\n`);
 }
 
+const cellsOf = (row: readonly (string | number)[]): string[] => row.map((cell) => printable(String(cell)));
+
 export function table(head: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
   const out = new Table({ head: [...head], style: { head: [], border: [] } });
-  out.push(...rows.map((row) => [...row]));
+  out.push(...rows.map(cellsOf));
   return out.toString();
 }
 
@@ -24,7 +26,7 @@ export function plainTable(
   );
   const chars = { ...Object.fromEntries(sides), mid: '', 'mid-mid': '', middle: ' ' };
   const out = new Table({ chars, style: { head: [], border: [], 'padding-left': 0, 'padding-right': 1 } });
-  out.push([...head], ...rows.map((row) => [...row]));
+  out.push([...head], ...rows.map(cellsOf));
   return out.toString().split('\n');
 }
 

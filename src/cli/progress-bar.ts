@@ -1,5 +1,5 @@
 import { type Options, SingleBar } from 'cli-progress';
-import { printable } from './terminal-text.ts';
+import { printable, withControls } from './terminal-text.ts';
 
 /** Redraws per second on a terminal. Elsewhere there is a line every LINE_INTERVAL_MS. */
 const FPS = 5;
@@ -21,6 +21,12 @@ function formatFor(terminal: boolean, totalIsKnown: boolean): string {
   if (!totalIsKnown) return '{what}';
   return terminal ? '{bar} {percentage}%  {what}  {eta_formatted} left' : '{percentage}%  {what}';
 }
+
+/** Standard error, for text that moves the cursor. */
+const barStream = (): NodeJS.WriteStream =>
+  Object.create(process.stderr, {
+    write: { value: (text: string) => process.stderr.write(withControls(text)) },
+  }) as NodeJS.WriteStream;
 
 /** Progress of a command on standard error. A terminal shows a bar, which disappears at the end. */
 export class ProgressBar {
@@ -46,7 +52,7 @@ export class ProgressBar {
         fps: FPS,
         // The estimate is NaN before the first step.
         formatTime: (seconds) => (Number.isFinite(seconds) ? `${seconds} s` : '?'),
-        stream: process.stderr,
+        stream: barStream(),
         noTTYOutput: !terminal,
         notTTYSchedule: LINE_INTERVAL_MS,
         clearOnComplete: terminal,

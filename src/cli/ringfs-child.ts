@@ -74,7 +74,8 @@ export function untilReady(
       const ended = (): void => {
         if (settled) return;
         const how = signal ?? `status ${code}`;
-        fail(`ended with ${how} before it was ready:\n${tail(logFile)}`, `its log is ${logFile}`);
+        const lines = tail(logFile).replaceAll('\n', '\n  ');
+        fail(`ended with ${how} before it was ready:\n  ${lines}`, `its log is ${logFile}`);
       };
       // Its last message may still be in the IPC channel.
       if (child.connected) child.once('disconnect', ended);

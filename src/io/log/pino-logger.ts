@@ -1,6 +1,7 @@
 import { isatty } from 'node:tty';
 import { pino } from 'pino';
 import { PinoPretty } from 'pino-pretty';
+import { escapeUnsafeInJson, maskUnsafe } from '../../base/unsafe-characters.ts';
 import type { Logger } from '../../ports/logger.ts';
 
 export type LogFormat = 'auto' | 'json' | 'pretty';
@@ -21,6 +22,19 @@ export interface LogOptions {
 /** Unwritten lines that are kept for the next attempt. Lines beyond this are dropped. */
 const UNWRITTEN_BYTES_MAX = 1 << 20;
 
+/** Line feeds that belong to a stack trace, and not to the message in it. */
+const NEXT_FRAME = /(\n(?= {4}at |caused by: ))/;
+
+/** A JSON line for pino-pretty, which prints messages and stacks without escapes. */
+function maskedLine(line: string): string {
+  const mask = (key: string, value: unknown): unknown => {
+    if (typeof value !== 'string') return value;
+    const parts = key === 'stack' ? value.split(NEXT_FRAME) : [value];
+    return parts.map((part, i) => (i % 2 === 0 ? maskUnsafe(part) : part)).join('');
+  };
+  return `${JSON.stringify(JSON.parse(line, mask))}\n`;
+}
+
 /**
  * Structured logs through pino, written synchronously so that a crash loses no line. Throws the
  * error of the system if `file` cannot be opened.
@@ -39,6 +53,7 @@ export function createLogger(options: LogOptions): Logger {
       cause: pino.stdSerializers.err,
     },
     formatters: { level: (label) => ({ level: label }) },
+    hooks: { streamWrite: pretty ? maskedLine : escapeUnsafeInJson },
   };
   const destination = pino.destination({ dest, mode: 0o600, sync: true, maxLength: UNWRITTEN_BYTES_MAX });
   // A full disk or a closed pipe must not end the process. Only log lines are lost.

@@ -80,7 +80,7 @@ describe('a supervised child', () => {
     await assert.rejects(
       supervise(['crash']).start(),
       cliError(
-        /^server s1: ended with status 7 before it was ready:\nline 12\n[\s\S]*line 19\nits log is .*s1\.log$/,
+        /^server s1: ended with status 7 before it was ready:\n {2}line 12\n[\s\S]*line 19\nits log is .*s1\.log$/,
       ),
     );
     assert.equal(timers.waiting, 0, 'it is not restarted');

@@ -5,6 +5,7 @@ import { clusterReport, type Target } from '../../cluster-report.ts';
 import { findServers } from '../../find-servers.ts';
 import { allDownError } from '../../no-servers.ts';
 import { write } from '../../output.ts';
+import { printable, withControls } from '../../terminal-text.ts';
 import { eventsBetween } from '../../watch/events.ts';
 import { lineOf } from '../../watch/finding.ts';
 import type { Sample } from '../../watch/load.ts';
@@ -51,7 +52,7 @@ async function showOnce(targets: readonly Target[], { interval }: TopFlags): Pro
   await timers.sleep(interval * 1000);
   const { columns = Number.POSITIVE_INFINITY, isTTY } = process.stdout;
   const options = { columns, rows: Number.POSITIVE_INFINITY, colors: isTTY };
-  await write(`${frame(await sample(targets), before, [], options).join('\n')}\n`);
+  await write(withControls(`${frame(await sample(targets), before, [], options).join('\n')}\n`));
 }
 
 async function showLive(targets: readonly Target[], { interval }: TopFlags): Promise<void> {
@@ -63,7 +64,7 @@ async function showLive(targets: readonly Target[], { interval }: TopFlags): Pro
   stdin.setRawMode(true);
   stdin.on('data', onKey);
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => quit.abort());
-  await write(ENTER);
+  await write(withControls(ENTER));
   try {
     let before: Sample | undefined;
     const events: string[] = [];
@@ -71,12 +72,15 @@ async function showLive(targets: readonly Target[], { interval }: TopFlags): Pro
       const now = await sample(targets);
       if (before !== undefined) {
         const time = timeText(wallTime()).slice(-8);
-        events.push(...eventsBetween(before.report, now.report).map((event) => `${time} ${lineOf(event)}`));
+        events.push(
+          ...eventsBetween(before.report, now.report).map((event) => `${time} ${printable(lineOf(event))}`),
+        );
         events.splice(0, events.length - EVENTS_MAX);
       }
       const { columns, rows } = stdout;
       const lines = frame(now, before, events, { columns, rows, colors: true });
-      await write(`${HOME}${lines.map((line) => line + REST_OF_LINE).join('\r\n')}${REST_OF_SCREEN}`);
+      const screen = lines.map((line) => line + REST_OF_LINE).join('\r\n');
+      await write(withControls(`${HOME}${screen}${REST_OF_SCREEN}`));
       before = now;
       await pause(interval * 1000, quit.signal);
     }
@@ -84,7 +88,7 @@ async function showLive(targets: readonly Target[], { interval }: TopFlags): Pro
     stdin.off('data', onKey);
     stdin.setRawMode(false);
     stdin.pause();
-    await write(LEAVE);
+    await write(withControls(LEAVE));
   }
 }
 

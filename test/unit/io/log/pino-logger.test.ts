@@ -40,6 +40,17 @@ describe('the log', () => {
     assert.deepEqual(second, { level: 'warn', server: 's1', pid: 7, term: 3, index: 4, msg: 'behind' });
   });
 
+  it('has no character that a terminal would obey, and JSON keeps the value', () => {
+    const name = 'a\x1b[31m\x9b\u202e\r\nfake';
+    const write = (format: LogOptions['format']): void =>
+      logger({ format }).error({ name, path: [name], err: new Error(name) }, `cannot read ${name}`);
+    write('json');
+    assert.equal(lines()[0]?.['name'], name);
+    write('pretty');
+    assert.doesNotMatch(text(), /[^\n -~]|^\s*fake/m);
+    assert.match(text(), /\n +at /);
+  });
+
   it('leaves out lines below its level', () => {
     const log = logger({ level: 'warn' });
     log.debug({}, 'no');
