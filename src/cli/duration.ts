@@ -2,24 +2,56 @@ import { InvalidArgumentError } from 'commander';
 
 /** Spans of time as operators write them. */
 
-const UNIT_SECONDS = { w: 604_800, d: 86_400, h: 3_600, m: 60, s: 1 } as const;
+const MINUTE = 60;
+const HOUR = 3_600;
+const DAY = 86_400;
 /** Ten years. A larger value is a slip. */
-const SECONDS_MAX = 3_650 * UNIT_SECONDS.d;
+const SECONDS_MAX = 3_650 * DAY;
 
-/** Seconds of `90`, `90s`, `30m`, `36h`, `14d` or `2w`. Throws InvalidArgumentError. */
-export function parseDuration(text: string): number {
-  const [, count, unit = 's'] = /^(\d+) ?([wdhms])?$/.exec(text.trim()) ?? [];
-  const seconds = Number(count) * UNIT_SECONDS[unit as keyof typeof UNIT_SECONDS];
-  if (seconds >= 1 && seconds <= SECONDS_MAX) return seconds;
-  throw new InvalidArgumentError(
-    'Write a whole number of seconds, or one with s, m, h, d or w, such as 14d; from 1s to 3650d.',
-  );
+/** A capital M is no unit, because systemd reads it as a month. */
+const UNITS: readonly (readonly [name: RegExp, seconds: number])[] = [
+  [/^ms$/, 0.001],
+  [/^(s|secs?|seconds?)$/i, 1],
+  [/^m$/, MINUTE],
+  [/^(mins?|minutes?)$/i, MINUTE],
+  [/^(h|hrs?|hours?)$/i, HOUR],
+  [/^(d|days?)$/i, DAY],
+  [/^(w|weeks?)$/i, 7 * DAY],
+];
+const TERM = /(\d+(?:\.\d+)?) ?([a-z]+) ?/giy;
+
+/** NaN if `text` is not a duration. */
+function secondsOf(text: string): number {
+  if (/^\d+$/.test(text)) return Number(text);
+  const terms = [...text.matchAll(TERM)];
+  if (text === '' || terms.map(([term]) => term).join('') !== text) return Number.NaN;
+  const unitOf = (unit: string): number => UNITS.find(([name]) => name.test(unit))?.[1] ?? Number.NaN;
+  const sum = terms.reduce((seconds, [, count, unit = '']) => seconds + Number(count) * unitOf(unit), 0);
+  // 1.1 * 3600 is not exact.
+  return Math.round(sum * 1e6) / 1e6;
 }
+
+const shortText = (seconds: number): string => {
+  if (seconds >= DAY && seconds % DAY === 0) return `${seconds / DAY}d`;
+  return seconds >= HOUR && seconds % HOUR === 0 ? `${seconds / HOUR}h` : `${seconds}s`;
+};
+
+/** A parser of whole seconds from `min` to `max`: `90`, `90s`, `1.5h`, `1h30m`, `14 days`. */
+export const duration =
+  (min: number, max: number) =>
+  (text: string): number => {
+    const seconds = secondsOf(text.trim());
+    if (Number.isInteger(seconds) && seconds >= min && seconds <= max) return seconds;
+    throw new InvalidArgumentError(
+      `Write a whole number of seconds, or one with s, m, h, d or w, such as 30m; from ${shortText(min)} to ${shortText(max)}.`,
+    );
+  };
+
+export const parseDuration = duration(1, SECONDS_MAX);
 
 /** `120 s`, `36 hours`, `14 days`. */
 export function formatDuration(ms: number): string {
   const seconds = Math.round(ms / 1000);
-  const { d, h } = UNIT_SECONDS;
-  if (seconds > d && seconds % d === 0) return `${seconds / d} days`;
-  return seconds > h && seconds % h === 0 ? `${seconds / h} hours` : `${seconds} s`;
+  if (seconds > DAY && seconds % DAY === 0) return `${seconds / DAY} days`;
+  return seconds > HOUR && seconds % HOUR === 0 ? `${seconds / HOUR} hours` : `${seconds} s`;
 }

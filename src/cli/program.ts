@@ -5,10 +5,12 @@ import { CliError } from './cli-error.ts';
 import { OutputClosedError } from './output.ts';
 import { readManifest } from './package-manifest.ts';
 import { reportToParent } from './ringfs-child.ts';
+import { guardTerminal, printableLines } from './terminal-text.ts';
 import { addCluster, addNode, addStatus } from './usage/administration.ts';
 import { addCompletion, addDiagnosis } from './usage/diagnosis.ts';
 import { addFiles } from './usage/files.ts';
 import { addClient, addKey } from './usage/key.ts';
+import { expandHomeIn, expandHomeInKeyVariable, withDashes } from './usage/lenient.ts';
 import { addMcp } from './usage/mcp.ts';
 import { addMeta } from './usage/meta.ts';
 import { addMigrate } from './usage/migrate.ts';
@@ -22,6 +24,10 @@ const OUTPUT_CLOSED = 141;
 
 const withoutPrefix = (message: string): string => message.replace(/^error: /, '');
 
+/** An error of commander, which may quote an argument. Its suggestion becomes a hint. */
+const usageText = (text: string): string =>
+  printableLines(withoutPrefix(text).trimEnd().replace('\n(Did you mean', '\n  (Did you mean'));
+
 /**
  * The command line of ringfs. Subcommands inherit the settings of the root, which are therefore
  * made first.
@@ -31,7 +37,7 @@ export function program(): Command {
   const root = new Command('ringfs')
     .description('A distributed filesystem that you mount as a local directory.')
     .version(version)
-    .configureOutput({ outputError: (text, write) => write(`ringfs: ${withoutPrefix(text)}`) })
+    .configureOutput({ outputError: (text, write) => write(`ringfs: ${usageText(text)}\n`) })
     .exitOverride()
     .showHelpAfterError('  add --help to see the usage')
     .addHelpText(
@@ -53,6 +59,7 @@ export function program(): Command {
   addClient(root);
   addMcp(root, version);
   addCompletion(root);
+  expandHomeIn(root);
   root.hook('preAction', giveKeys);
   return root;
 }
@@ -75,8 +82,11 @@ const serversInArgument = ({ registeredArguments, processedArgs }: Command): rea
 
 /** Runs one command line. Returns the exit status: 0 success, 1 failure, 2 wrong usage. */
 export async function main(args: readonly string[]): Promise<number> {
+  guardTerminal();
   try {
-    await program().parseAsync([...args], { from: 'user' });
+    expandHomeInKeyVariable();
+    const root = program();
+    await root.parseAsync(withDashes(root, args), { from: 'user' });
     return 0;
   } catch (error) {
     if (error instanceof CommanderError) {
@@ -94,12 +104,12 @@ function report(thrown: unknown): number {
     thrown instanceof MountError || thrown instanceof KeyError ? new CliError(thrown.message) : thrown;
   if (error instanceof CliError) {
     const hint = error.hint === undefined ? '' : `\n  ${error.hint}`;
-    process.stderr.write(`ringfs: ${error.message}${hint}\n`);
+    process.stderr.write(`ringfs: ${printableLines(error.message + hint)}\n`);
     reportToParent({ error: error.message, ...(error.hint === undefined ? {} : { hint: error.hint }) });
     return error.exitCode;
   }
   const detail = error instanceof Error ? (error.stack ?? error.message) : String(error);
-  process.stderr.write(`ringfs: unexpected failure: ${detail}\n`);
+  process.stderr.write(`ringfs: unexpected failure: ${printableLines(detail)}\n`);
   reportToParent({ error: error instanceof Error ? error.message : String(error) });
   return 1;
 }

@@ -1,8 +1,6 @@
-import { readFileSync } from 'node:fs';
-import { type Command, Option } from 'commander';
-import { parse as parseYaml } from 'yaml';
-import { assert } from '../base/assert.ts';
-import { CliError, usageError } from './cli-error.ts';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { assert, defined } from '../base/assert.ts';
+import { flagText, readConfig } from './config-file.ts';
 import { parseNamed } from './values.ts';
 
 /** Names the key file of every kind of process. */
@@ -17,6 +15,14 @@ export interface Setting<T> {
 type Settings = Readonly<Record<string, Setting<unknown>>>;
 export type Values<S extends Settings> = {
   readonly [K in keyof S]: S[K] extends Setting<infer T> ? T : never;
+};
+
+export type ReadValues<S extends Settings> = Values<S> & {
+  /**
+   * Values of the config file that differ if they are read as numbers: `1` for `01`. Earlier releases
+   * read them so, and stored the result.
+   */
+  readonly asNumbers?: Partial<Values<S>>;
 };
 
 /** `variable` replaces the usual name of the environment variable. */
@@ -53,53 +59,37 @@ export function addSettings(command: Command, settings: Settings): Command {
  * The key of a config file wins over its variable. A shell exports that one for all commands, often
  * with the key of an administrator.
  */
-export function settingsOf<S extends Settings>(settings: S, command: Command): Values<S> {
+export function settingsOf<S extends Settings>(settings: S, command: Command): ReadValues<S> {
   const { config } = command.opts<{ readonly config?: string }>();
-  if (config !== undefined) mergeConfig(settings, command, config);
-  return command.opts<Values<S>>();
+  const asNumbers = config === undefined ? {} : mergeConfig(settings, command, config);
+  return { ...command.opts<Values<S>>(), asNumbers: asNumbers as Partial<Values<S>> };
 }
 
-function mergeConfig(settings: Settings, command: Command, file: string): void {
+/** Returns the `asNumbers` of ReadValues. */
+function mergeConfig(settings: Settings, command: Command, file: string): Record<string, unknown> {
   const byName = new Map(Object.values(settings).map((each) => [each.option.name(), each]));
-  for (const [name, value] of Object.entries(readConfig(file))) {
-    const found = byName.get(name);
-    if (found === undefined) {
-      throw usageError(`${file}: unknown key '${name}'`, `known keys: ${[...byName.keys()].join(', ')}`);
-    }
-    const key = found.option.attributeName();
+  const asNumbers: Record<string, unknown> = {};
+  for (const [name, { written, typed }] of readConfig(file, [...byName.keys()])) {
+    const { option, parse } = defined(byName.get(name), 'a known key');
+    const key = option.attributeName();
     const source = command.getOptionValueSource(key);
-    if (source === 'cli' || (source === 'env' && found.option.envVar !== KEY_VARIABLE)) continue;
+    if (source === 'cli' || (source === 'env' && option.envVar !== KEY_VARIABLE)) continue;
     const where = `${file}: ${name}`;
-    const parsed = parseNamed(where, configText(value, where), found.parse);
-    command.setOptionValueWithSource(key, parsed, 'config');
+    const [text, numeric] = [flagText(written, where), flagText(typed, where)];
+    const other = numeric === text ? undefined : ifValid(numeric, parse);
+    // `1e9` and `3.0` are valid only as numbers of YAML.
+    const value = other === undefined ? parseNamed(where, text, parse) : (ifValid(text, parse) ?? other);
+    if (other !== undefined) asNumbers[key] = other;
+    command.setOptionValueWithSource(key, value, 'config');
   }
+  return asNumbers;
 }
 
-function readConfig(file: string): object {
-  let parsed: unknown;
+function ifValid(text: string, parse: (text: string) => unknown): unknown {
   try {
-    parsed = parseYaml(readFileSync(file, 'utf8'));
+    return parse(text);
   } catch (error) {
-    throw new CliError(
-      `cannot read the config file ${file}: ${(error as Error).message}`,
-      'check the path and the YAML syntax',
-    );
+    if (error instanceof InvalidArgumentError) return undefined;
+    throw error;
   }
-  if (typeof parsed === 'object' && !Array.isArray(parsed)) return parsed ?? {};
-  if (parsed === undefined) return {};
-  throw usageError(`${file} has no settings`, "write lines of the form 'name: value'");
-}
-
-/** Lists and maps become the text that the flag would have. */
-function configText(value: unknown, where: string): string {
-  if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') {
-    return String(value);
-  }
-  if (Array.isArray(value)) return value.map((item) => configText(item, where)).join(',');
-  if (typeof value === 'object' && value !== null) {
-    return Object.entries(value)
-      .map(([key, item]) => `${key}=${configText(item, where)}`)
-      .join(',');
-  }
-  throw usageError(`${where} has no value`, 'write one, or delete the key');
 }

@@ -2,6 +2,7 @@ import { InvalidArgumentError } from 'commander';
 import { isAddress, isServerId } from '../base/address.ts';
 import type { LogFormat, LogLevel } from '../io/log/pino-logger.ts';
 import { usageError } from './cli-error.ts';
+import { warn } from './terminal-text.ts';
 
 /**
  * Parsers of flags, variables and config values. Each throws InvalidArgumentError with what to
@@ -47,6 +48,20 @@ export function parseSize(text: string): number {
   if (!Number.isSafeInteger(bytes)) throw new InvalidArgumentError('It is too large.');
   return bytes;
 }
+
+/** Below this, a number without a unit is more likely megabytes or gigabytes than bytes. */
+const SPACE_BYTES_PLAUSIBLE = 65_536;
+
+/** A parser of the size of a disk or cache, named `name`. It warns of a forgotten unit. */
+export const space =
+  (name: string) =>
+  (text: string): number => {
+    const bytes = parseSize(text);
+    if (/\d\s*$/.test(text) && bytes > 0 && bytes < SPACE_BYTES_PLAUSIBLE) {
+      warn(`${name} ${bytes} means ${bytes} bytes; for more, write ${bytes}M or ${bytes}G`);
+    }
+    return bytes;
+  };
 
 /** A parser of whole numbers from `min` to `max`. */
 export const integer =
@@ -137,11 +152,19 @@ export function parseRoles(text: string): readonly Role[] {
   return ROLES.filter((role) => roles.includes(role));
 }
 
-/** A parser of a closed set of words. */
+/** Each list has words of the same meaning. */
+const SYNONYMS: readonly (readonly string[])[] = [
+  ['yes', 'true', 'on', '1'],
+  ['no', 'false', 'off', '0'],
+];
+
+/** A parser of a closed set of words, in any case. */
 export const oneOf =
   <T extends string>(words: readonly T[]) =>
   (text: string): T => {
-    const word = words.find((each) => each === text);
+    const given = text.trim().toLowerCase();
+    const meant = SYNONYMS.find((list) => list.includes(given)) ?? [given];
+    const word = words.find((each) => meant.includes(each.toLowerCase()));
     if (word !== undefined) return word;
     throw new InvalidArgumentError(`Write one of ${words.join(', ')}.`);
   };

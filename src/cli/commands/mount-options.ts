@@ -2,16 +2,18 @@ import path from 'node:path';
 import type { FuseblkChoice } from '../../../mount/front-end.ts';
 import type { LogFormat, LogLevel } from '../../io/log/pino-logger.ts';
 import { usageError } from '../cli-error.ts';
+import { duration } from '../duration.ts';
+import { parseLocalPath } from '../local-path.ts';
+import { adviceFor, spelledAs } from '../spelling.ts';
 import {
   type DriverChoice,
-  integer,
   oneOf,
   parseAddress,
   parseDriver,
   parseLogFormat,
   parseLogLevel,
   parseNamed,
-  parseSize,
+  space,
 } from '../values.ts';
 
 export interface ParsedOptions {
@@ -117,16 +119,16 @@ const VALUES: ReadonlyMap<string, (text: string) => Partial<ParsedOptions>> = ne
   (text: string) => Partial<ParsedOptions>
 >([
   ['driver', (text) => ({ driver: parseDriver(text) })],
-  ['cache', (text) => ({ cacheBytes: parseSize(text) })],
-  ['cache-dir', (text) => ({ cacheDirectory: path.resolve(text) })],
-  ['cache-size', (text) => ({ cacheDirectoryBytes: parseSize(text) })],
-  ['timeout', (text) => ({ timeoutMs: integer(1, DAY_SECONDS)(text) * 1000 })],
+  ['cache', (text) => ({ cacheBytes: space('cache')(text) })],
+  ['cache-dir', (text) => ({ cacheDirectory: path.resolve(parseLocalPath(text)) })],
+  ['cache-size', (text) => ({ cacheDirectoryBytes: space('cache-size')(text) })],
+  ['timeout', (text) => ({ timeoutMs: duration(1, DAY_SECONDS)(text) * 1000 })],
   ['locks', (text) => ({ locks: oneOf(['cluster', 'local'])(text) })],
   ['followers', (text) => ({ followers: oneOf(['on', 'off'])(text) })],
   ['durable', (text) => ({ durable: oneOf(['fsync', 'always'])(text) })],
   ['fuseblk', (text) => ({ fuseblk: oneOf(['on', 'off', 'auto'])(text) })],
-  ['key', (text) => ({ key: path.resolve(text) })],
-  ['log', (text) => ({ log: path.resolve(text) })],
+  ['key', (text) => ({ key: path.resolve(parseLocalPath(text)) })],
+  ['log', (text) => ({ log: path.resolve(parseLocalPath(text)) })],
   ['log_level', (text) => ({ logLevel: parseLogLevel(text) })],
   ['log_format', (text) => ({ logFormat: parseLogFormat(text) })],
   ['metrics_listen', (text) => ({ metricsListen: parseAddress(text) })],
@@ -158,7 +160,8 @@ const DEFAULTS: ParsedOptions = {
 
 /** Reads the text after -o. Throws a usage error for an unknown option. */
 export function parseMountOptions(text: string): ParsedOptions {
-  const options = text.split(',').filter((part) => part !== '' && !isGeneric(part));
+  const parts = text.split(',').map(normalized);
+  const options = parts.filter((part) => part !== '' && !isGeneric(part));
   // mount(8) passes `sloppy` for its -s. To change a mount, it passes the options that the kernel
   // shows.
   const ignoresUnknown = options.includes('sloppy') || options.includes('remount');
@@ -167,6 +170,15 @@ export function parseMountOptions(text: string): ParsedOptions {
 }
 
 const nameOf = (option: string): string => option.split('=', 1)[0] ?? '';
+const NAMES = [...VALUES.keys(), ...SWITCHES.keys()];
+
+/** With the usual spelling of its name, and without the line end of a file from Windows. */
+function normalized(option: string): string {
+  const name = nameOf(option);
+  const rest = option.slice(name.length).replace(/[\r\n]+$/, '');
+  return (spelledAs(name.trim(), NAMES) ?? name.trim()) + rest;
+}
+
 const isKnown = (option: string): boolean => SWITCHES.has(nameOf(option)) || VALUES.has(nameOf(option));
 
 function parseOption(option: string): Partial<ParsedOptions> {
@@ -180,8 +192,7 @@ function parseOption(option: string): Partial<ParsedOptions> {
   }
   const parse = VALUES.get(name);
   if (parse === undefined) {
-    const names = [...VALUES.keys(), ...SWITCHES.keys()];
-    throw usageError(`unknown mount option '${name}'`, `known: ${names.join(', ')}`);
+    throw usageError(`unknown mount option '${name}'`, adviceFor(name, NAMES, 'options'));
   }
   if (value === '') throw usageError(`${what} needs a value`, `write ${name}=...`);
   return parseNamed(what, value, parse);

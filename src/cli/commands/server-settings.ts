@@ -7,10 +7,11 @@ import {
   VIRTUAL_NODES_DEFAULT,
   VIRTUAL_NODES_MAX,
 } from '../../base/limits.ts';
-import { parseDuration } from '../duration.ts';
+import { duration, parseDuration } from '../duration.ts';
 import { SCRUB_BYTES_PER_SECOND_MIN } from '../limits.ts';
+import { parseLocalPath } from '../local-path.ts';
 import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../local-users.ts';
-import { KEY_VARIABLE, setting, type Values, withDefault } from '../settings.ts';
+import { KEY_VARIABLE, type ReadValues, setting, withDefault } from '../settings.ts';
 import {
   integer,
   oneOf,
@@ -30,6 +31,7 @@ import {
   parseUserId,
   REPLICAS_MAX,
   type Role,
+  space,
   type TlsMode,
 } from '../values.ts';
 
@@ -65,7 +67,7 @@ export const SERVER_SETTINGS = {
     'address at which others reach this server (default: its address in --peers, else --listen)',
     parseAddress,
   ),
-  data: setting('--data <dir>', 'data directory of this server; required but for a gateway', text),
+  data: setting('--data <dir>', 'data directory of this server; required but for a gateway', parseLocalPath),
   peers: setting(
     '--peers <id=host:port,...>',
     'all meta servers of a new cluster, the same list on each server',
@@ -84,7 +86,7 @@ export const SERVER_SETTINGS = {
   key: setting(
     '--key <file>',
     'key of the cluster, the same on all servers: see ringfs key --help',
-    text,
+    parseLocalPath,
     KEY_VARIABLE,
   ),
   tls: withDefault(
@@ -113,7 +115,7 @@ export const SERVER_SETTINGS = {
   capacity: setting(
     '--capacity <size>',
     'bytes that this node may store (default: the size of the disk)',
-    parseSize,
+    space('capacity'),
   ),
   virtualNodes: withDefault(
     setting('--virtual-nodes <n>', 'positions on the ring', integer(1, VIRTUAL_NODES_MAX)),
@@ -138,7 +140,7 @@ export const SERVER_SETTINGS = {
     setting(
       '--scrub-interval <seconds>',
       'pause between two passes of the scrubber',
-      integer(1, YEAR_SECONDS),
+      duration(1, YEAR_SECONDS),
     ),
     SCRUB_INTERVAL_MS_DEFAULT / 1000,
   ),
@@ -158,8 +160,12 @@ export const SERVER_SETTINGS = {
     'gateway: demand a token of a client: see ringfs client add --token (default: no)',
     parseSwitch,
   ),
-  httpCert: setting('--http-cert <file>', 'gateway: certificate of HTTPS, as PEM (default: HTTP)', text),
-  httpKey: setting('--http-key <file>', 'gateway: private key of that certificate, as PEM', text),
+  httpCert: setting(
+    '--http-cert <file>',
+    'gateway: certificate of HTTPS, as PEM (default: HTTP)',
+    parseLocalPath,
+  ),
+  httpKey: setting('--http-key <file>', 'gateway: private key of that certificate, as PEM', parseLocalPath),
   httpUid: setting('--http-uid <uid>', 'gateway: owner of new files (default: 0)', parseUserId),
   httpGid: setting('--http-gid <gid>', 'gateway: group of new files (default: 0)', parseUserId),
   httpHosts: setting(
@@ -167,7 +173,11 @@ export const SERVER_SETTINGS = {
     'gateway: host names that browsers may use, besides its addresses and localhost',
     parseHosts,
   ),
-  httpCache: setting('--http-cache <size>', 'gateway: memory for cached blocks (default: 256M)', parseSize),
+  httpCache: setting(
+    '--http-cache <size>',
+    'gateway: memory for cached blocks (default: 256M)',
+    space('http-cache'),
+  ),
   redisListen: setting(
     '--redis-listen <host:port>',
     'gateway: address of the key-value store, for clients of Redis (default: none)',
@@ -176,7 +186,7 @@ export const SERVER_SETTINGS = {
   redisPasswordFile: setting(
     '--redis-password-file <file>',
     'gateway: file with the password for Redis clients; required to listen for other machines',
-    text,
+    parseLocalPath,
   ),
   redisTls: setting(
     '--redis-tls [yes|no]',
@@ -191,12 +201,12 @@ export const SERVER_SETTINGS = {
   redisMaxmemory: setting(
     '--redis-maxmemory <size>',
     'gateway: bytes of each database; beyond it, the keys least recently used are deleted (default: no limit)',
-    parseSize,
+    space('redis-maxmemory'),
   ),
   redisMaxStaleness: setting(
     '--redis-max-staleness <seconds>',
     'gateway: greatest age of answers after READONLY, while no leader answers (default: 0)',
-    integer(0, DAY_SECONDS),
+    duration(0, DAY_SECONDS),
   ),
   s3Listen: setting('--s3-listen <host:port>', 'gateway: address of S3 (default: none)', parseAddress),
   s3Root: setting(
@@ -207,7 +217,7 @@ export const SERVER_SETTINGS = {
   s3Keys: setting(
     '--s3-keys <file>',
     'gateway: access keys of S3; without them, S3 serves only this machine: see --local-users',
-    text,
+    parseLocalPath,
   ),
   s3Tls: setting(
     '--s3-tls [yes|no]',
@@ -226,9 +236,9 @@ export const SERVER_SETTINGS = {
   auditLog: setting(
     '--audit-log <file>',
     'file for changes of the cluster and refused requests (default: they are in the log)',
-    text,
+    parseLocalPath,
   ),
   logFormat: withDefault(setting('--log-format <format>', 'auto, json or pretty', parseLogFormat), 'auto'),
 };
 
-export type ServerValues = Values<typeof SERVER_SETTINGS>;
+export type ServerValues = ReadValues<typeof SERVER_SETTINGS>;

@@ -16,6 +16,7 @@ import type { ServerOptions } from '../server/server-options.ts';
 import { ServerProcess } from '../server/server-process.ts';
 import type { StatusCalls } from '../server-statuses.ts';
 import { formatPeers, type Peer, type Role } from '../values.ts';
+import { withFormerNames } from './former-names.ts';
 import { gatewayOptionsOf } from './gateway-options.ts';
 import type { ServerValues } from './server-settings.ts';
 
@@ -98,10 +99,11 @@ function defaultClusterId(peers: readonly Peer[]): string {
 
 /** Runs the roles of one process until `stopSignal` resolves. Throws CliError. */
 export async function runServer(
-  values: ServerValues,
+  given: ServerValues,
   version: string,
   stopSignal: Promise<string>,
 ): Promise<void> {
+  const { values, notes } = withFormerNames(given);
   const failpoint = parseFailpoint(process.env[FAILPOINT_VARIABLE]);
   const isServer = values.roles.some((role) => role !== 'gateway');
   const id = required(values.id, 'id');
@@ -122,6 +124,7 @@ export async function runServer(
     format: values.logFormat,
     base: { server: id, pid: process.pid },
   });
+  for (const note of notes) logger.warn({}, note);
   const auditLogger = auditLoggerOf(values, id);
   keys?.watch(new SystemTimers(), logger);
   if (keys !== undefined && gatewayOptions === undefined) warnOfContentKey(keys, logger);

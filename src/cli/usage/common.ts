@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander';
 import { DEFAULT_DATA, SERVERS_VARIABLE } from '../cluster-choice.ts';
-import { integer, parseAddresses } from '../values.ts';
+import { duration } from '../duration.ts';
+import { parseAddresses } from '../values.ts';
 
 /**
  * Modules of the commands, loaded when one runs: to load them all takes longer than most commands.
@@ -85,7 +86,7 @@ export const servers = (description = SERVERS_HELP): Option =>
   new Option('--servers <addresses>', description).argParser(parseAddresses);
 
 export const timeout = (description = 'time limit'): Option =>
-  new Option('--timeout <seconds>', description).argParser(integer(1, DAY_SECONDS)).default(60);
+  new Option('--timeout <seconds>', description).argParser(duration(1, DAY_SECONDS)).default(60);
 
 export const scratch = (): Option =>
   new Option(

@@ -1,5 +1,6 @@
 import { Argument, type Command } from 'commander';
 import type { BenchFlags } from '../commands/bench/bench.ts';
+import { duration } from '../duration.ts';
 import { integer, parseSize, SHELLS } from '../values.ts';
 import { askingLeader, commands, lazily, ofCluster, servers, stopSignal } from './common.ts';
 
@@ -20,7 +21,7 @@ fish:  ringfs completion fish > ~/.config/fish/completions/ringfs.fish`;
 export function addDiagnosis(root: Command): void {
   ofCluster(root.command('top').addOption(servers()))
     .description('watch servers, load and events live; quit with q')
-    .option('-i, --interval <seconds>', 'time between two looks', integer(1, INTERVAL_SECONDS_MAX), 2)
+    .option('-i, --interval <seconds>', 'time between two looks', duration(1, INTERVAL_SECONDS_MAX), 2)
     .option('--once', 'print one frame')
     .action(lazily(commands.top, (module) => module.runTop));
   askingLeader(root.command('doctor'), 'give up when the cluster does not answer for this time')

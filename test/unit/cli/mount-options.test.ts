@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { homedir } from 'node:os';
 import path from 'node:path';
 import { describe, it } from 'node:test';
 import { parseMountOptions } from '../../../src/cli/commands/mount-options.ts';
@@ -65,6 +66,12 @@ describe('mount options', () => {
     assert.deepEqual(parseMountOptions(text), DEFAULTS);
   });
 
+  it('take - and _ alike, units, ~, and the line end of Windows', () => {
+    const usual = `cache-dir=${homedir()}/c,log_level=debug,timeout=90,followers=off,noallow_other,ro`;
+    const typed = 'cache_dir=~/c, log-level=DEBUG,timeout=1m30s\r,followers=false,noallow-other,ro\r';
+    assert.deepEqual(parseMountOptions(typed), parseMountOptions(usual));
+  });
+
   it('take the last of several values', () => {
     assert.equal(parseMountOptions('timeout=5,timeout=6').timeoutMs, 6000);
     assert.equal(parseMountOptions('noallow_other,allow_other').allowOther, true);
@@ -85,6 +92,7 @@ describe('mount options', () => {
 
   for (const [text, pattern] of [
     ['readonly', /unknown mount option 'readonly'[\s\S]*cache/],
+    ['cache-szie=1G', /did you mean cache-size\?$/],
     ['ro=1', /ro takes no value/],
     ['constructor', /unknown mount option 'constructor'/],
     ['__proto__=1', /unknown mount option '__proto__'/],

@@ -62,7 +62,7 @@ describe('server settings', () => {
   });
 
   it('refuses an unknown key and lists the known ones', () => {
-    for (const key of ['replcas', 'config', 'help']) {
+    for (const key of ['colour', 'config', 'help']) {
       const file = config(`${key}: 3\n`);
       const refusal = cliError(new RegExp(`unknown key '${key}'\nknown keys: .*, replicas, `), 2);
       assert.throws(() => serverValues(['--config', file]), refusal);
