@@ -13,6 +13,9 @@ export class TextFileError extends Error {
   override readonly name = 'TextFileError';
 }
 
+/** The file is a document of a word processor. */
+export class NotTextError extends TextFileError {}
+
 /** Stands for bytes that are not UTF-8, in lines that may have them. */
 export const UNDECODED = '\ufffd';
 
@@ -57,7 +60,7 @@ const isComment = (line: string): boolean => line.trimStart().startsWith('#');
 export function decodeTextFile(bytes: Uint8Array, isUnused: (line: string) => boolean = isComment): string {
   const start = toBinary(bytes.subarray(0, 8));
   const document = DOCUMENTS.find(([magic]) => start.startsWith(magic));
-  if (document !== undefined) throw new TextFileError(`it is ${document[1]}; ${REMEDY}`);
+  if (document !== undefined) throw new NotTextError(`it is ${document[1]}; ${REMEDY}`);
   const wide = WIDE_MARKS.find(([mark]) => start.startsWith(mark))?.[1] ?? unmarkedUtf16(bytes);
   const raw = wide === undefined ? decodeUtf8(bytes, false) : decodeWide(bytes, wide);
   // Files that were joined have a mark at the start of each part. DOS ends a file with Ctrl-Z.

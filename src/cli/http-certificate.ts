@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
+import { decodeTextFile } from '../base/text-file.ts';
 import type { Certificate } from '../io/http/http-server.ts';
 import type { TimerHandle, Timers } from '../ports/clock.ts';
 import type { Logger } from '../ports/logger.ts';
@@ -81,7 +82,30 @@ export class HttpCertificate {
 
 /** Throws if a file cannot be read, or if the key does not belong to the certificate. */
 function readCertificate({ cert, key }: CertificateFiles): Certificate {
-  const certificate = { cert: readFileSync(cert, 'utf8'), key: readFileSync(key, 'utf8') };
+  const certificate = { cert: readPem(cert, 'CERTIFICATE'), key: readPem(key, 'PRIVATE KEY') };
+  if (/BEGIN ENCRYPTED|^Proc-Type: 4,ENCRYPTED/m.test(certificate.key)) {
+    throw new Error(`${key} has a passphrase; remove it with: openssl pkey -in ${key} -out NEW_FILE`);
+  }
   createSecureContext(certificate);
   return certificate;
+}
+
+/** The tag of an ASN.1 sequence, with which DER and PKCS #12 files begin. */
+const SEQUENCE = 0x30;
+
+/** The text of a PEM file that has a block of the kind `label`. Throws with the cause otherwise. */
+function readPem(file: string, label: 'CERTIFICATE' | 'PRIVATE KEY'): string {
+  const bytes = readFileSync(file);
+  if (bytes[0] === SEQUENCE && !bytes.includes('-----BEGIN')) {
+    throw new Error(`${file} is binary (DER or PKCS #12); convert it to PEM with openssl`);
+  }
+  let text: string;
+  try {
+    // OpenSSL ignores all text outside the blocks, and refuses indented ones.
+    text = decodeTextFile(bytes, () => true).replace(/^[ \t]+/gm, '');
+  } catch (error) {
+    throw new Error(`${file}: ${(error as Error).message}`, { cause: error });
+  }
+  if (text.includes(`${label}-----`)) return text;
+  throw new Error(`${file} has no ${label.toLowerCase()} in PEM`);
 }

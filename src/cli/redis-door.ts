@@ -1,4 +1,3 @@
-import { readFileSync, statSync } from 'node:fs';
 import type { Tree } from '../files/tree.ts';
 import type { Certificate } from '../io/http/http-server.ts';
 import { systemRandom } from '../io/os/system-random.ts';
@@ -17,6 +16,7 @@ import type { Owner } from '../redis/store/databases.ts';
 import { Sweep } from '../redis/sweep.ts';
 import { CliError } from './cli-error.ts';
 import { listenReason } from './listen-reasons.ts';
+import { passwordsIn } from './password-file.ts';
 import { sameSecret } from './same-secret.ts';
 
 export interface RedisDoorOptions {
@@ -119,21 +119,8 @@ export class RedisDoor {
 
 /** The first line of the file is the password of the user `default`. Throws CliError. */
 function passwordFrom(file: string): Authenticator {
-  let password: string;
-  try {
-    if ((statSync(file).mode & 0o077) !== 0) {
-      throw new CliError(`other users may read the password in ${file}`, `run: chmod 600 ${file}`);
-    }
-    password = readFileSync(file, 'utf8').split(/\r?\n/, 1)[0] ?? '';
-  } catch (error) {
-    if (error instanceof CliError) throw error;
-    throw new CliError(
-      `cannot read the password file: ${(error as Error).message}`,
-      'correct --redis-password-file',
-    );
-  }
-  if (password === '') throw new CliError(`${file} has no password in its first line`, 'write one there');
+  const passwords = passwordsIn(file);
   const check = (user: string, given: Uint8Array): boolean =>
-    sameSecret(given, password) && user === 'default';
+    passwords.some((password) => sameSecret(given, password)) && user === 'default';
   return { required: true, check };
 }

@@ -1,26 +1,46 @@
 import { readFile, stat } from 'node:fs/promises';
-import { parse } from 'yaml';
 import { z } from 'zod';
 import type { S3Access, S3Keys } from '../gateway/s3/access.ts';
 import type { Logger } from '../ports/logger.ts';
 import { CliError } from './cli-error.ts';
+import { adviceFor, spelledAs } from './spelling.ts';
+import { parseYamlFile } from './yaml-file.ts';
 
-const schema = z.strictObject({
+/** An object whose keys may have any spelling that spelledAs() accepts. */
+function fields<S extends z.ZodRawShape>(shape: S): z.ZodType<z.infer<z.ZodObject<S>>> {
+  const names = Object.keys(shape);
+  return z.preprocess((value, context) => {
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+    const named: Record<string, unknown> = {};
+    for (const [key, item] of Object.entries(value)) {
+      const name = spelledAs(key, names);
+      if (name === undefined) context.addIssue(`unknown key '${key}'; ${adviceFor(key, names, 'keys')}`);
+      else if (name in named) context.addIssue(`${name} is there twice`);
+      else named[name] = item;
+    }
+    return named;
+  }, z.object(shape));
+}
+
+const schema = fields({
   keys: z
     .array(
-      z.strictObject({
+      fields({
         accessKey: z
           .string()
           .regex(/^[^\s/,]{1,128}$/, 'has up to 128 characters, and no spaces, commas or slashes'),
         secretKey: z.string().min(8, 'needs at least 8 characters'),
         buckets: z.array(z.string()).optional(),
-        readOnly: z.boolean().optional(),
+        readOnly: z.stringbool({ error: 'must be true or false' }).optional(),
       }),
     )
     .min(1),
 });
 
 type Entry = z.infer<typeof schema>['keys'][number];
+
+const problemsOf = ({ issues }: z.ZodError): string =>
+  issues.map(({ path, message }) => `${z.core.toDotPath(path) || 'the file'}: ${message}`).join('; ');
 
 function accessOf({ secretKey, buckets, readOnly = false }: Entry): S3Access {
   const mayRead = (bucket: string): boolean => buckets === undefined || buckets.includes(bucket);
@@ -82,7 +102,7 @@ export class S3KeysFile implements S3Keys {
     const parsed = schema.safeParse(
       await this.#parse().catch((error: Error) => refuse(error.message, 'correct it')),
     );
-    if (!parsed.success) return refuse(z.prettifyError(parsed.error), 'write it as docs/s3.md describes it');
+    if (!parsed.success) return refuse(problemsOf(parsed.error), 'write it as docs/s3.md describes it');
     const entries = parsed.data.keys.map((entry) => [entry.accessKey, accessOf(entry)] as const);
     this.#keys = new Map(entries);
     if (this.#keys.size < entries.length) refuse('it has the same accessKey twice', 'remove one of them');
@@ -90,6 +110,6 @@ export class S3KeysFile implements S3Keys {
   }
 
   async #parse(): Promise<unknown> {
-    return parse(await readFile(this.#file, 'utf8'));
+    return parseYamlFile(await readFile(this.#file)).written ?? {};
   }
 }

@@ -4,6 +4,7 @@ import path from 'node:path';
 import type { McpServer } from '@modelcontextprotocol/sdk/server/mcp.js';
 import { StdioServerTransport } from '@modelcontextprotocol/sdk/server/stdio.js';
 import { FsError } from '../../base/errno.ts';
+import { decodeTextFile } from '../../base/text-file.ts';
 import type { Files } from '../../files/files.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
@@ -126,8 +127,10 @@ function tokenOf(file: string | undefined): string | undefined {
 
 function readToken(file: string): string {
   try {
-    return readFileSync(file, 'utf8').trim();
+    return decodeTextFile(readFileSync(file))
+      .replace(/^\s*# .*$/gm, '')
+      .trim();
   } catch (error) {
-    throw new CliError(`cannot read the token: ${(error as Error).message}`);
+    throw new CliError(`cannot read the token in ${file}: ${(error as Error).message}`);
   }
 }

@@ -3,6 +3,7 @@ import { type Principal, principalOf } from '../../core/rules/access.ts';
 import type { TlsIdentity } from '../../ports/transport-keys.ts';
 import type { ClusterKey } from './cluster-key.ts';
 import { KeyError } from './key-error.ts';
+import { whyNoKey } from './key-text.ts';
 
 /**
  * The key file of a client: a private key, its certificate, and the authorities of the cluster, as
@@ -37,7 +38,7 @@ export function parseClientKey(text: string): ClientKey {
     const [own, ...others] = certificates.map((pem) => ({ pem, x509: new X509Certificate(pem) }));
     const principal = own && principalOfName(own.x509.subjectAltName);
     if (privateKey === undefined || own === undefined || principal === undefined) {
-      throw new KeyError('it is neither the key of a cluster nor that of a client');
+      throw new KeyError(whyNoKey(text));
     }
     const isRoot = ({ x509 }: { x509: X509Certificate }): boolean => x509.issuer === x509.subject;
     const textOf = (some: readonly { pem: string }[]): string => some.map(({ pem }) => pem).join('');

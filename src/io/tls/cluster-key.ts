@@ -5,6 +5,7 @@ import { type Authority, fingerprintOf, issueCertificate } from './certificate.t
 import { formatClientToken, parseClientToken } from './client-token.ts';
 import { isContentKey } from './content-key.ts';
 import { KeyError } from './key-error.ts';
+import { whyNoKey } from './key-text.ts';
 
 /**
  * The key of a cluster: `rfs1.` and 32 random bytes in base64url. Every server derives the same
@@ -34,7 +35,9 @@ const AUTHORITY_SERIAL = new Uint8Array([1]);
 export const formatClusterKey = (secret: Uint8Array): string =>
   `${PREFIX}${Buffer.from(secret).toString('base64url')}`;
 
-export const isClusterKey = (text: string): boolean => text.trimStart().startsWith(PREFIX);
+/** `text` is a key file or one of its lines. The PEM file of a client may have any other lines. */
+export const isClusterKey = (text: string): boolean =>
+  text.trimStart().startsWith(PREFIX) || (text.includes(`\n${PREFIX}`) && !text.includes('-----BEGIN'));
 
 export class ClusterKey {
   /** The newest first. */
@@ -48,11 +51,18 @@ export class ClusterKey {
 
   /** Reads the text of a key file. Throws KeyError. */
   static parse(text: string): ClusterKey {
-    const lines = text.split('\n').filter((line) => line.trim() !== '' && !isContentKey(line));
-    if (lines.length < 1 || lines.length > KEYS_MAX) {
+    if (!isClusterKey(text)) {
+      throw new KeyError(
+        text.includes('-----BEGIN') ? 'it is a PEM file, as the key of a client is' : whyNoKey(text),
+      );
+    }
+    const secrets = text
+      .split('\n')
+      .flatMap((line, i) => (line.trim() === '' || isContentKey(line) ? [] : [secretOf(line, i + 1)]));
+    if (secrets.length > KEYS_MAX) {
       throw new KeyError(`a key of a cluster has one line, or ${KEYS_MAX} while it is replaced`);
     }
-    return new ClusterKey(lines.map(secretOf));
+    return new ClusterKey(secrets);
   }
 
   /** Names the newest key. */
@@ -94,12 +104,18 @@ export class ClusterKey {
   }
 }
 
-function secretOf(line: string): Uint8Array {
+function secretOf(line: string, lineNumber: number): Uint8Array {
   const text = line.trim();
   const secret = Buffer.from(text.slice(PREFIX.length), 'base64url');
   // A shortened or changed text must not silently become another key.
   if (!text.startsWith(PREFIX) || secret.length !== SECRET_BYTES || formatClusterKey(secret) !== text) {
-    throw new KeyError(`a line is not '${PREFIX}' with ${SECRET_BYTES} bytes in base64url`);
+    const { length } = formatClusterKey(new Uint8Array(SECRET_BYTES));
+    const cause = text.startsWith(PREFIX)
+      ? `it was changed or cut; it has ${text.length} characters, and a key has ${length}`
+      : 'a comment begins with #';
+    throw new KeyError(
+      `line ${lineNumber} is not '${PREFIX}' with ${SECRET_BYTES} bytes in base64url: ${cause}`,
+    );
   }
   return secret;
 }

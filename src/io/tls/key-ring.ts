@@ -8,6 +8,7 @@ import { parseClientKey } from './client-key.ts';
 import { ClusterKey, isClusterKey } from './cluster-key.ts';
 import { parseContentKey } from './content-key.ts';
 import { KeyError } from './key-error.ts';
+import { keyTextOf } from './key-text.ts';
 
 const DAY_MS = 86_400_000;
 /** Certificates that a process issues to itself. */
@@ -163,7 +164,7 @@ export function readKeyFile(file: string): string {
     if ((mode & OTHERS) !== 0) {
       throw new KeyError(`every user of this machine has access to ${file}: run chmod 600 ${file}`);
     }
-    return readFileSync(file, 'utf8');
+    return keyTextOf(readFileSync(file));
   } catch (error) {
     if (error instanceof KeyError) throw error;
     throw new KeyError(`cannot read the key file ${file}: ${(error as Error).message}`);

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,6 +11,7 @@ import { HTTP_CERTIFICATE_CHECK_MS } from '../../../src/cli/limits.ts';
 import { type Certificate, HttpServer } from '../../../src/io/http/http-server.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
 import type { HttpService } from '../../../src/ports/http.ts';
+import { savedForms } from '../../support/cli/saved-forms.ts';
 import { SteppedTimers } from '../../support/clock/stepped-timers.ts';
 import { certificateFor } from '../../support/net/test-certificate.ts';
 import { RecordingLogger } from '../../support/output/recording-logger.ts';
@@ -64,5 +66,31 @@ describe('the certificate of HTTPS', () => {
   it('is refused at the start if the files do not belong together', () => {
     write({ ...certificateFor('one'), key: certificateFor('other').key });
     assert.throws(() => new HttpCertificate(files()), /no usable certificate in .*cert\.pem/);
+  });
+
+  it('is the same in each way to save its files', () => {
+    const { cert, key } = certificateFor('saved');
+    const keys = new Map(savedForms(key));
+    for (const [name, bytes] of savedForms(cert.replaceAll(/^(?=.)/gm, '  '))) {
+      writeFileSync(files().cert, bytes);
+      writeFileSync(files().key, keys.get(name)!);
+      assert.deepEqual(new HttpCertificate(files()).current, { cert, key }, name);
+    }
+  });
+
+  it('is refused with the cause', () => {
+    const { cert, key } = certificateFor('refused');
+    const locked = createPrivateKey(key).export({
+      format: 'pem',
+      type: 'pkcs8',
+      cipher: 'aes-128-cbc',
+      passphrase: 'p',
+    });
+    write({ cert, key: locked.toString() });
+    assert.throws(() => new HttpCertificate(files()), /key\.pem has a passphrase/);
+    write({ cert: key, key: cert });
+    assert.throws(() => new HttpCertificate(files()), /cert\.pem has no certificate/);
+    writeFileSync(files().cert, new X509Certificate(cert).raw);
+    assert.throws(() => new HttpCertificate(files()), /cert\.pem is binary/);
   });
 });
