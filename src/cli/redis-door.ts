@@ -1,5 +1,6 @@
 import type { Tree } from '../files/tree.ts';
 import type { Certificate } from '../io/http/http-server.ts';
+import { LuaEngine } from '../io/lua/lua-engine.ts';
 import { systemRandom } from '../io/os/system-random.ts';
 import { TcpServer } from '../io/tcp/tcp-server.ts';
 import type { UserGate } from '../io/tcp/user-gate.ts';
@@ -44,6 +45,7 @@ export class RedisDoor {
   readonly #c: RedisDoorComponents;
   readonly #options: RedisDoorOptions & { readonly owner: Owner; readonly version: string };
   readonly #server: TcpServer;
+  readonly #scripts: LuaEngine;
   #authenticator: Authenticator = NO_AUTHENTICATION;
   #service: RedisService | undefined;
   #sweep: Sweep | undefined;
@@ -55,6 +57,7 @@ export class RedisDoor {
   ) {
     this.#c = components;
     this.#options = options;
+    this.#scripts = new LuaEngine(components.timers);
     const handler = (connection: ByteConnection): Promise<void> => this.#accept(connection);
     this.#server = new TcpServer(components, handler, { connectionsMax: REDIS_CONNECTIONS_MAX, certificate });
   }
@@ -83,8 +86,8 @@ export class RedisDoor {
     const { logger, timers } = this.#c;
     const { meta, blocks } = cluster;
     const components = { meta, blocks, logger, random: systemRandom, authenticator: this.#authenticator };
-    const service = new RedisService(components, this.#options);
-    const { queue, listings, store, eviction } = service;
+    const service = new RedisService({ ...components, scripts: this.#scripts }, this.#options);
+    const { queue, listings, store, eviction, counters } = service;
     this.#service = service;
     this.#sweep = new Sweep({
       tree: cluster,
@@ -94,6 +97,7 @@ export class RedisDoor {
       listings,
       databases: store.databases,
       eviction,
+      counters,
     });
     this.#sweep.start();
   }
@@ -105,6 +109,7 @@ export class RedisDoor {
   async stop(): Promise<void> {
     await this.#server.close();
     await this.#sweep?.stop();
+    await this.#scripts.close();
   }
 
   async #accept(connection: ByteConnection): Promise<void> {

@@ -22,6 +22,12 @@ export const REDIS_CONNECTIONS_MAX = 10_000;
 export const QUEUED_COMMANDS_MAX = 1024;
 /** Keys that a connection can watch. EXEC compares each of them. */
 export const WATCHED_KEYS_MAX = 128;
+/** Tries of a transaction on an absent key while others add or remove keys. Then it aborts. */
+export const WATCH_TRIES_MAX = 8;
+/** Bytes of a script. Each execution compiles it. */
+export const SCRIPT_BYTES_MAX = 1 * MIB;
+/** Bytes of all scripts that a gateway knows. The least recently used are forgotten. */
+export const SCRIPT_CACHE_BYTES_MAX = 32 * MIB;
 
 // Execution ---------------------------------------------------------------------------------------
 /** Commands of a pipeline that are executed together. Their replies are held in memory. */
@@ -39,7 +45,7 @@ export const INLINE_BYTES_PER_COMMIT_MAX = 512 * KIB;
 export const INLINE_VALUE_BYTES_MIN = 1 * KIB;
 /** Extents that a copied value may have. One with more is written anew. */
 export const COPIED_EXTENTS_MAX = 32;
-/** Bytes of values that one batch of commands reads. Its replies are held in memory. */
+/** Bytes of values that one batch of commands reads, or its scripts make. All are in memory. */
 export const READ_BYTES_MAX = 4 * VALUE_BYTES_MAX;
 /** Commands that wait for a commit: all connections with a full run would wait for minutes. */
 export const WAITING_COMMANDS_MAX = 65_536;
@@ -57,6 +63,10 @@ export const LIST_ENTRIES = 1024;
 export const KEYS_REPLY_MAX = 1_000_000;
 /** Scans that were begun and not finished. The oldest are forgotten. */
 export const CURSORS_MAX = 10_000;
+/** A connection with so many unfinished scans displaces only its own. */
+export const CURSORS_PER_CONNECTION = 16;
+/** Keys of a database that INFO counts itself. Some clients send INFO on every connection. */
+export const INFO_KEYS_MAX = 4 * LIST_ENTRIES;
 
 // Background --------------------------------------------------------------------------------------
 /** Pause between two searches for expired keys. An expired key is invisible at once. */

@@ -1,14 +1,15 @@
 import { concatBytes, EMPTY_BYTES, toHex } from '../base/bytes.ts';
 import { msOfInstant } from '../base/instant.ts';
-
 import { isRegular } from '../base/posix.ts';
 import type { Random } from '../base/random.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import { PreconditionFailed } from '../ports/meta-service.ts';
 import { rename } from '../vfs/op.ts';
+import { Census, type Keyspace } from './census.ts';
+import { Cursors } from './cursors.ts';
 import type { Matcher } from './glob.ts';
 import { keyOfName } from './key-name.ts';
-import { COMMIT_TRIES_MAX, CURSORS_MAX, DATABASES, KEYS_REPLY_MAX, LIST_ENTRIES } from './limits.ts';
+import { COMMIT_TRIES_MAX, DATABASES, INFO_KEYS_MAX, KEYS_REPLY_MAX, LIST_ENTRIES } from './limits.ts';
 import { ReplyError } from './resp/reply.ts';
 import { FLUSHED_PREFIX } from './store/databases.ts';
 import { deadlineOf } from './store/expiry.ts';
@@ -30,13 +31,14 @@ interface Page {
 export class Listings {
   readonly #c: ViewComponents;
   readonly #random: Random;
-  /** Cursors of SCAN. The protocol allows only numbers, and a name does not fit into one. */
-  readonly #cursors = new Map<string, Uint8Array>();
-  #lastCursor = 0;
+  readonly #cursors: Cursors;
+  /** The last complete count of each database. The sweep makes it. */
+  readonly counted = new Map<number, Census>();
 
   constructor(components: ViewComponents, random: Random) {
     this.#c = components;
     this.#random = random;
+    this.#cursors = new Cursors(random);
   }
 
   /** Up to `count` names after `after`, in byte order. Files that are no keys are left out. */
@@ -61,22 +63,31 @@ export class Listings {
     database: number,
     cursor: string,
     count: number,
+    connection: number,
   ): Promise<readonly [string, readonly Uint8Array[]]> {
-    const id = `${database}:${cursor}`;
-    const after = cursor === '0' ? EMPTY_BYTES : this.#cursors.get(id);
+    const after = cursor === '0' ? EMPTY_BYTES : this.#cursors.use(database, cursor);
     if (after === undefined) {
       throw new ReplyError('ERR invalid cursor: this gateway does not know it any more; begin again with 0');
     }
     const { keys, next } = await this.page(database, after, count);
-    return [next === undefined ? '0' : this.#remember(database, next), living(keys)];
+    return [next === undefined ? '0' : this.#cursors.open(database, next, connection), living(keys)];
   }
 
-  #remember(database: number, position: Uint8Array): string {
-    const cursor = String(++this.#lastCursor);
-    this.#cursors.set(`${database}:${cursor}`, position);
-    const [oldest] = this.#cursors.keys();
-    if (this.#cursors.size > CURSORS_MAX && oldest !== undefined) this.#cursors.delete(oldest);
-    return cursor;
+  /** Exact for a small database. A large one is taken to be like its last count. */
+  async keyspace(database: number): Promise<Keyspace> {
+    const size = await this.size(database);
+    const nowMs = msOfInstant(this.#c.meta.now());
+    const last = this.counted.get(database);
+    if (size > INFO_KEYS_MAX && last !== undefined && last.keys > INFO_KEYS_MAX)
+      return last.keyspace(nowMs, size);
+    const census = new Census();
+    let after: Uint8Array | undefined = size === 0 ? undefined : EMPTY_BYTES;
+    for (let listed = 0; after !== undefined && listed < INFO_KEYS_MAX; listed += LIST_ENTRIES) {
+      const { keys, next } = await this.page(database, after, LIST_ENTRIES);
+      census.add(keys);
+      after = next;
+    }
+    return census.keyspace(nowMs, size);
   }
 
   async keys(database: number, matches: Matcher): Promise<readonly Uint8Array[]> {

@@ -3,11 +3,13 @@ import type { Random } from '../base/random.ts';
 import type { BlockService } from '../ports/block-service.ts';
 import type { Logger } from '../ports/logger.ts';
 import type { MetaService } from '../ports/meta-service.ts';
+import type { ScriptEngine } from '../ports/script-engine.ts';
 import type { ByteConnection } from '../ports/tcp.ts';
 import type { Authenticator } from './authenticator.ts';
+import { commandInfo } from './commands/command-info.ts';
 import type { ServerFacts } from './commands/connection.ts';
-import { commandInfo } from './commands/table.ts';
 import { Eviction } from './eviction.ts';
+import { Counters, info, REDIS_VERSION } from './info.ts';
 import {
   BUFFERED_BYTES_MAX,
   COMMANDS_PER_RUN_MAX,
@@ -21,14 +23,13 @@ import type { RedisStats } from './redis-metrics.ts';
 import { isHttp } from './resp/http-words.ts';
 import { encodeReply, ReplyError } from './resp/reply.ts';
 import { ProtocolError, type Request, RequestParser } from './resp/request-parser.ts';
+import { ScriptCache } from './scripts/script-cache.ts';
 import { type Answer, Session, type SessionComponents } from './session.ts';
 import { CommandQueue } from './store/command-queue.ts';
 import { ContentStore } from './store/content.ts';
 import { Databases, type Owner } from './store/databases.ts';
+import { OwnChanges } from './store/own-changes.ts';
 import type { ViewComponents } from './store/view.ts';
-
-/** The Redis version whose commands and replies are followed. Client libraries ask for it. */
-const REDIS_VERSION = '7.4.0';
 
 export interface RedisServiceOptions {
   /** Directory of the databases in the file tree. */
@@ -45,6 +46,7 @@ export interface RedisServiceComponents {
   readonly random: Random;
   readonly logger: Logger;
   readonly authenticator: Authenticator;
+  readonly scripts: ScriptEngine;
 }
 
 /**
@@ -60,8 +62,8 @@ export class RedisService {
   readonly queue: CommandQueue;
   readonly listings: Listings;
   readonly eviction: Eviction | undefined;
+  readonly counters = new Counters();
   #connections = 0;
-  #lastConnection = 0;
   #bufferedBytes = 0;
   #warnedOfHttpMs = Number.NEGATIVE_INFINITY;
 
@@ -73,10 +75,13 @@ export class RedisService {
     const contents = new ContentStore(meta, blocks);
     const { memoryBytesMax } = options;
     if (memoryBytesMax !== undefined) this.eviction = new Eviction(memoryBytesMax);
-    this.store = { meta, databases, contents, eviction: this.eviction };
+    const own = new OwnChanges();
+    this.store = { meta, databases, contents, own, eviction: this.eviction };
     this.queue = new CommandQueue(this.store);
     this.listings = new Listings(this.store, random);
-    this.#session = { queue: this.queue, contents, listings: this.listings, server: this.#facts() };
+    const { queue, listings, counters } = this;
+    const scripts = new ScriptCache(components.scripts);
+    this.#session = { queue, contents, own, listings, counters, scripts, server: this.#facts(scripts) };
   }
 
   stats(): RedisStats {
@@ -85,7 +90,7 @@ export class RedisService {
 
   /** The commands of a new connection. */
   open(): Session {
-    return new Session(this.#session, ++this.#lastConnection);
+    return new Session(this.#session, ++this.counters.connections);
   }
 
   /** Serves one connection until it ends. */
@@ -116,6 +121,7 @@ export class RedisService {
       const error = new ReplyError(`ERR Protocol error: ${thrown.message}`);
       await connection.write(encoded([{ reply: error, protocol: 2 }]));
     } finally {
+      session.close();
       this.#connections--;
       this.#bufferedBytes -= buffered;
     }
@@ -138,52 +144,38 @@ export class RedisService {
     }
   }
 
-  #facts(): ServerFacts {
+  #facts(scripts: ScriptCache): ServerFacts {
     const { authenticator, meta } = this.#c;
     const commands = commandInfo();
+    const nowMs = (): number => msOfInstant(meta.now());
+    const startedMs = nowMs();
+    const settings = {
+      databases: String(DATABASES),
+      appendonly: 'yes',
+      appendfsync: 'always',
+      save: '',
+      maxmemory: String(this.#options.memoryBytesMax ?? 0),
+      'maxmemory-policy': this.eviction === undefined ? 'noeviction' : 'allkeys-lru',
+    };
+    const lasting = {
+      version: this.#options.version,
+      counters: this.counters,
+      settings,
+      keyspace: (database: number) => this.listings.keyspace(database),
+    };
     return {
       version: REDIS_VERSION,
       authenticationRequired: () => authenticator.required,
       authenticate: (user, password) => authenticator.check(user, password),
-      nowMs: () => msOfInstant(meta.now()),
-      info: (section) => this.#info(section),
-      settings: () => ({
-        databases: String(DATABASES),
-        appendonly: 'yes',
-        appendfsync: 'always',
-        save: '',
-        maxmemory: String(this.#options.memoryBytesMax ?? 0),
-        'maxmemory-policy': this.eviction === undefined ? 'noeviction' : 'allkeys-lru',
-      }),
+      nowMs,
+      info: (sections) =>
+        info(
+          { ...lasting, uptimeMs: nowMs() - startedMs, stats: this.stats(), scripts: scripts.size },
+          sections,
+        ),
+      settings: () => settings,
       commands: () => commands,
     };
-  }
-
-  async #info(wanted: string): Promise<string> {
-    const { connections, commands, commits, retries } = this.stats();
-    const sizes = await Promise.all(Array.from({ length: DATABASES }, (_, i) => this.listings.size(i)));
-    const sections: Readonly<Record<string, Readonly<Record<string, string | number>>>> = {
-      server: {
-        redis_version: REDIS_VERSION,
-        redis_mode: 'standalone',
-        ringfs_version: this.#options.version,
-      },
-      clients: { connected_clients: connections },
-      persistence: { loading: 0, aof_enabled: 1 },
-      stats: { queued_commands: commands, commits, commit_retries: retries },
-      replication: { role: 'master', connected_slaves: 0 },
-      keyspace: Object.fromEntries(
-        sizes.flatMap((size, i) => (size === 0 ? [] : [[`db${i}`, `keys=${size},expires=0,avg_ttl=0`]])),
-      ),
-    };
-    const all = ['', 'all', 'default', 'everything'].includes(wanted);
-    return Object.entries(sections)
-      .filter(([name]) => all || name === wanted)
-      .map(([name, fields]) => {
-        const lines = Object.entries(fields).map(([field, value]) => `${field}:${value}\r\n`);
-        return `# ${name.charAt(0).toUpperCase()}${name.slice(1)}\r\n${lines.join('')}`;
-      })
-      .join('\r\n');
   }
 }
 

@@ -1,23 +1,21 @@
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { INLINE_BYTES_MAX } from '../base/limits.ts';
 import { wordOf } from './commands/arguments.ts';
-import type { KeyCommand } from './commands/command.ts';
-import type { ConnectionState, ServerFacts } from './commands/connection.ts';
-import { acceptsCount, COMMANDS, type Command } from './commands/table.ts';
+import { acceptsCount, type KeyCommand } from './commands/command.ts';
+import type { ConnectionState } from './commands/connection.ts';
+import { COMMANDS, type Command } from './commands/table.ts';
 import { KEYS_PER_COMMIT_MAX } from './limits.ts';
 import type { Listings } from './listings.ts';
 import { type Protocol, type Reply, ReplyError } from './resp/reply.ts';
 import type { Request } from './resp/request-parser.ts';
-import { type CommandQueue, replyOf, type Work } from './store/command-queue.ts';
+import { replyOf, type Work } from './store/command-queue.ts';
 import type { ContentStore } from './store/content.ts';
-import { Transaction } from './transaction.ts';
+import { Transaction, type TransactionComponents } from './transaction.ts';
 import { commandWork } from './work.ts';
 
-export interface SessionComponents {
-  readonly queue: CommandQueue;
+export interface SessionComponents extends TransactionComponents {
   readonly contents: ContentStore;
   readonly listings: Listings;
-  readonly server: ServerFacts;
 }
 
 export interface Answer {
@@ -58,6 +56,11 @@ export class Session {
     return this.#state.ended;
   }
 
+  /** The connection has ended. */
+  close(): void {
+    this.#transaction.end();
+  }
+
   /** Executes commands that arrived together. */
   async run(requests: readonly Request[]): Promise<Answer[]> {
     for (const [name = EMPTY_BYTES, ...args] of this.#state.allowed ? requests : []) {
@@ -81,7 +84,8 @@ export class Session {
   async #begin([name = EMPTY_BYTES, ...args]: Request): Promise<{ readonly done: Promise<Reply> }> {
     try {
       const command = this.#commandOf(name, args);
-      if (this.#transaction.isOpen && command.kind !== 'transaction') {
+      this.#c.counters.commands++;
+      if (this.#transaction.isOpen && command.kind !== 'transaction' && command.name !== 'QUIT') {
         return { done: Promise.resolve(this.#transaction.queue(command, args)) };
       }
       if (command.kind === 'keys') return await this.#onKeys(command, args);
@@ -91,7 +95,9 @@ export class Session {
       await this.#settle();
       if (command.kind === 'listing') {
         return {
-          done: Promise.resolve(await command.command.run(this.#c.listings, this.#state.database, args)),
+          done: Promise.resolve(
+            await command.command.run(this.#c.listings, this.#state.database, args, this.#state.id),
+          ),
         };
       }
       return { done: Promise.resolve(await this.#transaction.run(command.name, args)) };
@@ -107,11 +113,7 @@ export class Session {
     const open = command?.kind === 'connection' && command.command.open === true;
     if (!this.#state.allowed && !open) throw new ReplyError('NOAUTH Authentication required.');
     try {
-      if (command === undefined) {
-        throw new ReplyError(
-          `ERR unknown command '${word.slice(0, 128)}': RingFS stores strings, and has no other types`,
-        );
-      }
+      if (command === undefined) throw unknownCommand(word);
       if (!acceptsCount(command.arity, args.length + 1)) {
         throw new ReplyError(`ERR wrong number of arguments for '${word.toLowerCase()}' command`);
       }
@@ -134,7 +136,7 @@ export class Session {
   }
 
   #submit(command: KeyCommand, args: Request): Promise<Reply> {
-    const work = commandWork(command, this.#state.database, args);
+    const work = commandWork(this.#c, command, this.#state.database, args);
     if (!command.writes && this.#pending.length === 0) {
       return new Promise((resolve) => this.#reads.push({ work, resolve }));
     }
@@ -170,6 +172,13 @@ export class Session {
     await Promise.all(this.#pending);
     this.#pending = [];
   }
+}
+
+function unknownCommand(word: string): ReplyError {
+  let reason = 'RingFS stores strings, and has no other types';
+  if (/^(FUNCTION|FCALL)/.test(word)) reason = 'RingFS has no functions; send the script with EVAL';
+  if (/PUBLISH|SUBSCRIBE|PUBSUB/.test(word)) reason = 'RingFS has no publish/subscribe';
+  return new ReplyError(`ERR unknown command '${word.slice(0, 128)}': ${reason}`);
 }
 
 /** Values that do not fit into a commit. They are stored before the command waits for its turn. */

@@ -4,7 +4,9 @@ import { removeTree } from '../files/remove-tree.ts';
 import type { Tree } from '../files/tree.ts';
 import type { Timers } from '../ports/clock.ts';
 import type { Logger } from '../ports/logger.ts';
+import { Census } from './census.ts';
 import type { Candidate, Eviction } from './eviction.ts';
+import type { Counters } from './info.ts';
 import {
   DATABASES,
   EVICTION_INTERVAL_MS,
@@ -24,6 +26,7 @@ export interface SweepComponents {
   readonly databases: Databases;
   readonly listings: Listings;
   readonly queue: CommandQueue;
+  readonly counters: Counters;
   /** Undefined: databases may have any size. */
   readonly eviction?: Eviction | undefined;
 }
@@ -74,42 +77,52 @@ export class Sweep {
 
   /** Returns true if the database still has too many bytes. */
   async #search(database: number): Promise<boolean> {
-    const { listings, timers, eviction } = this.#c;
+    const { listings, timers, eviction, counters } = this.#c;
+    const census = new Census();
     const count = eviction?.count();
     for (let after: Uint8Array | undefined = EMPTY_BYTES; after !== undefined; ) {
       const { keys, next } = await listings.page(database, after, LIST_ENTRIES);
-      for (const key of keys) if (!key.expired) count?.add(key);
-      await this.#remove(
+      const living = keys.filter((key) => !key.expired);
+      census.add(living);
+      for (const key of living) count?.add(key);
+      counters.expired += await this.#remove(
         database,
         keys.filter((key) => key.expired),
       );
       after = next;
       if (after !== undefined) await timers.sleep(SWEEP_PAUSE_MS, this.#stopping.signal);
     }
+    listings.counted.set(database, census);
     if (count === undefined) return false;
     const { keys, more } = count.excess();
-    await this.#remove(database, keys);
+    counters.evicted += await this.#remove(database, keys);
     if (keys.length > 0) this.#c.logger.debug({ database, keys: keys.length }, 'evicted keys');
     return more;
   }
 
-  /** A key that was changed meanwhile stays. */
-  async #remove(database: number, found: readonly Candidate[]): Promise<void> {
+  /** A key that was changed meanwhile stays. Returns the number of removed keys. */
+  async #remove(database: number, found: readonly Candidate[]): Promise<number> {
+    let total = 0;
     for (let i = 0; i < found.length; i += KEYS_PER_COMMIT_MAX) {
       const some = found.slice(i, i + KEYS_PER_COMMIT_MAX);
-      await this.#c.queue.submit({
+      const reply = await this.#c.queue.submit({
         keys: some.map(({ key }) => ({ database, key })),
         bytes: 0,
         run: async (view) => {
+          let removed = 0;
           for (const { key, file } of some) {
             const state = await view.state(database, key);
             const same = state.file?.ino === file.ino && state.file.version === file.version;
-            if (same && !state.changed) view.change(state, undefined);
+            if (!same || state.changed) continue;
+            view.change(state, undefined);
+            removed++;
           }
-          return 'OK';
+          return removed;
         },
       });
+      if (typeof reply === 'number') total += reply;
     }
+    return total;
   }
 
   async #removeFlushed(): Promise<void> {

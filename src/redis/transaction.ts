@@ -2,22 +2,23 @@ import { EMPTY_BYTES } from '../base/bytes.ts';
 import type { KeyCommand } from './commands/command.ts';
 import type { ConnectionState, ServerFacts } from './commands/connection.ts';
 import type { Command, TransactionWord } from './commands/table.ts';
-import { QUEUED_COMMANDS_MAX, WATCHED_KEYS_MAX } from './limits.ts';
-import { type Reply, ReplyError } from './resp/reply.ts';
+import { QUEUED_COMMANDS_MAX } from './limits.ts';
+import { NullArray, type Reply, ReplyError } from './resp/reply.ts';
 import { attempt, type CommandQueue, replyOf, type Work } from './store/command-queue.ts';
-import type { KeyState, View } from './store/view.ts';
-import { commandWork } from './work.ts';
+import type { OwnChanges } from './store/own-changes.ts';
+import type { View } from './store/view.ts';
+import { Watches } from './watches.ts';
+import { commandWork, type WorkComponents } from './work.ts';
+
+export interface TransactionComponents extends WorkComponents {
+  readonly queue: CommandQueue;
+  readonly own: OwnChanges;
+  readonly server: ServerFacts;
+}
 
 interface Queued {
   readonly command: Exclude<Command, { kind: 'transaction' | 'listing' }>;
   readonly args: readonly Uint8Array[];
-}
-
-/** A key as WATCH has seen it. */
-interface Watched {
-  readonly database: number;
-  readonly key: Uint8Array;
-  readonly seen: string;
 }
 
 /** One command of a transaction: its work on keys, or the reply of one that needs no keys. */
@@ -32,19 +33,15 @@ const NOTHING: Queued['command'] = {
 
 /** MULTI, EXEC and WATCH of one connection. */
 export class Transaction {
-  readonly #queue: CommandQueue;
-  readonly #server: ServerFacts;
+  readonly #c: TransactionComponents;
   readonly #state: ConnectionState;
   #queued: Queued[] | undefined;
   #spoiled = false;
-  #watched: Watched[] = [];
+  readonly #watches: Watches;
 
-  constructor(
-    { queue, server }: { readonly queue: CommandQueue; readonly server: ServerFacts },
-    state: ConnectionState,
-  ) {
-    this.#queue = queue;
-    this.#server = server;
+  constructor(components: TransactionComponents, state: ConnectionState) {
+    this.#c = components;
+    this.#watches = new Watches(components.queue, components.own);
     this.#state = state;
   }
 
@@ -77,80 +74,61 @@ export class Transaction {
         this.#spoiled = false;
         return 'OK';
       case 'EXEC':
-        return await this.#execute();
+        if (this.#queued === undefined) throw new ReplyError('ERR EXEC without MULTI');
+        return await this.#execute(this.#queued).finally(() => this.end());
       case 'DISCARD':
         if (!this.isOpen) throw new ReplyError('ERR DISCARD without MULTI');
-        this.#end();
+        this.end();
         return 'OK';
       case 'WATCH':
         if (this.isOpen) throw new ReplyError('ERR WATCH inside MULTI is not allowed');
-        return await this.#watch(args);
+        return await this.#watches.add(this.#state.database, args);
       case 'UNWATCH':
         // EXEC ends all watches anyway.
         if (this.#queued !== undefined) return this.queue(NOTHING, []);
-        this.#watched = [];
+        this.#watches.end();
         return 'OK';
       case 'RESET': {
-        this.#end();
-        const allowed = !this.#server.authenticationRequired();
+        this.end();
+        const allowed = !this.#c.server.authenticationRequired();
         Object.assign(this.#state, { database: 0, protocol: 2, name: EMPTY_BYTES, allowed, readOnly: false });
         return 'RESET';
       }
     }
   }
 
-  #end(): void {
+  /** Forgets the queued commands and the watched keys. */
+  end(): void {
     this.#queued = undefined;
-    this.#watched = [];
+    this.#watches.end();
   }
 
-  async #watch(keys: readonly Uint8Array[]): Promise<Reply> {
-    if (this.#watched.length + keys.length > WATCHED_KEYS_MAX) {
-      throw new ReplyError(`ERR a connection can watch at most ${WATCHED_KEYS_MAX} keys`);
-    }
-    const { database } = this.#state;
-    let watched: Watched[] = [];
-    const work: Work = {
-      keys: keys.map((key) => ({ database, key })),
-      bytes: 0,
-      run: async (view) => {
-        watched = [];
-        for (const key of keys) {
-          watched.push({ database, key, seen: stateOf(await view.state(database, key)) });
-        }
-        return 'OK';
-      },
-    };
-    const [reply = null] = await this.#queue.read([work]);
-    if (reply === 'OK') this.#watched.push(...watched);
-    return reply;
-  }
-
-  async #execute(): Promise<Reply> {
-    const queued = this.#queued;
-    const watched = this.#watched;
-    if (queued === undefined) throw new ReplyError('ERR EXEC without MULTI');
-    this.#end();
+  async #execute(queued: readonly Queued[]): Promise<Reply> {
+    const watches = this.#watches;
     if (this.#spoiled) throw new ReplyError('EXECABORT Transaction discarded because of previous errors.');
     const steps: Step[] = [];
     for (const each of queued) steps.push(await this.#step(each));
     const works = steps.flatMap((step) => ('work' in step ? [step.work] : []));
     const work: Work = {
-      keys: [...watched, ...works.flatMap(({ keys }) => keys)],
+      keys: [...watches.keys, ...works.flatMap(({ keys }) => keys)],
       bytes: works.reduce((sum, { bytes }) => sum + bytes, 0),
-      run: async (view) => ((await areUnchanged(view, watched)) ? await runSteps(view, steps) : null),
+      run: async (view) =>
+        (await watches.areUnchanged(view)) ? await runSteps(view, steps) : new NullArray(),
     };
     const writes = steps.some((step) => 'command' in step && step.command.writes);
-    if (writes) return await this.#queue.submit(work);
-    return (await this.#queue.read([work]))[0] ?? null;
+    if (writes || watches.hasAbsent) return await this.#c.queue.submit(work);
+    return (await this.#c.queue.read([work]))[0] ?? null;
   }
 
   async #step({ command, args }: Queued): Promise<Step> {
     if (command.kind === 'keys') {
-      return { work: commandWork(command.command, this.#state.database, args), command: command.command };
+      return {
+        work: commandWork(this.#c, command.command, this.#state.database, args),
+        command: command.command,
+      };
     }
     try {
-      return { reply: await command.command.run(this.#state, this.#server, args) };
+      return { reply: await command.command.run(this.#state, this.#c.server, args) };
     } catch (thrown) {
       return { reply: replyOf(thrown) };
     }
@@ -163,17 +141,4 @@ async function runSteps(view: View, steps: readonly Step[]): Promise<Reply> {
     replies.push('reply' in step ? step.reply : await attempt(view, () => step.work.run(view)));
   }
   return replies;
-}
-
-/** Differs after every change. A key that expires changes, too. */
-const stateOf = ({ file, value }: KeyState): string =>
-  value === undefined ? 'absent' : `${file?.ino ?? 0}/${file?.version ?? 0}`;
-
-async function areUnchanged(view: View, watched: readonly Watched[]): Promise<boolean> {
-  for (const { database, key, seen } of watched) {
-    const state = await view.state(database, key);
-    // A command that shares the commit may have changed the key, and its version is not known yet.
-    if (state.changed || stateOf(state) !== seen) return false;
-  }
-  return true;
 }

@@ -46,6 +46,17 @@ describe('the key-value store of a cluster, with a client library', () => {
     await client.close();
   });
 
+  it('frees a lock with a script, which sees the changes of the mount', async () => {
+    const client = await open();
+    const script = "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1]) or 0";
+    const digest = await client.scriptLoad(script);
+    await client.set('lock', 'mine');
+    writeFileSync(cluster.path('.redis', '0', 'lock'), 'theirs');
+    assert.equal(await client.evalSha(digest, { keys: ['lock'], arguments: ['mine'] }), 0);
+    assert.equal(await client.evalSha(digest, { keys: ['lock'], arguments: ['theirs'] }), 1);
+    await client.close();
+  });
+
   it('executes pipelines and transactions', async () => {
     const client = await open();
     const counts = await Promise.all(Array.from({ length: 100 }, () => client.incr('n')));

@@ -1,12 +1,17 @@
+import { EMPTY_BYTES } from '../../base/bytes.ts';
 import type { Reply } from '../resp/reply.ts';
+import { textOf } from './arguments.ts';
 import type { Scope } from './scope.ts';
 
-/** Positions of the keys among the arguments, from 0. `last` -1: up to the end. */
-export interface KeyPositions {
+/** Positions among the arguments, from 0. `last` -1: up to the end. */
+interface KeyRange {
   readonly first: number;
   readonly last: number;
   readonly step: number;
 }
+
+/** `counted`: the second argument is the number of keys, which follow it. */
+export type KeyPositions = KeyRange | 'counted';
 
 /** A command on keys. It can be part of a transaction. */
 export interface KeyCommand {
@@ -25,15 +30,22 @@ export interface KeyCommand {
   run(scope: Scope, args: readonly Uint8Array[]): Promise<Reply>;
 }
 
+export const NO_KEYS: KeyRange = { first: 0, last: 0, step: 0 };
 export const ONE: KeyPositions = { first: 0, last: 0, step: 1 };
 export const TWO: KeyPositions = { first: 0, last: 1, step: 1 };
 export const ALL: KeyPositions = { first: 0, last: -1, step: 1 };
 export const PAIRS: KeyPositions = { first: 0, last: -1, step: 2 };
 
-export function keysAmong(args: readonly Uint8Array[], { first, last, step }: KeyPositions): Uint8Array[] {
+export function keysAmong(args: readonly Uint8Array[], keys: KeyPositions): Uint8Array[] {
+  if (keys === 'counted') return args.slice(2, 2 + Math.max(0, Number(textOf(args[1] ?? EMPTY_BYTES)) || 0));
+  const { first, last, step } = keys;
+  if (step === 0) return [];
   const end = last < 0 ? args.length - 1 : last;
   return args.filter((_, i) => i >= first && i <= end && (i - first) % step === 0);
 }
+
+export const acceptsCount = (arity: number, count: number): boolean =>
+  arity < 0 ? count >= -arity : count === arity;
 
 type Run = KeyCommand['run'];
 

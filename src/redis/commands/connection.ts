@@ -23,7 +23,7 @@ export interface ServerFacts {
   authenticate(user: string, password: Uint8Array): boolean;
   /** Cluster time in milliseconds. */
   nowMs(): number;
-  info(section: string): Promise<string>;
+  info(sections: readonly string[]): Promise<string>;
   settings(): Readonly<Record<string, string>>;
   /** Name, arity, flags, and positions of keys. */
   commands(): readonly Reply[];
@@ -130,13 +130,19 @@ function config(_state: ConnectionState, server: ServerFacts, args: readonly Uin
 function command(_state: ConnectionState, server: ServerFacts, args: readonly Uint8Array[]): Reply {
   const all = server.commands();
   const word = wordOf(args[0]);
-  if (word === '') return all;
+  if (word === '' || (word === 'INFO' && args.length === 1)) return all;
   if (word === 'COUNT') return all.length;
   if (word === 'DOCS') return new ReplyMap([]);
   if (word !== 'INFO') throw new ReplyError(`ERR COMMAND ${word} is not supported`);
   const nameOf = (entry: Reply): string => textOf((entry as readonly Reply[])[0] as Uint8Array).toUpperCase();
   return args.slice(1).map((name) => all.find((entry) => nameOf(entry) === wordOf(name)) ?? null);
 }
+
+/** Seconds and microseconds. */
+export const timeReply = (ms: number): Reply => [
+  bulk(String(Math.floor(ms / 1000))),
+  bulk(String((ms % 1000) * 1000)),
+];
 
 export const CONNECTION: Readonly<Record<string, ConnectionCommand>> = {
   PING: { arity: -1, run: (_state, _server, [text]) => text ?? 'PONG' },
@@ -177,13 +183,8 @@ export const CONNECTION: Readonly<Record<string, ConnectionCommand>> = {
   COMMAND: { arity: -1, run: command },
   INFO: {
     arity: -1,
-    run: async (_state, server, [section]) => bulk(await server.info(wordOf(section).toLowerCase())),
+    run: async (_state, server, args) =>
+      bulk(await server.info(args.map((arg) => wordOf(arg).toLowerCase()))),
   },
-  TIME: {
-    arity: 1,
-    run: (_state, server) => {
-      const ms = server.nowMs();
-      return [bulk(String(Math.floor(ms / 1000))), bulk(String((ms % 1000) * 1000))];
-    },
-  },
+  TIME: { arity: 1, run: (_state, server) => timeReply(server.nowMs()) },
 };

@@ -9,12 +9,17 @@ import { numberOf, syntaxError, textOf, wordOf } from './arguments.ts';
 export interface ListingCommand {
   readonly arity: number;
   readonly writes: boolean;
-  run(listings: Listings, database: number, args: readonly Uint8Array[]): Promise<Reply>;
+  run(listings: Listings, database: number, args: readonly Uint8Array[], connection: number): Promise<Reply>;
 }
 
 const SCAN_COUNT_DEFAULT = 10;
 
-async function scan(listings: Listings, database: number, args: readonly Uint8Array[]): Promise<Reply> {
+async function scan(
+  listings: Listings,
+  database: number,
+  args: readonly Uint8Array[],
+  connection: number,
+): Promise<Reply> {
   let [count, matches, strings] = [SCAN_COUNT_DEFAULT, globMatcher(bulk('*')), true];
   for (let i = 1; i < args.length; i += 2) {
     const value = args[i + 1];
@@ -28,7 +33,7 @@ async function scan(listings: Listings, database: number, args: readonly Uint8Ar
   if (count < 1) throw syntaxError();
   const cursor = textOf(args[0] ?? EMPTY_BYTES);
   if (!/^\d{1,20}$/.test(cursor)) throw new ReplyError('ERR invalid cursor');
-  const [next, keys] = await listings.scan(database, cursor, Math.min(count, SCAN_COUNT_MAX));
+  const [next, keys] = await listings.scan(database, cursor, Math.min(count, SCAN_COUNT_MAX), connection);
   return [bulk(next), strings ? keys.filter(matches) : []];
 }
 

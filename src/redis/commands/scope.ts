@@ -1,3 +1,6 @@
+import type { Counters } from '../info.ts';
+import { type Reply, ReplyError } from '../resp/reply.ts';
+import type { ScriptCache } from '../scripts/script-cache.ts';
 import { contentOf } from '../store/content.ts';
 import type { Value, View } from '../store/view.ts';
 
@@ -5,10 +8,15 @@ import type { Value, View } from '../store/view.ts';
 export class Scope {
   readonly #view: View;
   readonly database: number;
+  readonly scripts: ScriptCache;
+  /** Present if `get` counts hits and misses. */
+  readonly #counters: Counters | undefined;
 
-  constructor(view: View, database: number) {
+  constructor(view: View, database: number, scripts: ScriptCache, counters?: Counters) {
     this.#view = view;
     this.database = database;
+    this.scripts = scripts;
+    this.#counters = counters;
   }
 
   /** The cluster's time in milliseconds. It stays the same during a command. */
@@ -17,11 +25,30 @@ export class Scope {
   }
 
   in(database: number): Scope {
-    return new Scope(this.#view, database);
+    return new Scope(this.#view, database, this.scripts, this.#counters);
+  }
+
+  /** Runs a command of a script. A ReplyError is returned, and undoes the command's changes. */
+  async attempt(command: () => Promise<Reply>): Promise<Reply> {
+    const mark = this.#view.mark();
+    try {
+      return await command();
+    } catch (thrown) {
+      if (!(thrown instanceof ReplyError)) throw thrown;
+      this.#view.undo(mark);
+      return thrown;
+    }
+  }
+
+  /** See View. */
+  hold(bytes: number): void {
+    this.#view.hold(bytes);
   }
 
   async get(key: Uint8Array): Promise<Value | undefined> {
-    return (await this.#view.state(this.database, key)).value;
+    const { value } = await this.#view.state(this.database, key);
+    if (this.#counters !== undefined) this.#counters[value === undefined ? 'misses' : 'hits']++;
+    return value;
   }
 
   async read(key: Uint8Array): Promise<Uint8Array | undefined> {

@@ -1,8 +1,8 @@
-import { bulk, type Reply } from '../resp/reply.ts';
-import type { KeyCommand, KeyPositions } from './command.ts';
+import type { KeyCommand } from './command.ts';
 import { CONNECTION, type ConnectionCommand } from './connection.ts';
 import { KEYS } from './keys.ts';
 import { LISTINGS, type ListingCommand } from './listing.ts';
+import { SCRIPTS } from './scripts.ts';
 import { STRINGS } from './strings.ts';
 
 /** Commands that begin, end or guard a transaction, or reset the connection. */
@@ -34,7 +34,7 @@ const TRANSACTION: Readonly<Record<TransactionWord, number>> = {
 };
 
 const table = new Map<string, Command>();
-for (const [name, command] of Object.entries({ ...STRINGS, ...KEYS })) {
+for (const [name, command] of Object.entries({ ...STRINGS, ...KEYS, ...SCRIPTS })) {
   table.set(name, { kind: 'keys', name, arity: command.arity, command });
 }
 for (const [name, command] of Object.entries(LISTINGS)) {
@@ -49,17 +49,3 @@ for (const [name, arity] of Object.entries(TRANSACTION)) {
 
 /** By upper-case name. */
 export const COMMANDS: ReadonlyMap<string, Command> = table;
-
-export const acceptsCount = (arity: number, count: number): boolean =>
-  arity < 0 ? count >= -arity : count === arity;
-
-const NO_KEYS: KeyPositions = { first: -1, last: -1, step: 0 };
-
-/** The reply of COMMAND. Cluster clients and proxies find the keys of a command with it. */
-export const commandInfo = (): Reply[] =>
-  [...COMMANDS.values()].map((entry) => {
-    const { first, last, step } = entry.kind === 'keys' ? entry.command.keys : NO_KEYS;
-    const writes = (entry.kind === 'keys' || entry.kind === 'listing') && entry.command.writes;
-    const flags = entry.kind === 'connection' ? ['fast'] : [writes ? 'write' : 'readonly'];
-    return [bulk(entry.name.toLowerCase()), entry.arity, flags, first + 1, last < 0 ? last : last + 1, step];
-  });

@@ -16,8 +16,22 @@ export class ReplyMap {
   }
 }
 
+/** The reply of an aborted transaction. RESP2 tells it from the null of a missing value. */
+export class NullArray {
+  readonly resp2 = '*-1\r\n';
+}
+
 /** Bytes are a bulk string, a string is a status such as OK, and null is the null value. */
-export type Reply = Uint8Array | string | number | bigint | null | ReplyError | ReplyMap | readonly Reply[];
+export type Reply =
+  | Uint8Array
+  | string
+  | number
+  | bigint
+  | null
+  | ReplyError
+  | ReplyMap
+  | NullArray
+  | readonly Reply[];
 
 export type Protocol = 2 | 3;
 
@@ -34,6 +48,8 @@ export function encodeReply(reply: Reply, protocol: Protocol, out: Uint8Array[])
     out.push(bulk(`$${reply.length}\r\n`), reply, CRLF);
   } else if (reply === null) {
     out.push(bulk(protocol === 3 ? '_\r\n' : '$-1\r\n'));
+  } else if (reply instanceof NullArray) {
+    out.push(bulk(protocol === 3 ? '_\r\n' : reply.resp2));
   } else if (typeof reply === 'string') {
     out.push(bulk(`+${lineOf(reply)}\r\n`));
   } else if (typeof reply === 'number' || typeof reply === 'bigint') {

@@ -20,6 +20,7 @@ export interface Directory {
   readonly ino: Ino;
   /** Changes with every key that appears or disappears. */
   readonly dataVersion: number;
+  readonly version: number;
   readonly size: number;
 }
 
@@ -110,9 +111,10 @@ function absent(thrown: unknown): Place {
   return { entry: undefined, attr: undefined };
 }
 
-const directoryOf = (entry: Entry, { ino, dataVersion, size }: Attr): Directory => ({
+const directoryOf = (entry: Entry, { ino, dataVersion, version, size }: Attr): Directory => ({
   entry,
   ino: ino as Ino,
   dataVersion,
+  version,
   size,
 });

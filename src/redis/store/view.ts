@@ -10,6 +10,7 @@ import { ReplyError } from '../resp/reply.ts';
 import type { Content, ContentStore, TreeReads } from './content.ts';
 import type { Databases, Directory } from './databases.ts';
 import { deadlineOf } from './expiry.ts';
+import type { OwnChanges } from './own-changes.ts';
 
 export interface Value {
   readonly content: Content;
@@ -19,22 +20,27 @@ export interface Value {
 
 /** A key as a view found it, and as its commands have left it. */
 export interface KeyState {
+  /** See `idOfKey`. */
+  readonly id: string;
   readonly database: number;
   readonly directory: Directory | undefined;
   readonly name: Uint8Array;
   /** The file that has the name; undefined if there is none. */
   readonly file: Attr | undefined;
-  /** The value of that file, even if it has expired. */
+  /** The value of that file; undefined if it has expired. */
   readonly found: Value | undefined;
   /** Undefined if the key does not exist, or has expired. */
   value: Value | undefined;
   changed: boolean;
+  /** A command has given it a value, even if a later one has removed that. */
+  written: boolean;
 }
 
 export interface ViewComponents {
   readonly meta: MetaService;
   readonly databases: Databases;
   readonly contents: ContentStore;
+  readonly own: OwnChanges;
   /** Undefined: no key is ever evicted. */
   readonly eviction?: Pick<Eviction, 'used'> | undefined;
 }
@@ -53,8 +59,10 @@ export class View {
     readonly state: KeyState;
     readonly value: Value | undefined;
     readonly changed: boolean;
+    readonly written: boolean;
   }[] = [];
-  #readBytes = 0;
+  readonly #pinned = new Set<number>();
+  #heldBytes = 0;
   /** All commands of a view run at this moment of the cluster's time. */
   readonly nowMs: number;
 
@@ -81,10 +89,10 @@ export class View {
   /** Throws ReplyError, and FsError. */
   async state(database: number, key: Uint8Array): Promise<KeyState> {
     const name = nameOfKey(key);
-    const id = `${database}/${Buffer.from(name.buffer, name.byteOffset, name.length).toString('latin1')}`;
+    const id = idOfName(database, name);
     let state = this.#loading.get(id);
     if (state === undefined) {
-      state = this.#load(database, name);
+      state = this.#load(id, database, name);
       this.#loading.set(id, state);
     }
     return await state;
@@ -99,35 +107,60 @@ export class View {
     return directory;
   }
 
-  async #load(database: number, name: Uint8Array): Promise<KeyState> {
+  async #load(id: string, database: number, name: Uint8Array): Promise<KeyState> {
     const directory = await this.directory(database);
     const file = directory && (await this.#reads.lookup(directory.ino, name));
     const found = file && valueIn(file);
     if (file !== undefined) this.#c.eviction?.used(file.ino, this.nowMs);
     const value = found === undefined || isPast(found.deadlineMs, this.nowMs) ? undefined : found;
-    const state = { database, directory, name, file, found: value, value, changed: false };
+    const state = {
+      id,
+      database,
+      directory,
+      name,
+      file,
+      found: value,
+      value,
+      changed: false,
+      written: false,
+    };
     this.#states.push(state);
     return state;
   }
 
   /** Throws ReplyError if the commands of this view read too much. */
   async read({ content }: Value): Promise<Uint8Array> {
-    if (content.bytes === undefined) this.#readBytes += content.size;
-    if (this.#readBytes > READ_BYTES_MAX) {
+    if (content.bytes === undefined) this.hold(content.size);
+    return await this.#c.contents.read(content, this.#reads);
+  }
+
+  /** Counts bytes that stay in memory until the commit. Throws ReplyError if they are too many. */
+  hold(bytes: number): void {
+    if (this.#heldBytes + bytes > READ_BYTES_MAX) {
       throw new ReplyError(
-        `ERR the replies would have more than ${READ_BYTES_MAX} bytes; ask for fewer keys`,
+        `ERR the replies and values would have more than ${READ_BYTES_MAX} bytes; ask for fewer keys`,
       );
     }
-    return await this.#c.contents.read(content, this.#reads);
+    this.#heldBytes += bytes;
+  }
+
+  /** The view holds only as long as no key of the database comes or goes. */
+  pin(database: number): void {
+    this.#pinned.add(database);
+  }
+
+  isPinned(database: number): boolean {
+    return this.#pinned.has(database);
   }
 
   change(state: KeyState, value: Value | undefined): void {
     if (value !== undefined && value.content.size > VALUE_BYTES_MAX) {
       throw new ReplyError(`ERR string exceeds maximum allowed size (${VALUE_BYTES_MAX} bytes)`);
     }
-    this.#undo.push({ state, value: state.value, changed: state.changed });
+    this.#undo.push({ state, value: state.value, changed: state.changed, written: state.written });
     state.value = isPast(value?.deadlineMs, this.nowMs) ? undefined : value;
     state.changed = true;
+    state.written ||= value !== undefined;
   }
 
   /** A point to which `undo` can return. */
@@ -137,9 +170,8 @@ export class View {
 
   /** Undoes all changes after `mark`, because their command has failed. */
   undo(mark: number): void {
-    for (const { state, value, changed } of this.#undo.splice(mark).reverse()) {
-      state.value = value;
-      state.changed = changed;
+    for (const { state, ...before } of this.#undo.splice(mark).reverse()) {
+      Object.assign(state, before);
     }
   }
 
@@ -149,7 +181,7 @@ export class View {
    * absent keys, only the version of their directory tells.
    */
   async isSnapshot(): Promise<boolean> {
-    if (this.#states.length < 2) return true;
+    if (this.#states.length < 2 && this.#pinned.size === 0) return true;
     const same = await Promise.all(
       this.#states.map(async ({ directory, name, file }) => {
         if (directory === undefined) return true;
@@ -161,11 +193,18 @@ export class View {
     const absent = this.#states.filter(({ file }) => file === undefined).length;
     for (const [database, before] of this.#directories) {
       const [was, now] = await Promise.all([before, this.#c.databases.find(database)]);
-      if (was?.ino !== now?.ino || (absent > 1 && was?.dataVersion !== now?.dataVersion)) return false;
+      const sameNames = was?.dataVersion === now?.dataVersion;
+      if (was?.ino !== now?.ino || (!sameNames && (absent > 1 || this.isPinned(database)))) return false;
     }
     return true;
   }
 }
+
+const idOfName = (database: number, name: Uint8Array): string =>
+  `${database}/${Buffer.from(name.buffer, name.byteOffset, name.length).toString('latin1')}`;
+
+/** Names a key among those of all databases. Throws ReplyError if the key is too long. */
+export const idOfKey = (database: number, key: Uint8Array): string => idOfName(database, nameOfKey(key));
 
 const isPast = (deadlineMs: number | undefined, nowMs: number): boolean =>
   deadlineMs !== undefined && deadlineMs <= nowMs;

@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { FsError } from '../../base/errno.ts';
 import { instantOfMs } from '../../base/instant.ts';
 import { INLINE_BYTES_MAX } from '../../base/limits.ts';
 import { S_IFREG, S_ISVTX } from '../../base/posix.ts';
@@ -7,10 +8,11 @@ import { RELATIVE_INO_MAX } from '../../core/namespace/limits.ts';
 import type { Attr, Extent, Op, Precondition } from '../../gen/ringfs/v1/namespace.ts';
 import { BlocksMissing } from '../../ports/meta-service.ts';
 import { makeNode, setAttr, unlink, writeExtents } from '../../vfs/op.ts';
-import { INLINE_BYTES_PER_COMMIT_MAX, INLINE_VALUE_BYTES_MIN } from '../limits.ts';
+import { INLINE_BYTES_PER_COMMIT_MAX, INLINE_VALUE_BYTES_MIN, KEYS_PER_COMMIT_MAX } from '../limits.ts';
 import { StaleView } from './content.ts';
 import type { Owner } from './databases.ts';
 import { deadlineOf } from './expiry.ts';
+import type { NameCounts } from './own-changes.ts';
 import type { KeyState, Value, View, ViewComponents } from './view.ts';
 
 /** Only the owner reads values through a mount, until an administrator changes the mode. */
@@ -22,9 +24,23 @@ const FILE_MODE = S_IFREG | 0o600;
  * moment with all the states that the view has read.
  */
 export async function writeView(components: ViewComponents, view: View): Promise<void> {
-  const { meta, databases, contents } = components;
   const changed = view.states.filter((state) => state.changed && (state.file ?? state.value) !== undefined);
-  if (changed.length === 0 && (await view.isSnapshot())) return;
+  const needsCommit = changed.length > 0 || !(await view.isSnapshot());
+  const names = needsCommit ? await commit(components, view, changed) : undefined;
+  for (const state of view.states) components.own.committed(state, names?.get(state) ?? SAME_NAME);
+}
+
+const SAME_NAME: NameCounts = { added: 0, removed: 0 };
+
+async function commit(
+  { meta, databases, contents }: ViewComponents,
+  view: View,
+  changed: readonly KeyState[],
+): Promise<ReadonlyMap<KeyState, NameCounts>> {
+  // Scripts may use keys that they have not named. A key that is only read needs no operation.
+  if (changed.length > KEYS_PER_COMMIT_MAX || view.states.length > 2 * KEYS_PER_COMMIT_MAX) {
+    throw new FsError('E2BIG', `too many keys for one atomic command; use at most ${KEYS_PER_COMMIT_MAX}`);
+  }
   const missing = view.states.find(({ directory }) => directory === undefined);
   if (missing !== undefined) {
     await databases.create(missing.database);
@@ -39,11 +55,14 @@ export async function writeView(components: ViewComponents, view: View): Promise
     ),
   );
   const ops: Op[] = [];
-  for (const [i, state] of changed.entries()) addOps(ops, state, stored[i]?.extents, databases.owner);
+  const names = new Map(
+    changed.map((state, i) => [state, addOps(ops, state, stored[i]?.extents, databases.owner)]),
+  );
   const uploads = stored.map((each) => each?.uploadedAt ?? 0).filter((index) => index > 0);
   const options = uploads.length > 0 ? { uploadedAt: Math.min(...uploads) } : {};
   try {
     await meta.commit(ops, { preconditions: await preconditionsOf(view), ...options });
+    return names;
   } catch (thrown) {
     if (thrown instanceof BlocksMissing) {
       for (const { value } of changed) if (value !== undefined) contents.forget(value.content);
@@ -63,13 +82,18 @@ function inlineMaxOf(changed: readonly KeyState[]): number {
 }
 
 /** `extents`: the new content; undefined if it stays as it is. */
-function addOps(ops: Op[], state: KeyState, extents: readonly Extent[] | undefined, owner: Owner): void {
+function addOps(
+  ops: Op[],
+  state: KeyState,
+  extents: readonly Extent[] | undefined,
+  owner: Owner,
+): NameCounts {
   const { directory, name, file, value } = state;
   assert(directory !== undefined, 'a key that changes has a directory');
   const parent = directory.ino;
   if (value === undefined) {
     ops.push(unlink(parent, name));
-    return;
+    return { added: 0, removed: 1 };
   }
   const { deadlineMs } = value;
   const inPlace = file !== undefined && (extents === undefined || fitsInPlace(file, value, extents));
@@ -87,6 +111,7 @@ function addOps(ops: Op[], state: KeyState, extents: readonly Extent[] | undefin
   if (deadlineMs !== (inPlace ? deadlineOf(file) : undefined)) {
     ops.push(expireOp(ino, inPlace ? file : undefined, deadlineMs));
   }
+  return inPlace ? SAME_NAME : { added: 1, removed: file === undefined ? 0 : 1 };
 }
 
 /**
@@ -111,8 +136,9 @@ async function preconditionsOf(view: View): Promise<Precondition[]> {
   for (const database of new Set(view.states.map((state) => state.database))) {
     const directory = await view.directory(database);
     if (directory === undefined) continue;
-    const { entry, ino } = directory;
+    const { entry, ino, version } = directory;
     preconditions.push({ body: { $case: 'dentry', value: { ...entry, ino } } });
+    if (view.isPinned(database)) preconditions.push({ body: { $case: 'inode', value: { ino, version } } });
   }
   for (const { directory, name, file } of view.states) {
     if (directory === undefined) continue;

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { LuaEngine } from '../../../src/io/lua/lua-engine.ts';
 import { NO_AUTHENTICATION } from '../../../src/redis/authenticator.ts';
 import { RedisService } from '../../../src/redis/redis-service.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
@@ -52,7 +53,7 @@ class Simulation {
     const { logger } = this.cluster;
     const components = { meta, blocks: new MemoryBlockService(new Map()), random: this.random, logger };
     const service = new RedisService(
-      { ...components, authenticator: NO_AUTHENTICATION },
+      { ...components, authenticator: NO_AUTHENTICATION, scripts: new LuaEngine(this.cluster.timers) },
       { root: '/.redis', owner: { uid: 0, gid: 0 }, version: '0.0.0' },
     );
     return { name, meta, service };

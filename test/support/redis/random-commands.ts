@@ -80,10 +80,11 @@ const MAKERS: readonly Maker[] = [
 ];
 
 /** A reply as it is recorded: long texts and inexact numbers are shortened. */
-export function recorded(reply: unknown): unknown {
+export function recorded(reply: unknown, lengthMax = 100): unknown {
   if (reply instanceof Error) return `-${reply.message}`;
-  if (Array.isArray(reply)) return reply.map(recorded);
-  if (typeof reply === 'string' && reply.length > 100) return `${reply.slice(0, 8)}... (${reply.length})`;
+  if (Array.isArray(reply)) return reply.map((item) => recorded(item, lengthMax));
+  if (typeof reply === 'string' && reply.length > lengthMax)
+    return `${reply.slice(0, 8)}... (${reply.length})`;
   return typeof reply === 'number' && !Number.isSafeInteger(reply) ? 'large' : reply;
 }
 

@@ -1,9 +1,10 @@
+import { LuaEngine } from '../../../src/io/lua/lua-engine.ts';
 import { systemRandom } from '../../../src/io/os/system-random.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
 import { TcpServer } from '../../../src/io/tcp/tcp-server.ts';
 import { type Authenticator, NO_AUTHENTICATION } from '../../../src/redis/authenticator.ts';
 import { RedisService } from '../../../src/redis/redis-service.ts';
-import { type Reply, ReplyError, ReplyMap } from '../../../src/redis/resp/reply.ts';
+import { NullArray, type Reply, ReplyError, ReplyMap } from '../../../src/redis/resp/reply.ts';
 import type { Request } from '../../../src/redis/resp/request-parser.ts';
 import type { Session } from '../../../src/redis/session.ts';
 import { Sweep } from '../../../src/redis/sweep.ts';
@@ -18,6 +19,7 @@ export function plain(reply: Reply): Plain {
   if (typeof reply === 'bigint') return Number(reply);
   if (reply instanceof ReplyError) return `-${reply.message}`;
   if (reply instanceof ReplyMap) return reply.entries.map((entry) => entry.map(plain));
+  if (reply instanceof NullArray) return null;
   if (Array.isArray(reply)) return reply.map(plain);
   return reply as string | number | null;
 }
@@ -60,7 +62,14 @@ export class RedisFixture {
     this.own = cluster.mount();
     const { meta, blocks } = this.own;
     this.service = new RedisService(
-      { meta, blocks, random: systemRandom, logger: this.logger, authenticator },
+      {
+        meta,
+        blocks,
+        random: systemRandom,
+        logger: this.logger,
+        authenticator,
+        scripts: new LuaEngine(this.own.timers),
+      },
       { root: '/.redis', owner: { uid: 0, gid: 0 }, version: '0.0.0', memoryBytesMax },
     );
   }
@@ -68,7 +77,7 @@ export class RedisFixture {
   /** The search for expired keys and for those to evict. It runs only when the test says so. */
   sweep(): Sweep {
     const { own, logger, service } = this;
-    const { queue, listings, store, eviction } = service;
+    const { queue, listings, store, eviction, counters } = service;
     const tree = { meta: own.meta, files: own.vfs };
     return new Sweep({
       tree,
@@ -78,6 +87,7 @@ export class RedisFixture {
       listings,
       databases: store.databases,
       eviction,
+      counters,
     });
   }
 

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
+import { CURSORS_MAX } from '../../../src/redis/limits.ts';
+import { encodeReply } from '../../../src/redis/resp/reply.ts';
 import {
   RECORDED_COMMANDS,
   RECORDED_REPLIES,
@@ -8,7 +10,7 @@ import {
   randomCommands,
   recorded,
 } from '../../support/redis/random-commands.ts';
-import { RedisFixture } from '../../support/redis/redis-fixture.ts';
+import { RedisFixture, request } from '../../support/redis/redis-fixture.ts';
 
 describe('commands', () => {
   const replies = readFileSync(RECORDED_REPLIES, 'utf8').trimEnd().split('\n');
@@ -39,6 +41,43 @@ describe('commands', () => {
     assert.match(String(reply), /^-ERR unknown command 'HSET': RingFS stores strings/);
   });
 
+  it('tell in INFO what is stored and what was asked', async () => {
+    const client = new RedisFixture().client();
+    await client.pipeline('SET a 12 EX 1000', 'SET b 1 EX 1000', 'SET c 1');
+    await client.pipeline('MGET a b none', 'GET c');
+    const lines = String(await client.ask('INFO memory STATS keyspace')).split('\r\n');
+    for (const line of [
+      'used_memory:7',
+      'keyspace_hits:3',
+      'keyspace_misses:1',
+      'total_commands_processed:6',
+    ]) {
+      assert.ok(lines.includes(line), line);
+    }
+    assert.match(lines.at(-2) ?? '', /^db0:keys=3,expires=2,avg_ttl=[1-9]\d+$/);
+    assert.ok(!lines.includes('# Server'));
+  });
+
+  it('describe themselves with the ten fields of Redis 7', async () => {
+    const client = new RedisFixture().client();
+    const all = (await client.ask('COMMAND')) as unknown[][];
+    assert.deepEqual(new Set(all.map(({ length }) => length)), new Set([10]));
+    const some = (await client.ask('COMMAND INFO mset eval ping')) as unknown[][];
+    assert.deepEqual(
+      some.map((fields) => fields.slice(3, 6).join()),
+      ['1,-1,2', '0,0,0', '0,0,0'],
+    );
+  });
+
+  it('abort a transaction with the null array, and end it with QUIT', async () => {
+    const session = new RedisFixture().service.open();
+    const commands = ['WATCH k', 'SET k 1', 'MULTI', 'EXEC', 'MULTI', 'QUIT', 'EXEC'];
+    const parts: Uint8Array[] = [];
+    for (const { reply } of await session.run(commands.map(request))) encodeReply(reply, 2, parts);
+    assert.equal(Buffer.concat(parts).toString(), '+OK\r\n+OK\r\n+OK\r\n*-1\r\n+OK\r\n+OK\r\n');
+    assert.ok(session.ended);
+  });
+
   it('match patterns as Redis does', async () => {
     const client = new RedisFixture().client();
     await client.ask('MSET hello 1 hallo 2 hxllo 3 h*llo 4 hllo 5');
@@ -66,6 +105,24 @@ describe('a scan', () => {
     }
     assert.equal(seen.length, 300);
     assert.equal(new Set(seen).size, 300);
+  });
+
+  it('outlives long and abandoned scans of another client, and may repeat a step', async () => {
+    const fixture = new RedisFixture();
+    const [client, other] = [fixture.client(), fixture.client()];
+    await client.ask('MSET a 1 b 1 c 1');
+    const [cursor] = (await client.ask('SCAN 0 COUNT 1')) as [string];
+    await other.pipeline(...Array.from({ length: 2 * CURSORS_MAX + 1 }, () => 'SCAN 0 COUNT 1'));
+    const steps = await client.pipeline(`SCAN ${cursor}`, `SCAN ${cursor}`);
+    assert.deepEqual(steps, Array(2).fill(['0', ['b', 'c']]));
+  });
+
+  it('refuses a cursor of another gateway', async () => {
+    const first = new RedisFixture();
+    const second = new RedisFixture(undefined, first.cluster).client();
+    await second.pipeline('MSET a 1 b 1 c 1', 'SCAN 0 COUNT 2');
+    const [cursor] = (await first.client().ask('SCAN 0 COUNT 1')) as [string];
+    assert.match(String(await second.ask(`SCAN ${cursor}`)), /^-ERR invalid cursor/);
   });
 
   it('refuses a cursor that it never gave', async () => {
