@@ -101,8 +101,8 @@ module.exports = {
     forbid(
       'native-packages-stay-in-their-adapter',
       '',
-      { pathNot: '^(src/io|mount/fuse-native|src/gen|test)' },
-      { path: 'node_modules/(rocksdb|fuse-native|@grpc|prom-client)/' },
+      { pathNot: '^(src/io|mount/fuse-native|mount/devfuse/descriptor-socket|src/gen|test)' },
+      { path: 'node_modules/(rocksdb|fuse-native|koffi|@grpc|prom-client)/' },
     ),
   ],
   options: {

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Timers } from '../src/ports/clock.ts';
 import type { MountEntry } from './mount-point.ts';
+import { isPrivateFolder, userFolder } from './user-folder.ts';
 
 /**
  * A Unix socket on which commands ask the process of a mount to store its data. The kernel does not
@@ -30,13 +31,11 @@ const SILENCE_MS: Readonly<Record<ControlRequest, number>> = { store: 30_000, 'g
 
 type Place = Pick<MountEntry, 'device' | 'ownerUid'>;
 
-/** Not /run/user: it may be missing, and it is removed at logout while the mount stays. */
-const folderOf = (uid: number): string => (uid === 0 ? '/run/ringfs/control' : `/tmp/ringfs-${uid}`);
+const folderOf = (uid: number): string => (uid === 0 ? '/run/ringfs/control' : userFolder(uid));
 
-/** Throws unless only this user can use the folder. Another user could have made it first. */
+/** Throws unless only this user can use the folder. */
 function socketPath({ device, ownerUid = 0 }: Place, folder = folderOf(ownerUid)): string {
-  const found = lstatSync(folder);
-  if (!found.isDirectory() || found.uid !== ownerUid || (found.mode & 0o077) !== 0) {
+  if (!isPrivateFolder(folder, ownerUid)) {
     throw new Error(`${folder} is not a private folder of user ${ownerUid}`);
   }
   return join(folder, device.replace(':', '-'));

@@ -33,6 +33,8 @@ export interface FrontEnd {
   start(): Promise<void>;
   /** The mount point without symbolic links. Known after `start`. */
   readonly directory: string;
+  /** Other users than the one who mounted have access. Known after `start`. */
+  readonly allowOther: boolean;
   /**
    * Unmounts. Throws MountError `busy` if files are open and neither `lazy` nor `force` is set; the
    * mount then stays.

@@ -1,8 +1,10 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { access, constants, readdir, readFile, realpath, stat } from 'node:fs/promises';
+import { access, constants, readdir, readFile, realpath, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
-import { isServerStuck } from './serving-process.ts';
+import { findFusermount } from './fusermount.ts';
+import { isServerStuck, recordFolder } from './serving-process.ts';
+import { ownUid } from './user-folder.ts';
 
 export type MountErrorCode =
   | 'missing'
@@ -145,11 +147,16 @@ async function resolveMountPath(path: string): Promise<string> {
   }
 }
 
+/** True if the process of this mount was killed and cannot end, see serving-process.ts. */
+export function isStuck({ device, ownerUid = 0 }: Pick<MountEntry, 'device' | 'ownerUid'>): Promise<boolean> {
+  return isServerStuck(device, recordFolder(ownerUid));
+}
+
 /**
  * True if no process serves the mount at `path`. Waits for a mount that is slow for other reasons.
  */
-export async function isDead(path: string, { device }: Pick<MountEntry, 'device'>): Promise<boolean> {
-  if (await isServerStuck(device)) return true;
+export async function isDead(path: string, mounted: MountEntry): Promise<boolean> {
+  if (await isStuck(mounted)) return true;
   try {
     await stat(path);
     return false;
@@ -219,17 +226,6 @@ export async function checkFuseDevice(): Promise<void> {
   }
 }
 
-/** Throws MountError unless this process can mount over /dev/fuse itself. */
-export async function checkDevfuse(): Promise<void> {
-  await checkFuseDevice();
-  if (process.getuid?.() !== 0) {
-    throw new MountError(
-      'not-root',
-      'the devfuse front end needs root; mount as root, or with -o driver=fuse-native',
-    );
-  }
-}
-
 export interface CommandResult {
   readonly failed: boolean;
   /** The command was killed at its time limit. */
@@ -276,14 +272,33 @@ export interface UmountOptions {
 
 function umountCommand(path: string, { lazy, force }: UmountOptions): [string, string[]] {
   if (process.platform !== 'linux') return ['umount', [...(lazy || force ? ['-f'] : []), path]];
-  if (process.getuid?.() !== 0) return ['fusermount', ['-u', ...(lazy || force ? ['-z'] : []), path]];
+  if (ownUid() !== 0) {
+    return [findFusermount('fusermount3') ?? 'fusermount', ['-u', ...(lazy || force ? ['-z'] : []), path]];
+  }
   // -i: run no helper. -c: do not access the path, whose process may not answer.
   return ['umount', ['-i', '-c', ...(force ? ['-f'] : []), ...(lazy || force ? ['-l'] : []), path]];
 }
 
 /**
+ * Fails all requests of a mount, as umount -f does for root. The owner of a mount may do that in
+ * the file system fusectl. Where that is not mounted, the requests fail when the process ends.
+ */
+async function abortConnection({ device }: MountEntry): Promise<void> {
+  const control = `/sys/fs/fuse/connections/${device.replace(/^0:/, '')}/abort`;
+  await writeFile(control, '1', { flag: constants.O_WRONLY }).catch(() => {});
+}
+
+/** Throws MountError unless this user may unmount it. */
+function checkMayUnmount({ mountPoint, ownerUid = 0 }: MountEntry): void {
+  if (ownUid() === 0 || ownUid() === ownerUid) return;
+  const owner = ownerUid === 0 ? 'root' : `user ${ownerUid}`;
+  throw new MountError('not-root', `${mountPoint} was mounted by ${owner}; unmount it as that user`);
+}
+
+/**
  * Unmounts a directory, even if its process is dead. Uses force if the process was killed and
- * cannot end, see serving-process.ts. Throws MountError `busy`, `not-mounted` or `failed`.
+ * cannot end, see serving-process.ts. Throws MountError `busy`, `not-mounted`, `not-root` or
+ * `failed`.
  */
 export async function umountPath(path: string, options: UmountOptions = {}): Promise<void> {
   const mounted = await resolveMount(path);
@@ -291,8 +306,13 @@ export async function umountPath(path: string, options: UmountOptions = {}): Pro
     throw new MountError('not-mounted', `${path} is not mounted`);
   }
   const target = mounted?.mountPoint ?? (await resolveMountPath(path));
-  const isStuck = mounted !== undefined && isRingfs(mounted) && (await isServerStuck(mounted.device));
-  const { failed, output } = await runCommand(...umountCommand(target, isStuck ? { force: true } : options));
+  let { force = false } = options;
+  if (mounted !== undefined) {
+    checkMayUnmount(mounted);
+    force ||= isRingfs(mounted) && (await isStuck(mounted));
+    if (force && ownUid() !== 0) await abortConnection(mounted);
+  }
+  const { failed, output } = await runCommand(...umountCommand(target, { ...options, force }));
   if (!failed) return;
   if (/busy/i.test(output)) {
     throw new MountError(

@@ -1,6 +1,7 @@
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hasDied, type ProcessState, processState } from '../src/io/os/process-state.ts';
+import { isPrivateFolder, ownUid, userFolder } from './user-folder.ts';
 
 /**
  * Records which process serves a mount, because the kernel does not tell.
@@ -9,10 +10,18 @@ import { hasDied, type ProcessState, processState } from '../src/io/os/process-s
  * in the kernel for a page, and the reader of that page waits for an answer of the same process. No
  * signal interrupts this wait, so the process cannot end. Its first thread is then a zombie, and
  * every access to the mount hangs until the connection is aborted with umount -f.
- *
- * The records are below /run, which does not outlive the machine's uptime, just like the process.
  */
-const FOLDER = '/run/ringfs/mounts';
+
+/** Below a device, nothing can be read or written. */
+const NO_FOLDER = '/dev/null';
+/** The sticky bit keeps systemd-tmpfiles(8) from deleting an old file in /tmp. */
+const RECORD_MODE = 0o1644;
+
+/** The folder with the records of the mounts of this user. */
+export function recordFolder(uid = ownUid()): string {
+  if (uid === 0) return '/run/ringfs/mounts';
+  return isPrivateFolder(userFolder(uid), uid) ? join(userFolder(uid), 'mounts') : NO_FOLDER;
+}
 
 /** Properties that two mounts must have in common to share a file system. */
 export interface ServedFileSystem {
@@ -48,12 +57,14 @@ const fileOf = (device: string, folder: string): string => join(folder, device.r
 export async function recordServing(
   device: string,
   { shared, cache }: ServedRecord = {},
-  folder = FOLDER,
+  folder?: string,
 ): Promise<void> {
+  if (ownUid() !== 0) await mkdir(userFolder(ownUid()), { recursive: true, mode: 0o700 });
+  folder ??= recordFolder();
   await mkdir(folder, { recursive: true });
   const server = `${process.pid} ${processState(process.pid)?.startTicks}`;
   const lines = [server, ...[shared, cache].map((part) => (part === undefined ? '' : JSON.stringify(part)))];
-  await writeFile(fileOf(device, folder), `${lines.join('\n')}\n`);
+  await writeFile(fileOf(device, folder), `${lines.join('\n')}\n`, { mode: RECORD_MODE });
 }
 
 export interface ServedMount extends ServedRecord {
@@ -61,8 +72,8 @@ export interface ServedMount extends ServedRecord {
   readonly pid: number;
 }
 
-/** The mounts of this machine whose processes are alive. */
-export async function servedMounts(folder = FOLDER): Promise<ServedMount[]> {
+/** The mounts of one user whose processes are alive. */
+export async function servedMounts(folder = recordFolder()): Promise<ServedMount[]> {
   const found: ServedMount[] = [];
   for (const name of await readdir(folder).catch(() => [])) {
     const device = name.replace('-', ':');
@@ -79,7 +90,7 @@ export async function servedMounts(folder = FOLDER): Promise<ServedMount[]> {
 }
 
 /** True if the process that serves this mount is alive. */
-export async function isServed(device: string, folder = FOLDER): Promise<boolean> {
+export async function isServed(device: string, folder = recordFolder()): Promise<boolean> {
   const now = await servingState(device, folder);
   return now !== undefined && !hasDied(now);
 }
@@ -99,7 +110,7 @@ async function servingState(device: string, folder: string): Promise<ProcessStat
  * Deletes the record of this process. If the kernel has reused the device number, the record
  * belongs to another process and stays. Never rejects.
  */
-export async function forgetServing(device: string, folder = FOLDER): Promise<void> {
+export async function forgetServing(device: string, folder = recordFolder()): Promise<void> {
   const record = await readRecord(device, folder);
   if (record.startsWith(`${process.pid} `)) await rm(fileOf(device, folder), { force: true }).catch(() => {});
 }
@@ -109,7 +120,7 @@ export async function forgetServing(device: string, folder = FOLDER): Promise<vo
  * Also false if the process is gone: the kernel has then closed the connection, and every access
  * fails with ENOTCONN.
  */
-export async function isServerStuck(device: string, folder = FOLDER): Promise<boolean> {
+export async function isServerStuck(device: string, folder = recordFolder()): Promise<boolean> {
   const now = await servingState(device, folder);
   return now !== undefined && hasDied(now);
 }

@@ -12,7 +12,8 @@ import {
   umountHelperOptions,
   umountPath,
 } from './mount-point.ts';
-import { isServed, type ServedFileSystem, servedMounts } from './serving-process.ts';
+import { isServed, recordFolder, type ServedFileSystem, servedMounts } from './serving-process.ts';
+import { ownUid } from './user-folder.ts';
 
 /**
  * A second mount of a cluster on the same machine is a bind mount of the first. Two separate file
@@ -34,6 +35,12 @@ export interface SharedMount {
 
 /** Sets the flags that each mount point of a file system has for itself. Throws MountError. */
 export async function setMountFlags(directory: string, flags: MountFlags): Promise<void> {
+  if (ownUid() !== 0) {
+    throw new MountError(
+      'not-root',
+      `only root can change a mount; unmount ${directory}, and mount it again`,
+    );
+  }
   const options = [
     flags.readOnly === true ? 'ro' : 'rw',
     flags.noSuid === true ? 'nosuid' : 'suid',
@@ -85,6 +92,16 @@ export async function shareMount(
     await umountPath(directory);
   }
   return undefined;
+}
+
+/**
+ * A mount point of the cluster that root or this user has made, if there is one. An ordinary user
+ * cannot share it, because a bind mount needs root.
+ */
+export async function mountPointOfCluster(clusterId: string): Promise<string | undefined> {
+  const mounts = [...(await servedMounts()), ...(await servedMounts(recordFolder(0)))];
+  const same = mounts.filter(({ shared }) => shared?.clusterId === clusterId);
+  return (await Promise.all(same.map(({ device }) => mountPointsOf(device)))).flat()[0];
 }
 
 /** Resolves once the mount point is gone, or the process that serves it. */

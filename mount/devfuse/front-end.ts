@@ -5,7 +5,7 @@ import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { FrontEnd, FuseblkChoice, MountFlags, StopOptions } from '../front-end.ts';
 import {
-  checkDevfuse,
+  checkFuseDevice,
   checkMountPoint,
   findMount,
   isDead,
@@ -15,6 +15,7 @@ import {
 } from '../mount-point.ts';
 import { forgetServing, recordServing, type ServedRecord } from '../serving-process.ts';
 import { setMountFlags } from '../shared-mount.ts';
+import { ownUid } from '../user-folder.ts';
 import { Channel } from './channel.ts';
 import { KernelDevice } from './device.ts';
 import { Dispatcher } from './dispatcher.ts';
@@ -30,6 +31,7 @@ import {
   READERS_DEFAULT,
 } from './limits.ts';
 import { REQUEST_OVERHEAD_BYTES } from './protocol/constants.ts';
+import { mountAsUser } from './user-mount.ts';
 
 export interface DevfuseComponents {
   readonly fileSystem: FileSystem;
@@ -41,7 +43,7 @@ export interface DevfuseOptions extends MountFlags {
   readonly directory: string;
   /** Default `ringfs`. */
   readonly fsName?: string;
-  /** Give other users than root access. Default true; the kernel checks permissions. */
+  /** Give other users access. Default: true for root. The kernel checks permissions. */
   readonly allowOther?: boolean;
   /** Default 1,000. Notices report changes by other clients earlier. */
   readonly attrTimeoutMs?: number;
@@ -55,15 +57,15 @@ export interface DevfuseOptions extends MountFlags {
    * false.
    */
   readonly remoteLocks?: boolean;
-  /** Default `off`. */
+  /** Default `off`. Only for root. */
   readonly fuseblk?: FuseblkChoice;
   /** For other processes of this machine: further mounts, and `ringfs warmup`. */
   readonly served?: ServedRecord;
 }
 
 /**
- * A front end that speaks the kernel's FUSE protocol over /dev/fuse without a library. Needs Linux
- * and root.
+ * A front end that speaks the kernel's FUSE protocol over /dev/fuse without a library. Needs Linux.
+ * Root mounts with mount(8), and an ordinary user with fusermount3(1).
  */
 export class DevfuseFrontEnd implements FrontEnd {
   readonly #components: DevfuseComponents;
@@ -75,6 +77,7 @@ export class DevfuseFrontEnd implements FrontEnd {
   #deviceNumber: string | undefined;
   /** The kernel has ended the connection, and may give the device number to another mount. */
   #ended = false;
+  #allowOther = false;
 
   constructor(components: DevfuseComponents, options: DevfuseOptions) {
     this.#components = components;
@@ -88,38 +91,51 @@ export class DevfuseFrontEnd implements FrontEnd {
     return defined(this.#directory, 'the mounted directory');
   }
 
+  get allowOther(): boolean {
+    return this.#allowOther;
+  }
+
   async start(): Promise<void> {
     assert(this.#directory === undefined, 'a front end is started once');
     assert(endianness() === 'LE', 'the FUSE codec is for little-endian machines');
     const { directory: requested } = this.#options;
-    await checkDevfuse();
+    await checkFuseDevice();
     const directory = await checkMountPoint(requested);
-    const device = await KernelDevice.open('/dev/fuse');
-    try {
-      await mountKernel(device.fd, directory, {
-        ...this.#options,
-        fsName: this.#options.fsName ?? 'ringfs',
-        allowOther: this.#options.allowOther ?? true,
-        maxReadBytes: MAX_WRITE_BYTES,
-      });
-    } catch (error) {
-      device.close();
-      throw error;
-    }
+    const isRoot = ownUid() === 0;
+    const device = await this.#attach(directory, isRoot);
     this.#directory = directory;
     await this.#record(directory);
     const dispatcher = this.#serve(device);
     try {
       await dispatcher.initialized;
-      if (this.#options.readOnly === true) await setMountFlags(directory, this.#options);
+      if (isRoot && this.#options.readOnly === true) await setMountFlags(directory, this.#options);
     } catch (error) {
       await umountPath(directory, { force: true });
       throw new MountError('failed', (error as Error).message, { cause: error });
     }
-    if (!(await raiseReadahead(directory, MAX_READAHEAD_BYTES))) {
+    if (isRoot && !(await raiseReadahead(directory, MAX_READAHEAD_BYTES))) {
       this.#components.logger.warn({ directory }, 'read-ahead stays at the default: sysfs is not writable');
     }
     this.#components.logger.info({ directory }, 'mounted');
+  }
+
+  async #attach(directory: string, isRoot: boolean): Promise<KernelDevice> {
+    const { fsName = 'ringfs', allowOther = isRoot } = this.#options;
+    const options = { ...this.#options, fsName, allowOther, maxReadBytes: MAX_WRITE_BYTES };
+    if (!isRoot) {
+      const mounted = await mountAsUser(directory, options);
+      this.#allowOther = mounted.allowOther;
+      return new KernelDevice(mounted.fd);
+    }
+    const device = await KernelDevice.open('/dev/fuse');
+    try {
+      await mountKernel(device.fd, directory, options);
+    } catch (error) {
+      device.close();
+      throw error;
+    }
+    this.#allowOther = allowOther;
+    return device;
   }
 
   /**
@@ -219,9 +235,10 @@ export class DevfuseFrontEnd implements FrontEnd {
   /** After an unmount by another program, the directory may already show a later mount. */
   async #isMountedAt(directory: string): Promise<boolean> {
     if (this.#deviceNumber === undefined) return true;
-    if ((await findMount(directory))?.device !== this.#deviceNumber) return false;
+    const mounted = await findMount(directory);
+    if (mounted?.device !== this.#deviceNumber) return false;
     // An aborted connection leaves its mount behind.
-    return !this.#ended || (await isDead(directory, { device: this.#deviceNumber }));
+    return !this.#ended || (await isDead(directory, mounted));
   }
 
   async mountPoints(): Promise<readonly string[]> {

@@ -1,8 +1,8 @@
-import { spawn } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import type { FuseblkChoice, MountFlags } from '../front-end.ts';
-import { findMount, MountError, umountHelperOptions } from '../mount-point.ts';
+import { findMount, umountHelperOptions } from '../mount-point.ts';
 import { sourceName, withLoopDevice } from './loop-device.ts';
+import { INHERITED_FD, runMountProgram } from './mount-program.ts';
 
 export interface KernelMountOptions extends MountFlags {
   /** Shown as the device by mount(8) and df(1). */
@@ -19,7 +19,7 @@ export interface KernelMountOptions extends MountFlags {
  */
 export function kernelMountOptions(options: KernelMountOptions): string {
   const list = [
-    'fd=3', // the descriptor as mount(8) inherits it
+    `fd=${INHERITED_FD}`,
     'rootmode=40000',
     'user_id=0',
     'group_id=0',
@@ -34,7 +34,7 @@ export function kernelMountOptions(options: KernelMountOptions): string {
   return list.join(',');
 }
 
-/** Attaches an open FUSE device to a directory with mount(8). Throws MountError. */
+/** Attaches an open FUSE device to a directory with mount(8), as root. Throws MountError. */
 export async function mountKernel(fd: number, directory: string, options: KernelMountOptions): Promise<void> {
   const { fsName, fuseblk = 'off' } = options;
   const list = [kernelMountOptions(options), ...umountHelperOptions()].join(',');
@@ -44,41 +44,13 @@ export async function mountKernel(fd: number, directory: string, options: Kernel
     // -c: pass the relative name of the device as it is.
     const args = ['-i', '-c', '-t', 'fuseblk', '-o', list, name, directory];
     try {
-      await withLoopDevice(name, (cwd) => runMount(args, { fd, directory, cwd }));
+      await withLoopDevice(name, (cwd) => runMountProgram('mount', args, { fd, directory, cwd }));
       return;
     } catch (error) {
       if (fuseblk === 'on') throw error;
     }
   }
-  await runMount(['-i', '-t', 'fuse', '-o', list, fsName, directory], { fd, directory });
-}
-
-function runMount(
-  args: readonly string[],
-  { fd, directory, cwd }: { readonly fd: number; readonly directory: string; readonly cwd?: string },
-): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const child = spawn('mount', args, {
-      cwd,
-      stdio: ['ignore', 'ignore', 'pipe', fd],
-      env: { ...process.env, LC_ALL: 'C' },
-    });
-    let output = '';
-    child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-      output += text;
-    });
-    child.on('error', (error) =>
-      reject(new MountError('failed', `mount(8) cannot be run: ${error.message}`, { cause: error })),
-    );
-    child.on('close', (code) => {
-      if (code === 0) resolve();
-      else {
-        reject(
-          new MountError('failed', `mount(8) refused ${directory}: ${output.trim() || `exit code ${code}`}`),
-        );
-      }
-    });
-  });
+  await runMountProgram('mount', ['-i', '-t', 'fuse', '-o', list, fsName, directory], { fd, directory });
 }
 
 /**

@@ -13,7 +13,7 @@ export async function loadFuseNative(): Promise<typeof import('fuse-native').def
     const advice = `install libfuse 2 (apt install libfuse2 fuse3)${isLeftOut ? ', then RingFS again' : ''}`;
     throw new MountError(
       'failed',
-      `fuse-native, which mounts without root, cannot be loaded; ${advice}, or mount as root`,
+      `the driver fuse-native cannot be loaded; ${advice}, or use the driver devfuse on Linux`,
       { cause: error },
     );
   }

@@ -7,12 +7,14 @@ import { FuseNativeFrontEnd } from '../../mount/fuse-native/front-end.ts';
 import { findMount, MountError } from '../../mount/mount-point.ts';
 import type { ServedCache, ServedFileSystem, ServedRecord } from '../../mount/serving-process.ts';
 import {
+  mountPointOfCluster,
   oneAtATime,
   type SharedMount,
   shareMount,
   unmountShared,
   untilSharedEnds,
 } from '../../mount/shared-mount.ts';
+import { ownUid } from '../../mount/user-folder.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { TreeClient } from '../library/tree-client.ts';
 import type { FileSystem } from '../ports/file-system.ts';
@@ -21,6 +23,7 @@ import type { MetricsSource } from '../ports/metrics.ts';
 import { DataKeeper } from './data-keeper.ts';
 import { growHeapSlowly } from './heap-growth.ts';
 import { chooseDriver, type Driver } from './mount-driver.ts';
+import { limitsOfMount, type MountOutcome } from './mount-limits.ts';
 import { linkToMount, type MountLink } from './mount-link.ts';
 import { mountMetrics } from './mount-metrics.ts';
 import { raisePriority } from './mount-priority.ts';
@@ -57,6 +60,8 @@ export interface MountOptions extends MountFlags {
 
 export interface RunningMount extends MetricsSource {
   readonly driver: Driver;
+  /** See limitsOfMount(). */
+  readonly limits: readonly string[];
   /** Another mount point of the same file system, if another process serves both. */
   readonly sharedWith: string | undefined;
   /** Resolves once the directory is unmounted, by any program, or a command has given it up. */
@@ -80,18 +85,20 @@ export async function startMount(
 ): Promise<RunningMount> {
   const timers = new SystemTimers();
   const clientName = `${hostname()}:${process.pid}:${options.mountPoint}`;
-  const driver = await chooseDriver(options.driver);
-  if (driver === 'fuse-native' && options.fuseblk === 'on') {
+  const chosen = await chooseDriver(options.driver);
+  const { driver } = chosen;
+  const isRoot = ownUid() === 0;
+  if ((driver === 'fuse-native' || !isRoot) && options.fuseblk === 'on') {
     throw new MountError('failed', 'fuseblk=on needs root and the driver devfuse');
   }
   // Nothing is mounted if the cluster is unreachable.
   const client = await connect(options, clientName, { timers, logger }, signal);
   const { clusterId } = client;
   const { allowOther, durable, locks, mountPoint, shareCache } = options;
-  const own = (shared?: ServedFileSystem): Promise<RunningMount> =>
+  const own = (shared?: ServedFileSystem, separateFrom?: string): Promise<RunningMount> =>
     serveMount(
       client,
-      driver,
+      { ...chosen, isRoot, separateFrom },
       { ...options, served: { shared, cache: cacheOf(options) } },
       { logger, timers },
     );
@@ -100,6 +107,7 @@ export async function startMount(
     const mayShare = shareCache && client.rights === undefined;
     if (driver === 'fuse-native' || !mayShare) return await own();
     const served = { clusterId, allowOther, locks, durable };
+    if (!isRoot) return await own(served, await mountPointOfCluster(clusterId));
     return await oneAtATime(async () => {
       const shared = await shareMount(served, mountPoint, options);
       if (shared === undefined) return await own(served);
@@ -117,18 +125,22 @@ export async function startMount(
 /** A mount that this process serves. */
 async function serveMount(
   client: TreeClient,
-  driver: Driver,
+  outcome: Omit<MountOutcome, 'allowOther'>,
   options: MountOptions & { readonly served: ServedRecord },
   { logger, timers }: { readonly logger: Logger; readonly timers: SystemTimers },
 ): Promise<RunningMount> {
   const { meta, blocks, vfs } = client;
+  const { driver } = outcome;
   const readOnly = options.readOnly === true || client.rights?.readOnly === true;
   const frontEnd = makeFrontEnd(driver, client.files, { ...options, readOnly }, logger, timers);
   await frontEnd.start();
   raisePriority(logger);
   const { mountPoint } = options;
+  const limits = limitsOfMount(options, { ...outcome, allowOther: frontEnd.allowOther });
+  if (limits.length > 0) logger.warn({ limits }, 'the mount has limits');
   return {
     driver,
+    limits,
     sharedWith: undefined,
     ...(await stopping(client, frontEnd, { logger, timers })),
     metrics: async () =>
@@ -173,6 +185,7 @@ async function stopping(
 function runningShare(shared: SharedMount, timers: SystemTimers, logger: Logger): RunningMount {
   return {
     driver: 'devfuse',
+    limits: [],
     sharedWith: shared.sharedWith,
     unmounted: untilSharedEnds(shared, timers),
     async stop() {
@@ -243,9 +256,8 @@ function makeFrontEnd(
       { directory, allowOther, fsName, fuseblk, remoteLocks: options.locks === 'cluster', served, ...flags },
     );
   }
-  const isRoot = process.getuid?.() === 0;
   return new FuseNativeFrontEnd(
     { fileSystem, logger, timers },
-    { directory, allowOther: allowOther && isRoot, ...flags },
+    { directory, allowOther: allowOther && ownUid() === 0, ...flags },
   );
 }

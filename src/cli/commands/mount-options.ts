@@ -1,5 +1,6 @@
 import path from 'node:path';
 import type { FuseblkChoice } from '../../../mount/front-end.ts';
+import { ownUid } from '../../../mount/user-folder.ts';
 import type { LogFormat, LogLevel } from '../../io/log/pino-logger.ts';
 import { usageError } from '../cli-error.ts';
 import { duration } from '../duration.ts';
@@ -140,7 +141,7 @@ const DEFAULTS: ParsedOptions = {
   cacheDirectory: undefined,
   cacheDirectoryBytes: 20 * 2 ** 30,
   timeoutMs: 30_000,
-  allowOther: true,
+  allowOther: ownUid() === 0,
   readOnly: false,
   noSuid: true,
   noDev: true,

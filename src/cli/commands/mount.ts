@@ -12,6 +12,7 @@ import { CliError } from '../cli-error.ts';
 import { detach } from '../detach.ts';
 import { administratorName, useKeys } from '../keys.ts';
 import { listenForMetrics } from '../metrics-listener.ts';
+import { driverText } from '../mount-limits.ts';
 import { notStored } from '../mount-link.ts';
 import { type MountOptions, type RunningMount, startMount } from '../mount-process.ts';
 import { contactAdvice } from '../no-servers.ts';
@@ -57,14 +58,14 @@ export async function runMount(
     process.stderr.write(`ringfs: mounting again: the process that served ${mountPoint} is gone\n`);
   }
   await checkMountPoint(mountPoint);
-  const print = ({ driver, sharedWith }: Record<string, unknown>, log: string | undefined): void => {
+  const print = ({ driver, limits, sharedWith }: Record<string, unknown>, log: string | undefined): void => {
     const how =
       sharedWith === undefined
-        ? `driver ${String(driver)}${log === undefined ? '' : `, log ${log}`}`
+        ? `${driverText(driver, limits)}${log === undefined ? '' : `, log ${log}`}`
         : `the same file system as ${String(sharedWith)}`;
     const line =
       flags.json === true
-        ? `ready ${JSON.stringify({ mount: mountPoint, driver, servers: addresses, log, sharedWith })}`
+        ? `ready ${JSON.stringify({ mount: mountPoint, driver, servers: addresses, log, sharedWith, limits })}`
         : `ready: ${mountPoint} is mounted, ${how}`;
     process.stdout.write(`${line}\n`);
   };
@@ -139,8 +140,12 @@ async function runForeground(
   try {
     const mounted = await mountOrExplain(options, logger, stopping.signal, stopped);
     metrics?.serve(mounted);
-    const { driver, sharedWith } = mounted;
-    const ready = { driver, ...(sharedWith === undefined ? {} : { sharedWith }) };
+    const { driver, limits, sharedWith } = mounted;
+    const ready = {
+      driver,
+      ...(limits.length > 0 && { limits }),
+      ...(sharedWith === undefined ? {} : { sharedWith }),
+    };
     // In the background, the parent process prints this line.
     if (process.send === undefined) print(ready);
     const letGo = new Promise<void>((resolve) => process.once('disconnect', resolve));

@@ -10,6 +10,7 @@ import type { Logger } from '../../ports/logger.ts';
 import { CliError } from '../cli-error.ts';
 import { administratorName, keyFileInUse, useKeys } from '../keys.ts';
 import { chooseDriver } from '../mount-driver.ts';
+import { driverText } from '../mount-limits.ts';
 import { linkToMount, notStored } from '../mount-link.ts';
 import { isPortFree } from '../processes.ts';
 import { reportToParent } from '../ringfs-child.ts';
@@ -77,10 +78,10 @@ class LocalCluster {
     const mounting = this.#mount.start();
     const serving = this.#gateway?.start();
     this.#saveRun();
-    const [{ driver }] = await Promise.all([mounting, serving]);
+    const [{ driver, limits }] = await Promise.all([mounting, serving]);
     if (typeof driver === 'string') this.#driver = driver;
     this.#saveRun();
-    return this.#readyLine();
+    return this.#readyLine(limits);
   }
 
   /** Servers that a larger mode has given metadata become voters. */
@@ -171,13 +172,13 @@ class LocalCluster {
     });
   }
 
-  #readyLine(): string {
+  #readyLine(limits: unknown): string {
     const { mount, cluster, json, data, http, s3, redis } = this.#options;
     const addresses = cluster.servers.map((server) => server.address).join(',');
     if (json) {
       const { servers, replicas } = cluster;
       // JSON leaves out what is undefined.
-      return `ready ${JSON.stringify({ mount, driver: this.#driver, data, servers, replicas, http, s3, redis })}`;
+      return `ready ${JSON.stringify({ mount, driver: this.#driver, limits, data, servers, replicas, http, s3, redis })}`;
     }
     const doors = [
       http && `, web page at http://${http}`,
@@ -185,7 +186,7 @@ class LocalCluster {
       redis && `, redis://${redis}`,
     ];
     const copies = Math.min(cluster.replicas, cluster.servers.length);
-    return `ready: ${mount} is a RingFS of ${cluster.servers.length} servers (${addresses}), ${copies} replicas, driver ${this.#driver}${doors.join('')}`;
+    return `ready: ${mount} is a RingFS of ${cluster.servers.length} servers (${addresses}), ${copies} replicas, ${driverText(this.#driver, limits)}${doors.join('')}`;
   }
 }
 

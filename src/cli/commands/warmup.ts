@@ -99,7 +99,7 @@ async function cacheOf(paths: readonly string[]): Promise<ServedCache> {
   if (cache !== undefined) return cache;
   throw new CliError(
     `${paths.join(' ')} is not on a RingFS with a cache on disk`,
-    'mount it as root with -o cache-dir=DIR; further mounts of a cluster have the cache of the first',
+    'mount it with -o cache-dir=DIR, and run this as the same user; further mounts of a cluster have the cache of the first',
   );
 }
 

@@ -6,8 +6,8 @@ import { commands, json, lazily, mountOptions, stopSignal } from './common.ts';
 
 const MOUNT_OPTIONS_HELP = `
 Mount options:
-  driver=NAME          auto, devfuse or fuse-native; auto is devfuse for root, else
-                       fuse-native (default: auto)
+  driver=NAME          auto, devfuse or fuse-native; auto is devfuse on Linux, where an
+                       ordinary user needs fusermount3 for it (default: auto)
   cache=SIZE           memory for cached blocks (default: 256M)
   cache-dir=DIR        keep what was read on a local disk too; mounts can share the folder,
                        and ringfs warmup fills it
@@ -23,7 +23,9 @@ Mount options:
                        on; auto (default): for root, unless the source ends with :/
   followers=on|off     reach the leader through other servers while there is no direct
                        connection (default: on)
-  noallow_other        only the user who mounts has access
+  allow_other, noallow_other
+                       whether other users have access; by default only to a mount of root.
+                       Ordinary users need user_allow_other in /etc/fuse.conf
   nosharecache         make a separate file system even if this machine has the cluster
                        mounted already. cp and mv from one to the other do not notice
                        when source and target are one file, and can destroy it; see

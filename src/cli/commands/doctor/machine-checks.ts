@@ -4,6 +4,7 @@ import semver from 'semver';
 import { MountError } from '../../../../mount/mount-point.ts';
 import { splitAddress } from '../../../io/http/split-address.ts';
 import { chooseDriver } from '../../mount-driver.ts';
+import { FUSE_NATIVE_LOSES } from '../../mount-limits.ts';
 import { formatBytes } from '../../output.ts';
 import { isPortFree } from '../../processes.ts';
 import type { LocalServer } from '../../run-state.ts';
@@ -28,8 +29,11 @@ export function nodeFinding(version: string, engines: string): Finding {
 
 export async function fuseFinding(): Promise<Finding> {
   try {
-    const driver = await chooseDriver('auto');
-    return ok(driver === 'devfuse' ? 'this machine can mount' : 'this user can mount, through libfuse 2');
+    const { driver, fallback } = await chooseDriver('auto');
+    if (driver === 'devfuse') return ok('this machine can mount');
+    if (fallback === undefined) return ok('this user can mount, through libfuse 2');
+    const [cause, advice = ''] = fallback.split('; ');
+    return warning(`${cause}, so mounts go through libfuse 2: ${FUSE_NATIVE_LOSES}`, advice);
   } catch (error) {
     if (!(error instanceof MountError)) throw error;
     const [what, advice = 'see docs/mounting.md'] = error.message.split('; ');

@@ -1,0 +1,90 @@
+import { findFusermount } from '../fusermount.ts';
+import { MountError, umountPath } from '../mount-point.ts';
+import { type DescriptorSocket, loadDescriptorSockets } from './descriptor-socket.ts';
+import type { KernelMountOptions } from './kernel-mount.ts';
+import { INHERITED_FD, runMountProgram } from './mount-program.ts';
+
+/**
+ * An ordinary user mounts through fusermount3(1). It opens /dev/fuse, mounts, and sends the open
+ * device to the socket that _FUSE_COMMFD names. It has no part in the requests that follow.
+ */
+
+export interface UserMount {
+  /** The open device. */
+  readonly fd: number;
+  /** False also if it was wanted, but /etc/fuse.conf does not allow it. */
+  readonly allowOther: boolean;
+}
+
+interface UserMountTools {
+  readonly program: string;
+  readonly openSocket: () => DescriptorSocket;
+}
+
+/** Throws MountError `not-root` if this machine lacks what an ordinary user needs for devfuse. */
+export async function userMountTools(): Promise<UserMountTools> {
+  const program = findFusermount('fusermount3');
+  if (program === undefined) throw new MountError('not-root', 'fusermount3 is missing; install fuse3');
+  try {
+    return { program, openSocket: await loadDescriptorSockets() };
+  } catch (cause) {
+    const message = 'the npm package koffi cannot be loaded; install RingFS with its optional packages';
+    throw new MountError('not-root', message, { cause });
+  }
+}
+
+/** Options for fusermount3. It always adds `nosuid` and `nodev`. */
+export function userMountOptions(options: KernelMountOptions): string {
+  const list = [
+    `fsname=${options.fsName.replace(/[\\,]/g, '\\$&')}`,
+    'subtype=ringfs',
+    'default_permissions',
+    `max_read=${options.maxReadBytes}`,
+  ];
+  if (options.allowOther) list.push('allow_other');
+  if (options.readOnly === true) list.push('ro');
+  if (options.noExec === true) list.push('noexec');
+  return list.join(',');
+}
+
+/** Throws MountError. */
+export async function mountAsUser(directory: string, options: KernelMountOptions): Promise<UserMount> {
+  const { allowOther } = options;
+  try {
+    return { fd: await runFusermount(directory, options), allowOther };
+  } catch (error) {
+    if (!(error instanceof MountError)) throw error;
+    if (allowOther && error.message.includes('user_allow_other')) {
+      return await mountAsUser(directory, { ...options, allowOther: false });
+    }
+    if (!error.message.endsWith('Operation not permitted')) throw error;
+    const advice = 'it must be setuid root, without no_new_privs, and a container needs --cap-add SYS_ADMIN';
+    throw new MountError('failed', `${error.message}; ${advice}`);
+  }
+}
+
+async function runFusermount(directory: string, options: KernelMountOptions): Promise<number> {
+  const { program, openSocket } = await userMountTools();
+  const socket = openSocket();
+  try {
+    const args = ['-o', userMountOptions(options), '--', directory];
+    const env = { _FUSE_COMMFD: String(INHERITED_FD) };
+    await runMountProgram(program, args, { fd: socket.peerFd, directory, env });
+    return await receiveDevice(socket, directory);
+  } finally {
+    socket.close();
+  }
+}
+
+async function receiveDevice(socket: DescriptorSocket, directory: string): Promise<number> {
+  try {
+    return socket.receive();
+  } catch (cause) {
+    // The directory may be mounted, and no process could serve it.
+    await umountPath(directory, { lazy: true }).catch(() => {});
+    const reason = (cause as Error).message;
+    throw new MountError('failed', `fusermount3 handed over no device for ${directory}: ${reason}`, {
+      cause,
+    });
+  }
+}

@@ -1,0 +1,16 @@
+import { lstatSync } from 'node:fs';
+
+/** The user of this process. */
+export const ownUid = (): number => process.getuid?.() ?? 0;
+
+/**
+ * Where the mounts of an ordinary user have what those of root have in /run/ringfs. Not /run/user:
+ * it may be missing, and it is removed at logout while the mount stays.
+ */
+export const userFolder = (uid: number): string => `/tmp/ringfs-${uid}`;
+
+/** True if only this user can use the folder. Another user could have made it first. */
+export function isPrivateFolder(folder: string, uid: number): boolean {
+  const found = lstatSync(folder, { throwIfNoEntry: false });
+  return found?.isDirectory() === true && found.uid === uid && (found.mode & 0o077) === 0;
+}
