@@ -24,6 +24,8 @@ import { PYTHON_PRELUDE } from './python-case.ts';
 export interface CrossMountCase {
   readonly name: string;
   readonly needs?: readonly Capability[];
+  /** Runs only as root. */
+  readonly root?: boolean;
   /** `dirs` are views of one empty directory through at least two mounts. */
   run(dirs: readonly string[]): Promise<void>;
 }
@@ -481,6 +483,7 @@ export function crossMountCases(
     {
       name: 'a file handle of one mount works on every other, until the file is deleted',
       needs: ['file-handles'],
+      root: true,
       run: (dirs) => pythonOn(dirs, HANDLES),
     },
     {

@@ -3,7 +3,7 @@
  * failures, at most 100.
  *
  *     node dist/test/posix/run-cases.js DIR [--only REGEXP] [--long]
- *         runs the POSIX cases in any directory
+ *         runs the POSIX cases in any directory; without root, those that need none
  *     node dist/test/posix/run-cases.js MOUNT MOUNT... [--scale N]
  *         runs the cases for several mounts of one RingFS
  *     node dist/test/posix/run-cases.js --list
@@ -15,6 +15,8 @@ import { parseArgs } from 'node:util';
 import { defined } from '../../src/base/assert.ts';
 import { LONG_CASES, POSIX_AREAS, POSIX_CASES } from './cases/all.ts';
 import { crossMountCases } from './cross-mount-cases.ts';
+import type { PosixCase } from './posix-case.ts';
+import { reasonToSkip } from './posix-suite.ts';
 import { toolCases } from './tools.ts';
 
 const { values, positionals } = parseArgs({
@@ -34,10 +36,11 @@ if (values.list) {
   process.exit();
 }
 const target = defined(positionals[0], 'a directory');
+const canRun = (each: Pick<PosixCase, 'root'>): boolean => reasonToSkip(each, new Set()) === undefined;
 const cases =
   positionals.length > 1
-    ? crossMountCases(Number(values.scale), { wholeReads: true })
-    : (values.long ? LONG_CASES : POSIX_CASES).map(({ name, run }) => ({
+    ? crossMountCases(Number(values.scale), { wholeReads: true }).filter(canRun)
+    : (values.long ? LONG_CASES : POSIX_CASES).filter(canRun).map(({ name, run }) => ({
         name,
         run: ([dir]: readonly string[]) => run(defined(dir, 'a directory')),
       }));
