@@ -27,6 +27,11 @@ export interface NewContent {
    * ENOENT or ESTALE.
    */
   readonly place?: (() => Promise<Entry>) | undefined;
+  /**
+   * The directory of the file does not exist yet, and `entry.parent` is an ancestor of it. `place`
+   * is called when the content is complete.
+   */
+  readonly placeLate?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -70,8 +75,9 @@ export async function replaceFile(
   try {
     await receive(file, options.content, signal);
     await options.prepare?.(file);
+    const target = (options.placeLate === true ? await options.place?.() : undefined) ?? entry;
     // This step ignores `signal`. Otherwise, a caller that gives up now would not know the outcome.
-    const replaced = await atPlace(entry, options.place, (place) =>
+    const replaced = await atPlace(target, options.place, (place) =>
       putInPlace({ caller }, tree, file.ino, place, options.check),
     );
     lookups++;

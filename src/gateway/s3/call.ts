@@ -1,6 +1,7 @@
 import { asFsError } from '../../base/errno.ts';
 import { isDirectory, isRegular } from '../../base/posix.ts';
 import type { Random } from '../../base/random.ts';
+import { textOf } from '../../files/file-info.ts';
 import { type Place, resolveBelow } from '../../files/resolve.ts';
 import type { Tree } from '../../files/tree.ts';
 import type { TreePath } from '../../files/tree-path.ts';
@@ -13,6 +14,7 @@ import type { Slots } from '../slots.ts';
 import type { S3Access } from './access.ts';
 import { S3Error } from './errors.ts';
 import { findBucket } from './objects/bucket.ts';
+import type { ComputedMd5s } from './objects/changed-content.ts';
 import type { ChunkSigner } from './request/signature.ts';
 
 /** State that all requests share. */
@@ -22,6 +24,7 @@ export interface S3Context {
   readonly root: string;
   readonly random: Random;
   readonly xmlRequests: Slots;
+  readonly md5s: ComputedMd5s;
 }
 
 /** An admitted request. */
@@ -78,14 +81,27 @@ export class S3Call {
     return isDirectory(attr) || isRegular(attr) ? { entry, attr } : undefined;
   }
 
+  /** The object of the request. Throws NoSuchBucket, NoSuchKey. */
+  async existingObject(): Promise<Attr> {
+    const path = this.path();
+    const found = await this.object(await this.bucket(), path);
+    if (found === undefined) throw new S3Error('NoSuchKey', 'there is no such object');
+    return found.attr;
+  }
+
+  /** The key of a file as text, for answers. */
+  get keyText(): string {
+    return this.path().names.map(textOf).join('/');
+  }
+
   path(key: string = this.key): TreePath {
     return parsePath(key);
   }
 }
 
-/** A key through something that is no directory has no object. */
+/** A key through something that is no directory, or is removed meanwhile, has no object. */
 function noObject(thrown: unknown): Place {
   const { code } = asFsError(thrown);
-  if (code !== 'ENOENT' && code !== 'ENOTDIR') throw thrown;
+  if (code !== 'ENOENT' && code !== 'ENOTDIR' && code !== 'ESTALE') throw thrown;
   return { entry: undefined, attr: undefined };
 }

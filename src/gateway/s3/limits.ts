@@ -19,12 +19,21 @@ export const S3_TRAILER_LINES_MAX = 16;
 export const S3_KEYS_PER_PAGE_MAX = 1_000;
 /** Buckets of one page of ListBuckets, as at AWS. */
 export const S3_BUCKETS_PER_PAGE_MAX = 10_000;
-/** Requests for attributes that one page of a listing has under way. */
-export const S3_ATTRIBUTES_IN_FLIGHT_MAX = 64;
 /** Names and values of the metadata that one client stores with an object, as at AWS. */
 export const S3_METADATA_BYTES_MAX = 2 * KIB;
-/** Bytes of an upload ID. No client can guess one, and no two uploads get the same. */
-export const UPLOAD_BYTES = 16;
+/** Tags of an object and of a bucket, and the UTF-16 units of one tag. All as at AWS. */
+export const S3_OBJECT_TAGS_MAX = 10;
+export const S3_BUCKET_TAGS_MAX = 50;
+export const S3_TAG_KEY_LENGTH_MAX = 128;
+export const S3_TAG_VALUE_LENGTH_MAX = 256;
+/** Largest changed file that HeadObject reads for its MD5. That takes a few seconds at most. */
+export const S3_COMPUTED_MD5_BYTES_MAX = 256 * MIB;
+/** Such MD5s that a gateway remembers: about 10 MB. */
+export const S3_COMPUTED_MD5S_MAX = 50_000;
+/** Random bytes of an upload ID. No client can guess one, and no two uploads get the same. */
+export const UPLOAD_RANDOM_BYTES = 10;
+/** Bytes of the ID by which a client can name a request to the operator. */
+export const REQUEST_ID_BYTES = 8;
 /** Number of the last part of an upload, as at AWS. */
 export const S3_PARTS_MAX = 10_000;
 /** Smallest part but for the last one, as at AWS. Many small parts would make a fragmented file. */

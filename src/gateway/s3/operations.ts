@@ -9,13 +9,16 @@ import {
   headBucket,
   listBuckets,
 } from './routes/buckets.ts';
+import { completeMultipart } from './routes/complete-upload.ts';
 import { copyObject } from './routes/copy-object.ts';
 import { deleteObject, deleteObjects } from './routes/delete-objects.ts';
 import { getObject } from './routes/get-object.ts';
 import { listObjects, listObjectsV2, listVersions } from './routes/list-objects.ts';
 import { listUploadParts, listUploads } from './routes/list-uploads.ts';
-import { abortMultipart, completeMultipart, createMultipart, uploadPart } from './routes/multipart.ts';
+import { abortMultipart, createMultipart, uploadPart } from './routes/multipart.ts';
+import { objectAttributes } from './routes/object-attributes.ts';
 import { putObject } from './routes/put-object.ts';
+import { deleteTagging, getTagging, putTagging } from './routes/tagging.ts';
 
 /** What the path of a request names. */
 type Target = 'service' | 'bucket' | 'object';
@@ -44,6 +47,7 @@ const operation = (
 const LISTING = ['prefix', 'delimiter', 'max-keys', 'encoding-type'];
 const READING = [
   'versionId',
+  'partNumber',
   'response-content-type',
   'response-content-language',
   'response-expires',
@@ -55,6 +59,13 @@ const READING = [
 /** An operation with marks comes before the one without. */
 const OPERATIONS: readonly Operation[] = [
   operation('GET service', [], ['max-buckets', 'continuation-token', 'prefix', 'bucket-region'], listBuckets),
+  operation('GET bucket', ['tagging'], [], getTagging),
+  operation('PUT bucket', ['tagging'], [], putTagging),
+  operation('DELETE bucket', ['tagging'], [], deleteTagging),
+  operation('GET object', ['tagging'], ['versionId'], getTagging),
+  operation('PUT object', ['tagging'], ['versionId'], putTagging),
+  operation('DELETE object', ['tagging'], ['versionId'], deleteTagging),
+  operation('GET object', ['attributes'], ['versionId'], objectAttributes),
   operation('HEAD bucket', [], [], headBucket),
   operation('PUT bucket', [], [], createBucket),
   operation('DELETE bucket', [], [], deleteBucket),
@@ -88,20 +99,19 @@ const OPERATIONS: readonly Operation[] = [
   operation('DELETE object', [], ['versionId'], deleteObject),
 ];
 
-/** Of signatures, and of the name of the operation that some SDKs add. */
+/** Signatures, headers that a link carries, and the name of the operation that some SDKs add. */
 const isGeneral = (name: string): boolean => name === 'x-id' || name.toLowerCase().startsWith('x-amz-');
 
 /**
- * Demands that this gateway cannot meet. A client must not believe that its object is locked,
- * encrypted or tagged, that it was deleted on a condition, or that its old content is still there.
+ * Demands that this gateway cannot meet. A client must not believe that its object is locked or
+ * encrypted, that it was deleted on a condition, or that its old content is still there.
  */
 const UNMET_DEMANDS =
-  /^x-amz-((bucket-)?object-lock-|(copy-source-)?server-side-encryption|tagging$|if-match-|write-offset-bytes$)/;
+  /^x-amz-((bucket-)?object-lock-|(copy-source-)?server-side-encryption|if-match-|write-offset-bytes$)/;
 
-/** A link has such demands as parameters, and any other request as headers. */
-function checkDemands({ headers, query }: HttpRequest): void {
-  for (const [name, value] of [...Object.entries(headers), ...Object.entries(query)]) {
-    if (value === undefined || value === 'false' || !UNMET_DEMANDS.test(name.toLowerCase())) continue;
+function checkDemands({ headers }: HttpRequest): void {
+  for (const [name, value] of Object.entries(headers)) {
+    if (value === undefined || value === 'false' || !UNMET_DEMANDS.test(name)) continue;
     throw new S3Error('NotImplemented', `${name} is not supported; see docs/s3.md`);
   }
 }

@@ -1,3 +1,4 @@
+import { toHex } from '../../base/bytes.ts';
 import type { Ino } from '../../base/ids.ts';
 import type { Random } from '../../base/random.ts';
 import type { Timers } from '../../ports/clock.ts';
@@ -10,9 +11,11 @@ import { Slots } from '../slots.ts';
 import { EVERYTHING, type S3Access, type S3Keys } from './access.ts';
 import { S3Call, type S3Context } from './call.ts';
 import { S3Error, s3FailureOf } from './errors.ts';
-import { S3_XML_REQUESTS_MAX } from './limits.ts';
+import { REQUEST_ID_BYTES, S3_XML_REQUESTS_MAX } from './limits.ts';
+import { ComputedMd5s } from './objects/changed-content.ts';
 import { removeAbandoned } from './objects/uploads.ts';
 import { operationOf } from './operations.ts';
+import { withLinkHeaders } from './request/link-headers.ts';
 import { isSigned, verifySignature } from './request/signature.ts';
 import { xml } from './xml.ts';
 
@@ -24,6 +27,7 @@ export interface S3Components {
   readonly keys: S3Keys | undefined;
 }
 
+const REQUEST_ID = 'x-amz-request-id';
 const METHODS: readonly HttpMethod[] = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'];
 
 /**
@@ -40,7 +44,7 @@ export class S3Service implements HttpService {
   constructor(components: S3Components, gateway: GatewayContext, root: string) {
     this.#components = components;
     const xmlRequests = new Slots(S3_XML_REQUESTS_MAX, 'requests in XML');
-    this.#context = { gateway, root, random: components.random, xmlRequests };
+    this.#context = { gateway, root, random: components.random, xmlRequests, md5s: new ComputedMd5s() };
     this.routes = [{ path: '/*', methods: METHODS, handle: (request) => this.#handle(request) }];
   }
 
@@ -73,15 +77,21 @@ export class S3Service implements HttpService {
         `the key may not ${writes ? 'change' : 'read'} the bucket ${bucketName}`,
       );
     }
-    return await handle(call);
+    const reply = await handle(call);
+    return { ...reply, headers: { ...reply.headers, [REQUEST_ID]: this.#newRequestId() } };
+  }
+
+  #newRequestId(): string {
+    return toHex(this.#components.random.bytes(REQUEST_ID_BYTES)).toUpperCase();
   }
 
   async #admitted(request: HttpRequest): Promise<S3Call> {
     const { keys, timers } = this.#components;
-    if (keys === undefined) return new S3Call(this.#context, request, EVERYTHING, undefined);
+    if (keys === undefined)
+      return new S3Call(this.#context, await withLinkHeaders(request), EVERYTHING, undefined);
     if (!isSigned(request)) throw new S3Error('AccessDenied', 'the request is not signed');
     const { access, signer } = await verifySignature(request, keys, timers.wallTime().sec * 1000);
-    return new S3Call(this.#contextOf(access), request, access, signer);
+    return new S3Call(this.#contextOf(access), await withLinkHeaders(request), access, signer);
   }
 
   #contextOf({ owner, root }: S3Access): S3Context {
@@ -93,10 +103,12 @@ export class S3Service implements HttpService {
 
   failure(thrown: unknown, path: string | undefined): HttpReply {
     const { status, code, message, headers } = s3FailureOf(thrown);
+    const requestId = this.#newRequestId();
     if (status >= 500 && !(thrown instanceof S3Error)) {
-      this.#components.logger.warn({ path, code, err: thrown }, 'an S3 request failed');
+      this.#components.logger.warn({ path, code, requestId, err: thrown }, 'an S3 request failed');
     }
-    return xml(status, 'Error', { Code: code, Message: message, Resource: path ?? '' }, headers);
+    const error = { Code: code, Message: message, Resource: path ?? '', RequestId: requestId };
+    return xml(status, 'Error', error, { ...headers, [REQUEST_ID]: requestId });
   }
 
   notFound(path: string): HttpReply {

@@ -7,6 +7,7 @@ import { resolveBelow } from '../../../files/resolve.ts';
 import { isDots, splitNames } from '../../../files/tree-path.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
+import { isFolderObject } from '../objects/directories.ts';
 import { directoryKeys, type KeyPart, SLASH, startsWith } from './directory-keys.ts';
 
 export interface KeyQuery {
@@ -36,13 +37,17 @@ export const keyAfter = (key: Uint8Array): Uint8Array => concatBytes([key, Uint8
 
 /** The smallest position after all keys that begin with `prefix`, which is not empty. */
 function afterPrefix(prefix: Uint8Array): Uint8Array {
-  const next = prefix.slice(0, prefix.findLastIndex((byte) => byte < 0xff) + 1);
+  // `slice` of a Buffer would not copy.
+  const next = Uint8Array.from(prefix.subarray(0, prefix.findLastIndex((byte) => byte < 0xff) + 1));
   next[next.length - 1]! += 1;
   return next;
 }
 
 /** Up to the first delimiter after the prefix. Undefined if there is none. */
-function commonPrefix(key: Uint8Array, { prefix, delimiter }: KeyQuery): Uint8Array | undefined {
+export function commonPrefix(
+  key: Uint8Array,
+  { prefix, delimiter }: Pick<KeyQuery, 'prefix' | 'delimiter'>,
+): Uint8Array | undefined {
   if (delimiter.length === 0 || !startsWith(key, prefix)) return undefined;
   const at = Buffer.from(key.buffer, key.byteOffset, key.length).indexOf(delimiter, prefix.length);
   return at < 0 ? undefined : key.slice(0, at + delimiter.length);
@@ -92,7 +97,7 @@ export async function listKeys(
 
 /**
  * The keys from `from` on. If the delimiter is a slash, a directory is one key, whatever it has.
- * Otherwise only an empty one is a key.
+ * Otherwise it is a key only if it is empty, or was uploaded as an object.
  */
 async function* keysFrom(
   meta: MetaService,
@@ -109,7 +114,9 @@ async function* keysFrom(
     const inside = startsWith(from, key) ? from.subarray(key.length) : EMPTY_BYTES;
     return { key, parts: directoryKeys(meta, attr.ino as Ino, inside, itemsMax + 1, signal) };
   };
-  if (top.size === 0 && base.length > 0 && compareBytes(base, from) >= 0) yield { key: base, attr: top };
+  const isKey = async (key: Uint8Array, attr: Attr): Promise<boolean> =>
+    compareBytes(key, from) >= 0 && (await isFolderObject(meta, attr, signal));
+  if (base.length > 0 && (await isKey(base, top))) yield { key: base, attr: top };
   const stack = [open(base, top)];
   for (let last = stack.at(-1); last !== undefined; last = stack.at(-1)) {
     const next = await last.parts.next();
@@ -119,8 +126,12 @@ async function* keysFrom(
     }
     const { attr } = next.value;
     const key = concatBytes([last.key, next.value.key]);
-    if (isDirectory(attr) && attr.size > 0 && !groupsDirectories(query)) stack.push(open(key, attr));
-    else if (compareBytes(key, from) >= 0) yield { key, attr };
+    if (isDirectory(attr) && attr.size > 0 && !groupsDirectories(query)) {
+      if (await isKey(key, attr)) yield { key, attr };
+      stack.push(open(key, attr));
+    } else if (compareBytes(key, from) >= 0) {
+      yield { key, attr };
+    }
   }
 }
 

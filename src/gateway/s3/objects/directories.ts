@@ -3,99 +3,123 @@ import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { REPLACE_TRIES_MAX } from '../../../files/limits.ts';
 import { makeDirectory } from '../../../files/make-directory.ts';
-import type { Tree } from '../../../files/tree.ts';
+import type { Entry } from '../../../files/resolve.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { OpContext } from '../../../ports/file-system.ts';
+import type { MetaService } from '../../../ports/meta-service.ts';
+import type { Work } from '../../parts.ts';
+import { isDescription } from './description.ts';
+import { removeXattrs, type TextXattrs, writeXattrs, xattrNames } from './text-xattrs.ts';
 
 /**
  * Marks a directory that exists only because a key has a slash. It goes with its last object, as
  * the prefix does at S3. A directory that somebody has made stays.
  */
-const IMPLICIT = new TextEncoder().encode('user.s3.implicit');
+const IMPLICIT = 'user.s3.implicit';
+/** Marks a directory that was uploaded as `dir/`. It is an object even while it has entries. */
+const FOLDER = 'user.s3.folder';
 
-/**
- * The directory of an object. Creates what is missing, again if another client has removed a part
- * of it meanwhile. Throws ENOTDIR.
- */
-export async function makeImplicit(
-  ctx: OpContext,
-  tree: Tree,
-  bucket: Attr,
-  names: readonly Uint8Array[],
-): Promise<Attr> {
+/** Whether a listing shows the directory as the object `dir/`. */
+export async function isFolderObject(meta: MetaService, attr: Attr, signal?: AbortSignal): Promise<boolean> {
+  if (attr.size === 0) return true;
+  try {
+    const names = await xattrNames(meta, attr, signal);
+    return names.includes(FOLDER) && !names.includes(IMPLICIT);
+  } catch (thrown) {
+    if (isRemoved(thrown)) return false;
+    throw thrown;
+  }
+}
+
+/** Whether another client has removed a directory on the way. */
+function isRemoved(thrown: unknown): boolean {
+  const { code } = asFsError(thrown);
+  return code === 'ENOENT' || code === 'ESTALE';
+}
+
+/** Repeats `work` if another client has removed one of its directories meanwhile. */
+export async function repeatingRemoved<T>(work: () => Promise<T>): Promise<T> {
   for (let tries = 1; ; tries++) {
     try {
-      return await makeOnce(ctx, tree, bucket, names);
+      return await work();
     } catch (thrown) {
-      const { code } = asFsError(thrown);
-      if ((code !== 'ENOENT' && code !== 'ESTALE') || tries === REPLACE_TRIES_MAX) throw thrown;
+      if (!isRemoved(thrown) || tries === REPLACE_TRIES_MAX) throw thrown;
     }
   }
 }
 
-async function makeOnce(
-  ctx: OpContext,
-  tree: Tree,
+/** What exists of a path. The last entry may be no directory. */
+export async function existingPath(
+  { tree, ctx }: Work,
   bucket: Attr,
   names: readonly Uint8Array[],
-): Promise<Attr> {
+): Promise<(Entry & { readonly attr: Attr })[]> {
+  const path: (Entry & { readonly attr: Attr })[] = [];
+  for (const name of names) {
+    const parent = (path.at(-1)?.attr ?? bucket).ino as Ino;
+    const attr = await tree.meta.lookup(parent, name, ctx.signal);
+    if (attr === undefined) break;
+    path.push({ parent, name, attr });
+    if (!isDirectory(attr)) break;
+  }
+  return path;
+}
+
+/** The directory of a path. Creates what is missing. Throws ENOTDIR, and ENOENT or ESTALE. */
+export async function makeImplicit(work: Work, bucket: Attr, names: readonly Uint8Array[]): Promise<Attr> {
   let directory = bucket;
   for (const name of names) {
-    const parent = directory.ino as Ino;
-    const found = (await tree.meta.lookup(parent, name, ctx.signal)) ?? (await make(ctx, tree, parent, name));
-    if (found === undefined || !isDirectory(found)) throw new FsError('ENOTDIR');
-    directory = found;
+    const entry = { parent: directory.ino as Ino, name };
+    directory =
+      (await work.tree.meta.lookup(entry.parent, name, work.ctx.signal)) ?? (await make(work, entry));
+    if (!isDirectory(directory)) throw new FsError('ENOTDIR');
   }
   return directory;
 }
 
-async function make(ctx: OpContext, tree: Tree, parent: Ino, name: Uint8Array): Promise<Attr | undefined> {
+async function make({ tree, ctx: { caller } }: Work, entry: Entry): Promise<Attr> {
+  // Without a signal: a directory that does not get its mark would stay.
+  const ctx = { caller };
   try {
-    const attr = await makeDirectory(ctx, tree, { parent, name });
-    await markImplicit(ctx, tree, attr);
+    const attr = await makeDirectory(ctx, tree, entry);
+    await writeXattrs({ tree, ctx }, attr, { [IMPLICIT]: '' });
     return attr;
   } catch (thrown) {
     // Another client has created it.
     if (asFsError(thrown).code !== 'EEXIST') throw thrown;
-    return await tree.meta.lookup(parent, name, ctx.signal);
+    const found = await tree.meta.lookup(entry.parent, entry.name);
+    if (found === undefined) throw new FsError('ENOENT');
+    return found;
   }
 }
 
-export async function markImplicit(ctx: OpContext, { files }: Tree, { ino }: Attr): Promise<void> {
-  await files.setxattr(ctx, ino as Ino, IMPLICIT, new Uint8Array(0), { flags: 0 });
+/** Makes a directory the object `dir/` with this description. It stays without entries, too. */
+export async function markFolder(work: Work, { ino }: Attr, described: TextXattrs): Promise<void> {
+  const { tree, ctx } = work;
+  const attr = await tree.meta.getattr(ino as Ino, ctx.signal);
+  const names = await xattrNames(tree.meta, attr, ctx.signal);
+  const old = names.filter((name) => name === IMPLICIT || (isDescription(name) && !(name in described)));
+  await Promise.all([removeXattrs(work, attr, old), writeXattrs(work, attr, { ...described, [FOLDER]: '' })]);
 }
 
-/** Makes a directory one that stays without objects. */
-export async function markExplicit(ctx: OpContext, { files }: Tree, attr: Attr): Promise<void> {
-  if (!attr.hasXattrs) return;
-  await files.removexattr(ctx, attr.ino as Ino, IMPLICIT).catch((thrown: unknown) => {
-    if (asFsError(thrown).code !== 'ENODATA') throw thrown;
-  });
+/** Deletes the object `dir/` of a directory with entries. The directory goes with the last one. */
+export async function unmarkFolder(work: Work, attr: Attr): Promise<void> {
+  const names = await xattrNames(work.tree.meta, attr, work.ctx.signal);
+  const old = names.filter((name) => name === FOLDER || isDescription(name));
+  await Promise.all([removeXattrs(work, attr, old), writeXattrs(work, attr, { [IMPLICIT]: '' })]);
 }
 
-/** Removes the directories on the way to a deleted object that are empty and exist only for it. */
-export async function removeImplicit(
-  ctx: OpContext,
-  tree: Tree,
-  bucket: Attr,
-  names: readonly Uint8Array[],
-): Promise<void> {
-  const path: { readonly parent: Ino; readonly name: Uint8Array; readonly attr: Attr }[] = [];
-  let directory = bucket;
-  for (const name of names) {
-    const parent = directory.ino as Ino;
-    const attr = await tree.meta.lookup(parent, name, ctx.signal);
-    if (attr === undefined || !isDirectory(attr)) break;
-    path.push({ parent, name, attr });
-    directory = attr;
+/** Removes the directories of a path that are empty and exist only for their objects. */
+export async function removeImplicit(work: Work, bucket: Attr, names: readonly Uint8Array[]): Promise<void> {
+  const { tree, ctx } = work;
+  try {
+    for (const { parent, name, attr: found } of (await existingPath(work, bucket, names)).reverse()) {
+      const attr = await tree.meta.getattr(found.ino as Ino, ctx.signal);
+      if (!isDirectory(attr) || attr.size > 0) return;
+      if (!(await xattrNames(tree.meta, attr, ctx.signal)).includes(IMPLICIT)) return;
+      await tree.files.rmdir(ctx, parent, name);
+    }
+  } catch (thrown) {
+    // Another client has used or removed one of the directories. It goes on from there.
+    if (asFsError(thrown).code !== 'ENOTEMPTY' && !isRemoved(thrown)) throw thrown;
   }
-  for (const { parent, name, attr } of path.reverse()) {
-    const { size, hasXattrs } = await tree.meta.getattr(attr.ino as Ino, ctx.signal);
-    if (size > 0 || !hasXattrs || !(await isImplicit(ctx, tree, attr))) return;
-    await tree.files.rmdir(ctx, parent, name);
-  }
-}
-
-async function isImplicit({ signal }: OpContext, { meta }: Tree, { ino }: Attr): Promise<boolean> {
-  return (await meta.listxattr(ino as Ino, signal)).some((name) => Buffer.from(IMPLICIT).equals(name));
 }

@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto';
-import { toHex } from '../../../base/bytes.ts';
-import { asFsError } from '../../../base/errno.ts';
+import { EMPTY_BYTES, toHex } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { textOf } from '../../../files/file-info.ts';
@@ -9,20 +8,25 @@ import { type Entry, resolveBelow } from '../../../files/resolve.ts';
 import type { Tree } from '../../../files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { OpContext } from '../../../ports/file-system.ts';
+import { listAll } from '../../../vfs/listing.ts';
 import { listPartFiles, privateDirectory, removeIdleUploads } from '../../parts.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
-import { S3_ATTRIBUTES_IN_FLIGHT_MAX, UPLOAD_BYTES } from '../limits.ts';
-import { type Described, readDescribed, type StoredContent, storedContent } from './attributes.ts';
+import { S3_KEYS_PER_PAGE_MAX, UPLOAD_RANDOM_BYTES } from '../limits.ts';
+import { percentDecoded } from '../request/query-bytes.ts';
 import { bucketsRoot } from './bucket.ts';
+import { type StoredContent, storedContents } from './content.ts';
+import { readXattr, type TextXattrs, writeXattrs } from './text-xattrs.ts';
+import { checksumIn, UPLOAD_CHECKSUM, type UploadChecksum } from './upload-checksum.ts';
 
 /** Beside the buckets. It has the directories of all uploads. */
 const UPLOADS = new TextEncoder().encode('.s3-uploads');
-/** Extended attribute of an upload: `BUCKET/KEY`. */
+/** Extended attribute of an upload: `BUCKET/KEY`, percent-encoded as its client has sent it. */
 const TARGET = 'user.s3.target';
 
 export interface Upload {
   readonly id: string;
+  readonly key: Uint8Array;
   readonly entry: Entry;
   readonly attr: Attr;
 }
@@ -30,40 +34,27 @@ export interface Upload {
 export interface UploadPart {
   readonly number: number;
   readonly attr: Attr;
+  readonly content: StoredContent;
 }
 
-const noUpload = (): S3Error =>
+export const noUpload = (): S3Error =>
   new S3Error('NoSuchUpload', 'there is no such upload; it may have been completed or aborted');
 
 /** The directory of all uploads. Undefined if there has been none. */
-export async function uploadsDirectory(
-  tree: Tree,
-  root: string,
-  signal?: AbortSignal,
-): Promise<Attr | undefined> {
+async function uploadsDirectory(tree: Tree, root: string, signal?: AbortSignal): Promise<Attr | undefined> {
   return await tree.meta.lookup((await bucketsRoot(tree, root, signal)).ino as Ino, UPLOADS, signal);
 }
 
-async function makeUploadsDirectory(call: S3Call): Promise<Attr> {
+/** Begins an upload. Its ID begins with the time, because S3 lists the oldest upload first. */
+export async function createUpload(call: S3Call, xattrs: TextXattrs): Promise<string> {
   const { tree, ctx, context } = call;
-  const parent = await bucketsRoot(tree, context.root, ctx.signal);
-  return await privateDirectory(call, parent.ino as Ino, UPLOADS);
-}
-
-const targetOf = ({ bucketName, key }: S3Call): string => `${bucketName}/${key}`;
-
-/** Begins an upload. `described` belongs to the future object. */
-export async function createUpload(call: S3Call, described: Described): Promise<string> {
-  const { tree, ctx, context } = call;
-  const parent = (await makeUploadsDirectory(call)).ino as Ino;
-  const id = toHex(context.random.bytes(UPLOAD_BYTES));
-  const { ino } = await makeDirectory(ctx, tree, { parent, name: Buffer.from(id) }, 0o700);
-  const attributes = { ...described, [TARGET]: targetOf(call) };
-  await Promise.all(
-    Object.entries(attributes).map(([name, value]) =>
-      tree.files.setxattr(ctx, ino as Ino, Buffer.from(name), Buffer.from(value, 'latin1'), { flags: 0 }),
-    ),
-  );
+  const root = await bucketsRoot(tree, context.root, ctx.signal);
+  const parent = (await privateDirectory(call, root.ino as Ino, UPLOADS)).ino as Ino;
+  const { sec, nsec } = tree.meta.now();
+  const time = (sec * 1000 + Math.floor(nsec / 1e6)).toString(16).padStart(12, '0');
+  const id = time + toHex(context.random.bytes(UPLOAD_RANDOM_BYTES));
+  const attr = await makeDirectory(ctx, tree, { parent, name: Buffer.from(id) }, 0o700);
+  await writeXattrs(call, attr, { ...xattrs, [TARGET]: `${call.bucketName}/${call.key}` });
   return id;
 }
 
@@ -75,45 +66,62 @@ export async function findUpload(call: S3Call): Promise<Upload> {
   if (all === undefined) throw noUpload();
   const { entry, attr } = await resolveBelow(tree.meta, all, [Buffer.from(id)], ctx.signal);
   if (entry === undefined || attr === undefined || !isDirectory(attr)) throw noUpload();
-  if ((await uploadTarget(tree, attr, ctx.signal)) !== targetOf(call)) throw noUpload();
-  return { id, entry, attr };
+  // Clients differ in which characters they encode, and several clients may share an upload.
+  const key = keyIn(call, await readXattr(tree.meta, attr, TARGET, ctx.signal));
+  if (key === undefined || !key.equals(percentDecoded(call.key))) throw noUpload();
+  return { id, key, entry, attr };
 }
 
-/** `BUCKET/KEY`, percent-encoded. Undefined if the upload is being removed. */
-export async function uploadTarget(
-  tree: Tree,
-  upload: Attr,
-  signal?: AbortSignal,
-): Promise<string | undefined> {
-  try {
-    return textOf(await tree.meta.getxattr(upload.ino as Ino, Buffer.from(TARGET), signal));
-  } catch (thrown) {
-    const { code } = asFsError(thrown);
-    if (code === 'ENODATA' || code === 'ESTALE') return undefined;
-    throw thrown;
+/** Undefined if the target is not in the bucket of the request. */
+const keyIn = ({ bucketName }: S3Call, target: string | undefined): Buffer | undefined =>
+  target?.startsWith(`${bucketName}/`) === true
+    ? percentDecoded(target.slice(bucketName.length + 1))
+    : undefined;
+
+/** The uploads to the bucket of the request, in the order of their IDs. */
+export async function bucketUploads(call: S3Call): Promise<Upload[]> {
+  const { tree, ctx, context } = call;
+  const parent = (await uploadsDirectory(tree, context.root, ctx.signal))?.ino as Ino | undefined;
+  if (parent === undefined) return [];
+  const uploads: Upload[] = [];
+  for await (const page of listAll(tree.meta, parent, { limit: S3_KEYS_PER_PAGE_MAX, signal: ctx.signal })) {
+    const inos = page.map(({ attr }) => attr.ino as Ino);
+    const targets = await tree.meta.getxattrs(inos, Buffer.from(TARGET), ctx.signal);
+    for (const [i, { name, attr }] of page.entries()) {
+      const key = keyIn(call, textOf(targets[i] ?? EMPTY_BYTES));
+      if (key !== undefined) uploads.push({ id: textOf(name), key, entry: { parent, name }, attr });
+    }
   }
+  return uploads;
 }
+
+export const checksumOfUpload = async (
+  { tree, ctx }: S3Call,
+  { attr }: Upload,
+): Promise<UploadChecksum | undefined> =>
+  checksumIn(await readXattr(tree.meta, attr, UPLOAD_CHECKSUM, ctx.signal));
 
 /** Names sort like numbers. */
 export const partName = (number: number): Uint8Array => Buffer.from(String(number).padStart(5, '0'));
 
-/** All parts, in the order of their numbers. */
-export async function listParts(call: S3Call, { attr: upload }: Upload): Promise<UploadPart[]> {
-  const parts = await listPartFiles(call, upload.ino as Ino);
-  return parts.map(({ name, attr }) => ({ number: Number(textOf(name)), attr }));
-}
-
-/** What S3 knows of the parts, in the same order. */
-export async function partContents(
-  { tree, ctx }: S3Call,
-  parts: readonly UploadPart[],
-): Promise<(StoredContent | undefined)[]> {
-  const contents: (StoredContent | undefined)[] = [];
-  for (let i = 0; i < parts.length; i += S3_ATTRIBUTES_IN_FLIGHT_MAX) {
-    const some = parts.slice(i, i + S3_ATTRIBUTES_IN_FLIGHT_MAX);
-    contents.push(...(await Promise.all(some.map(({ attr }) => storedContent(tree.meta, attr, ctx.signal)))));
+/** Up to `countMax` parts behind the part `after`, in the order of their numbers. */
+export async function listParts(
+  call: S3Call,
+  upload: Upload,
+  { after, countMax }: { readonly after: number; readonly countMax: number },
+): Promise<UploadPart[]> {
+  const files = (await listPartFiles(call, upload.attr.ino as Ino))
+    .map(({ name, attr }) => ({ number: Number(textOf(name)), attr }))
+    .filter(({ number }) => number > after)
+    .slice(0, countMax);
+  const parts: UploadPart[] = [];
+  for (let first = 0; first < files.length; first += S3_KEYS_PER_PAGE_MAX) {
+    const some = files.slice(first, first + S3_KEYS_PER_PAGE_MAX);
+    const attrs = some.map(({ attr }) => attr);
+    const contents = await storedContents(call.tree.meta, attrs, call.ctx.signal);
+    parts.push(...some.map((file, i) => ({ ...file, content: contents[i] ?? {} })));
   }
-  return contents;
+  return parts;
 }
 
 /** The ETag of an object that was made of parts: the MD5 of their MD5s, and their number. */
@@ -122,9 +130,6 @@ export function multipartEtag(parts: readonly string[]): string {
   for (const md5 of parts) hash.update(md5, 'hex');
   return `${hash.digest('hex')}-${parts.length}`;
 }
-
-export const uploadDescription = async ({ tree, ctx }: S3Call, { attr }: Upload): Promise<Described> =>
-  await readDescribed(tree.meta, attr, ctx.signal);
 
 /** Removes uploads that have had no new part for a week. Returns their number. */
 export async function removeAbandoned(ctx: OpContext, tree: Tree, root: string): Promise<number> {

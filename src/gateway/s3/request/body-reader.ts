@@ -3,7 +3,7 @@ import { GatewayError } from '../../errors.ts';
 
 const NEWLINE = 0x0a;
 
-/** Reads lines and counted bytes in turns from a stream. */
+/** Reads a stream that alternates text lines and data of known length. */
 export class BodyReader {
   readonly #parts: AsyncIterator<Uint8Array>;
   #rest: Uint8Array = EMPTY_BYTES;
@@ -12,13 +12,19 @@ export class BodyReader {
     this.#parts = source[Symbol.asyncIterator]();
   }
 
-  /** Throws INCOMPLETE at the end of the stream. */
-  async #fill(): Promise<void> {
+  /** Whether the stream has ended. Otherwise, `#rest` has a byte. */
+  async hasEnded(): Promise<boolean> {
     while (this.#rest.length === 0) {
       const next = await this.#parts.next();
-      if (next.done === true) throw new GatewayError('INCOMPLETE', 'the body ends before its last chunk');
+      if (next.done === true) return true;
       this.#rest = next.value;
     }
+    return false;
+  }
+
+  /** Throws INCOMPLETE at the end of the stream. */
+  async #fill(): Promise<void> {
+    if (await this.hasEnded()) throw new GatewayError('INCOMPLETE', 'the body ends before its last chunk');
   }
 
   /** A line without its CR LF. Throws BAD_REQUEST if it is longer than `bytesMax`. */
@@ -51,7 +57,7 @@ export class BodyReader {
 
   /** Throws BAD_REQUEST if the stream has not ended. */
   async end(): Promise<void> {
-    const next = this.#rest.length > 0 ? { done: false } : await this.#parts.next();
-    if (next.done !== true) throw new GatewayError('BAD_REQUEST', 'the body goes on after its last chunk');
+    if (!(await this.hasEnded()))
+      throw new GatewayError('BAD_REQUEST', 'the body goes on after its last chunk');
   }
 }

@@ -56,11 +56,13 @@ async function readTrailer(
 ): Promise<void> {
   let text = '';
   let signature: string | undefined;
-  for (let lines = 0; ; lines++) {
+  // An empty line need not be the end: a checksum may have a line feed before its CR LF.
+  for (let lines = 0; !(await reader.hasEnded()); lines++) {
+    if (lines === S3_TRAILER_LINES_MAX) malformed('the trailer of the body is too long');
     const line = await reader.line(S3_CHUNK_LINE_BYTES_MAX);
-    if (line === '') break;
+    if (line === '') continue;
     const at = line.indexOf(':');
-    if (at < 0 || lines === S3_TRAILER_LINES_MAX) malformed('the trailer of the body is malformed');
+    if (at < 0) malformed('the trailer of the body is malformed');
     const [name, value] = [line.slice(0, at).toLowerCase(), line.slice(at + 1).trim()];
     if (name === 'x-amz-trailer-signature') {
       signature = value;

@@ -3,7 +3,7 @@ import type { HttpRequest } from '../../../ports/http.ts';
 import { type Conditions, checkChange, conditionsOf, isConditional } from '../../conditions.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
-import { objectEtag } from '../objects/attributes.ts';
+import { objectEtag } from '../objects/content.ts';
 
 type Headers = HttpRequest['headers'];
 

@@ -4,13 +4,19 @@ import type { HttpRequest } from '../../../ports/http.ts';
 import { DigestCheck } from '../../digest.ts';
 import { checkedBody } from '../../upload.ts';
 import { S3Error } from '../errors.ts';
-import { ChecksumCheck, type Checksums } from './checksums.ts';
+import { type Algorithm, ChecksumCheck, type Checksums } from './checksums.ts';
 import { decodeChunks } from './chunked-body.ts';
 import { type ChunkSigner, UNSIGNED_PAYLOAD } from './signature.ts';
 
 const CHUNKED_SIGNED = 'STREAMING-AWS4-HMAC-SHA256-PAYLOAD';
 const CHUNKED_UNSIGNED = 'STREAMING-UNSIGNED-PAYLOAD';
 const TRAILER = '-TRAILER';
+
+/** What is known of a body at its end. `etag` is the MD5 in hexadecimal digits. */
+interface Found {
+  readonly etag: string;
+  readonly checksums: Checksums;
+}
 
 /**
  * The content that a request brings. All checks that the client asked for are made at the end of
@@ -21,13 +27,17 @@ export class ObjectBody implements AsyncIterable<Uint8Array> {
   readonly #signer: ChunkSigner | undefined;
   readonly #md5 = createHash('md5');
   readonly #checksums: ChecksumCheck;
-  #found: { readonly md5: string; readonly checksums: Checksums } | undefined;
+  #found: Found | undefined;
 
-  /** `signer` is undefined if signatures are not checked. */
-  constructor(request: HttpRequest, signer: ChunkSigner | undefined) {
+  /** `signer` is undefined if signatures are not checked. `also` is computed in any case. */
+  constructor(request: HttpRequest, signer: ChunkSigner | undefined, also?: Algorithm) {
     this.#request = request;
     this.#signer = signer;
-    this.#checksums = new ChecksumCheck(request.headers);
+    this.#checksums = new ChecksumCheck(request.headers, also);
+    const md5 = request.headers['content-md5'];
+    if (md5 !== undefined && !/^[A-Za-z0-9+/]{22}==$/.test(md5)) {
+      throw new S3Error('InvalidDigest', 'Content-MD5 must be 16 bytes in base64');
+    }
     if (this.#length !== undefined && !(this.#length <= FILE_SIZE_BYTES_MAX)) {
       throw new S3Error('EntityTooLarge', `an object has at most ${FILE_SIZE_BYTES_MAX} bytes`);
     }
@@ -40,8 +50,8 @@ export class ObjectBody implements AsyncIterable<Uint8Array> {
     return length === undefined ? undefined : Number(length);
   }
 
-  /** Known after the last byte. `md5` is in hexadecimal digits. */
-  get found(): { readonly md5: string; readonly checksums: Checksums } {
+  /** Known after the last byte. */
+  get found(): Found {
     if (this.#found === undefined) throw new Error('the body has not been read to its end');
     return this.#found;
   }
@@ -73,7 +83,7 @@ export class ObjectBody implements AsyncIterable<Uint8Array> {
     if (wanted !== undefined && wanted !== md5.toString('base64')) {
       throw new S3Error('BadDigest', 'the MD5 of the body differs from Content-MD5');
     }
-    this.#found = { md5: md5.toString('hex'), checksums: await this.#checksums.check(trailer) };
+    this.#found = { etag: md5.toString('hex'), checksums: await this.#checksums.check(trailer) };
   }
 
   #decoded(payload: string, trailer: Map<string, string>): AsyncIterable<Uint8Array> {

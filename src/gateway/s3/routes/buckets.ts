@@ -6,12 +6,14 @@ import { LIST_ENTRIES } from '../../../files/limits.ts';
 import { makeDirectory } from '../../../files/make-directory.ts';
 import type { HttpReply } from '../../../ports/http.ts';
 import { listAll } from '../../../vfs/listing.ts';
+import { removeUpload } from '../../parts.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
 import { S3_BUCKETS_PER_PAGE_MAX } from '../limits.ts';
 import { bucketsRoot, findBucket, isBucketName, OWNER } from '../objects/bucket.ts';
+import { bucketUploads } from '../objects/uploads.ts';
 import { queryNumber } from '../request/query-number.ts';
-import { xml } from '../xml.ts';
+import { isoTime, xml } from '../xml.ts';
 
 const REGION = 'us-east-1';
 
@@ -36,7 +38,7 @@ export async function listBuckets(call: S3Call): Promise<HttpReply> {
       const text = textOf(name);
       if (!isDirectory(attr) || !isBucketName(text) || !access.mayRead(text)) continue;
       if (!text.startsWith(prefix) || text <= after || region !== REGION) continue;
-      buckets.push({ Name: text, CreationDate: new Date(attr.btimeSec * 1000).toISOString() });
+      buckets.push({ Name: text, CreationDate: isoTime(attr.btimeSec) });
     }
   }
   buckets.sort((a, b) => (a.Name < b.Name ? -1 : 1));
@@ -89,11 +91,13 @@ export async function createBucket(call: S3Call): Promise<HttpReply> {
   return { status: 200, headers: { location: `/${bucketName}` } };
 }
 
-/** DeleteBucket. Throws BucketNotEmpty. */
+/** DeleteBucket. Its unfinished uploads go with it. Throws BucketNotEmpty. */
 export async function deleteBucket(call: S3Call): Promise<HttpReply> {
   const { tree, ctx, context, bucketName } = call;
   await call.bucket();
   const { entry } = await findBucket(tree, context.root, bucketName, ctx.signal);
   if (entry !== undefined) await tree.files.rmdir(ctx, entry.parent, entry.name);
+  for (const upload of await bucketUploads(call))
+    await removeUpload(call, upload.entry, upload.attr.ino as Ino);
   return { status: 204 };
 }

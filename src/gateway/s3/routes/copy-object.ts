@@ -3,12 +3,21 @@ import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../ports/http.ts';
 import { isNotModified } from '../../conditions.ts';
 import { copyRange } from '../../parts.ts';
+import { encodeName } from '../../path.ts';
+import { repeatingStale } from '../../send-file.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
-import { describedBy, describeFile, etagFrom, readDescribed, storedContent } from '../objects/attributes.ts';
-import { storeObject } from '../objects/store-object.ts';
+import { describeFile, etagFrom, objectEtag, type StoredContent, storedContent } from '../objects/content.ts';
+import { describedBy, readDescribed } from '../objects/description.ts';
+import { isLayout } from '../objects/part-layout.ts';
+import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
+import { storeDirectory, storeObject } from '../objects/store-object.ts';
+import { TAGS } from '../objects/tags.ts';
+import { readXattrs, type TextXattrs } from '../objects/text-xattrs.ts';
+import { algorithmNamed, checksumElements, checksumType } from '../request/checksums.ts';
 import { quotedConditions } from '../request/conditions.ts';
-import { xml } from '../xml.ts';
+import { isoTime, xml } from '../xml.ts';
+import { contentOfDirectory } from './put-object.ts';
 
 const SOURCE = 'x-amz-copy-source';
 
@@ -25,11 +34,9 @@ export async function copySource(call: S3Call): Promise<{ readonly attr: Attr; r
     throw new S3Error('NotImplemented', 'objects have no versions');
   }
   if (!access.mayRead(name)) throw new S3Error('AccessDenied', `the key may not read the bucket ${name}`);
-  const path = call.path(key.replaceAll(/[^\x21-\x7e]/g, encodeURIComponent));
+  const path = call.path(key.replaceAll(/[^\x21-\x7e]+/g, (raw) => encodeName(Buffer.from(raw, 'latin1'))));
   const found = await call.object(await call.bucket(name), path);
-  if (found === undefined || isDirectory(found.attr)) {
-    throw new S3Error('NoSuchKey', 'there is no such source object');
-  }
+  if (found === undefined) throw new S3Error('NoSuchKey', 'there is no such source object');
   const { attr } = found;
   const headers = quotedConditions({
     'if-match': http.headers[`${SOURCE}-if-match`],
@@ -41,7 +48,7 @@ export async function copySource(call: S3Call): Promise<{ readonly attr: Attr; r
     ifModifiedSince: http.headers[`${SOURCE}-if-modified-since`],
     ifUnmodifiedSince: http.headers[`${SOURCE}-if-unmodified-since`],
   };
-  const etag = etagFrom(attr, await storedContent(tree.meta, attr, http.signal));
+  const etag = await objectEtag(tree.meta, attr, http.signal);
   if (isNotModified(conditions, { etag, mtimeSec: attr.mtimeSec })) {
     throw new S3Error('PreconditionFailed', 'the source object does not meet the conditions');
   }
@@ -49,27 +56,74 @@ export async function copySource(call: S3Call): Promise<{ readonly attr: Attr; r
 }
 
 /** CopyObject. The copy shares the stored blocks, so its size does not matter. */
-export async function copyObject(call: S3Call): Promise<HttpReply> {
-  const { http, tree } = call;
+export const copyObject = (call: S3Call): Promise<HttpReply> => repeatingStale(() => copyOnce(call));
+
+async function copyOnce(call: S3Call): Promise<HttpReply> {
   const path = call.path();
   const { attr: source, place } = await copySource(call);
-  const replace = http.headers['x-amz-metadata-directive']?.toUpperCase() === 'REPLACE';
-  if (!replace && place === `${call.bucketName}/${path.names.join('/')}`) {
+  const replace = isReplaced(call, 'x-amz-metadata-directive');
+  const demands = replace || call.http.headers['x-amz-checksum-algorithm'] !== undefined;
+  if (!demands && place === `${call.bucketName}/${path.names.join('/')}`) {
     throw new S3Error('InvalidRequest', 'a copy onto itself needs x-amz-metadata-directive: REPLACE');
   }
-  const [stored, described] = await Promise.all([
-    storedContent(tree.meta, source, http.signal),
-    replace ? describedBy(http.headers) : readDescribed(tree.meta, source, http.signal),
-  ]);
+  const described = await describeCopy(call, source, replace);
+  const size = isDirectory(source) ? 0 : source.size;
+  if (path.directory) {
+    if (size > 0) throw contentOfDirectory();
+    return copied(await storeDirectory(call, path, described), {});
+  }
+  const { content, layout } = await contentOfCopy(call, source);
+  // Copied metadata is as old as that of the source. New metadata describes the present content.
+  const stored = replace ? { ...content, changed: false } : content;
   const { attr } = await storeObject(call, path, {
     content: [],
     prepare: async (file) => {
-      await copyRange(call, source, { start: 0, end: source.size }, { file, offset: 0 });
-      await describeFile(file, described, stored && { etag: stored.etag, checksums: stored.checksums });
+      if (size > 0) await copyRange(call, source, { start: 0, end: size }, { file, offset: 0 });
+      await describeFile(file, { ...described, ...layout }, stored);
     },
   });
+  return copied(attr, stored);
+}
+
+/** Throws InvalidArgument. */
+function isReplaced({ http }: S3Call, directive: string): boolean {
+  const value = http.headers[directive]?.toUpperCase() ?? 'COPY';
+  if (value === 'COPY' || value === 'REPLACE') return value === 'REPLACE';
+  throw new S3Error('InvalidArgument', `${directive} must be COPY or REPLACE`);
+}
+
+/** Tags and the other metadata each come from the source or from the request. */
+async function describeCopy(call: S3Call, source: Attr, replace: boolean): Promise<TextXattrs> {
+  const { tree, http } = call;
+  const old = await readDescribed(tree.meta, source, http.signal);
+  const asked = describedBy(http.headers);
+  const { [TAGS]: tags } = isReplaced(call, 'x-amz-tagging-directive') ? asked : old;
+  const others = Object.entries(replace ? asked : old).filter(([name]) => name !== TAGS);
+  return Object.fromEntries(tags === undefined ? others : [...others, [TAGS, tags]]);
+}
+
+/** The copy has the ETag, checksum and parts of its source. For another checksum it is read. */
+async function contentOfCopy(
+  call: S3Call,
+  source: Attr,
+): Promise<{ readonly content: StoredContent; readonly layout: TextXattrs }> {
+  const { tree, http } = call;
+  const { etag, checksums = {}, changed } = await storedContent(tree.meta, source, http.signal);
+  const named = http.headers['x-amz-checksum-algorithm'];
+  const algorithm = named === undefined || isDirectory(source) ? undefined : algorithmNamed(named);
+  if (algorithm === undefined || (algorithm in checksums && checksumType(checksums) === 'FULL_OBJECT')) {
+    const layout = etag === undefined ? {} : await readXattrs(tree.meta, source, isLayout, http.signal);
+    return { content: { etag, checksums, changed }, layout };
+  }
+  const value = (await readChecksum(call, source, algorithm)) ?? changedMeanwhile();
+  return { content: { etag, checksums: { [algorithm]: value }, changed }, layout: {} };
+}
+
+function copied(attr: Attr, stored: StoredContent): HttpReply {
+  const { checksums = {} } = stored;
   return xml(200, 'CopyObjectResult', {
-    LastModified: new Date(attr.mtimeSec * 1000).toISOString(),
-    ETag: etagFrom(attr, await storedContent(tree.meta, attr, http.signal)),
+    LastModified: isoTime(attr.mtimeSec),
+    ETag: etagFrom(attr, stored),
+    ...checksumElements(checksums, checksumType(checksums)),
   });
 }

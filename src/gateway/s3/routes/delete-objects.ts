@@ -3,6 +3,7 @@ import { asFsError } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { DELETES_IN_FLIGHT_MAX } from '../../../files/limits.ts';
 import { removeChecked } from '../../../files/remove-file.ts';
+import type { Entry } from '../../../files/resolve.ts';
 import type { TreePath } from '../../../files/tree-path.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../ports/http.ts';
@@ -10,10 +11,10 @@ import { encodeName } from '../../path.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error, s3FailureOf } from '../errors.ts';
 import { S3_KEYS_PER_PAGE_MAX } from '../limits.ts';
-import { markImplicit, removeImplicit } from '../objects/directories.ts';
+import { removeImplicit, unmarkFolder } from '../objects/directories.ts';
 import { changeCheck } from '../request/conditions.ts';
-import { ObjectBody } from '../request/object-body.ts';
-import { parseXml, xml } from '../xml.ts';
+import { readXml } from '../request/xml-body.ts';
+import { xml } from '../xml.ts';
 
 /** DeleteObject. An object that does not exist is no error. */
 export async function deleteObject(call: S3Call): Promise<HttpReply> {
@@ -35,20 +36,27 @@ async function remove(
   }
   const { entry, attr } = found;
   try {
-    if (isDirectory(attr)) await tree.files.rmdir(ctx, entry.parent, entry.name);
-    else if (check === undefined) await tree.files.unlink(ctx, entry.parent, entry.name);
+    if (isDirectory(attr)) {
+      await check?.(attr);
+      await removeFolder(call, entry, attr);
+    } else if (check === undefined) await tree.files.unlink(ctx, entry.parent, entry.name);
     else await removeChecked(ctx, tree, entry, attr, check);
   } catch (thrown) {
     const { code } = asFsError(thrown);
-    // The directory goes with its last object.
-    if (code === 'ENOTEMPTY') await markImplicit(ctx, tree, attr);
-    else if (code !== 'ENOENT') throw thrown;
+    if (code !== 'ENOENT' && code !== 'ESTALE') throw thrown;
   }
-  await removeImplicit(ctx, tree, bucket, path.names.slice(0, -1)).catch((thrown: unknown) => {
-    const { code } = asFsError(thrown);
-    // Another client has used or removed one of the directories.
-    if (code !== 'ENOTEMPTY' && code !== 'ENOENT' && code !== 'ESTALE') throw thrown;
-  });
+  // The last entry of a directory may have gone while the directory was still an object.
+  const directories = path.directory ? path.names : path.names.slice(0, -1);
+  await removeImplicit({ tree, ctx: { caller: ctx.caller } }, bucket, directories);
+}
+
+async function removeFolder(call: S3Call, { parent, name }: Entry, attr: Attr): Promise<void> {
+  try {
+    await call.tree.files.rmdir(call.ctx, parent, name);
+  } catch (thrown) {
+    if (asFsError(thrown).code !== 'ENOTEMPTY') throw thrown;
+    await unmarkFolder(call, attr);
+  }
 }
 
 const deleteSchema = z.object({
@@ -80,11 +88,7 @@ export async function deleteObjects(call: S3Call): Promise<HttpReply> {
   const release = call.context.xmlRequests.take();
   try {
     const bucket = await call.bucket();
-    const { Quiet, Object: objects } = await parseXml(
-      new ObjectBody(call.http, call.signer),
-      'Delete',
-      deleteSchema,
-    );
+    const { Quiet, Object: objects } = await readXml(call.http, call.signer, 'Delete', deleteSchema);
     const errors: object[] = [];
     const deleted: object[] = [];
     const one = async (object: DeletedObject): Promise<void> => {
@@ -92,7 +96,7 @@ export async function deleteObjects(call: S3Call): Promise<HttpReply> {
       try {
         checkDeleted(object);
         await remove(call, bucket, call.path(encodedKey(Key)), changeCheck(call, { 'if-match': ETag }));
-        deleted.push({ Key });
+        deleted.push({ Key, VersionId: object.VersionId });
       } catch (thrown) {
         const { code, message } = s3FailureOf(thrown);
         errors.push({ Key, Code: code, Message: message });
@@ -101,7 +105,7 @@ export async function deleteObjects(call: S3Call): Promise<HttpReply> {
     for (let i = 0; i < objects.length; i += DELETES_IN_FLIGHT_MAX) {
       await Promise.all(objects.slice(i, i + DELETES_IN_FLIGHT_MAX).map(one));
     }
-    return xml(200, 'DeleteResult', { Deleted: Quiet === 'true' ? [] : deleted, Error: errors });
+    return xml(200, 'DeleteResult', { Deleted: Quiet?.trim() === 'true' ? [] : deleted, Error: errors });
   } finally {
     release();
   }

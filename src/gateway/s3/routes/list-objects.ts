@@ -1,59 +1,19 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
-import { textOf } from '../../../files/file-info.ts';
-import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
-import { encodeName } from '../../path.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { HttpReply } from '../../../ports/http.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
-import { S3_KEYS_PER_PAGE_MAX } from '../limits.ts';
 import { SLASH } from '../listing/directory-keys.ts';
-import { type KeyPage, keyAfter, type ListedItem, listKeys } from '../listing/list-keys.ts';
-import { objectEtags } from '../objects/attributes.ts';
+import { type KeyPage, keyAfter, listKeys } from '../listing/list-keys.ts';
+import { type AskedListing, askedListing } from '../listing/listing-request.ts';
 import { OWNER } from '../objects/bucket.ts';
-import { queryBytes } from '../request/query-bytes.ts';
-import { xml } from '../xml.ts';
-
-interface Asked {
-  readonly prefix: Uint8Array;
-  readonly delimiter: Uint8Array;
-  readonly itemsMax: number;
-  /** The key as the answer has it. */
-  readonly write: (key: Uint8Array) => string;
-  readonly values: ReadonlyMap<string, Uint8Array>;
-}
-
-function askedBy({ search, query }: HttpRequest): Asked {
-  // Keys are bytes, and need not be UTF-8.
-  const values = new Map(queryBytes(search).map(([name, value]) => [name.toString(), value]));
-  const encoding = query['encoding-type'];
-  if (encoding !== undefined && encoding !== 'url') {
-    throw new S3Error('InvalidArgument', 'encoding-type must be url');
-  }
-  const maxKeys = query['max-keys'] ?? String(S3_KEYS_PER_PAGE_MAX);
-  if (!/^\d{1,10}$/.test(maxKeys)) throw new S3Error('InvalidArgument', 'max-keys must be a whole number');
-  return {
-    prefix: values.get('prefix') ?? EMPTY_BYTES,
-    delimiter: values.get('delimiter') ?? EMPTY_BYTES,
-    itemsMax: Math.min(Number(maxKeys), S3_KEYS_PER_PAGE_MAX),
-    write: encoding === 'url' ? urlEncoded : textOf,
-    values,
-  };
-}
-
-/** Percent-encoded, but for slashes. */
-function urlEncoded(key: Uint8Array): string {
-  const parts: string[] = [];
-  for (let start = 0; start <= key.length; ) {
-    const slash = key.indexOf(SLASH, start);
-    const end = slash < 0 ? key.length : slash;
-    parts.push(encodeName(key.subarray(start, end)));
-    start = end + 1;
-  }
-  return parts.join('/');
-}
+import { etagFrom, type StoredContent, storedContents } from '../objects/content.ts';
+import { checksumType } from '../request/checksums.ts';
+import { isoTime, xml } from '../xml.ts';
 
 /** ListObjectsV2. A continuation token is the position of the next page in the order of keys. */
 export async function listObjectsV2(call: S3Call): Promise<HttpReply> {
-  const asked = askedBy(call.http);
+  const asked = askedListing(call.http, 'max-keys');
   const token = call.http.query['continuation-token'];
   const startAfter = asked.values.get('start-after');
   const first = startAfter === undefined ? EMPTY_BYTES : keyAfter(startAfter);
@@ -79,7 +39,7 @@ function positionOf(token: string): Uint8Array {
 
 /** ListObjects, the first version. */
 export async function listObjects(call: S3Call): Promise<HttpReply> {
-  const asked = askedBy(call.http);
+  const asked = askedListing(call.http, 'max-keys');
   const marker = asked.values.get('marker') ?? EMPTY_BYTES;
   const page = await pageOf(call, asked, marker.length === 0 ? EMPTY_BYTES : keyAfter(marker));
   const last = page.items.at(-1);
@@ -92,7 +52,7 @@ export async function listObjects(call: S3Call): Promise<HttpReply> {
 
 /** ListObjectVersions. Each object has one version, which is called null as in AWS. */
 export async function listVersions(call: S3Call): Promise<HttpReply> {
-  const asked = askedBy(call.http);
+  const asked = askedListing(call.http, 'max-keys');
   const marker = asked.values.get('key-marker') ?? EMPTY_BYTES;
   const page = await pageOf(call, asked, marker.length === 0 ? EMPTY_BYTES : keyAfter(marker));
   const last = page.items.at(-1);
@@ -109,7 +69,7 @@ export async function listVersions(call: S3Call): Promise<HttpReply> {
 
 const pageOf = async (
   call: S3Call,
-  { prefix, delimiter, itemsMax }: Asked,
+  { prefix, delimiter, itemsMax }: AskedListing,
   from: Uint8Array,
 ): Promise<KeyPage> =>
   await listKeys(
@@ -121,14 +81,15 @@ const pageOf = async (
 
 async function resultOf(
   call: S3Call,
-  asked: Asked,
+  asked: AskedListing,
   { items, next }: KeyPage,
   withOwner = true,
 ): Promise<{ readonly Contents: readonly object[]; readonly [element: string]: unknown }> {
   const { query } = call.http;
-  const attrs = items.flatMap(({ attr }) => (attr === undefined ? [] : [attr]));
-  const etags = await objectEtags(call.tree.meta, attrs, call.http.signal);
-  const contents = items.flatMap((item) => contentOf(asked, item, etags));
+  const objects = items.flatMap(({ key, attr }) => (attr === undefined ? [] : [{ key, attr }]));
+  const attrs = objects.map(({ attr }) => attr);
+  const stored = await storedContents(call.tree.meta, attrs, call.http.signal);
+  const contents = objects.map(({ key, attr }, i) => contentOf(asked, key, attr, stored[i] ?? {}));
   return {
     Name: call.bucketName,
     Prefix: asked.write(asked.prefix),
@@ -143,19 +104,15 @@ async function resultOf(
   };
 }
 
-function contentOf(
-  { write }: Asked,
-  { key, attr }: ListedItem,
-  etags: ReadonlyMap<number, string>,
-): object[] {
-  if (attr === undefined) return [];
-  return [
-    {
-      Key: write(key),
-      LastModified: new Date(attr.mtimeSec * 1000).toISOString(),
-      ETag: etags.get(attr.ino),
-      Size: key.at(-1) === SLASH ? 0 : attr.size,
-      StorageClass: 'STANDARD',
-    },
-  ];
+function contentOf({ write }: AskedListing, key: Uint8Array, attr: Attr, stored: StoredContent): object {
+  const { checksums = {} } = stored;
+  return {
+    Key: write(key),
+    LastModified: isoTime(attr.mtimeSec),
+    ETag: etagFrom(attr, stored),
+    ChecksumAlgorithm: Object.keys(checksums).map((name) => name.toUpperCase()),
+    ChecksumType: checksumType(checksums),
+    Size: key.at(-1) === SLASH ? 0 : attr.size,
+    StorageClass: 'STANDARD',
+  };
 }

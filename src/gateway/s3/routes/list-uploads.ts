@@ -1,63 +1,93 @@
-import type { Ino } from '../../../base/ids.ts';
-import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
-import { textOf } from '../../../files/file-info.ts';
+import { compareBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
 import type { HttpReply } from '../../../ports/http.ts';
-import { listAll } from '../../../vfs/listing.ts';
 import type { S3Call } from '../call.ts';
-import { S3_KEYS_PER_PAGE_MAX } from '../limits.ts';
-import { findUpload, listParts, partContents, uploadsDirectory, uploadTarget } from '../objects/uploads.ts';
-import { percentDecoded } from '../request/query-bytes.ts';
-import { xml } from '../xml.ts';
+import { startsWith } from '../listing/directory-keys.ts';
+import { commonPrefix } from '../listing/list-keys.ts';
+import { askedListing } from '../listing/listing-request.ts';
+import { OWNER } from '../objects/bucket.ts';
+import { uploadChecksumElements } from '../objects/upload-checksum.ts';
+import { bucketUploads, checksumOfUpload, findUpload, listParts, type Upload } from '../objects/uploads.ts';
+import { checksumElements } from '../request/checksums.ts';
+import { pageSize, wholeNumber } from '../request/query-number.ts';
+import { isoTime, xml } from '../xml.ts';
+
+const OF_EVERY_UPLOAD = { Initiator: OWNER, Owner: OWNER, StorageClass: 'STANDARD' } as const;
 
 /** ListParts. */
 export async function listUploadParts(call: S3Call): Promise<HttpReply> {
   const { query } = call.http;
-  const after = Number(query['part-number-marker'] ?? 0);
-  const max = Math.min(Number(query['max-parts'] ?? S3_KEYS_PER_PAGE_MAX), S3_KEYS_PER_PAGE_MAX);
+  const after = wholeNumber(query, 'part-number-marker', 0);
+  const max = pageSize(query, 'max-parts');
   const upload = await findUpload(call);
-  const left = (await listParts(call, upload)).filter(({ number }) => number > after);
+  const left = await listParts(call, upload, { after, countMax: max + 1 });
   const parts = left.slice(0, max);
-  const contents = await partContents(call, parts);
   return xml(200, 'ListPartsResult', {
     Bucket: call.bucketName,
-    Key: call.path().names.map(textOf).join('/'),
+    Key: call.keyText,
     UploadId: upload.id,
-    StorageClass: 'STANDARD',
+    ...OF_EVERY_UPLOAD,
+    ...uploadChecksumElements(await checksumOfUpload(call, upload)),
     PartNumberMarker: after,
     NextPartNumberMarker: parts.at(-1)?.number ?? after,
     MaxParts: max,
     IsTruncated: left.length > parts.length,
-    Part: parts.map(({ number, attr }, i) => ({
+    Part: parts.map(({ number, attr, content }) => ({
       PartNumber: number,
-      LastModified: new Date(attr.mtimeSec * 1000).toISOString(),
-      ETag: `"${contents[i]?.etag ?? ''}"`,
+      LastModified: isoTime(attr.mtimeSec),
+      ETag: `"${content.etag ?? ''}"`,
       Size: attr.size,
+      ...checksumElements(content.checksums ?? {}),
     })),
   });
 }
 
-/** ListMultipartUploads: all of the bucket on one page, in the order of their IDs. */
+/** ListMultipartUploads: in the order of the keys, and for one key in that of the IDs. */
 export async function listUploads(call: S3Call): Promise<HttpReply> {
-  const { tree, http, context, bucketName } = call;
+  const { http } = call;
+  const asked = askedListing(http, 'max-uploads');
+  const { prefix, delimiter, itemsMax, write } = asked;
+  const keyMarker = asked.values.get('key-marker') ?? EMPTY_BYTES;
+  const idMarker = http.query['upload-id-marker'] ?? '';
   await call.bucket();
-  const prefix = `${bucketName}/`;
-  const uploads: object[] = [];
-  const all = await uploadsDirectory(tree, context.root, http.signal);
-  if (all !== undefined) {
-    const pages = listAll(tree.meta, all.ino as Ino, { limit: READDIR_ENTRIES_MAX, signal: http.signal });
-    for await (const page of pages) {
-      for (const { name, attr } of page) {
-        const target = await uploadTarget(tree, attr, http.signal);
-        if (target?.startsWith(prefix) !== true) continue;
-        const key = textOf(percentDecoded(target.slice(prefix.length)));
-        if (!key.startsWith(http.query['prefix'] ?? '')) continue;
-        uploads.push({
-          Key: key,
-          UploadId: textOf(name),
-          Initiated: new Date(attr.btimeSec * 1000).toISOString(),
-        });
-      }
-    }
+  const uploads = (await bucketUploads(call))
+    .filter(({ key }) => startsWith(key, prefix))
+    .sort((a, b) => compareBytes(a.key, b.key));
+  // An item without an upload is a common prefix.
+  const items: { readonly key: Uint8Array; readonly upload: Upload | undefined }[] = [];
+  for (const upload of uploads) {
+    const common = commonPrefix(upload.key, asked);
+    const order = compareBytes(common ?? upload.key, keyMarker);
+    if (order < 0 || (order === 0 && (common !== undefined || idMarker === '' || upload.id <= idMarker)))
+      continue;
+    if (common === undefined) items.push({ key: upload.key, upload });
+    else if (compareBytes(common, items.at(-1)?.key ?? EMPTY_BYTES) !== 0)
+      items.push({ key: common, upload: undefined });
   }
-  return xml(200, 'ListMultipartUploadsResult', { Bucket: bucketName, IsTruncated: false, Upload: uploads });
+  const page = items.slice(0, itemsMax);
+  const last = page.at(-1);
+  return xml(200, 'ListMultipartUploadsResult', {
+    Bucket: call.bucketName,
+    KeyMarker: write(keyMarker),
+    UploadIdMarker: idMarker,
+    NextKeyMarker: write(last?.key ?? EMPTY_BYTES),
+    NextUploadIdMarker: last?.upload?.id ?? '',
+    Prefix: write(prefix),
+    ...(delimiter.length > 0 && { Delimiter: write(delimiter) }),
+    ...(http.query['encoding-type'] !== undefined && { EncodingType: 'url' }),
+    MaxUploads: itemsMax,
+    IsTruncated: last !== undefined && page.length < items.length,
+    Upload: page.flatMap(({ key, upload }) =>
+      upload === undefined
+        ? []
+        : [
+            {
+              Key: write(key),
+              UploadId: upload.id,
+              ...OF_EVERY_UPLOAD,
+              Initiated: isoTime(upload.attr.btimeSec),
+            },
+          ],
+    ),
+    CommonPrefixes: page.flatMap(({ key, upload }) => (upload === undefined ? [{ Prefix: write(key) }] : [])),
+  });
 }

@@ -149,9 +149,9 @@ test('a directory of a deleted key goes with its last object, and one that was m
   for (const Key of ['implied/deep/x', 'made/x', 'through-http/x']) {
     await s3.send(new PutObjectCommand({ Bucket: mine, Key, Body: '' }));
   }
-  assert.deepEqual(await list(), ['implied/deep/x', 'made/x', 'through-http/x']);
+  assert.deepEqual(await list(), ['implied/deep/x', 'made/', 'made/x', 'through-http/x']);
   await assert.rejects(s3.send(new DeleteBucketCommand({ Bucket: mine })), { name: 'BucketNotEmpty' });
-  const Objects = (await list()).map((Key) => ({ Key }));
+  const Objects = (await list()).filter((Key) => Key !== 'made/').map((Key) => ({ Key }));
   const deleted = await s3.send(new DeleteObjectsCommand({ Bucket: mine, Delete: { Objects } }));
   assert.equal(deleted.Deleted?.length, 3);
   assert.deepEqual(await list(), ['made/', 'through-http/']);

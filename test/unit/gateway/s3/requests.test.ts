@@ -142,7 +142,7 @@ test('keys that are no path in the tree are refused', async () => {
 });
 
 test('an operation that does not exist is not taken for another', async () => {
-  const put = { method: 'PUT', path: '/open/x', query: { tagging: '' }, body: '<Tagging/>' };
+  const put = { method: 'PUT', path: '/open/x', query: { retention: '' }, body: '<Retention/>' };
   assert.equal(codeOf(await signed(put)), '501 NotImplemented');
   assert.equal(codeOf(await signed({ path: '/open', query: { policy: '' } })), '501 NotImplemented');
   const got = await fixture.client().send(new GetObjectCommand({ Bucket: 'open', Key: 'x' }));
@@ -155,7 +155,7 @@ test('a demand that cannot be met is refused, and nothing is stored or deleted',
     'x-amz-object-lock-mode': 'COMPLIANCE',
     'x-amz-server-side-encryption': 'AES256',
     'x-amz-server-side-encryption-customer-algorithm': 'AES256',
-    'x-amz-tagging': 'a=b',
+    'x-amz-checksum-blake3': 'AAAA',
     'x-amz-write-offset-bytes': '3',
   };
   for (const [name, value] of Object.entries(demands)) {
