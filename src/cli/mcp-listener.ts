@@ -6,14 +6,18 @@ import {
   type ServerResponse,
 } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
-import type { McpServer } from '@modelcontextprotocol/sdk/server/mcp.js';
-import { StreamableHTTPServerTransport } from '@modelcontextprotocol/sdk/server/streamableHttp.js';
-import type { Transport } from '@modelcontextprotocol/sdk/shared/transport.js';
+import {
+  type NodeIncomingMessageLike,
+  type NodeMcpRequestHandler,
+  toNodeHandler,
+} from '@modelcontextprotocol/node';
+import type { McpServer } from '@modelcontextprotocol/server';
 import { isLoopback } from '../base/address.ts';
 import { splitAddress } from '../io/http/split-address.ts';
 import { AuditLog } from '../io/log/audit-log.ts';
 import { SocketOwners } from '../io/tcp/socket-owners.ts';
 import { UserGate } from '../io/tcp/user-gate.ts';
+import { mcpOverHttp } from '../mcp/mcp-http.ts';
 import type { Timers } from '../ports/clock.ts';
 import type { Logger } from '../ports/logger.ts';
 import { CliError, usageError } from './cli-error.ts';
@@ -73,9 +77,11 @@ export async function listenForMcp(
           { uids: localUsers, door: 'mcp', login: '--token-file' },
         )
       : undefined;
+  const onerror = (error: unknown): void => logger.warn({ err: error }, 'an MCP request failed');
+  const answer = toNodeHandler({ fetch: mcpOverHttp(newServer) }, { onerror });
   const server = serverFor(components, certificate, (request, response) => {
-    serve(newServer, request, response, { token, gate }).catch((error: unknown) => {
-      logger.warn({ err: error }, 'an MCP request failed');
+    serve(answer, request, response, { token, gate }).catch((error: unknown) => {
+      onerror(error);
       if (response.headersSent) response.destroy();
       else refuse(response, { status: 500, reason: 'the request failed; see the log of ringfs mcp' });
     });
@@ -109,23 +115,16 @@ function serverFor(
 }
 
 async function serve(
-  newServer: () => McpServer,
+  answer: NodeMcpRequestHandler,
   request: IncomingMessage,
   response: ServerResponse,
   { token, gate }: { readonly token: string | undefined; readonly gate: UserGate | undefined },
 ): Promise<void> {
   const reason = await gate?.refusalOf(request.socket);
   const refusal = reason === undefined ? refusalOf(request, token) : { status: 403, reason };
-  if (refusal !== undefined) {
-    refuse(response, refusal);
-    return;
-  }
-  const server = newServer();
-  const transport = new StreamableHTTPServerTransport({ enableJsonResponse: true });
-  response.once('close', () => void server.close());
+  if (refusal !== undefined) return refuse(response, refusal);
   // The types of the SDK are not made for exactOptionalPropertyTypes.
-  await server.connect(transport as Transport);
-  await transport.handleRequest(request, response);
+  await answer(request as NodeIncomingMessageLike, response);
 }
 
 function refusalOf(

@@ -1,4 +1,4 @@
-import type { CallToolResult } from '@modelcontextprotocol/sdk/types.js';
+import type { CallToolResult } from '@modelcontextprotocol/server';
 import { FsError } from '../base/errno.ts';
 import type { FileInfo } from '../files/file-info.ts';
 import { VersionMismatch } from '../files/files.ts';

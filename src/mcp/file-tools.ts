@@ -1,4 +1,4 @@
-import type { McpServer } from '@modelcontextprotocol/sdk/server/mcp.js';
+import type { McpServer } from '@modelcontextprotocol/server';
 import { z } from 'zod';
 import { concatBytes } from '../base/bytes.ts';
 import { FsError } from '../base/errno.ts';
@@ -37,7 +37,8 @@ export function addReadingTools(server: McpServer, files: Files): void {
       },
       annotations: READS,
     },
-    ({ path, after, limit }, { signal }) => answering(() => listPage(files, path, after, limit, signal)),
+    ({ path, after, limit }, { mcpReq: { signal } }) =>
+      answering(() => listPage(files, path, after, limit, signal)),
   );
   server.registerTool(
     'read_file',
@@ -53,7 +54,7 @@ export function addReadingTools(server: McpServer, files: Files): void {
       },
       annotations: READS,
     },
-    (range, { signal }) => answering(() => readRange(files, range, signal)),
+    (range, { mcpReq: { signal } }) => answering(() => readRange(files, range, signal)),
   );
   server.registerTool(
     'stat_file',
@@ -63,7 +64,7 @@ export function addReadingTools(server: McpServer, files: Files): void {
       inputSchema: { path },
       annotations: READS,
     },
-    ({ path }, { signal }) =>
+    ({ path }, { mcpReq: { signal } }) =>
       answering(async () => described(await files.stat(path, { followLinks: false, signal }))),
   );
   server.registerTool(
@@ -80,7 +81,7 @@ export function addReadingTools(server: McpServer, files: Files): void {
       },
       annotations: READS,
     },
-    (request, { signal }) => answering(() => search(files, request, signal)),
+    (request, { mcpReq: { signal } }) => answering(() => search(files, request, signal)),
   );
 }
 
@@ -104,7 +105,7 @@ export function addWritingTools(server: McpServer, files: Files): void {
       },
       annotations: { ...DESTROYS, idempotentHint: true },
     },
-    ({ path, content, encoding, version }, { signal }) =>
+    ({ path, content, encoding, version }, { mcpReq: { signal } }) =>
       answering(async () => {
         const bytes = encoding === 'text' ? content : fromBase64(content);
         return described(await files.write(path, bytes, { parents: true, ifVersion: version, signal }));
@@ -118,7 +119,7 @@ export function addWritingTools(server: McpServer, files: Files): void {
       inputSchema: { path },
       annotations: { ...ADDS, idempotentHint: true },
     },
-    ({ path }, { signal }) =>
+    ({ path }, { mcpReq: { signal } }) =>
       answering(async () => {
         await files.mkdir(path, { parents: true, signal });
         return { made: path };
@@ -132,7 +133,7 @@ export function addWritingTools(server: McpServer, files: Files): void {
       inputSchema: { from: path, to: path, replace: z.boolean().default(false) },
       annotations: DESTROYS,
     },
-    ({ from, to, replace }, { signal }) =>
+    ({ from, to, replace }, { mcpReq: { signal } }) =>
       answering(async () => {
         await files.rename(from, to, { noReplace: !replace, signal });
         return { moved: from, to };
@@ -146,7 +147,7 @@ export function addWritingTools(server: McpServer, files: Files): void {
       inputSchema: { path, recursive: z.boolean().default(false) },
       annotations: DESTROYS,
     },
-    ({ path, recursive }, { signal }) =>
+    ({ path, recursive }, { mcpReq: { signal } }) =>
       answering(async () => {
         await files.remove(path, { recursive, signal });
         return { removed: path };

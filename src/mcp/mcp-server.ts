@@ -1,4 +1,4 @@
-import { McpServer } from '@modelcontextprotocol/sdk/server/mcp.js';
+import { McpServer } from '@modelcontextprotocol/server';
 import type { Files } from '../files/files.ts';
 import { answering } from './answers.ts';
 import { addReadingTools, addWritingTools } from './file-tools.ts';

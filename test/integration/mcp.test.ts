@@ -6,6 +6,8 @@ import { request } from 'node:http';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, before, describe, it } from 'node:test';
+import * as current from '@modelcontextprotocol/client';
+import { StdioClientTransport as CurrentStdio } from '@modelcontextprotocol/client/stdio';
 import { Client } from '@modelcontextprotocol/sdk/client/index.js';
 import { StdioClientTransport } from '@modelcontextprotocol/sdk/client/stdio.js';
 import { StreamableHTTPClientTransport } from '@modelcontextprotocol/sdk/client/streamableHttp.js';
@@ -74,6 +76,28 @@ describe('ringfs mcp', () => {
     const next = await ask<{ term: number }>(client, 'show_leader');
     assert.ok(next.term > term, `${next.term} > ${term}`);
     await client.close();
+  });
+
+  it('serves a client that speaks only the revision 2026-07-28, on both ways', async () => {
+    const address = `127.0.0.1:${await freePorts(1)}`;
+    const child = await listen(address);
+    const args = [RINGFS_MAIN, 'mcp', '--data', cluster.data];
+    try {
+      for (const transport of [
+        new current.StreamableHTTPClientTransport(new URL(`http://${address}/mcp`)),
+        new CurrentStdio({ command: process.execPath, args, env: environment() as Record<string, string> }),
+      ]) {
+        const versionNegotiation = { mode: { pin: '2026-07-28' } };
+        const client = new current.Client({ name: 'test', version: '1' }, { versionNegotiation });
+        await client.connect(transport);
+        const { content } = await client.callTool({ name: 'stat_file', arguments: { path: '/' } });
+        await client.close();
+        assert.match(JSON.stringify(content), /directory/);
+      }
+    } finally {
+      child.kill('SIGTERM');
+      await once(child, 'exit');
+    }
   });
 
   it('survives lines that are no messages', async () => {

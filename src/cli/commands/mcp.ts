@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import type { McpServer } from '@modelcontextprotocol/sdk/server/mcp.js';
-import { StdioServerTransport } from '@modelcontextprotocol/sdk/server/stdio.js';
+import type { McpServer } from '@modelcontextprotocol/server';
+import { serveStdio } from '@modelcontextprotocol/server/stdio';
 import { FsError } from '../../base/errno.ts';
 import { decodeTextFile } from '../../base/text-file.ts';
 import type { Files } from '../../files/files.ts';
@@ -57,7 +57,7 @@ export async function runMcp(
   const newServer = (): McpServer =>
     mcpServer({ files, cluster, local }, { version, readOnly: flags.readOnly === true });
   try {
-    if (http === undefined) await serveStdio(newServer(), stopSignal());
+    if (http === undefined) await serveStandardIo(newServer, stopSignal());
     else await serveHttp(newServer, http, stopSignal());
   } finally {
     local?.close();
@@ -94,9 +94,9 @@ async function below(tree: RingFs, root: string): Promise<Files> {
   }
 }
 
-async function serveStdio(server: McpServer, stopped: Promise<string>): Promise<void> {
+async function serveStandardIo(newServer: () => McpServer, stopped: Promise<string>): Promise<void> {
   // Standard output has only messages of the protocol. Logs go to standard error.
-  await server.connect(new StdioServerTransport());
+  const server = serveStdio(newServer);
   await Promise.race([once(process.stdin, 'end'), stopped]);
   await server.close();
 }
