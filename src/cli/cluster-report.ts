@@ -2,6 +2,12 @@ import type { ServerStatus } from '../gen/ringfs/v1/admin.ts';
 import { fetchServerStatus, requestBlockNodes } from '../io/grpc/admin-client.ts';
 import { type Registry, registryOf, reportOf, type ServerReport } from './server-report.ts';
 import type { Finding } from './watch/finding.ts';
+import {
+  type LackingCopies,
+  lackingCopies,
+  withAbsentPositions,
+  withTrueShares,
+} from './watch/ring-state.ts';
 import { mayFailOf, risksOf } from './watch/risks.ts';
 
 export type { ServerReport };
@@ -26,6 +32,7 @@ export interface ClusterReport {
   readonly risks: readonly Finding[];
   /** Metadata servers that may fail before writes stop. */
   readonly mayFail: number;
+  readonly lackingCopies: LackingCopies;
   /** Null if no leader has told it. */
   readonly registry: Registry | null;
   /** Addresses that were asked in vain, and at which the cluster expects no server. */
@@ -49,7 +56,7 @@ export async function clusterReport(targets: readonly Target[]): Promise<Cluster
   const [lead] = answers
     .filter(({ report }) => report.raft?.role === 'leader')
     .sort((a, b) => termOf(b) - termOf(a));
-  const servers = eachOnce(answers, lead, targets).sort((a, b) =>
+  const servers = withTrueShares(eachOnce(answers, lead, targets)).sort((a, b) =>
     a.id.localeCompare(b.id, 'en', { numeric: true }),
   );
   const unusedAddresses = answers
@@ -58,7 +65,11 @@ export async function clusterReport(targets: readonly Target[]): Promise<Cluster
     )
     .map(({ report }) => report.address)
     .filter((address) => !servers.some((server) => server.address === address));
-  const rest = { registry: lead?.registry ?? null, unusedAddresses };
+  const rest = {
+    lackingCopies: lackingCopies(servers, lead?.registry),
+    registry: lead?.registry === undefined ? null : withAbsentPositions(lead.registry, servers),
+    unusedAddresses,
+  };
   if (lead === undefined) return { health: 'down', leader: null, servers, risks: [], mayFail: 0, ...rest };
   const seen = { servers, leader: lead.report, registry: lead.registry };
   const risks = risksOf(seen);

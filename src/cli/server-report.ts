@@ -67,7 +67,9 @@ export interface RegisteredNode {
   readonly address: string;
   readonly domain: string | null;
   readonly mode: NodeMode;
-  /** Its places on the ring while it is not alive. A living node tells them itself. */
+  /** False once the leader has not heard from it for some seconds. */
+  readonly alive: boolean;
+  /** Its places on the ring. A report has none for a node that answers, and so tells them itself. */
   readonly absentPositions: readonly string[];
 }
 
@@ -84,8 +86,8 @@ export function registryOf({ replicas, nodes }: BlockNodes): Registry {
       if (info === undefined) return [];
       const { id, address, domain, virtualNodes } = info;
       const name = modeName(mode, drain?.done === true);
-      const absentPositions = alive || name === 'removed' ? [] : virtualPositions(id, virtualNodes);
-      return [{ id, address, domain: domain || null, mode: name, absentPositions }];
+      const absentPositions = name === 'removed' ? [] : virtualPositions(id, virtualNodes);
+      return [{ id, address, domain: domain || null, mode: name, alive, absentPositions }];
     }),
   };
 }

@@ -36,10 +36,20 @@ export function loadBetween(before: Sample | undefined, now: Sample): ReadonlyMa
   return new Map(now.report.servers.map((server) => [server.id, loadOf(server)]));
 }
 
-/** Log entries of the leader that are not on the server's disk yet. Undefined if it is silent. */
-export function entriesBehind({ servers, leader }: ClusterReport, id: string): number | undefined {
+/**
+ * Log entries of the leader that are not on the server's disk yet. A new leader knows nothing of a
+ * server that has been silent since the election. Then `lastIndexSeen` counts, which that server has
+ * reported earlier. Undefined without it.
+ */
+export function entriesBehind(
+  { servers, leader }: ClusterReport,
+  id: string,
+  lastIndexSeen?: number,
+): number | undefined {
   if (id === leader) return 0;
   const progress = servers.find((server) => server.id === leader)?.raft;
-  const match = progress?.peers.find((peer) => peer.id === id && peer.recentlyActive)?.matchIndex;
-  return progress == null || match === undefined ? undefined : Math.max(0, progress.lastIndex - match);
+  const peer = progress?.peers.find((each) => each.id === id);
+  if (progress == null || peer === undefined) return undefined;
+  const stored = peer.recentlyActive || peer.matchIndex > 0 ? peer.matchIndex : lastIndexSeen;
+  return stored === undefined ? undefined : Math.max(0, progress.lastIndex - stored);
 }

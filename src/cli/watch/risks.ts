@@ -1,6 +1,7 @@
 import { numbered } from '../output.ts';
 import type { RegisteredNode, Registry, ServerReport } from '../server-report.ts';
 import { type Finding, warning } from './finding.ts';
+import { lackingCopies, unsettledNodes } from './ring-state.ts';
 import { followerProblem, votersThatMayFail } from './voters.ts';
 
 /**
@@ -97,25 +98,16 @@ function absenceOf({ id }: RegisteredNode, servers: readonly ServerReport[]): re
   return [warning(`the copies on block node ${id} are out of reach`, advice)];
 }
 
-/** Nodes that start within this time of each other have missed nothing. */
-const COMMON_START_MS = 5_000;
-
-/** A node that ran before this one started may have blocks for it, and may not know that yet. */
-const hasMissedCopies = ({ ring, uptimeMs = 0 }: ServerReport, servers: readonly ServerReport[]): boolean =>
-  ring?.repair?.justStarted === true &&
-  servers.some(
-    (other) => (other.ring?.blocks ?? 0) > 0 && (other.uptimeMs ?? 0) > uptimeMs + COMMON_START_MS,
-  );
-
-function copyRisks({ servers }: Seen): readonly Finding[] {
-  const lacking = servers.reduce((sum, { ring }) => sum + (ring?.underReplicated ?? 0), 0);
-  if (lacking > 0) {
-    const what = `${numbered(lacking, 'block lacks', 'blocks lack')} a copy`;
-    return [warning(what, 'wait for the repair, and start block nodes that are down')];
+function copyRisks({ servers, registry }: Seen): readonly Finding[] {
+  const { blocks, all } = lackingCopies(servers, registry);
+  if (blocks > 0) {
+    const what = `${numbered(blocks, 'block lacks', 'blocks lack')} a copy`;
+    const advice = all
+      ? 'start block nodes that are down, or add one: too few are left for repair'
+      : 'wait for the repair, and start block nodes that are down';
+    return [warning(what, advice)];
   }
-  const unsettled = servers
-    .filter((server) => server.ring?.repair?.unsettled === true || hasMissedCopies(server, servers))
-    .map(({ id }) => id);
+  const unsettled = unsettledNodes(servers);
   if (unsettled.length === 0) return [];
   const what = `blocks may lack a copy: repair is under way at ${unsettled.join(', ')}`;
   return [warning(what, 'wait before you stop another server')];

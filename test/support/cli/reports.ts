@@ -49,6 +49,7 @@ export const report = (...servers: ServerReport[]): ClusterReport => ({
   servers,
   risks: [],
   mayFail: 0,
+  lackingCopies: { blocks: 0, all: false, complete: true },
   registry: null,
   unusedAddresses: [],
 });

@@ -1,5 +1,5 @@
 import { styleText } from 'node:util';
-import type { ClusterReport, ServerReport } from '../../cluster-report.ts';
+import type { ClusterReport } from '../../cluster-report.ts';
 import { formatBytes, plainTable } from '../../output.ts';
 import { entriesBehind, type Load, loadBetween, type Sample } from '../../watch/load.ts';
 import type { Rate } from '../../watch/rates.ts';
@@ -31,7 +31,7 @@ export function frame(
   const color = health === 'ok' ? 'green' : health === 'degraded' ? 'yellow' : 'red';
   const title = `${health}: ${healthy} of ${servers.length} servers healthy, leader ${leader ?? 'none'}`;
   const load = loadBetween(before, now);
-  const sections = [metadataTable(now.report, load), blockTable(servers, load)];
+  const sections = [metadataTable(now.report, load), blockTable(now.report, load)];
   const body = sections.flatMap((lines) =>
     lines.map((line, i) => (i === 0 ? paint('bold', cut(line, columns)) : cut(line, columns))),
   );
@@ -51,7 +51,8 @@ function metadataTable(report: ClusterReport, loads: Loads): readonly string[] {
     .filter(({ raft, health }) => raft !== null || health === 'down')
     .map((server) => {
       const { id, raft, health, detail, rssBytes = 0 } = server;
-      if (raft === null) return [id, 'down', '-', '-', '-', '-', '-', '-', '-', detail];
+      if (raft === null)
+        return [id, 'down', '-', entriesBehind(report, id) ?? '-', '-', '-', '-', '-', '-', detail];
       const { commits, reads } = loads.get(id) ?? {};
       const load = [perSecond(commits), meanMs(commits), perSecond(reads), meanMs(reads)];
       return [
@@ -67,10 +68,13 @@ function metadataTable(report: ClusterReport, loads: Loads): readonly string[] {
   return plainTable(head, rows);
 }
 
-function blockTable(servers: readonly ServerReport[], loads: Loads): readonly string[] {
+function blockTable({ servers, registry, lackingCopies }: ClusterReport, loads: Loads): readonly string[] {
   const head = ['blocks', 'used', 'free', 'full', 'gets/s', 'ms', 'puts/s', 'ms', 'lack copies', 'state'];
   const rows = servers.flatMap(({ id, ring }) => {
-    if (ring === null) return [];
+    if (ring === null) {
+      const registered = registry?.nodes.some((node) => node.id === id && node.mode !== 'removed') === true;
+      return registered ? [[id, ...head.slice(2).map(() => '-'), 'down']] : [];
+    }
     const { gets, puts } = loads.get(id) ?? {};
     const { fileBytes, availableBytes, underReplicated, mode, drain } = ring;
     const state = drain === null ? mode : `${mode}, ${drain.blocksLeft} blocks left`;
@@ -81,7 +85,7 @@ function blockTable(servers: readonly ServerReport[], loads: Loads): readonly st
         formatBytes(availableBytes),
         percent(fileBytes, fileBytes + availableBytes),
         ...[perSecond(gets), meanMs(gets), perSecond(puts), meanMs(puts)],
-        underReplicated,
+        lackingCopies.all ? ring.blocks : underReplicated,
         ring.readOnly ? 'full' : state,
       ],
     ];

@@ -29,6 +29,37 @@ describe('the history of a cluster', () => {
     assert.deepEqual([newer.points, newer.events], [points.slice(1), events]);
   });
 
+  it('shows a report between two points at once, and gives its events a point', () => {
+    const { timers, history } = create();
+    history.note(report(leading(), server('s2')));
+    timers.advance(1_000);
+    const newer = report(leading(), server('s2', { rssBytes: 5 }));
+    history.note(newer);
+    assert.deepEqual([history.since(0)!.report, history.since(0)!.points.length], [newer, 1]);
+    timers.advance(1_000);
+    history.note(report(leading(), DOWN));
+    const { points, events } = history.since(0)!;
+    assert.deepEqual([points.length, events.map(({ atUnixMs }) => atUnixMs)], [2, [points[1]!.atUnixMs]]);
+  });
+
+  it('knows how far a dead server is behind, and its place on the ring without a leader', () => {
+    const { history } = create();
+    const leader = (matchIndex: number) => {
+      const peers = [{ id: 's2', matchIndex, state: 'probe', recentlyActive: false }];
+      return { ...leading(), raft: { ...leading().raft!, lastIndex: 50, peers } };
+    };
+    const node = { id: 's2', address: '', domain: null, mode: 'active', alive: false } as const;
+    const registry = { replicas: 3, nodes: [{ ...node, absentPositions: ['ab'] }] };
+    history.note(report(leading(), server('s2')));
+    history.note({ ...report(leader(20), DOWN), registry });
+    assert.equal(history.since(0)!.behind['s2'], 30);
+    // A new leader has never heard from s2.
+    history.note(report(leader(0), DOWN));
+    assert.equal(history.since(0)!.behind['s2'], 40);
+    history.note(report(server('s1'), DOWN));
+    assert.deepEqual(history.since(0)!.absentPositions, { s2: ['ab'] });
+  });
+
   it('keeps one hour', () => {
     const { timers, history } = create();
     for (let i = 0; i < 800; i++) {

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { type RegisteredNode, reportOf, type ServerReport } from '../../../../src/cli/server-report.ts';
 import { lineOf } from '../../../../src/cli/watch/finding.ts';
 import { noticesOf } from '../../../../src/cli/watch/notices.ts';
+import { lackingCopies, withTrueShares } from '../../../../src/cli/watch/ring-state.ts';
 import { mayFailOf, risksOf, type Seen } from '../../../../src/cli/watch/risks.ts';
 import {
   type RaftPeerProgress,
@@ -50,7 +51,7 @@ function seen(layout: Layout): Seen {
     down.includes(id) ? { ...DOWN, id } : report(id),
   );
   const row = (id: string): RegisteredNode => ({
-    ...{ id, address: '', domain: null, mode: 'active', absentPositions: [] },
+    ...{ id, address: '', domain: null, mode: 'active', alive: true, absentPositions: [] },
     ...layout.registered?.(id),
   });
   const removed = layout.removed === true ? [{ ...row('old'), mode: 'removed' as const }] : [];
@@ -108,6 +109,7 @@ describe('the risks of a cluster', () => {
     [{ voters: 3, registered: (id) => ({ domain: id === 's3' ? 'b' : 'a' }) }, /2 failure domains/, 1],
     [{ voters: 3, block: { joined: false } }, /s1 has not joined/, 1],
     [{ voters: 3, block: { underReplicated: 2 } }, /6 blocks lack a copy/, 1],
+    [{ voters: 3, down: ['s3'], block: { blocks: 7 } }, /\n7 blocks lack a copy.*too few are left/, 0],
     [{ voters: 3, block: { repair } }, /repair is under way at s1, s2, s3/, 1],
   ];
   for (const [layout, expected, mayFail] of weak) {
@@ -116,6 +118,43 @@ describe('the risks of a cluster', () => {
       assert.equal(mayFailOf(seen(layout)), mayFail);
     });
   }
+});
+
+describe('the ring as a whole', () => {
+  it('counts the blocks that lack a copy, or says that there may be more', () => {
+    const block = { blocks: 7, replicas: 3 };
+    const dead = { down: ['s3'], block, registered: (id: string) => ({ alive: id !== 's3' }) };
+    const repair = { ...RepairProgress.decode(NONE), unsettled: true };
+    const cases: readonly (readonly [Layout, [number, boolean, boolean]])[] = [
+      [{ voters: 3, block }, [0, false, true]],
+      [{ voters: 2, block }, [0, false, true]],
+      [{ voters: 3, down: ['s3'], block }, [7, true, true]],
+      [{ voters: 3, nodes: ['s3'], ...dead }, [0, true, false]],
+      [{ voters: 3, nodes: ['s1', 's2'], replicas: 2, down: ['s3'], block }, [0, false, true]],
+      [{ voters: 5, down: ['s3'], block }, [0, false, false]],
+      [{ voters: 5, ...dead, block: { repair, underReplicated: 1 } }, [4, false, false]],
+      [{ voters: 4, down: ['s3', 's4'], block }, [7, true, false]],
+      [{ voters: 5, ...dead }, [0, false, true]],
+    ];
+    for (const [layout, [blocks, all, complete]] of cases) {
+      const { servers, registry } = seen(layout);
+      assert.deepEqual(lackingCopies(servers, registry), { blocks, all, complete }, JSON.stringify(layout));
+    }
+    const { servers } = seen({ voters: 3, down: ['s2', 's3'], block });
+    assert.deepEqual(lackingCopies(servers, undefined), { blocks: 7, all: true, complete: true });
+  });
+
+  it('is shared by the nodes that are up, whatever each of them believes', () => {
+    const { servers } = seen({ voters: 3, down: ['s3'], block: { ringShare: 0.1 } });
+    const places = [['4', '8'], ['c']];
+    const placed = servers.map((server, i) => ({
+      ...server,
+      ring: server.ring && { ...server.ring, positions: places[i]!.map((digit) => digit.padEnd(64, '0')) },
+    }));
+    const shares = (some: ServerReport[]) => withTrueShares(some).map(({ ring }) => ring?.share);
+    assert.deepEqual(shares(placed), [0.75, 0.25, undefined]);
+    assert.deepEqual(shares(placed.slice(1)), [1, undefined]);
+  });
 });
 
 describe('the notices of a cluster', () => {
