@@ -16,6 +16,7 @@ import { describe } from '../describe.ts';
 import { decodeName, encodeName, encodePath, parsePath } from '../path.ts';
 import { CONTENT_HEADERS, disposition, flagOf, json, numberOf } from '../replies.ts';
 import { sendFile } from '../send-file.ts';
+import { sortedPage } from './sorted-list.ts';
 
 /**
  * GET and HEAD /v1/files/PATH: the content of a file. If the path ends with a slash, the entries of
@@ -59,14 +60,19 @@ export function typeOf(name: Uint8Array): string {
   return (extension !== undefined && contentType(extension)) || 'application/octet-stream';
 }
 
-/** GET /v1/list/PATH: a page of entries, in the byte order of their names. */
+/** GET /v1/list/PATH: a page of entries, in the byte order of their names unless `sort` is given. */
 export async function listDirectory(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
   const { query, signal } = request;
   const { meta } = context.tree;
   const path = parsePath(request.rest);
   const limit = numberOf(query['limit'], 'limit', READDIR_ENTRIES_MAX, READDIR_ENTRIES_MAX);
-  const from = positionOf(query['after']);
+  const from = query['sort'] === undefined ? positionOf(query['after']) : undefined;
   const { attr } = await find(context.tree, { ...path, directory: true }, { followLast: true }, signal);
+  if (from === undefined) {
+    const page = await sortedPage(context, attr.ino as Ino, limit, request);
+    const entries = page.entries.map((entry) => describe(entry.name, entry.attr));
+    return json(200, { path: encodePath(path.names), ...page, entries });
+  }
   const { entries, end, next } = await listEntries(meta, attr.ino as Ino, from, limit, true, signal);
   return json(200, {
     path: encodePath(path.names),

@@ -255,6 +255,35 @@ describe('listings', () => {
     }
   });
 
+  it('are sorted by a column across pages, directories first', async () => {
+    const { vfs } = fixture.other;
+    const dir = (await vfs.mkdir(ROOT, ROOT_INO, bytes('sorted'), 0o750)).ino as Ino;
+    // More names than one read of the directory gives. `f1` and `f01` are equal for the collator.
+    const plain = ['f01', ...Array.from({ length: 1_100 }, (_, i) => `f${i + 1}`)];
+    for (const name of plain) await vfs.mknod(ROOT, dir, bytes(name), 0o100600, 0);
+    await fixture.otherWrites('Zebra', 'large', dir);
+    await fixture.otherWrites('ant', 'x', dir);
+    await vfs.mkdir(ROOT, dir, bytes('zoo'), 0o750);
+    const all = async (query: string): Promise<string[]> => {
+      const seen: string[] = [];
+      for (let after = ''; ; ) {
+        const page = await fixture.json<Listing & { total: number }>(`/v1/list/sorted?${query}${after}`);
+        assert.equal(page.total, plain.length + 3);
+        seen.push(...page.entries.map(({ name }) => name));
+        if (page.next === null) return seen;
+        after = `&after=${encodeURIComponent(page.next)}`;
+      }
+    };
+    assert.deepEqual(await all('sort=name&limit=368'), ['zoo', 'ant', ...plain, 'Zebra']);
+    assert.deepEqual(await all('sort=size&reverse'), ['zoo', 'Zebra', 'ant', ...plain.toReversed()]);
+    assert.deepEqual(await all('sort=mode'), ['zoo', ...plain, 'ant', 'Zebra']);
+    assert.equal(new Set(await all('sort=mtime')).size, plain.length + 3);
+    for (const query of ['sort=', 'sort=constructor', 'sort=name&after=f1', 'sort=size&after=a/1/e']) {
+      assert.equal((await fixture.ask(`/v1/list/sorted?${query}`)).status, 400, query);
+    }
+    while (!(await fixture.json<{ done: boolean }>('/v1/files/sorted?recursive', { method: 'DELETE' })).done);
+  });
+
   it('end even if each entry is renamed after it was read', async () => {
     const { vfs } = fixture.other;
     const dir = (await vfs.mkdir(ROOT, ROOT_INO, bytes('renamed'), 0o750)).ino as Ino;
