@@ -150,7 +150,7 @@ describe('the web page', () => {
     for (const name of ['a', 'b', 'c', 'd']) await fixture.put(name, name);
     await fixture.ask('/v1/mkdir/target', { method: 'POST' });
     await show();
-    await page.locator('#entries a').first().focus();
+    await row('a').getByRole('link').focus();
     await press('ArrowDown', 'Shift+ArrowDown', 'Delete');
     await see('These 2 entries will be gone');
     await press('Tab', 'Enter');
@@ -169,6 +169,40 @@ describe('the web page', () => {
     await press('Enter');
     await row('a').waitFor({ state: 'detached' });
     assert.equal(await fixture.otherReads('target/a'), 'a');
+  });
+
+  it('sorts the whole folder, and follows other clients without losing its place', async () => {
+    for (let i = 1; i <= 230; i++) await fixture.otherWrites(`f${i}`, i === 229 ? 'largest' : '');
+    await fixture.ask('/v1/mkdir/zoo', { method: 'POST' });
+    const first = async () => (await page.locator('#entries a').allTextContents()).slice(0, 3);
+    await page.clock.install();
+    await show();
+    assert.deepEqual(await first(), ['zoo', 'f1', 'f2']);
+    await page.getByRole('button', { name: 'Size' }).click();
+    await row('f229').waitFor();
+    assert.deepEqual(await first(), ['zoo', 'f229', 'f230']);
+    await page.getByRole('button', { name: 'Name', exact: true }).click();
+    await row('f1').waitFor();
+    // The last row that is shown. New entries push it beyond the first page.
+    await row('f199').getByRole('checkbox').check();
+    const before = (await row('f199').boundingBox())?.y ?? Number.NaN;
+    for (const name of ['a1', 'a2', 'a3']) await fixture.otherWrites(name, '');
+    await page.clock.fastForward(60_000);
+    await row('a3').waitFor();
+    assert.equal(await page.locator(':checked:focus').getAttribute('aria-label'), 'Select f199');
+    assert.ok(Math.abs(((await row('f199').boundingBox())?.y ?? Number.NaN) - before) <= 1);
+  });
+
+  it('shows the characters with which a name could pass for another', async () => {
+    await fixture.otherWrites('rtl\u202etxt.exe', 'text');
+    await show();
+    await row('rtl[U+202E]txt.exe').getByRole('checkbox').check();
+    await page.getByRole('button', { name: 'Delete' }).click();
+    await see('“rtl[U+202E]txt.exe” will be gone');
+    await press('Escape');
+    await row('rtl[U+202E]txt.exe').getByRole('link').click();
+    await page.locator('#preview-content pre').waitFor();
+    assert.doesNotMatch(await page.content(), /\u202e/);
   });
 
   it('searches below the folder, and saves the selection as a ZIP file', async () => {
@@ -208,11 +242,19 @@ describe('the web page', () => {
   });
 });
 
-it('the page of a real cluster is accessible, and fits wide and narrow screens', async (test) => {
+it('the page of a real cluster shows a dead server, is accessible, and fits wide and narrow screens', async (test) => {
   const port = await freePorts(1);
   const cluster = await TestCluster.start('--http-port', String(port));
+  const run = JSON.parse(readFileSync(path.join(cluster.data, 'run.json'), 'utf8')) as {
+    pid: number;
+    servers: { pid: number }[];
+  };
+  test.after(() => process.kill(run.pid, 'SIGCONT'));
   test.after(() => cluster.remove());
-  writeFileSync(cluster.path('a.txt'), 'text');
+  writeFileSync(cluster.path('a.txt'), randomBytes(MIB), { flush: true });
+  // The supervisor would start the server again.
+  process.kill(run.pid, 'SIGSTOP');
+  process.kill(run.servers[2]!.pid, 'SIGKILL');
   const browser = await launched();
   test.after(() => browser.close());
   for (const colorScheme of ['light', 'dark'] as const) {
@@ -226,7 +268,7 @@ it('the page of a real cluster is accessible, and fits wide and narrow screens',
       const page = await context.newPage();
       for (const [part, shown] of [
         ['', '#entries tr'],
-        ['#cluster', '#servers tr'],
+        ['#cluster', '#nodes tr.down'],
       ] as const) {
         await page.goto(`http://127.0.0.1:${port}/${part}`);
         await page.locator(shown).first().waitFor();
@@ -235,13 +277,20 @@ it('the page of a real cluster is accessible, and fits wide and narrow screens',
           const found = await (globalThis as unknown as { axe: typeof axe }).axe.run();
           return found.violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`);
         });
-        const overflow = await page.evaluate('document.documentElement.scrollWidth - innerWidth');
+        const overflow = await page.evaluate(
+          "Math.max(...[...document.querySelectorAll('html, .cards')].map((e) => e.scrollWidth - e.clientWidth))",
+        );
         assert.deepEqual(
           { violations, overflow },
           { violations: [], overflow: 0 },
           `${colorScheme} ${width} ${part}`,
         );
       }
+      await page.locator('#summary', { hasText: 'Lacking copies1every block' }).waitFor();
+      assert.equal(await page.locator('#ring .arc.down').textContent(), 's3 is down');
+      const shares = await page.locator('#nodes [data-label=Share]').allTextContents();
+      assert.equal(Math.round(shares.reduce((sum, text) => sum + Number.parseFloat(text), 0)), 100);
+      assert.match((await page.locator('.u-value').first().textContent()) ?? '', /^\d\d:\d\d:\d\d$/);
       await context.close();
     }
   }

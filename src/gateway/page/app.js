@@ -3,7 +3,7 @@ import { startCluster, watchCluster, watchHealth } from './cluster.js';
 import { byId, say } from './dom.js';
 import { showFolder, startFiles } from './files.js';
 
-const HEALTH_INTERVAL_MS = 15_000;
+const HEALTH_INTERVAL_MS = 5_000;
 
 /** Shows the view that the address names: `#cluster`, or `#/path/of/a/folder/`. */
 function show() {

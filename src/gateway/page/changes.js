@@ -1,7 +1,7 @@
 // @ts-check
-import { ask, decodeText, encodeText, make, messageOf, question, say } from './dom.js';
+import { ask, decodeText, encodeText, make, messageOf, question, say, visible } from './dom.js';
 
-/** @typedef {import('./files.js').Entry} Entry */
+/** @typedef {import('./listing.js').Entry} Entry */
 
 /** A longer address is refused by the gateway. */
 const ADDRESS_CHARACTERS_MAX = 30_000;
@@ -56,7 +56,9 @@ const move = (from, to) =>
  * @param {() => Promise<void>} reload
  */
 export async function rename(entry, reload) {
-  const name = await question({ title: 'Rename', confirm: 'Rename', name: entry.name });
+  // The field shows hidden characters with their effect.
+  const text = visible(entry.name) === entry.name ? '' : `The name has hidden characters: ${entry.name}`;
+  const name = await question({ title: 'Rename', text, confirm: 'Rename', name: entry.name });
   if (typeof name !== 'string' || name === entry.name) return;
   const parent = entry.path.slice(0, entry.path.lastIndexOf('/') + 1);
   await forEach([entry], ({ path }) => move(path, `${parent}${encodeText(name)}`), reload);
@@ -90,8 +92,10 @@ async function foldersNear(folder) {
   const names = folder.split('/').slice(1, -1);
   const above = names.map((_, length) => ['', ...names.slice(0, length), ''].join('/'));
   /** @type {{ entries: Entry[] }} */
-  const { entries } = await ask(`/v1/list${folder}`).catch(() => ({ entries: [] }));
-  const below = entries.filter(({ type }) => type === 'directory').slice(0, SUGGESTIONS_MAX);
+  const { entries } = await ask(`/v1/list${folder}?sort=name&limit=${SUGGESTIONS_MAX}`).catch(() => ({
+    entries: [],
+  }));
+  const below = entries.filter(({ type }) => type === 'directory');
   return [...above, ...below.map(({ encoded }) => `${folder}${encoded}/`)].map(decodeText);
 }
 

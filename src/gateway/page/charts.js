@@ -21,6 +21,10 @@ const OPERATIONS = {
 const ALL = /** @type {Operation[]} */ (Object.keys(OPERATIONS));
 const HEIGHT_PX = 190;
 const TABLE_ROWS = 12;
+/** The time axis shows at least this span, so that it has several labels from the start. */
+const SPAN_SECONDS_MIN = 180;
+/** Steps of the time axis. They are whole minutes, so that the labels are short. */
+const TIME_STEPS_SECONDS = [60, 120, 300, 600, 900, 1200, 1800, 3600, 7200, 21_600, 86_400];
 /** Steps of an axis of sizes, so that its labels are whole numbers. */
 const BYTE_STEPS = Array.from({ length: 50 }, (_, i) => 2 ** i);
 /** Lines differ by their dashes too, for people who cannot tell the colours apart. */
@@ -118,6 +122,21 @@ const dataOf = ({ measure }, lines) => [
 /** @param {string} variable */
 const css = (variable) => getComputedStyle(document.documentElement).getPropertyValue(variable);
 
+/** @param {number} unixSeconds */
+const minuteOf = (unixSeconds) =>
+  new Date(unixSeconds * 1000).toLocaleTimeString([], { timeStyle: 'short', hourCycle: 'h23' });
+
+/**
+ * A legend shows the value under the pointer, and else the newest one.
+ * @param {(value: number) => string} format
+ * @returns {uPlot.Series.Value}
+ */
+const legendOf = (format) => (plot, _, series, index) => {
+  const values = plot.data[series] ?? [];
+  const value = values[index ?? values.length - 1];
+  return value === null || value === undefined ? '–' : format(value);
+};
+
 /**
  * @param {Chart} chart
  * @param {Line[]} lines
@@ -132,31 +151,42 @@ function plotOf(chart, lines) {
       width: frame.clientWidth,
       height: HEIGHT_PX,
       cursor: { sync: { key: 'time' }, drag: { x: false, y: false } },
-      scales: { y: { range: (_, __, max) => [0, Math.max(max * 1.1, 1)] } },
+      // Room for the half of the last label.
+      padding: [10, 18, 0, 0],
+      scales: {
+        x: { range: (_, min, max) => [Math.min(min, max - SPAN_SECONDS_MIN), max] },
+        y: { range: (_, __, max) => [0, Math.max(max * 1.1, 1)] },
+      },
       axes: [
-        { ...axis, size: 34, space: 90, values: (_, times) => times.map((time) => timeOf(time * 1000)) },
         {
           ...axis,
-          size: 70,
+          size: 30,
+          space: 48,
+          incrs: TIME_STEPS_SECONDS,
+          values: (_, times) => times.map(minuteOf),
+        },
+        {
+          ...axis,
+          size: format === bytes ? 70 : 44,
           values: (_, values) => values.map(format),
           ...(format === bytes && { incrs: BYTE_STEPS }),
         },
       ],
       series: [
-        { label: 'Time', value: (_, time) => (time === null ? '–' : timeOf(time * 1000)) },
+        { label: 'Time', value: legendOf((time) => timeOf(time * 1000)) },
         ...lines.map(({ label }, i) => ({
           label,
           stroke: css(colorVariable(i)),
           width: 2,
           dash: DASHES[i % DASHES.length] ?? [],
-          value: (/** @type {uPlot} */ _, /** @type {number | null} */ value) =>
-            value === null ? '–' : format(value),
+          value: legendOf(format),
         })),
       ],
     },
     dataOf(chart, lines),
     frame,
   );
+  plot.setLegend({});
   return { plot, chart, lines };
 }
 
@@ -214,7 +244,10 @@ export function showCharts(newPoints, newServers) {
     rebuild();
     return;
   }
-  for (const { plot, chart, lines } of plots) plot.setData(dataOf(chart, lines));
+  for (const { plot, chart, lines } of plots) {
+    plot.setData(dataOf(chart, lines));
+    plot.setLegend({});
+  }
   showTable();
 }
 

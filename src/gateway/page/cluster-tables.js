@@ -1,6 +1,6 @@
 // @ts-check
 /** Rows of the tables of the cluster view. */
-import { bytes, make, timeOf } from './dom.js';
+import { byId, bytes, make, timeOf, update } from './dom.js';
 import { paint } from './ring.js';
 
 /**
@@ -12,6 +12,21 @@ import { paint } from './ring.js';
 
 /** @type {Record<string, string | undefined>} */
 const MARKS = { ok: 'good', degraded: 'warn', starting: 'warn', stopping: 'warn', warning: 'warn' };
+
+/**
+ * Gives the body of a table these rows. Each cell gets the name of its column, which a narrow
+ * screen shows above the value.
+ * @param {string} id
+ * @param {HTMLTableRowElement[]} rows
+ */
+export function showRows(id, rows) {
+  const body = byId(id);
+  const heads = body.closest('table')?.tHead?.rows[0]?.cells;
+  for (const cell of rows.flatMap((row) => [...row.cells].slice(1))) {
+    if (cell.colSpan === 1) cell.dataset.label = heads?.[cell.cellIndex]?.textContent ?? '';
+  }
+  update(body, ...rows);
+}
 
 /** @param {string} health */
 export const mark = (health) => make('span', { class: `mark ${MARKS[health] ?? 'bad'}` }, health);
@@ -32,8 +47,8 @@ export const eventRow = ({ atUnixMs, state, what, advice }) =>
     'tr',
     {},
     make('td', { class: 'time' }, timeOf(atUnixMs)),
-    make('td', {}, make('span', { class: `mark ${MARKS[state] ?? 'bad'}` }, what)),
-    make('td', {}, advice ?? '–'),
+    make('td', { class: 'long' }, make('span', { class: `mark ${MARKS[state] ?? 'bad'}` }, what)),
+    make('td', { class: advice === undefined ? 'none' : 'long' }, advice ?? '–'),
   );
 
 /** @param {Rate | undefined} rate */
@@ -51,55 +66,55 @@ function rateCell(rate) {
 /**
  * @param {Server} server
  * @param {ServerPoint} load
+ * @param {number | undefined} behind
  */
-export function raftRow({ id, raft, health }, { behind, commits, reads }) {
+export function raftRow({ id, raft, health }, { commits, reads }, behind) {
   const role = raft?.role ?? health;
   return make(
     'tr',
-    {},
+    { class: health === 'down' && 'down' },
     make('th', { scope: 'row' }, id),
     make('td', {}, role === 'leader' ? make('strong', {}, role) : raft === null ? mark(role) : role),
     number(raft?.term),
-    number(behind),
+    raft === null && behind !== undefined
+      ? make('td', { class: 'number' }, String(behind), ...note('receives none'))
+      : number(behind),
     rateCell(commits),
     rateCell(reads),
   );
 }
 
 /**
- * @param {string} id
- * @param {Ring} ring
+ * @param {import('./cluster.js').BlockNode} node
  * @param {ServerPoint} load
- * @param {number} index of the server's colour
+ * @param {boolean} allLack whether every block lacks a copy
  */
-export function nodeRow(id, ring, { gets, puts }, index) {
+export function nodeRow({ id, ring, color }, { gets, puts }, allLack) {
+  const name = make('th', { scope: 'row' }, paint(make('span', { class: 'swatch' }), color), id);
+  if (ring === null) {
+    const text = 'Its copies are out of reach. The red arcs have gone to the nodes that are up.';
+    const state = make('td', { colspan: '4', class: 'long' }, mark('down'), ...note(text));
+    return make('tr', { class: 'down' }, name, number('0 %'), state);
+  }
+  const progress = progressOf(ring, allLack ? ring.blocks : ring.underReplicated);
   return make(
     'tr',
     {},
-    make('th', { scope: 'row' }, paint(make('span', { class: 'swatch' }), index), id),
+    name,
     number(`${(ring.share * 100).toFixed(1)} %`),
-    make('td', {}, ...progressOf(ring)),
-    make('td', {}, ...capacityOf(ring)),
+    progress.length === 0 ? make('td', { class: 'none' }, '–') : make('td', { class: 'long' }, ...progress),
+    make('td', { class: 'long' }, ...capacityOf(ring)),
     rateCell(gets),
     rateCell(puts),
   );
 }
 
-/** @param {string} id */
-export const absentNodeRow = (id) =>
-  make(
-    'tr',
-    {},
-    make('th', { scope: 'row' }, id),
-    number(undefined),
-    make('td', { colspan: '4' }, mark('down'), ...note('its copies are out of reach')),
-  );
-
 /**
  * Repairs and drains.
  * @param {Ring} ring
+ * @param {number} lacking blocks of this node that lack a copy
  */
-function progressOf({ mode, drain, repair, underReplicated, readOnly }) {
+function progressOf({ mode, drain, repair, readOnly }, lacking) {
   const parts = [];
   if (readOnly) parts.push('full: accepts no blocks');
   if (mode === 'drained') parts.push('all blocks handed over');
@@ -110,9 +125,9 @@ function progressOf({ mode, drain, repair, underReplicated, readOnly }) {
         : 'drain: counting the blocks',
     );
   }
-  if (underReplicated > 0) parts.push(`${underReplicated} blocks lack a copy`);
+  if (lacking > 0) parts.push(`${lacking} ${lacking === 1 ? 'block lacks' : 'blocks lack'} a copy`);
   const lines = parts.map((part) => make('div', {}, part));
-  if (!repair?.walking) return lines.length === 0 ? ['–'] : lines;
+  if (!repair?.walking) return lines;
   const { checkedBlocks, totalBlocks } = repair;
   const text = `repair: ${checkedBlocks} of ${totalBlocks} blocks compared`;
   const max = String(Math.max(1, totalBlocks));
@@ -134,7 +149,7 @@ function capacityOf({ fileBytes, availableBytes, blocks }) {
 export function serverRow({ id, address, roles, health, detail, uptimeMs, rssBytes, version }) {
   return make(
     'tr',
-    {},
+    { class: health === 'down' && 'down' },
     make('th', { scope: 'row' }, id, ...note(address)),
     make('td', {}, roles.join(', ') || '–', ...note(version && `version ${version}`)),
     make('td', {}, mark(health), ...note(detail)),

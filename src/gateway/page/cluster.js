@@ -1,12 +1,12 @@
 // @ts-check
 import { showCharts, startCharts } from './charts.js';
-import { absentNodeRow, eventRow, findingItem, mark, nodeRow, raftRow, serverRow } from './cluster-tables.js';
+import { eventRow, findingItem, mark, nodeRow, raftRow, serverRow, showRows } from './cluster-tables.js';
 import { ask, byId, bytes, make, messageOf, say, timeOf, update } from './dom.js';
 import { drawRing } from './ring.js';
 
 /**
  * The parts of `GET /v1/activity` that the page shows.
- * @typedef {{ role: string, term: number }} Raft
+ * @typedef {{ role: string, term: number, voters: string[], peers: { id: string }[] }} Raft
  * @typedef {{ blocksLeft: number, bytesLeft: number }} Drain
  * @typedef {{ walking: boolean, checkedBlocks: number, totalBlocks: number }} Repair
  * @typedef {{
@@ -18,10 +18,10 @@ import { drawRing } from './ring.js';
  *   id: string, address: string, roles: string[], health: string, detail: string,
  *   raft: Raft | null, ring: Ring | null, uptimeMs?: number, rssBytes?: number, version?: string
  * }} Server
- * @typedef {{ id: string, mode: string, absentPositions: string[] }} RegisteredNode
+ * @typedef {{ blocks: number, all: boolean, complete: boolean }} Lacking
  * @typedef {{
  *   health: string, leader: string | null, servers: Server[], mayFail: number,
- *   registry: { nodes: RegisteredNode[] } | null
+ *   lackingCopies: Lacking
  * }} Report
  * @typedef {{ state: 'ok' | 'warning' | 'failure', what: string, advice?: string }} Finding
  * @typedef {Finding & { atUnixMs: number }} Event
@@ -30,11 +30,19 @@ import { drawRing } from './ring.js';
  *   commits?: Rate, reads?: Rate, gets?: Rate, puts?: Rate, behind?: number, usedBytes?: number
  * }} ServerPoint
  * @typedef {{ atUnixMs: number, servers: Record<string, ServerPoint> }} Point
- * @typedef {{ report: Report, findings: Finding[], points: Point[], events: Event[] }} Activity
+ * @typedef {{
+ *   report: Report, reportAtUnixMs: number, behind: Record<string, number>,
+ *   absentPositions: Record<string, string[]>, findings: Finding[], points: Point[], events: Event[]
+ * }} Activity
  */
 
-/** The gateway asks the servers every 5 s. */
-const LIVE_INTERVAL_MS = 2_000;
+/**
+ * A node of the ring. `ring` is null if it is down.
+ * @typedef {{ id: string, ring: Ring | null, positions: string[], color: number }} BlockNode
+ */
+
+/** The gateway asks the servers as often while a page is open. */
+const LIVE_INTERVAL_MS = 1_000;
 /** One hour, as in the gateway. */
 const POINTS_MAX = 720;
 const EVENTS_MAX = 50;
@@ -75,11 +83,12 @@ async function refresh() {
 }
 
 /** @param {Activity} activity */
-function showActivity({ report, findings }) {
+function showActivity(activity) {
+  const { report, reportAtUnixMs, behind, findings } = activity;
   const { servers } = report;
   const now = points.at(-1);
   if (now === undefined) return;
-  byId('as-of').textContent = `As of ${timeOf(now.atUnixMs)}`;
+  byId('as-of').textContent = `As of ${timeOf(reportAtUnixMs)}`;
   showSummary(report);
   showHealth(report.health);
   update(
@@ -88,23 +97,28 @@ function showActivity({ report, findings }) {
       ? [make('li', {}, make('span', { class: 'mark good' }, 'Nothing. All is well.'))]
       : findings.map(findingItem)),
   );
-  const loadOf = (/** @type {Server} */ { id }) => now.servers[id] ?? {};
-  const members = servers.filter(({ raft, health }) => raft !== null || health === 'down');
-  update(byId('raft'), ...members.map((server) => raftRow(server, loadOf(server))));
-  const absent = absentNodes(report);
-  const nodes = servers.flatMap((server, i) => {
-    if (server.ring !== null) return [nodeRow(server.id, server.ring, loadOf(server), i)];
-    return absent.some(({ id }) => id === server.id) ? [absentNodeRow(server.id)] : [];
-  });
-  update(byId('nodes'), ...nodes);
-  update(byId('ring'), drawRing(servers, absent));
-  update(byId('servers'), ...servers.map(serverRow));
+  const loadOf = (/** @type {{ id: string }} */ { id }) => now.servers[id] ?? {};
+  const named = new Set(
+    servers.flatMap(({ raft }) => (raft ? [...raft.voters, ...raft.peers.map(({ id }) => id)] : [])),
+  );
+  const members = servers.filter(({ id, raft }) => raft !== null || named.has(id) || named.size === 0);
+  showRows(
+    'raft',
+    members.map((server) => raftRow(server, loadOf(server), behind[server.id])),
+  );
+  const nodes = blockNodes(activity);
+  showRows(
+    'nodes',
+    nodes.map((node) => nodeRow(node, loadOf(node), report.lackingCopies.all)),
+  );
+  update(byId('ring'), drawRing(nodes));
+  showRows('servers', servers.map(serverRow));
   const nothing = make(
     'tr',
     {},
-    make('td', { colspan: '3' }, 'Nothing has changed since the gateway started.'),
+    make('td', { colspan: '3', class: 'long' }, 'Nothing has changed since the gateway started.'),
   );
-  update(byId('events'), ...(events.length === 0 ? [nothing] : events.map(eventRow)));
+  showRows('events', events.length === 0 ? [nothing] : events.map(eventRow));
   showCharts(
     points,
     servers.map(({ id }) => id),
@@ -112,36 +126,35 @@ function showActivity({ report, findings }) {
 }
 
 /**
- * Block nodes that should have copies, and tell nothing of them.
- * @param {Report} report
+ * Without a leader, the report may lack a node that is down.
+ * @param {Activity} activity
+ * @returns {BlockNode[]}
  */
-const absentNodes = ({ registry, servers }) =>
-  (registry?.nodes ?? []).filter(
-    ({ id, mode }) =>
-      mode === 'active' && !servers.some((server) => server.id === id && server.ring !== null),
-  );
+function blockNodes({ report: { servers }, absentPositions }) {
+  const absent = new Map(Object.entries(absentPositions));
+  const ids = new Set([...servers.map(({ id }) => id), ...absent.keys()]);
+  return [...ids].flatMap((id, color) => {
+    const ring = servers[color]?.ring ?? null;
+    const positions = ring?.positions ?? absent.get(id);
+    return positions === undefined ? [] : [{ id, ring, positions, color }];
+  });
+}
 
 /** @param {Report} report */
 function showSummary(report) {
-  const { health, leader, servers, mayFail } = report;
-  const absent = absentNodes(report).map(({ id }) => id);
-  const sum = (/** @type {'storedBytes' | 'availableBytes' | 'underReplicated'} */ key) =>
+  const { health, leader, servers, mayFail, lackingCopies } = report;
+  const sum = (/** @type {'storedBytes' | 'availableBytes'} */ key) =>
     servers.reduce((total, { ring }) => total + (ring?.[key] ?? 0), 0);
   const healthy = servers.filter((server) => server.health === 'ok').length;
   /** @type {[string, Node | string][]} */
   const parts = [
     ['Health', mark(health)],
-    ['Servers', `${healthy} of ${servers.length} healthy`],
+    ['Healthy servers', `${healthy} of ${servers.length}`],
     ['Leader', leader ?? 'none'],
-    ['Voters that may fail', String(mayFail)],
+    ['Voters to spare', String(mayFail)],
     ['Copies stored', bytes(sum('storedBytes'))],
     ['Free for copies', bytes(sum('availableBytes'))],
-    [
-      'Lacking copies',
-      absent.length === 0
-        ? String(sum('underReplicated'))
-        : make('span', { class: 'mark bad' }, `those on ${absent.join(', ')}`),
-    ],
+    ['Lacking copies', lackingOf(lackingCopies)],
   ];
   update(
     byId('summary'),
@@ -149,17 +162,29 @@ function showSummary(report) {
   );
 }
 
+/** @param {Lacking} lacking */
+function lackingOf({ blocks, all, complete }) {
+  if (blocks === 0 && complete) return '0';
+  const count = blocks === 0 ? 'unknown' : `${blocks}${complete ? '' : '+'}`;
+  const why = all ? 'every block' : complete ? 'repair makes them' : 'not all counted yet';
+  const value = make('span', { class: `mark ${all ? 'bad' : 'warn'}` }, count);
+  return make('span', {}, value, make('span', { class: 'note' }, why));
+}
+
 /** @param {string} health */
 function showHealth(health) {
   update(byId('health'), mark(health));
 }
 
-/** Shows in the corner whether the gateway can use the cluster. */
+/** Shows in the corner whether the gateway can use the cluster, and if so, the health of the cluster. */
 export async function watchHealth() {
+  if (document.hidden) return;
   try {
     const response = await fetch('/healthz');
     const [word = ''] = (await response.text()).trim().split(':');
-    showHealth(word);
+    // Without a login the answer is 401. That is no reason to ask for a token.
+    const activity = response.ok ? await fetch(`/v1/activity?after=${Number.MAX_SAFE_INTEGER}`) : undefined;
+    showHealth(activity?.ok ? (await activity.json()).report.health : word);
   } catch {
     showHealth('the gateway does not answer');
   }
@@ -173,9 +198,10 @@ export function startCluster() {
     refresh();
   });
   document.addEventListener('visibilitychange', refresh);
+  document.addEventListener('visibilitychange', watchHealth);
   setInterval(refresh, LIVE_INTERVAL_MS);
   startCharts();
 }
 
-// These tables scroll on narrow screens, so the keyboard must reach them.
+// These tables can scroll sideways, so the keyboard must reach them.
 for (const scrolling of document.querySelectorAll('.wide')) scrolling.setAttribute('tabindex', '0');

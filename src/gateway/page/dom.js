@@ -15,7 +15,22 @@ export function byId(id, type) {
 }
 
 /**
- * A new element. A function among the attributes becomes a listener.
+ * Control characters, and the invisible ones that reorder or pad text. With U+202E, `a<U+202E>txt.exe`
+ * would read `aexe.txt`. The joiners U+200C and U+200D stay: Persian and emoji need them.
+ */
+const HIDDEN = /[\p{Cc}\p{Bidi_Control}\u200b\u2028\u2029\u2060\ufeff]/gu;
+/** Attributes that people see or hear. */
+const SPOKEN = new Set(['aria-label', 'title', 'alt', 'label']);
+
+/**
+ * The text with the number of each hidden character in its place.
+ * @param {string} text
+ */
+export const visible = (text) =>
+  text.replace(HIDDEN, (c) => `[U+${c.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}]`);
+
+/**
+ * A new element. A function among the attributes becomes a listener. Texts are made `visible`.
  * @template {keyof HTMLElementTagNameMap} K
  * @param {K} name
  * @param {Record<string, string | boolean | undefined | (() => void)>} [attributes]
@@ -26,8 +41,22 @@ export function make(name, attributes = {}, ...children) {
   const element = document.createElement(name);
   for (const [key, value] of Object.entries(attributes)) {
     if (typeof value === 'function') element.addEventListener(key, value);
-    else if (value !== undefined && value !== false) element.setAttribute(key, value === true ? '' : value);
+    else if (typeof value === 'string') element.setAttribute(key, SPOKEN.has(key) ? visible(value) : value);
+    else if (value === true) element.setAttribute(key, '');
   }
+  element.append(...children.map((child) => (typeof child === 'string' ? visible(child) : child)));
+  return element;
+}
+
+/**
+ * A new element of SVG.
+ * @param {string} name
+ * @param {Record<string, string>} attributes
+ * @param {(Node | string)[]} children
+ */
+export function shape(name, attributes, ...children) {
+  const element = /** @type {SVGElement} */ (document.createElementNS('http://www.w3.org/2000/svg', name));
+  for (const [key, value] of Object.entries(attributes)) element.setAttribute(key, value);
   element.append(...children);
   return element;
 }
@@ -56,7 +85,7 @@ export const decodeText = (/** @type {string} */ encoded) => {
 /** @param {string} text */
 export function say(text) {
   const message = byId('message');
-  message.textContent = text;
+  message.textContent = visible(text);
   message.hidden = text === '';
 }
 
@@ -144,15 +173,17 @@ export function question({ title, text = '', confirm, name, danger = false, secr
   const dialog = byId('ask', HTMLDialogElement);
   const input = byId('ask-input', HTMLInputElement);
   const button = byId('ask-confirm');
-  byId('ask-title').textContent = title;
-  byId('ask-text').textContent = text;
+  byId('ask-title').textContent = visible(title);
+  byId('ask-text').textContent = visible(text);
   byId('ask-text').hidden = text === '';
   byId('ask-label').hidden = name === undefined;
   input.required = name !== undefined;
   input.value = name ?? '';
   input.type = secret ? 'password' : 'text';
   byId('ask-name').textContent = more.label ?? (secret ? 'Token' : 'Name');
-  byId('ask-options').replaceChildren(...(more.options ?? []).map((value) => make('option', { value })));
+  byId('ask-options').replaceChildren(
+    ...(more.options ?? []).map((value) => make('option', { value, label: value })),
+  );
   button.textContent = confirm;
   button.className = danger ? 'danger' : 'primary';
   dialog.returnValue = '';

@@ -1,113 +1,153 @@
 // @ts-check
 import { download, makeDirectory, moveTo, remove, rename } from './changes.js';
-import { ask, byId, bytes, decodeText, make, messageOf, Refusal, say } from './dom.js';
-import { preview, startPreview } from './preview.js';
+import { byId, bytes, decodeText, make, messageOf, Refusal, say, update } from './dom.js';
+import { EntryTable } from './entry-table.js';
+import { comparison, firstEntries } from './listing.js';
+import { startPreview } from './preview.js';
 import { search } from './search.js';
-import { focusRow, Selection } from './selection.js';
 import { startUploads } from './uploads.js';
 
-/**
- * An entry of `/v1/list` or `/v1/search`. `path` is percent-encoded.
- * @typedef {{
- *   path: string, name: string, encoded: string, type: string, size: number,
- *   mode: string, mtime: string, target?: string
- * }} Entry
- */
+/** @typedef {import('./listing.js').Entry} Entry */
 
 const PAGE_ENTRIES = 200;
-/** Parts of uploads that have not ended (docs/gateway.md). They are no files yet. */
-const UPLOADS = '/.uploads';
+/** The folder is listed again this often, to show the changes of other clients. */
+const FOLLOW_INTERVAL_MS = 2_000;
+/** The pause is at least this many times as long as the last listing, so that a large folder costs little. */
+const FOLLOW_PAUSE_FACTOR = 4;
 
 /** Path of the shown folder, percent-encoded, with a slash at its end. */
 let folder = '/';
-/**
- * Position of the next page; null after the last one.
- * @type {string | null}
- */
-let after = null;
+/** The text of the search whose results are shown. Empty while the folder is shown. */
+let searched = '';
+/** @type {import('./listing.js').Order} */
+let order = { column: 'name', reverse: false };
+/** Entries that the user has asked to see. */
+let count = PAGE_ENTRIES;
 /** Ends the current listing or search. Late answers to older ones are ignored. */
 let current = new AbortController();
-/** @type {WeakMap<HTMLTableRowElement, Entry>} */
-const entryOf = new WeakMap();
-/** @type {Selection} */
-let selection;
+/** When the folder is listed again, by `performance.now()`. */
+let followAtMs = Number.POSITIVE_INFINITY;
+/** Whether the message of the page is about a failed listing, and so ends with a good one. */
+let failed = false;
+/** @type {EntryTable} */
+let table;
 
 /** @param {string} path */
 export async function showFolder(path) {
   folder = path;
   byId('search-input', HTMLInputElement).value = '';
   showCrumbs();
-  await reload();
+  await restart();
 }
 
-/** Shows the folder again, or what the user searches in it. */
-async function reload() {
+/** Shows the beginning of the folder, or what the user searches in it. */
+async function restart() {
+  searched = byId('search-input', HTMLInputElement).value.trim();
+  count = PAGE_ENTRIES;
+  table.show([], folder);
+  byId('search-status').textContent = '';
+  byId('search-stop').hidden = true;
+  await refresh();
+}
+
+/** Shows the same again, after a change by the user. */
+async function refresh() {
+  say('');
+  await load(table.kept);
+}
+
+/** @param {string[]} kept */
+async function load(kept) {
   current.abort();
   current = new AbortController();
-  byId('entries').replaceChildren();
-  after = null;
-  say('');
-  const text = byId('search-input', HTMLInputElement).value.trim();
-  await (text === '' ? more('') : find(text));
+  followAtMs = Number.POSITIVE_INFINITY;
+  await (searched === '' ? list(kept, current.signal) : find(current.signal));
 }
 
-/** @param {string} from */
-async function more(from) {
-  const { signal } = current;
-  const query = from === '' ? '' : `&after=${encodeURIComponent(from)}`;
+/**
+ * @param {string[]} kept
+ * @param {AbortSignal} signal
+ */
+async function list(kept, signal) {
+  const startMs = performance.now();
   try {
-    /** @type {{ entries: Entry[], next: string | null }} */
-    const page = await ask(`/v1/list${folder}?limit=${PAGE_ENTRIES}${query}`, { signal });
-    const entries = page.entries.map((entry) => ({ ...entry, path: `${folder}${entry.encoded}` }));
-    add(entries.filter(({ path }) => path !== UPLOADS));
-    after = page.next;
-  } catch (error) {
+    const { entries, total } = await firstEntries(folder, { order, count, kept, signal });
     if (signal.aborted) return;
-    after = null;
-    if (error instanceof Refusal && error.code === 'ENOTDIR') {
-      location.replace(`/v1/files${folder.slice(0, -1)}`);
-      return;
-    }
-    say(messageOf(error));
+    if (failed) say('');
+    failed = false;
+    table.show(entries, folder);
+    ended('This folder is empty. Drop files or folders here to upload them.', total);
+  } catch (error) {
+    if (signal.aborted || !showFailure(error)) return;
   }
-  ended('This folder is empty. Drop files or folders here to upload them.');
+  const nowMs = performance.now();
+  followAtMs = nowMs + Math.max(FOLLOW_INTERVAL_MS, FOLLOW_PAUSE_FACTOR * (nowMs - startMs));
 }
 
-/** @param {string} text */
-async function find(text) {
-  const { signal } = current;
+/**
+ * Returns whether to try again later.
+ * @param {unknown} error
+ */
+function showFailure(error) {
+  const { code = '', status = 0 } = error instanceof Refusal ? error : {};
+  if (code === 'ENOTDIR' && table.entries.length === 0 && !failed) {
+    location.replace(`/v1/files${folder.slice(0, -1)}`);
+    return false;
+  }
+  if (code === 'ENOENT' || code === 'ENOTDIR') table.show([], folder);
+  say(`${table.entries.length === 0 ? '' : 'The list may be out of date: '}${messageOf(error)}`);
+  failed = true;
+  ended('', 0);
+  // The user has declined to log in.
+  return status !== 401;
+}
+
+function follow() {
+  if (document.hidden || byId('files').hidden || performance.now() < followAtMs) return;
+  load(table.kept);
+}
+
+/** @param {AbortSignal} signal */
+async function find(signal) {
   const status = byId('search-status');
   byId('search-stop').hidden = false;
+  /** @type {Entry[]} */
+  const found = [];
+  // The results of an earlier run stay until this one has ended.
+  const growing = table.entries.length === 0;
+  const show = () => {
+    if (signal === current.signal) table.show(found.sort(comparison(order)), folder);
+  };
+  const showing = setInterval(() => growing && show(), 200);
   let end = '';
   try {
-    for await (const line of search(folder, text, signal)) {
-      if ('path' in line) add([line]);
+    for await (const line of search(folder, searched, signal)) {
+      if ('path' in line) found.push(line);
       else if (line.complete === undefined) status.textContent = `Looked at ${line.looked} entries …`;
       else if (!line.complete) end = 'There are more results. Search for a longer part of the name.';
     }
   } catch (error) {
     if (!signal.aborted) say(messageOf(error));
   }
+  clearInterval(showing);
   // A new search has begun.
   if (signal !== current.signal) return;
-  const count = byId('entries').children.length;
-  status.textContent = `${count === 1 ? '1 result' : `${count} results`}. ${end}`;
+  show();
+  status.textContent = `${found.length === 1 ? '1 result' : `${found.length} results`}. ${end}`;
   byId('search-stop').hidden = true;
-  ended(`Nothing below this folder has “${text}” in its name.`);
+  ended(`Nothing below this folder has “${searched}” in its name.`, 0);
 }
 
-/** @param {Entry[]} entries */
-function add(entries) {
-  byId('entries').append(...entries.map(rowOf));
-  selection.update();
-}
-
-/** @param {string} nothing what an empty table means */
-function ended(nothing) {
-  byId('more').hidden = after === null;
+/**
+ * @param {string} nothing what an empty table means
+ * @param {number} total entries of the folder
+ */
+function ended(nothing, total) {
+  const { length } = table.entries;
+  byId('more').hidden = length >= total;
+  byId('shown').textContent = length >= total ? '' : `${length} of ${total} entries`;
   byId('nothing').textContent = nothing;
-  byId('nothing').hidden = byId('entries').children.length > 0 || !byId('message').hidden;
-  selection.update();
+  byId('nothing').hidden = length > 0 || !byId('message').hidden;
 }
 
 function showCrumbs() {
@@ -120,130 +160,78 @@ function showCrumbs() {
   byId('crumbs').replaceChildren(...all);
 }
 
-/** @param {Entry} entry */
-function rowOf(entry) {
-  const { name, type } = entry;
-  const kind = make('span', { class: `kind ${type}`, 'aria-hidden': 'true' });
-  const box = make('input', { type: 'checkbox', 'aria-label': `Select ${name}` });
-  const row = make(
-    'tr',
-    {},
-    make('td', { class: 'box' }, box),
-    make('th', { scope: 'row' }, kind, linkOf(entry), ...notesOf(entry)),
-    make('td', { class: 'number' }, sizeOf(entry)),
-    make('td', { class: 'when' }, new Date(entry.mtime).toLocaleString()),
-    make('td', { class: 'mode' }, entry.mode),
-  );
-  entryOf.set(row, entry);
-  return row;
-}
-
-/**
- * A folder opens in the page, and a file in the preview. The target of a symbolic link may be a
- * folder. more() finds out when the user follows the link.
- * @param {Entry} entry
- */
-function linkOf(entry) {
-  const { path, name, type } = entry;
-  if (type === 'directory' || type === 'symlink') return make('a', { href: `#${path}/` }, name);
-  if (type !== 'file') return name;
-  const link = make('a', { href: `/v1/files${path}`, target: '_blank', rel: 'noopener' }, name);
-  link.addEventListener('click', (event) => {
-    if (event.ctrlKey || event.metaKey || event.shiftKey) return;
-    event.preventDefault();
-    preview(entries(), entry);
-  });
-  return link;
-}
-
-/** @param {Entry} entry */
-function notesOf({ path, encoded, target }) {
-  const place = decodeText(path.slice(folder.length, -encoded.length));
-  const notes = [...(place === '' ? [] : [`in ${place}`]), ...(target === undefined ? [] : [`→ ${target}`])];
-  return notes.map((text) => make('span', { class: 'note' }, text));
-}
-
-/** @param {Entry} entry */
-function sizeOf({ type, size }) {
-  if (type === 'file') return bytes(size);
-  if (type === 'directory') return size === 1 ? '1 entry' : `${size} entries`;
-  return '–';
-}
-
-const entriesOf = (/** @type {HTMLTableRowElement[]} */ rows) =>
-  rows.flatMap((row) => entryOf.get(row) ?? []);
-const entries = () => entriesOf([...byId('entries', HTMLTableSectionElement).rows]);
-
-/**
- * Shows the folder again. What was selected stays so. The focus stays at its row, or goes to the
- * next one that is left.
- */
-async function refresh() {
-  const table = byId('entries', HTMLTableSectionElement);
-  const pathOf = (/** @type {HTMLTableRowElement} */ row) => entryOf.get(row)?.path ?? '';
-  const selected = new Set(selection.rows.map(pathOf));
-  const focus = document.activeElement;
-  const onButton = byId('selected').contains(focus);
-  const index = [...table.rows].findIndex((row) =>
-    onButton ? selected.has(pathOf(row)) : row.contains(focus),
-  );
-  const paths = [...table.rows].map(pathOf);
-  await reload();
-  const rows = new Map([...table.rows].map((row) => [pathOf(row), row]));
-  selection.only([...selected].flatMap((path) => rows.get(path) ?? []));
-  if (index < 0) return;
-  const near = [...paths.slice(index), ...paths.slice(0, index).reverse()];
-  const next = near.find((path) => rows.has(path));
-  if (next !== undefined) focusRow(rows.get(next) ?? table.rows[0]);
-}
-
 function showSelection() {
-  const selected = entriesOf(selection.rows);
+  const { selected } = table;
   const size = selected.reduce((sum, { type, size: one }) => sum + (type === 'file' ? one : 0), 0);
-  const count = selected.length === 0 ? 'Nothing selected' : `${selected.length} selected`;
-  byId('selected-count').textContent = size === 0 ? count : `${count}, ${bytes(size)}`;
+  const text = selected.length === 0 ? 'Nothing selected' : `${selected.length} selected`;
+  update(byId('selected-count'), size === 0 ? text : `${text}, ${bytes(size)}`);
   for (const button of ['download', 'rename', 'move', 'delete']) {
     const usable = button === 'rename' ? selected.length === 1 : selected.length > 0;
     byId(button, HTMLButtonElement).disabled = !usable;
   }
 }
 
-function startSelection() {
-  const table = byId('entries', HTMLTableSectionElement);
-  selection = new Selection(table, byId('select-all', HTMLInputElement), showSelection);
-  const chosen = () => entriesOf(selection.rows);
+function startActions() {
   const actions = {
-    download: () => download(chosen(), folder),
-    rename: () =>
-      chosen()
-        .slice(0, 1)
-        .map((entry) => rename(entry, refresh)),
-    move: () => moveTo(chosen(), folder, refresh),
-    delete: () => remove(chosen(), refresh),
+    download: () => download(table.selected, folder),
+    rename: () => table.selected.slice(0, 1).map((entry) => rename(entry, refresh)),
+    move: () => moveTo(table.selected, folder, refresh),
+    delete: () => remove(table.selected, refresh),
   };
   for (const [id, act] of Object.entries(actions)) byId(id).addEventListener('click', act);
-  table.addEventListener('keydown', ({ key, target }) => {
+  byId('entries').addEventListener('keydown', ({ key, target }) => {
     const id = { Delete: 'delete', F2: 'rename' }[key];
     const row = /** @type {Element} */ (target).closest('tr');
     if (id === undefined || row === null) return;
-    if (selection.rows.length === 0) selection.only([row]);
+    if (table.selected.length === 0) table.selection.only([row]);
     byId(id).click();
   });
 }
 
+/** A click sorts by a column, and a second click reverses. Sizes and times begin with the largest. */
+function startSorting() {
+  const heads = /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll('[data-sort]'));
+  const showOrder = () => {
+    const direction = order.reverse ? 'descending' : 'ascending';
+    for (const head of heads) {
+      if (head.dataset.sort === order.column) head.setAttribute('aria-sort', direction);
+      else head.removeAttribute('aria-sort');
+    }
+  };
+  for (const head of heads) {
+    const column = head.dataset.sort ?? '';
+    head.addEventListener('click', () => {
+      order = {
+        column,
+        reverse: column === order.column ? !order.reverse : ['size', 'mtime'].includes(column),
+      };
+      showOrder();
+      if (searched === '') refresh();
+      else table.show(table.entries.sort(comparison(order)), folder);
+    });
+  }
+  showOrder();
+}
+
 export function startFiles() {
-  startSelection();
+  table = new EntryTable(showSelection);
+  startActions();
+  startSorting();
   startPreview();
   startUploads({ folder: () => folder, changed: refresh });
-  byId('more').addEventListener('click', () => more(after ?? ''));
+  byId('more').addEventListener('click', () => {
+    count = table.entries.length + PAGE_ENTRIES;
+    refresh();
+  });
   byId('make-directory').addEventListener('click', () => makeDirectory(folder, refresh));
   byId('search').addEventListener('submit', (event) => {
     event.preventDefault();
-    reload();
+    restart();
   });
   // The browser's button that empties the field.
   byId('search-input', HTMLInputElement).addEventListener('search', (event) => {
-    if (/** @type {HTMLInputElement} */ (event.target).value === '') reload();
+    if (/** @type {HTMLInputElement} */ (event.target).value === '') restart();
   });
   byId('search-stop').addEventListener('click', () => current.abort());
+  setInterval(follow, FOLLOW_INTERVAL_MS / 4);
 }

@@ -1,7 +1,7 @@
 // @ts-check
-import { byId, bytes, make, messageOf } from './dom.js';
+import { byId, bytes, make, messageOf, visible } from './dom.js';
 
-/** @typedef {import('./files.js').Entry} Entry */
+/** @typedef {import('./listing.js').Entry} Entry */
 
 /** A text is shown up to this length. */
 const TEXT_BYTES_MAX = 256 * 1024;
@@ -19,7 +19,10 @@ let loading = new AbortController();
  */
 export function preview(all, entry) {
   files = all.filter(({ type }) => type === 'file');
-  at = Math.max(0, files.indexOf(entry));
+  at = Math.max(
+    0,
+    files.findIndex(({ path }) => path === entry.path),
+  );
   byId('preview', HTMLDialogElement).showModal();
   show();
 }
@@ -39,7 +42,7 @@ async function show() {
   const { signal } = loading;
   const { name, path, size } = entry;
   const url = `/v1/files${path}`;
-  byId('preview-title').textContent = name;
+  byId('preview-title').textContent = visible(name);
   byId('preview-place').textContent = `${at + 1} of ${files.length}, ${bytes(size)}`;
   byId('preview-save', HTMLAnchorElement).href = `${url}?download`;
   byId('preview-open', HTMLAnchorElement).href = url;
@@ -101,7 +104,7 @@ async function textOf(url, size, signal) {
   const cut =
     range === undefined ? [] : [make('p', { class: 'note' }, `The first ${bytes(TEXT_BYTES_MAX)}:`)];
   // It can be scrolled, so the keyboard must reach it.
-  const pre = make('pre', { tabindex: '0', 'aria-label': 'Content' }, text);
+  const pre = make('pre', { tabindex: '0', 'aria-label': 'Content' }, new Text(text));
   return cut.length === 0 ? pre : make('div', {}, ...cut, pre);
 }
 

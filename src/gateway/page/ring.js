@@ -1,7 +1,7 @@
 // @ts-check
 /** The Chord ring as a picture, and the colours of servers. */
+import { shape } from './dom.js';
 
-const SVG = 'http://www.w3.org/2000/svg';
 /** The variables --series-0 and so on in app.css. */
 const COLORS = 8;
 const RADIUS = 84;
@@ -23,55 +23,41 @@ export function paint(element, index) {
 }
 
 /**
- * @param {string} name
- * @param {Record<string, string>} attributes
- * @param {(Node | string)[]} children
- */
-function shape(name, attributes, ...children) {
-  const element = /** @type {SVGElement} */ (document.createElementNS(SVG, name));
-  for (const [key, value] of Object.entries(attributes)) element.setAttribute(key, value);
-  element.append(...children);
-  return element;
-}
-
-/**
  * Each block belongs to the first position at or after its name. So a position owns the arc from
  * the position before it.
- * @param {import('./cluster.js').Server[]} servers
- * @param {import('./cluster.js').RegisteredNode[]} absent nodes that are down
+ * @param {import('./cluster.js').BlockNode[]} nodes
  */
-export function drawRing(servers, absent) {
-  const absentOf = (/** @type {string} */ id) => absent.find((node) => node.id === id);
-  const positions = servers
-    .flatMap(({ id, ring }, index) =>
-      (ring?.positions ?? absentOf(id)?.absentPositions ?? []).map((hex) => ({ at: fractionOf(hex), index })),
-    )
+export function drawRing(nodes) {
+  const positions = nodes
+    .flatMap((node) => node.positions.map((hex) => ({ at: fractionOf(hex), node })))
     .sort((a, b) => a.at - b.at);
-  /** @type {string[]} */
-  const arcs = servers.map(() => '');
-  positions.forEach(({ at, index }, i) => {
+  /** @type {Map<unknown, string>} */
+  const arcs = new Map();
+  positions.forEach(({ at, node }, i) => {
     const from = i === 0 ? (positions.at(-1)?.at ?? 0) - 1 : (positions[i - 1]?.at ?? 0);
-    arcs[index] += arc(from, at);
+    arcs.set(node, `${arcs.get(node) ?? ''}${arc(from, at)}`);
   });
-  const paths = servers.flatMap(({ id, ring }, index) => {
-    if (ring === null) {
-      const down = shape('title', {}, `${id} is down`);
-      return absentOf(id) ? [shape('path', { class: 'arc down', d: arcs[index] ?? '' }, down)] : [];
-    }
-    const title = shape('title', {}, `${id}: ${(ring.share * 100).toFixed(1)} %`);
-    const leaves = ring.mode === 'active' ? '' : ' leaves';
-    return [paint(shape('path', { class: `arc${leaves}`, d: arcs[index] ?? '' }, title), index)];
+  const titleOf = (/** @type {import('./cluster.js').BlockNode} */ { id, ring }) =>
+    ring === null ? `${id} is down` : `${id}: ${(ring.share * 100).toFixed(1)} %`;
+  const paths = nodes.map((node) => {
+    const state = node.ring === null ? 'down' : node.ring.mode === 'active' ? '' : 'leaves';
+    const title = shape('title', {}, titleOf(node));
+    return paint(shape('path', { class: `arc ${state}`, d: arcs.get(node) ?? '' }, title), node.color);
   });
-  const nodes = paths.length;
-  const shares = servers.flatMap(({ id, ring }) =>
-    ring ? [`${id} ${(ring.share * 100).toFixed(0)} %`] : [],
-  );
+  const up = nodes.filter(({ ring }) => ring !== null).length;
+  const unit = nodes.length === 1 ? 'block node' : 'block nodes';
+  const whole = up === nodes.length;
+  const label = `Shares of the ring: ${nodes.map(titleOf).join(', ')}`;
   return shape(
     'svg',
-    { viewBox: '-100 -100 200 200', role: 'img', 'aria-label': `Shares of the ring: ${shares.join(', ')}` },
+    { viewBox: '-100 -100 200 200', role: 'img', 'aria-label': label },
     ...paths,
-    shape('text', { class: 'count', y: '2' }, String(nodes)),
-    shape('text', { class: 'unit', y: '20' }, nodes === 1 ? 'block node' : 'block nodes'),
+    shape(
+      'text',
+      { class: whole ? 'count' : 'count down', y: '2' },
+      whole ? `${up}` : `${up} of ${nodes.length}`,
+    ),
+    shape('text', { class: 'unit', y: '20' }, whole ? unit : `${unit} up`),
   );
 }
 

@@ -1,7 +1,7 @@
 // @ts-check
 import { Refusal } from './dom.js';
 
-/** @typedef {import('./files.js').Entry} Entry */
+/** @typedef {import('./listing.js').Entry} Entry */
 /** @typedef {{ looked: number, complete?: boolean }} Progress */
 
 /**

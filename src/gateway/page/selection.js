@@ -41,6 +41,7 @@ export class Selection {
   /** Call it after rows were added or removed. */
   update() {
     const [count, selected] = [this.#body.rows.length, this.rows.length];
+    if (this.#anchor?.isConnected === false) this.#anchor = undefined;
     for (const row of this.#rows) row.classList.toggle('chosen', boxOf(row).checked);
     this.#all.checked = count > 0 && selected === count;
     this.#all.indeterminate = selected > 0 && selected < count;
@@ -123,5 +124,8 @@ export class Selection {
 /** @param {HTMLTableRowElement} row */
 const boxOf = (row) => /** @type {HTMLInputElement} */ (row.querySelector('input[type=checkbox]'));
 
-/** @param {HTMLTableRowElement | undefined} row */
-export const focusRow = (row) => row && (row.querySelector('a') ?? boxOf(row)).focus();
+/**
+ * @param {HTMLTableRowElement | undefined} row
+ * @param {FocusOptions} [options]
+ */
+export const focusRow = (row, options) => row && (row.querySelector('a') ?? boxOf(row)).focus(options);

@@ -1,0 +1,161 @@
+// @ts-check
+import { byId, bytes, decodeText, make } from './dom.js';
+import { iconOf } from './icons.js';
+import { preview } from './preview.js';
+import { focusRow, Selection } from './selection.js';
+
+/** @typedef {import('./listing.js').Entry} Entry */
+/** @typedef {{ entry: Entry, element: HTMLTableRowElement }} Row */
+
+const TIME = new Intl.DateTimeFormat([], { dateStyle: 'medium', timeStyle: 'short', hourCycle: 'h23' });
+
+/**
+ * The table of the files. An entry keeps its row for as long as its path is shown. So a new listing
+ * leaves the selection, the focus and the scroll position alone.
+ */
+export class EntryTable {
+  #body = byId('entries', HTMLTableSectionElement);
+  /** By path, in the order of the table. @type {Map<string, Row>} */
+  #rows = new Map();
+
+  /** @param {() => void} selectionChanged */
+  constructor(selectionChanged) {
+    this.selection = new Selection(this.#body, byId('select-all', HTMLInputElement), selectionChanged);
+  }
+
+  get entries() {
+    return [...this.#rows.values()].map(({ entry }) => entry);
+  }
+
+  get selected() {
+    const selected = new Set(this.selection.rows);
+    return [...this.#rows.values()].filter(({ element }) => selected.has(element)).map(({ entry }) => entry);
+  }
+
+  /** Paths that the next listing should include: the selected ones, the focused one, and those in view. */
+  get kept() {
+    const rows = [...this.#inView(), ...this.#focused()];
+    return [...this.selected, ...rows.map(({ entry }) => entry)].map(({ path }) => path);
+  }
+
+  /** None while the top of the table is in view: new entries may then appear there. */
+  #inView() {
+    if (this.#body.getBoundingClientRect().top >= 0) return [];
+    return [...this.#rows.values()].filter(({ element }) => {
+      const { top, bottom } = element.getBoundingClientRect();
+      return bottom > 0 && top < innerHeight;
+    });
+  }
+
+  /** The row with the focus. The buttons above the table count as the first selected row. */
+  #focused() {
+    const focus = document.activeElement;
+    const row = byId('selected').contains(focus) ? this.selection.rows[0] : focus?.closest('tr');
+    return [...this.#rows.values()].filter(({ element }) => element === row);
+  }
+
+  /**
+   * @param {Entry[]} entries
+   * @param {string} folder
+   */
+  show(entries, folder) {
+    const old = this.#rows;
+    const focus = document.activeElement;
+    const [focused] = this.#focused();
+    const places = this.#inView().map(({ element }) => ({
+      element,
+      top: element.getBoundingClientRect().top,
+    }));
+    this.#rows = new Map(entries.map((entry) => [entry.path, this.#rowOf(entry, folder)]));
+    for (const [path, { element }] of old) if (!this.#rows.has(path)) element.remove();
+    let next = this.#body.firstElementChild;
+    for (const { element } of this.#rows.values()) {
+      if (element === next) next = element.nextElementSibling;
+      else this.#body.insertBefore(element, next);
+    }
+    this.selection.update();
+    // The middle of the shifts: a single row may have jumped, because its size or time has changed.
+    const shifts = places
+      .filter(({ element }) => element.isConnected)
+      .map(({ element, top }) => element.getBoundingClientRect().top - top)
+      .sort((a, b) => a - b);
+    scrollBy(0, shifts[Math.floor(shifts.length / 2)] ?? 0);
+    if (focused !== undefined) this.#keepFocus(focus, focused, [...old.values()]);
+  }
+
+  /**
+   * An element loses the focus when it moves. If its row is gone, the next row that is left gets it.
+   * @param {Element | null} focus
+   * @param {Row} row
+   * @param {Row[]} old
+   */
+  #keepFocus(focus, row, old) {
+    if (row.element.isConnected && focus instanceof HTMLElement && focus.isConnected) {
+      focus.focus({ preventScroll: true });
+      return;
+    }
+    const index = old.indexOf(row);
+    const near = [...old.slice(index), ...old.slice(0, index).reverse()];
+    focusRow(near.find(({ element }) => element.isConnected)?.element, { preventScroll: true });
+  }
+
+  /**
+   * @param {Entry} entry
+   * @param {string} folder
+   * @returns {Row}
+   */
+  #rowOf(entry, folder) {
+    const known = this.#rows.get(entry.path);
+    if (known !== undefined && JSON.stringify(known.entry) === JSON.stringify(entry)) return known;
+    const box = make('input', { type: 'checkbox', 'aria-label': `Select ${entry.name}` });
+    const element = known?.element ?? make('tr', {}, make('td', { class: 'box' }, box));
+    const name = make('span', {}, this.#linkOf(entry), ...notesOf(entry, folder));
+    const cells = [
+      make('th', { scope: 'row' }, make('span', { class: 'named' }, iconOf(entry), name)),
+      make('td', { class: 'number' }, sizeOf(entry)),
+      make('td', { class: 'when', title: entry.mtime }, TIME.format(new Date(entry.mtime))),
+      make('td', { class: 'mode' }, entry.mode),
+    ];
+    cells.forEach((cell, i) => {
+      const shown = element.cells[i + 1];
+      if (shown === undefined) element.append(cell);
+      else if (!shown.isEqualNode(cell)) shown.replaceWith(cell);
+    });
+    return { entry, element };
+  }
+
+  /**
+   * A folder opens in the page, and a file in the preview. The target of a symbolic link may be a
+   * folder. The listing finds out when the user follows the link.
+   * @param {Entry} entry
+   */
+  #linkOf(entry) {
+    const { path, name, type } = entry;
+    if (type === 'directory' || type === 'symlink') return make('a', { href: `#${path}/` }, name);
+    if (type !== 'file') return name;
+    const link = make('a', { href: `/v1/files${path}`, target: '_blank', rel: 'noopener' }, name);
+    link.addEventListener('click', (event) => {
+      if (event.ctrlKey || event.metaKey || event.shiftKey) return;
+      event.preventDefault();
+      preview(this.entries, entry);
+    });
+    return link;
+  }
+}
+
+/**
+ * @param {Entry} entry
+ * @param {string} folder
+ */
+function notesOf({ path, encoded, target }, folder) {
+  const place = decodeText(path.slice(folder.length, -encoded.length));
+  const notes = [...(place === '' ? [] : [`in ${place}`]), ...(target === undefined ? [] : [`→ ${target}`])];
+  return notes.map((text) => make('span', { class: 'note' }, text));
+}
+
+/** @param {Entry} entry */
+function sizeOf({ type, size }) {
+  if (type === 'file') return bytes(size);
+  if (type === 'directory') return size === 1 ? '1 entry' : `${size} entries`;
+  return '–';
+}
