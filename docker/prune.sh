@@ -11,6 +11,7 @@ if [ -d "fuse-native/prebuilds/$platform" ]; then
   rm -rf fuse-native/build fuse-native/test
   rm -f fuse-native/*.c fuse-native/*.h fuse-native/*.gyp
 fi
+rm -rf koffi/doc koffi/lib koffi/vendor @koromix/*/musl_*
 rm -rf rocksdb/docs rocksdb/bin rocksdb/dist/index.cjs
 rm -rf fuse-shared-library-darwin fuse-shared-library-linux-arm fuse-shared-library-linux/example fuse-shared-library-linux/libfuse/include
 # Type declarations, source maps, documents, and TypeScript sources in packages.
