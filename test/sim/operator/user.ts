@@ -31,6 +31,8 @@ export class User {
   #directory: string | undefined;
   /** A file that stays open until it gives an error. */
   #log: (OpenedFile & { readonly name: string }) | undefined;
+  /** Files that an append is under way for. A burst runs beside the program, and leaves them. */
+  readonly #appending: FileName[] = [];
   #wanted = false;
   #working = false;
 
@@ -82,7 +84,7 @@ export class User {
     if (kind < 4 || this.files.length === 0) return this.make();
     if (kind < 6) return this.#appendToLog();
     const at = Math.floor((1 - this.#random.next() ** 2) * (this.files.length - 1) + 0.5);
-    if (kind < 8) return this.append(this.files[at]!);
+    if (kind < 8 || this.#appending.includes(this.files[at]!)) return this.append(this.files[at]!);
     const [file] = this.files.splice(at, 1);
     return kind < 9 ? this.#replace(file!) : this.remove(file!);
   }
@@ -102,8 +104,13 @@ export class User {
 
   /** Makes the file if it does not exist, as `>>` does. */
   async append(file: FileName): Promise<void> {
-    const opened = await this.mount.open(pathOf(file), O_APPEND);
-    await this.#writeAndClose(opened, file.name, this.#random.next() < SYNC_SHARE);
+    this.#appending.push(file);
+    try {
+      const opened = await this.mount.open(pathOf(file), O_APPEND);
+      await this.#writeAndClose(opened, file.name, this.#random.next() < SYNC_SHARE);
+    } finally {
+      this.#appending.splice(this.#appending.indexOf(file), 1);
+    }
   }
 
   async remove(file: FileName): Promise<void> {
