@@ -188,6 +188,7 @@ export interface MetaService {
 /** The content of the blocks of a commit, in case they are deleted before it is applied. */
 export interface KeptBlocks {
   readonly bytes: number;
+  contents(): readonly Uint8Array[];
   /** Puts all blocks again. Returns the new value of `uploadedAt`. Throws FsError. */
   uploadAgain(): Promise<number>;
 }

@@ -9,6 +9,7 @@ import { batchExtents, batchOp, findAppended } from './batch-ops.ts';
 import { cutIntoBlocks } from './block-cutter.ts';
 import type { Committed, VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
+import { keptBlocks } from './kept-blocks.ts';
 import { VFS_APPEND_ATTEMPTS_MAX } from './limits.ts';
 
 export interface BatchCommit {
@@ -75,17 +76,12 @@ function uploads(core: VfsCore, group: readonly Batch[]): Pick<CommitOptions, 'u
   const starts = group.flatMap(({ storage }) => (storage.state === 'blocks' ? [storage.uploadedAt] : []));
   if (starts.length === 0) return {};
   const stored = group.filter(({ storage }) => storage.state === 'blocks');
-  const uploadAgain = async (): Promise<number> => {
-    const seen = core.meta.seenIndex();
-    for (const { buffer } of stored) {
-      for (const { data } of cutIntoBlocks(buffer.runs(), core.options.blockSizeBytes)) {
-        await core.blocks.put(data);
-      }
-    }
-    return seen;
-  };
+  const contents = (): Uint8Array[] =>
+    stored.flatMap(({ buffer }) =>
+      cutIntoBlocks(buffer.runs(), core.options.blockSizeBytes).map(({ data }) => data),
+    );
   const bytes = stored.reduce((sum, batch) => sum + batch.bytes, 0);
-  return { uploadedAt: Math.min(...starts), blocks: { bytes, uploadAgain } };
+  return { uploadedAt: Math.min(...starts), blocks: keptBlocks(core, bytes, contents) };
 }
 
 /**

@@ -76,6 +76,8 @@ export class Vfs implements ConditionalFileSystem {
   readonly #locks: Locks;
   readonly #stats = new RequestStats();
   #closing: Promise<void> | undefined;
+  /** False: `syncfs` fails at once, so that an unmount does not wait for the servers again. */
+  syncWaits = true;
   /** Losses that `syncfs` has reported. */
   #lossesReported = 0;
 
@@ -376,6 +378,7 @@ export class Vfs implements ConditionalFileSystem {
 
   syncfs(ctx: OpContext): Promise<void> {
     return this.#run(ctx, 'syncfs', 0 as Ino, async ({ signal }) => {
+      if (!this.syncWaits) throw new FsError('ETIMEDOUT', 'the servers do not answer');
       await this.storeAll(signal);
       const { changes, files } = this.lossCounts;
       if (changes + files === this.#lossesReported) return;
@@ -434,6 +437,11 @@ export class Vfs implements ConditionalFileSystem {
   /** See store-all.ts. Unlike `syncfs`, it leaves losses to the caller. */
   storeAll(signal?: AbortSignal): Promise<void> {
     return storeAll({ core: this.#core, writeBack: this.#writeBack }, signal);
+  }
+
+  /** Whether a file with a name has writes that are not committed, not even ahead of the cluster. */
+  get hasDirtyFiles(): boolean {
+    return this.#core.inodes.dirty().some((state) => !state.unnamed);
   }
 
   get lossCounts(): LossCounts {

@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts';
 import { deferred, forEachLimited } from '../../base/async.ts';
 import { count } from '../../base/counts.ts';
 import { asFsError, errnoName, FsError } from '../../base/errno.ts';
@@ -18,8 +19,10 @@ import {
 import { type BatchBody, SessionEnded } from './commit-entry.ts';
 import type { Packer } from './packer.ts';
 import { patiently, type ReplayPort } from './replay/cluster-access.ts';
+import type { ReplayReport } from './replay/replay.ts';
 import type { AnsweredChange, Footprint } from './replay/steps.ts';
 import { StrandedChanges } from './replay/stranded-changes.ts';
+import { type Adoption, strandedBatches, toUnsent, type UnsentChanges } from './replay/unsent.ts';
 
 /** Room for the fields of an operation, and of an extent, that are not byte strings. */
 const OP_NUMBERS_BYTES = 100;
@@ -99,7 +102,7 @@ export class ChangeLog {
   #open = newBatch();
   #timer: TimerHandle | undefined;
   /** Each resolves when its batch is applied or replayed, or has failed. */
-  readonly #inFlight = new Set<Promise<void>>();
+  readonly #inFlight = new Map<Promise<void>, OpenBatch>();
   /** The same batches, until the cluster has answered them or their session has ended. */
   readonly #unanswered = new Set<Promise<unknown>>();
   readonly #stranded: Stranded[] = [];
@@ -114,6 +117,7 @@ export class ChangeLog {
   #keptBytes = 0;
   #losses = 0;
   #lastLoss: FsError | undefined;
+  #isAbandoned = false;
   /** Undefined: all inline content travels in the batches. */
   packer: Packer | undefined;
   batches = 0;
@@ -215,18 +219,45 @@ export class ChangeLog {
   /** Resolves when no change made so far is pending. `check` reports the changes that were lost. */
   async flush(): Promise<void> {
     this.#seal();
-    await Promise.all(this.#inFlight);
+    await Promise.all(this.#inFlight.keys());
   }
 
   /** Resolves when one more batch is answered or has failed. Some change must be pending. */
   async progress(): Promise<void> {
     if (this.#inFlight.size === 0) this.#seal();
-    await Promise.race(this.#inFlight);
+    await Promise.race(this.#inFlight.keys());
   }
 
   /** Sends the collected changes, so that a commit that is submitted next comes after them. */
   seal(): void {
     this.#seal();
+  }
+
+  /** Undefined if no change is pending, or if a replay has applied an unknown part of them. */
+  unsent(): UnsentChanges | undefined {
+    if (this.replaying) return undefined;
+    const batches = [...this.#inFlight.values(), this.#open]
+      .map(({ changes }) => changes.filter(isTreeChange).filter(({ ops }) => ops.length > 0))
+      .filter((changes) => changes.length > 0);
+    return batches.length === 0 ? undefined : toUnsent(batches, this.replays.places);
+  }
+
+  /** The pending changes are kept elsewhere. Their batches may fail without a loss. */
+  abandon(): void {
+    this.#isAbandoned = true;
+  }
+
+  /** Replays the changes of a client that has ended. This one has none of its own. Never rejects. */
+  async adopt(unsent: UnsentChanges, adoption: Adoption): Promise<ReplayReport> {
+    assert(this.changes === 0, 'a client adopts changes before it makes any');
+    const { replays } = this;
+    for (const place of unsent.places) replays.places.set(place.ino, place);
+    if (adoption.isOldEpoch) replays.epochEnded();
+    this.#pending++;
+    const report = await replays.replay(strandedBatches(unsent, adoption));
+    this.#pending--;
+    replays.idle();
+    return report;
   }
 
   /** Throws the error of the last loss if changes were lost since `losses` had this value. */
@@ -257,7 +288,7 @@ export class ChangeLog {
   /** Never rejects. */
   async #send(batch: OpenBatch, giveBackAll: boolean): Promise<void> {
     const done = deferred();
-    this.#inFlight.add(done.promise);
+    this.#inFlight.set(done.promise, batch);
     const number = ++this.batches;
     const body = (): BatchBody => ({
       reliesOn: [...batch.reliesOn.values()],
@@ -370,7 +401,7 @@ export class ChangeLog {
   }
 
   #lost(changes: readonly PendingChange[], error: FsError): void {
-    if (changes.length === 0) return;
+    if (changes.length === 0 || this.#isAbandoned) return;
     this.#losses += changes.length;
     this.#lastLoss = error;
     const inos = [...new Set(changes.flatMap((change) => change.inos))];

@@ -13,10 +13,10 @@ import type {
 import type {
   Attr,
   Chunk,
-  ClusterStamp,
   CommitOk,
   CommitRejected,
   CommitResult,
+  KnownCluster,
   Op,
   SetLock,
 } from '../../gen/ringfs/v1/namespace.ts';
@@ -55,6 +55,8 @@ import { Packer } from './packer.ts';
 import { PastTree } from './past-tree.ts';
 import { Renumbering } from './renumbering.ts';
 import type { ReplayPort } from './replay/cluster-access.ts';
+import type { ReplayReport } from './replay/replay.ts';
+import type { Adoption, UnsentChanges } from './replay/unsent.ts';
 import { Session } from './session.ts';
 import { SleepClock } from './sleep-clock.ts';
 import { WorkAhead } from './work-ahead.ts';
@@ -375,7 +377,7 @@ export class MetaClient implements MetaService {
   }
 
   /** The cluster as this client has last seen it. Undefined with servers of RingFS 0.1.0. */
-  get stamp(): ClusterStamp | undefined {
+  get stamp(): KnownCluster | undefined {
     return this.#session.known;
   }
 
@@ -454,6 +456,28 @@ export class MetaClient implements MetaService {
     const { losses } = log;
     await this.#deadline('fsync', signal).race(log.flush());
     log.check(losses);
+  }
+
+  /** The pending changes, for another client to `adopt`. See ChangeLog.unsent. */
+  unsent(): UnsentChanges | undefined {
+    this.#ahead?.keepNames();
+    return this.#numbers.toCluster(this.#ahead?.log.unsent());
+  }
+
+  /** Closes at once, and sends nothing more. Call it in the turn in which `unsent` was stored. */
+  abandon(): void {
+    this.#ahead?.log.abandon();
+    this.#closed ??= Promise.resolve();
+    this.#commits.close();
+    this.#lease.drop();
+    this.#leader.close();
+    this.#runningTime.close();
+  }
+
+  /** Needs `worksAhead`. Throws FsError if the replay makes no progress; then close the client. */
+  adopt(unsent: UnsentChanges, adoption: Adoption, signal?: AbortSignal): Promise<ReplayReport> {
+    assert(this.#ahead !== undefined, 'a replay needs a client that works ahead');
+    return this.#deadline('replay', signal).race(this.#ahead.log.adopt(unsent, adoption));
   }
 
   answersAhead(attr: Attr): boolean {

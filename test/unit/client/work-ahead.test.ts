@@ -144,7 +144,7 @@ test('blocks that were deleted before a change reached the cluster are uploaded 
   };
   await client.commit([write(file, [block(0, 100, 'content')])], {
     uploadedAt,
-    blocks: { bytes: 100, uploadAgain },
+    blocks: { bytes: 100, contents: () => [], uploadAgain },
   });
   await client.commit([rename(ROOT_INO, 'f', ROOT_INO, 'g')]);
   await client.commit([setAttr(file, { size: 50 })]);
@@ -165,7 +165,7 @@ test('a change whose blocks cannot be uploaded again is lost, and the next fsync
   const uploadAgain = (): Promise<number> => Promise.reject(new FsError('ENOSPC'));
   await client.commit([write(file, [block(0, 100, 'content')])], {
     uploadedAt,
-    blocks: { bytes: 100, uploadAgain },
+    blocks: { bytes: 100, contents: () => [], uploadAgain },
   });
   await client.commit([mkfile(ROOT_INO, 'after')]);
   await assert.rejects(cluster.timers.resolve(client.durable()), { code: 'ENOSPC' });

@@ -16,8 +16,11 @@ import {
 /** A batch that the cluster has refused, or whose session has ended. */
 export interface StrandedBatch {
   readonly changes: readonly AnsweredChange[];
-  /** The batch was sent, and its answer was deleted with the session. */
-  readonly maybeApplied: boolean;
+  /**
+   * The batch was sent, and its answer was deleted with the session. `partly`: an earlier replay has
+   * begun. Its steps are not atomic as a batch is, so no inode tells how far it came.
+   */
+  readonly maybeApplied: boolean | 'partly';
 }
 
 /** Something that is not as this client has answered it. */
@@ -86,14 +89,19 @@ export class Replay {
     const changes: AnsweredChange[] = [];
     const doubtful = new Set<AnsweredChange>();
     for (const batch of batches.toReversed()) {
-      const isInDoubt = batch.maybeApplied && !this.#tree.isOldEpoch;
-      const applied = isInDoubt && (await wasApplied(this.#tree.cluster, batch.changes));
+      const applied = await this.#wasApplied(batch);
       if (applied === true) break;
       if (applied === false) doubtful.clear();
       else for (const change of batch.changes) doubtful.add(change);
       changes.unshift(...batch.changes);
     }
     return { changes, doubtful };
+  }
+
+  /** Undefined: nothing tells. */
+  async #wasApplied({ changes, maybeApplied }: StrandedBatch): Promise<boolean | undefined> {
+    if (maybeApplied === false || this.#tree.isOldEpoch) return false;
+    return maybeApplied === 'partly' ? undefined : await wasApplied(this.#tree.cluster, changes);
   }
 
   async #step(step: NameStep | InodeStep, mayBeApplied: boolean): Promise<void> {
