@@ -15,19 +15,37 @@ import { isPrivateFolder, userFolder } from './user-folder.ts';
  * The socket is named after the device number, so all mount points of a file system find it.
  */
 
-/** `give-up`: try for a few more seconds, then drop the data and end. */
-export type ControlRequest = 'store' | 'give-up';
+/**
+ * `leave`: like `store`, and an unmount follows if the local disk can keep the data. `give-up`: try
+ * for a few more seconds, then keep what the local disk can, and end.
+ */
+export type ControlRequest = 'store' | 'leave' | 'give-up';
 
-/** `pending`: the process keeps the data, and goes on trying. `lost`: that is over. */
+/**
+ * `pending`: the process has the data, and goes on trying. `kept`: the local disk has all of it, for
+ * the next mount. `lost`: some is gone.
+ */
 export type StoreReport =
   | { readonly state: 'stored' }
-  | { readonly state: 'pending' | 'lost'; readonly reason: string; readonly pid?: number };
+  | {
+      readonly state: 'pending' | 'kept' | 'lost';
+      readonly reason: string;
+      readonly pid?: number;
+      /** The file on the local disk that has the closed files. */
+      readonly file?: string;
+      /** The answer to `leave`: the unmount may follow. */
+      readonly leaves?: boolean;
+    };
 
 const ALIVE_INTERVAL_MS = 1_000;
 /** A client that is stopped does not keep the process from ending. */
 const HANG_UP_MS = 5_000;
 /** A process that sends nothing for this long is stopped or hangs. */
-const SILENCE_MS: Readonly<Record<ControlRequest, number>> = { store: 30_000, 'give-up': 5_000 };
+const SILENCE_MS: Readonly<Record<ControlRequest, number>> = {
+  store: 30_000,
+  leave: 30_000,
+  'give-up': 5_000,
+};
 
 type Place = Pick<MountEntry, 'device' | 'ownerUid'>;
 
@@ -60,7 +78,8 @@ export class ControlServer {
       alive();
       socket.on('close', () => this.#clients.delete(socket));
       onLines(socket, (line) => {
-        if (line === 'store' || line === 'give-up') void answer(line).then((report) => send(socket, report));
+        if (Object.hasOwn(SILENCE_MS, line))
+          void answer(line as ControlRequest).then((report) => send(socket, report));
         else socket.destroy();
       });
     });
@@ -160,7 +179,7 @@ export class ControlClient {
     return await new Promise((resolve) => {
       const silent = (): void =>
         resolve({
-          state: request === 'store' ? 'pending' : 'lost',
+          state: request === 'give-up' ? 'lost' : 'pending',
           reason: 'the process of the mount does not answer',
         });
       let timer = this.#timers.after(SILENCE_MS[request], silent);

@@ -24,7 +24,7 @@ export async function linkToMount(directory: string): Promise<MountLink> {
   const client = await ControlClient.connect(mounted, new SystemTimers());
   if (client !== undefined) return { ask: (request) => client.ask(request), close: () => client.close() };
   return {
-    ask: async (request) => (request === 'store' ? await fsyncRoot(mounted) : STORED),
+    ask: async (request) => (request === 'give-up' ? STORED : await fsyncRoot(mounted)),
     close: () => {},
   };
 }
@@ -44,6 +44,12 @@ async function fsyncRoot({ mountPoint, device }: MountEntry): Promise<StoreRepor
   return failed && problem !== undefined ? { state: 'pending', reason: problem } : STORED;
 }
 
-export function notStored({ reason }: { readonly reason: string }, directory: string): CliError {
-  return new CliError(`not all data written to ${directory} was stored: ${reason}`);
+export function notStored(report: Exclude<StoreReport, { state: 'stored' }>, directory: string): CliError {
+  const { state, reason, file } = report;
+  const what = state === 'kept' ? 'is in the cluster yet' : 'was stored';
+  return new CliError(
+    `not all data written to ${directory} ${what}: ${reason}`,
+    file &&
+      `closed files are kept in ${file}; to store them, mount the cluster again as this user on this machine`,
+  );
 }

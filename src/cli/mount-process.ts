@@ -15,7 +15,9 @@ import {
   untilSharedEnds,
 } from '../../mount/shared-mount.ts';
 import { ownUid } from '../../mount/user-folder.ts';
+import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../base/limits.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
+import { unsentFolder } from '../io/os/unsent-folder.ts';
 import { TreeClient } from '../library/tree-client.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 import type { Logger } from '../ports/logger.ts';
@@ -28,6 +30,7 @@ import { linkToMount, type MountLink } from './mount-link.ts';
 import { mountMetrics } from './mount-metrics.ts';
 import { raisePriority } from './mount-priority.ts';
 import { stopMount } from './stop-mount.ts';
+import { deliverUnsent, localKeeping } from './unsent-changes.ts';
 import { untilStored } from './until-stored.ts';
 import type { DriverChoice } from './values.ts';
 
@@ -84,7 +87,7 @@ export async function startMount(
   signal?: AbortSignal,
 ): Promise<RunningMount> {
   const timers = new SystemTimers();
-  const clientName = `${hostname()}:${process.pid}:${options.mountPoint}`;
+  const clientName = clientNameOf(options.mountPoint);
   const chosen = await chooseDriver(options.driver);
   const { driver } = chosen;
   const isRoot = ownUid() === 0;
@@ -103,6 +106,13 @@ export async function startMount(
       { logger, timers },
     );
   try {
+    if (options.readOnly !== true) {
+      // The replay waits until the delegations of the earlier mount have ended.
+      const timeoutMs = Math.max(options.timeoutMs, CLIENT_OPERATION_TIMEOUT_MS_DEFAULT);
+      const courier = (): Promise<TreeClient> =>
+        connect({ ...options, timeoutMs, durable: 'fsync' }, clientName, { timers, logger }, signal);
+      await deliverUnsent({ mount: client, connect: courier, logger, signal }, unsentFolder());
+    }
     // Another mount may have the rights of another client.
     const mayShare = shareCache && client.rights === undefined;
     if (driver === 'fuse-native' || !mayShare) return await own();
@@ -121,6 +131,8 @@ export async function startMount(
     throw error;
   }
 }
+
+const clientNameOf = (mountPoint: string): string => `${hostname()}:${process.pid}:${mountPoint}`;
 
 /** A mount that this process serves. */
 async function serveMount(
@@ -158,7 +170,11 @@ async function stopping(
   frontEnd: FrontEnd,
   { logger, timers }: { readonly logger: Logger; readonly timers: SystemTimers },
 ): Promise<Pick<RunningMount, 'unmounted' | 'stop'>> {
-  const keeper = new DataKeeper(client.vfs, timers);
+  const keeper = new DataKeeper(
+    client.vfs,
+    localKeeping(client, clientNameOf(frontEnd.directory), logger),
+    timers,
+  );
   const ask = keeper.ask.bind(keeper);
   const control = new ControlServer(timers, ask);
   try {
@@ -167,8 +183,12 @@ async function stopping(
   } catch (error) {
     logger.warn({ err: error }, 'there is no control socket: ringfs umount waits only for closed files');
   }
-  void frontEnd.unmounted.then(() => control.withdraw());
-  const store = (): Promise<StoreReport> => untilStored({ ask, wake: keeper.givenUp, timers, logger });
+  void frontEnd.unmounted.then(() => {
+    control.withdraw();
+    keeper.unmounted();
+  });
+  const store = (leave?: () => boolean): Promise<StoreReport> =>
+    untilStored({ ask, leave, wake: keeper.givenUp, timers, logger });
   const close = (): Promise<void> => client.close();
   return {
     unmounted: Promise.race([frontEnd.unmounted, keeper.givenUp]),

@@ -10,10 +10,10 @@ export const DETACHED_WAIT_MS_MAX = 30_000;
 
 export interface StopMountComponents {
   readonly frontEnd: Pick<FrontEnd, 'stop' | 'unmounted' | 'mountPoints'>;
-  /** Waits until all written data is stored, lost or given up. Never rejects. */
-  readonly store: () => Promise<StoreReport>;
+  /** See untilStored. Never rejects. */
+  readonly store: (leave?: () => boolean) => Promise<StoreReport>;
   /** Tells when the user has given the data up. */
-  readonly keeper: Pick<DataKeeper, 'givenUp' | 'isGivenUp' | 'conclude'>;
+  readonly keeper: Pick<DataKeeper, 'givenUp' | 'isGivenUp' | 'conclude' | 'leave'>;
   /** Flushes and closes the clients behind the front end. */
   readonly close: () => Promise<void>;
   /** Called if this process stays for other mount points of the file system. */
@@ -24,11 +24,11 @@ export interface StopMountComponents {
 
 /**
  * Stores the data, unmounts and closes. Resolves with the fate of the data. The directory stays
- * mounted while data cannot be stored, unless the user gives it up.
+ * mounted while data can neither be stored nor be kept on the local disk, unless the user gives it up.
  */
 export async function stopMount(components: StopMountComponents): Promise<StoreReport> {
   const { frontEnd, store, keeper, close } = components;
-  let report = await store();
+  let report = await store(() => keeper.leave());
   if (!keeper.isGivenUp) {
     await Promise.race([unmount(components), keeper.givenUp]);
     // Programs may have written meanwhile.
@@ -37,7 +37,7 @@ export async function stopMount(components: StopMountComponents): Promise<StoreR
   keeper.conclude(report);
   // Closing would wait for the servers again.
   if (keeper.isGivenUp) await frontEnd.stop({ force: true, lazy: true }).catch(ignoreMountError);
-  if (!keeper.isGivenUp || report.state === 'stored') await close();
+  if (report.state === 'stored' || (!keeper.isGivenUp && report.file === undefined)) await close();
   return report;
 }
 

@@ -16,13 +16,15 @@ export interface UntilStoredComponents {
   readonly logger: Logger;
   /** Ends the pause between two attempts. */
   readonly wake?: Promise<unknown>;
+  /** Called after a failed attempt. True ends the wait, with the data still pending. */
+  readonly leave?: (() => boolean) | undefined;
   /** Default: this process. */
   readonly signals?: Pick<NodeJS.EventEmitter, 'once' | 'off'>;
 }
 
 /** Asks a mount to store its data until nothing is pending, or until SIGINT gives the data up. */
 export async function untilStored(components: UntilStoredComponents): Promise<StoreReport> {
-  const { ask, timers, logger, wake, signals = process } = components;
+  const { ask, timers, logger, wake, leave, signals = process } = components;
   const interrupted = deferred<undefined>();
   const interrupt = (): void => interrupted.resolve(undefined);
   const notice = timers.after(NOTICE_AFTER_MS, () => {
@@ -33,7 +35,7 @@ export async function untilStored(components: UntilStoredComponents): Promise<St
     for (;;) {
       const report = await Promise.race([interrupted.promise, ask('store')]);
       if (report === undefined) return await ask('give-up');
-      if (report.state !== 'pending') return report;
+      if (report.state !== 'pending' || leave?.() === true) return report;
       logger.error(
         { reason: report.reason },
         'written data cannot be stored now; keeping it and trying again',

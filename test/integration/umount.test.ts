@@ -49,6 +49,28 @@ done`;
     }
   });
 
+  it('without servers keeps closed files on the local disk, and the next mount stores them', async () => {
+    const root = path.dirname(cluster.mount);
+    const server = (await cluster.leader()).pid ?? assert.fail('the server has no pid');
+    const mount = `${COMMAND} mount ${cluster.addresses[0]} third -o nosharecache,timeout=3,log=${root}/log`;
+    const inRoot = (script: string) => shAsync(`cd ${root}; export RINGFS_UNSENT_DIR=unsent; ${script}`);
+    await inRoot(
+      `mkdir third; ${mount}; mkdir third/kept; for i in $(seq 30); do echo $i > third/kept/$i; done`,
+    );
+    try {
+      const unmount = inRoot(`kill -STOP ${server}; echo last > third/kept/last; ${COMMAND} umount third`);
+      await assert.rejects(unmount, /is in the cluster yet.*closed files are kept in/s);
+    } finally {
+      process.kill(server, 'SIGCONT');
+    }
+    assert.equal(await findMount(path.join(root, 'third')), undefined);
+    assert.equal(readdirSync(path.join(root, 'unsent')).length, 1);
+    await inRoot(`${mount}; ${COMMAND} umount third`);
+    assert.deepEqual(readdirSync(path.join(root, 'unsent')), []);
+    assert.equal(readdirSync(cluster.path('kept')).length, 31);
+    assert.equal(readFileSync(cluster.path('kept', 'last'), 'utf8'), 'last\n');
+  });
+
   it('fails without servers, and keeps the mount and its data until they are back', async () => {
     const server = (await cluster.leader()).pid ?? assert.fail('the server has no pid');
     const writer = spawn(process.execPath, ['-e', WRITER, cluster.path('f')]);
@@ -61,7 +83,10 @@ done`;
       process.kill(server, 'SIGSTOP');
       await write('after');
       await Promise.all([
-        assert.rejects(shAsync(`${COMMAND} umount ${cluster.mount}`), /stays mounted.*do not answer/),
+        assert.rejects(
+          shAsync(`${COMMAND} umount ${cluster.mount}`),
+          /stays mounted.*do not answer|is in use/,
+        ),
         assert.rejects(shAsync(`${COMMAND} down --data ${cluster.data}`), /keeps running.*do not answer/),
       ]);
       assert.notEqual(await findMount(cluster.mount), undefined);

@@ -36,7 +36,7 @@ export class StoppingMounts {
       if (report.state === 'pending') {
         throw new CliError(
           `the cluster keeps running, because the data of ${mountPoint} cannot be stored: ${report.reason}`,
-          'check it with ringfs status and try again, or lose the data with --force',
+          'check it with ringfs status and try again, or give up unsent writes with --force',
         );
       }
       if (report.state !== 'lost' || this.#loss !== undefined) continue;

@@ -34,7 +34,8 @@ export async function runUmount(dir: string, flags: UmountFlags): Promise<void> 
   const others = mounted === undefined ? [] : await otherMountsOf(mounted);
   const link = await linkToMount(directory);
   try {
-    if (flags.force !== true) await storeAndUnmount(link, directory, flags.lazy === true);
+    if (flags.force !== true)
+      await storeAndUnmount(link, directory, flags.lazy === true, others.length === 0);
     // umount -f would end the other mount points too. Their process keeps the data.
     else if (others.length > 0) await umountPath(directory, { lazy: true });
     else await giveUpAndUnmount(link, directory);
@@ -46,12 +47,18 @@ export async function runUmount(dir: string, flags: UmountFlags): Promise<void> 
   );
 }
 
-async function storeAndUnmount(link: MountLink, directory: string, lazy: boolean): Promise<void> {
-  const before = lazy ? undefined : await link.ask('store');
-  if (before?.state === 'pending') {
+/** `isLast`: the file system has no other mount point, so its process ends. */
+async function storeAndUnmount(
+  link: MountLink,
+  directory: string,
+  lazy: boolean,
+  isLast: boolean,
+): Promise<void> {
+  const before = lazy ? undefined : await link.ask(isLast ? 'leave' : 'store');
+  if (before?.state === 'pending' && before.leaves !== true) {
     throw new CliError(
       `${directory} stays mounted, because its data cannot be stored: ${before.reason}`,
-      `check the cluster with ringfs status and try again, or lose the data with: ringfs umount --force ${directory}`,
+      `check the cluster with ringfs status and try again, or give up unsent writes with: ringfs umount --force ${directory}`,
     );
   }
   await umountPath(directory, { lazy });
@@ -64,7 +71,7 @@ async function storeAndUnmount(link: MountLink, directory: string, lazy: boolean
       `its process goes on trying, so do not turn off this machine${giveUp}`,
     );
   }
-  if (after.state === 'lost') throw notStored(after, directory);
+  if (after.state !== 'stored') throw notStored(after, directory);
 }
 
 async function giveUpAndUnmount(link: MountLink, directory: string): Promise<void> {

@@ -81,7 +81,7 @@ export function addMount(root: Command): void {
     )
     .argument('<dir>', 'mount point')
     .option('-l, --lazy', 'detach now, even if programs still use it; then wait for the data')
-    .option('-f, --force', 'unmount in any case: open files fail, and data that is not stored in 5 s is lost')
+    .option('-f, --force', 'unmount in any case: open files fail after 5 s; closed files are kept locally')
     .addOption(json())
     .action(lazily(commands.umount, (module) => module.runUmount));
   root

@@ -6,7 +6,7 @@ import type { StopOptions } from '../../../mount/front-end.ts';
 import { MountError, type MountErrorCode } from '../../../mount/mount-point.ts';
 import { deferred } from '../../../src/base/async.ts';
 import { FsError } from '../../../src/base/errno.ts';
-import { DataKeeper, GIVE_UP_AFTER_MS } from '../../../src/cli/data-keeper.ts';
+import { DataKeeper, GIVE_UP_AFTER_MS, LEAVE_MS } from '../../../src/cli/data-keeper.ts';
 import { DETACHED_WAIT_MS_MAX, stopMount } from '../../../src/cli/stop-mount.ts';
 import { NOTICE_AFTER_MS, STORE_RETRY_MS, untilStored } from '../../../src/cli/until-stored.ts';
 import { interruptible } from '../../../src/vfs/wait.ts';
@@ -35,19 +35,35 @@ function rig(
   };
   const vfs = {
     lossCounts: { changes: 0, files: 0 },
+    hasDirtyFiles: false,
+    syncWaits: true,
     storeAll: (signal?: AbortSignal): Promise<void> => {
       events.push('store');
       return interruptible(storing(), signal);
     },
   };
-  const keeper = new DataKeeper(vfs, timers);
+  const disk = { hasChanges: false, isFull: false };
+  const keep = (): string | undefined => {
+    if (!disk.hasChanges || disk.isFull) return undefined;
+    events.push('keep');
+    return '/file';
+  };
+  const keeper = new DataKeeper(vfs, { isPossible: () => disk.hasChanges, keep }, timers);
+  void frontEnd.unmounted.then(() => keeper.unmounted());
   const signals = new EventEmitter();
-  const store = (): Promise<StoreReport> =>
-    untilStored({ ask: (request) => keeper.ask(request), wake: keeper.givenUp, timers, logger, signals });
+  const store = (leave?: () => boolean): Promise<StoreReport> =>
+    untilStored({
+      ask: (request) => keeper.ask(request),
+      wake: keeper.givenUp,
+      leave,
+      timers,
+      logger,
+      signals,
+    });
   const close = async (): Promise<void> => void events.push('close');
   const servesOthers = (): void => void events.push('serves others');
   const stopped = stopMount({ frontEnd, store, keeper, close, servesOthers, timers, logger });
-  return { events, timers, logger, stopped, lastFileClosed, keeper, signals, vfs };
+  return { events, timers, logger, stopped, lastFileClosed, keeper, signals, vfs, disk };
 }
 
 describe('stopping a mount', () => {
@@ -116,7 +132,13 @@ describe('stopping a mount', () => {
 
   it('reports an earlier loss only if no program got an error for it', async () => {
     const stateAfter = async (lossCounts: { changes: number; files: number }): Promise<string> =>
-      (await new DataKeeper({ lossCounts, storeAll: async () => {} }, new HandTimers()).ask('store')).state;
+      (
+        await new DataKeeper(
+          { ...rig().vfs, lossCounts },
+          { isPossible: () => false, keep: () => undefined },
+          new HandTimers(),
+        ).ask('store')
+      ).state;
     assert.equal(await stateAfter({ changes: 1, files: 0 }), 'lost');
     assert.equal(await stateAfter({ changes: 0, files: 1 }), 'stored');
   });
@@ -166,5 +188,52 @@ describe('stopping a mount', () => {
     const { events, stopped } = rig('failed');
     await assert.rejects(stopped, { code: 'failed' });
     assert.deepEqual(events, ['store']);
+  });
+});
+
+describe('stopping a mount whose servers are away', () => {
+  const away = (): Promise<void> => Promise.reject(new FsError('ETIMEDOUT'));
+  const KEPT = { state: 'kept', reason: 'the servers do not answer', file: '/file' };
+
+  it('keeps the closed files on the local disk, but only after the unmount', async () => {
+    const { events, stopped, disk, vfs, lastFileClosed } = rig('busy', [], away);
+    disk.hasChanges = true;
+    await settle();
+    assert.deepEqual([events, vfs.syncWaits], [['store', 'detach'], false]);
+    lastFileClosed();
+    assert.deepEqual(await stopped, KEPT);
+    assert.deepEqual(events, ['store', 'detach', 'keep']);
+  });
+
+  it('lets syncfs wait again if no unmount follows, and keeps the files after a later one', async () => {
+    const { timers, stopped, disk, vfs, lastFileClosed } = rig(undefined, ['/mnt/other'], away);
+    disk.hasChanges = true;
+    await settle();
+    timers.advance(LEAVE_MS);
+    assert.equal(vfs.syncWaits, true);
+    lastFileClosed();
+    assert.deepEqual(await stopped, KEPT);
+  });
+
+  it('stays mounted while an open file has unsent writes, and reports them lost if given up', async () => {
+    const { events, stopped, disk, vfs, keeper } = rig(undefined, [], away);
+    disk.hasChanges = vfs.hasDirtyFiles = true;
+    assert.equal('leaves' in (await keeper.ask('leave')), false);
+    await settle();
+    assert.deepEqual(new Set(events), new Set(['store']));
+    await keeper.ask('give-up');
+    assert.deepEqual(await stopped, { ...KEPT, state: 'lost' });
+  });
+
+  it('goes on trying if the local disk is full', async () => {
+    let storing = away;
+    const { timers, stopped, disk, lastFileClosed } = rig('busy', [], () => storing());
+    disk.hasChanges = disk.isFull = true;
+    await settle();
+    lastFileClosed();
+    await settle();
+    storing = async () => {};
+    timers.advance(STORE_RETRY_MS);
+    assert.deepEqual(await stopped, { state: 'stored' });
   });
 });
