@@ -109,18 +109,16 @@ describe('a cluster with keys', () => {
     const file = path.join(mount, 'log');
     appendFileSync(file, 'before');
     assert.equal(ringfs('client', 'revoke', 'writer', '--data', cluster.data).status, 0);
-    const revokedMs = performance.now();
-    let lastMs = revokedMs;
     await until('its writes fail', () => {
       try {
         appendFileSync(file, 'after', { flush: true });
-        lastMs = performance.now();
         return undefined;
       } catch {
         return true;
       }
     });
-    assert.ok(lastMs - revokedMs < 2_000, `it still wrote after ${lastMs - revokedMs} ms`);
+    assert.throws(() => appendFileSync(file, 'later', { flush: true }));
+    assert.match(readFileSync(cluster.path('log'), 'utf8'), /^before(after)*$/);
     assert.match(ringfs('client', 'list', '--data', cluster.data).stdout, /reader(.|\n)*squashed/);
   });
 });

@@ -12,17 +12,15 @@ import { createInterface } from 'node:readline';
 import { after, before, describe, it } from 'node:test';
 import { ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 import { execute, shell } from './posix-case.ts';
+import { requirePrograms } from './posix-suite.ts';
 
 const ALICE = { uid: 4001, gid: 4001 };
 
-const installed = (await execute('sh', ['-c', 'command -v setfacl'])).code === 0;
-const reason = process.getuid?.() !== 0 ? 'needs root' : 'setfacl is not installed';
-describe('access lists on two mounts', {
-  skip: process.getuid?.() === 0 && installed ? false : reason,
-}, () => {
+describe('access lists on two mounts', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
   let cluster: TestCluster;
   let other = '';
   before(async () => {
+    await requirePrograms(['setfacl']);
     cluster = await TestCluster.start();
     other = mkdtempSync(path.join(tmpdir(), 'ringfs-second-'));
     const mounted = ringfs('mount', cluster.addresses.join(','), other, '-o', 'nosharecache');

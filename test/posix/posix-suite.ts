@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
@@ -10,14 +11,6 @@ export interface PosixTarget {
   /** A directory on the file system under test. Called when the tests run. */
   directory(): string;
   readonly lacks?: ReadonlySet<Capability>;
-}
-
-async function missingCommand(commands: readonly string[]): Promise<string | undefined> {
-  for (const command of commands) {
-    const { code } = await execute('sh', ['-c', `command -v ${command}`]);
-    if (code !== 0) return command;
-  }
-  return undefined;
 }
 
 /**
@@ -33,6 +26,14 @@ export function reasonToSkip(
   return undefined;
 }
 
+/** A case that lacks its program fails. A skip would leave the run green without it. */
+export async function requirePrograms(programs: readonly string[]): Promise<void> {
+  for (const program of programs) {
+    const { code } = await execute('sh', ['-c', `command -v ${program}`]);
+    assert.equal(code, 0, `${program} is not installed; scripts/stages.sh names its package`);
+  }
+}
+
 async function inDirectory(path: string, run: (dir: string) => Promise<void>): Promise<void> {
   await mkdir(path, { mode: 0o755 });
   await run(path);
@@ -44,9 +45,8 @@ export function definePosixSuite({ label, directory, lacks = new Set() }: PosixT
   describe(`POSIX: ${label}`, () => {
     POSIX_CASES.forEach((posixCase, index) => {
       const skip = reasonToSkip(posixCase, lacks) ?? false;
-      it(posixCase.name, { skip }, async (context) => {
-        const missing = await missingCommand(posixCase.commands ?? []);
-        if (missing !== undefined) return context.skip(`${missing} is not installed`);
+      it(posixCase.name, { skip }, async () => {
+        await requirePrograms(posixCase.commands ?? []);
         await inDirectory(join(directory(), `case-${index}`), (dir) => posixCase.run(dir));
       });
     });
@@ -61,9 +61,8 @@ export function defineToolSuite(
   describe(`tools: ${label}`, () => {
     cases.forEach((toolCase, index) => {
       const skip = reasonToSkip(toolCase, lacks) ?? false;
-      it(toolCase.name, { skip }, async (context) => {
-        const missing = await missingCommand(toolCase.requires);
-        if (missing !== undefined) return context.skip(`${missing} is not installed`);
+      it(toolCase.name, { skip }, async () => {
+        await requirePrograms(toolCase.requires);
         await inDirectory(join(directory(), `tool-${index}`), (dir) => toolCase.run(dir));
       });
     });

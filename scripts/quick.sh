@@ -1,0 +1,11 @@
+#!/bin/sh
+# npm run quick: the linters, the tests without processes, and one real cluster with a mount.
+set -u
+cd "$(dirname "$0")/.."
+. scripts/stages.sh
+
+eslint_start
+linters
+eslint_result
+tests unit contract model integration/up.test.js
+finish

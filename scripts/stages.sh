@@ -1,0 +1,74 @@
+# The set-up and the stages that `npm test` and `npm run quick` share. Read it with `.`.
+
+# Programs that tests run on the mount, and the browser for the web page.
+extra=""
+for pair in rsync:rsync sqlite3:sqlite3 git:git gcc:gcc make:make python3:python3 vim:vim-tiny fusermount3:fuse3 mkfs.ext4:e2fsprogs setfacl:acl setcap:libcap2-bin ip:iproute2 iptables:iptables chromium:chromium; do
+  command -v "${pair%%:*}" >/dev/null 2>&1 || extra="$extra ${pair##*:}"
+done
+RINGFS_SETUP_EXTRA="$extra" sh scripts/setup.sh || { echo '0 passed, 1 failed'; exit 1; }
+
+# The tests take a third less time on Node.js 24 than on 20. test.sh has a stage for the other versions.
+if node=$(sh scripts/node-version.sh 24); then PATH="$(dirname "$node"):$PATH"; fi
+echo "Node.js $(node --version)"
+
+RINGFS_TALLY=$(mktemp)
+export RINGFS_TALLY
+log=$(mktemp)
+started=$(date +%s)
+
+stage() { printf '== %s (%ss)\n' "$1" "$(($(date +%s) - started))"; }
+
+# A check counts as one test.
+check() {
+  name=$1
+  shift
+  stage "$name"
+  if "$@" >"$log" 2>&1; then
+    echo '1 0' >>"$RINGFS_TALLY"
+  else
+    echo '0 1' >>"$RINGFS_TALLY"
+    cat "$log"
+    echo "FAILED: $name"
+  fi
+}
+
+# The result of a command in the background.
+result_of() {
+  wait "$1"
+  result=$?
+  cat "$2"
+  rm -f "$2"
+  return $result
+}
+
+tests() {
+  stage "tests: $*"
+  sh scripts/run-tests.sh "$@" || echo "FAILED: tests: $*"
+}
+
+linters() {
+  check 'compilation' node_modules/.bin/tsc -b
+  check 'format and lint' node_modules/.bin/biome ci --error-on-warnings .
+  check 'types of the web page' node_modules/.bin/tsc -p src/gateway/page
+  check 'import boundaries' node_modules/.bin/depcruise --config .dependency-cruiser.cjs src mount test
+  check 'unused code' node_modules/.bin/knip
+  check 'generated code is up to date' sh scripts/check-generated.sh
+  check 'lock file names no registry' sh -c '! grep -q "\"resolved\"" package-lock.json'
+}
+
+# ESLint takes a minute, so it runs in the background until `eslint_result`.
+eslint_start() {
+  lint_log=$(mktemp)
+  node_modules/.bin/eslint . >"$lint_log" 2>&1 &
+  lint=$!
+}
+
+eslint_result() { check 'lint with types' result_of "$lint" "$lint_log"; }
+
+finish() {
+  stage 'end'
+  awk '{ p += $1; f += $2 } END { printf "%d passed, %d failed\n", p, f; exit f > 0 }' "$RINGFS_TALLY"
+  status=$?
+  rm -f "$RINGFS_TALLY" "$log"
+  exit $status
+}
