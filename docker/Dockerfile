@@ -12,6 +12,7 @@ FROM system AS build
 RUN apt-get update && apt-get install -y --no-install-recommends binutils
 WORKDIR /build
 COPY package.json package-lock.json .npmrc ./
+COPY scripts/prepare.sh scripts/rocksdb-binary.sh scripts/
 RUN npm install --no-save --no-audit --no-fund --loglevel=error
 COPY tsconfig.json tsconfig.base.json tsconfig.core.json ./
 COPY src src

@@ -2,11 +2,12 @@
 # Builds a Debian package with all npm packages in it, for the architecture of this machine.
 # usage: scripts/build-deb.sh [FOLDER]      prints the path of the package; default folder: dist
 set -eu
+# The services run as another user.
+umask 022
 cd "$(dirname "$0")/.."
 mkdir -p "${1:-dist}"
 target=$(cd "${1:-dist}" && pwd)
 [ -d node_modules ] || sh scripts/setup.sh
-npm run build --silent >&2
 version=$(node -p "JSON.parse(fs.readFileSync('package.json')).version")
 arch=$(dpkg --print-architecture)
 stage=$(mktemp -d)
@@ -23,7 +24,7 @@ rm "$stage/$packed"
 # The lock file gives the package the versions that the tests have seen.
 cp package-lock.json .npmrc "$lib"
 npm install --prefix "$lib" --omit=dev --ignore-scripts --no-audit --no-fund --loglevel=error >&2
-sh scripts/rocksdb-binary.sh "$lib" --omit=dev --ignore-scripts
+sh scripts/rocksdb-binary.sh "$lib"
 rm -f "$lib/package-lock.json" "$lib/.npmrc"
 
 ln -s ../lib/ringfs/ringfs "$stage/usr/bin/ringfs"

@@ -1,10 +1,21 @@
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { TestCluster } from '../support/processes/test-cluster.ts';
+import { environment, freePorts, TestCluster } from '../support/processes/test-cluster.ts';
 
 const REPO = path.resolve(import.meta.dirname, '../../..');
 
@@ -13,7 +24,7 @@ const REPO = path.resolve(import.meta.dirname, '../../..');
  * are there, as links to those of this clone. So the test needs no network.
  */
 function installPackage(project: string): void {
-  const packed = execFileSync('npm', ['pack', '--json', '--pack-destination', project], {
+  const packed = execFileSync('npm', ['pack', '--ignore-scripts', '--json', '--pack-destination', project], {
     cwd: REPO,
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'ignore'],
@@ -60,6 +71,48 @@ describe('the package in a project of its own', () => {
     // `await using` is compiled for versions of Node.js that do not know it.
     const tsc = path.join(REPO, 'node_modules/typescript/bin/tsc');
     execFileSync(process.execPath, [tsc, '-p', project, '--target', 'es2022'], { stdio: 'inherit' });
+  });
+
+  it('has every file that the command loads later, and that its manifest names', () => {
+    const packed = path.join(project, 'node_modules/ringfs');
+    const manifest = JSON.parse(readFileSync(path.join(packed, 'package.json'), 'utf8')) as {
+      bin: Record<string, string>;
+      scripts: { postinstall: string };
+    };
+    const below = (folder: string): string[] =>
+      readdirSync(path.join(REPO, folder), { recursive: true, encoding: 'utf8' })
+        .filter((file) => !file.endsWith('.map'))
+        .map((file) => path.join(folder, file));
+    const needed = [
+      ...['dist/cli', 'src/gateway/page'].flatMap(below),
+      ...Object.values(manifest.bin),
+      ...(manifest.scripts.postinstall.match(/scripts\/\S+/g) ?? []),
+      ...['mount.ringfs', 'umount.ringfs'],
+    ];
+    assert.deepEqual(
+      needed.filter((file) => !existsSync(path.join(packed, file))),
+      [],
+    );
+  });
+
+  it('has a command that runs a server with a gateway', async () => {
+    const port = await freePorts(2);
+    const [listen, http] = [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`];
+    const flags = `--id s --roles meta,block,gateway --peers s=${listen} --listen ${listen} --http-listen ${http}`;
+    const args = ['server', ...flags.split(' '), '--data', 'data', '--log-level', 'error'];
+    const server = spawn(path.join(project, 'node_modules/ringfs/ringfs'), args, {
+      cwd: project,
+      env: environment(),
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
+    const ended = once(server, 'exit');
+    try {
+      assert.match(String(await Promise.race([once(server.stdout, 'data'), ended])), /^ready/);
+      assert.equal((await fetch(`http://${http}/uplot.js`, { method: 'HEAD' })).status, 200);
+    } finally {
+      server.kill('SIGKILL');
+      await ended;
+    }
   });
 
   it('first-steps writes, reads and lists', () => {
