@@ -101,6 +101,7 @@ export class S3KeysFile implements S3Keys {
     }
     const parsed = schema.safeParse(
       await this.#parse().catch((error: Error) => refuse(error.message, 'correct it')),
+      { error: ({ input }) => (input === undefined || input === null ? 'is missing' : undefined) },
     );
     if (!parsed.success) return refuse(problemsOf(parsed.error), 'write it as docs/s3.md describes it');
     const entries = parsed.data.keys.map((entry) => [entry.accessKey, accessOf(entry)] as const);

@@ -19,16 +19,30 @@ const CAUSES: Readonly<Record<string, string>> = {
   MULTILINE_IMPLICIT_KEY: "write 'name: value', with a space after the colon",
 };
 
+/** What comes with text from a web page or from code, and confuses the parser. */
+const PASTED: readonly (readonly [sign: RegExp, cause: string])[] = [
+  [/^```/m, 'remove the lines with ```'],
+  [/^\/\/ /m, 'a comment begins with #, not with //'],
+  [/^(?:[ -]*[\w-]+:| *-?)\u00a0/m, 'it has a no-break space; type a plain space instead'],
+];
+
 /** Throws TextFileError. Its message has the line and nothing of the content, which may be secret. */
 export function parseYamlFile(bytes: Uint8Array): YamlContent {
   const lineCounter = new LineCounter();
   const refusal = (offset: number, cause: string): TextFileError =>
     new TextFileError(`line ${lineCounter.linePos(offset).line}: ${cause}`);
   // Only the parser knows where a comment begins. So the scalars are checked for undecoded bytes.
-  const document: Document = parseDocument(
-    decodeTextFile(bytes, () => true),
-    { lineCounter, prettyErrors: false, uniqueKeys: areSameKey, logLevel: 'error' },
-  );
+  const text = decodeTextFile(bytes, () => true);
+  const document: Document = parseDocument(text, {
+    lineCounter,
+    prettyErrors: false,
+    uniqueKeys: areSameKey,
+    logLevel: 'error',
+  });
+  for (const [sign, cause] of PASTED) {
+    const found = sign.exec(text);
+    if (found !== null) throw refusal(found.index, cause);
+  }
   const [error] = document.errors;
   if (error !== undefined) {
     throw refusal(error.pos[0], CAUSES[error.code] ?? error.message.replace(/(:| \\).*/s, ''));
