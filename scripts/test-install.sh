@@ -38,7 +38,7 @@ try() {
   cp -r clone/examples project
   echo '{ "type": "module" }' >project/package.json
   (cd project && install "$1" typescript@6 @types/node@20 && node_modules/.bin/tsc --target es2022)
-  RINGFS_KEY_FILE=$work/data/cluster.key node project/dist/first-steps.js "127.0.0.1:$port" | grep 'Hello, ring!'
+  RINGFS_KEY_FILE=$work/data/keys/cluster.key node project/dist/first-steps.js "127.0.0.1:$port" | grep 'Hello, ring!'
 
   "$ringfs" down --data data
   ringfs=""
