@@ -2,6 +2,7 @@ import { asFsError, ERRNO, type ErrnoName, FsError } from '../../src/base/errno.
 import type { Ino } from '../../src/base/ids.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
+import type { Profiler } from '../profile/profiler.ts';
 import type { Channel, ReplyOutcome } from './channel.ts';
 import type { Answer, HandlerContext } from './handlers/handler.ts';
 import { HANDLERS } from './handlers/table.ts';
@@ -20,6 +21,7 @@ import {
   negotiate,
 } from './protocol/init.ts';
 import { MalformedRequest, type RequestReader } from './protocol/wire.ts';
+import { RequestProfile } from './request-profile.ts';
 
 export interface DispatcherOptions {
   readonly init: InitOptions;
@@ -34,6 +36,7 @@ export interface DispatcherComponents {
   readonly names: KernelNames;
   /** Default: an interrupted request ends at once. */
   readonly interrupts?: InterruptPolicy;
+  readonly profiler?: Profiler | undefined;
 }
 
 /** Passes every request to its handler and sends the reply. No request makes it throw. */
@@ -45,7 +48,8 @@ export class Dispatcher {
   readonly #interrupts: InterruptPolicy;
   readonly #options: DispatcherOptions;
   readonly #validities: Validities;
-  readonly #pending = new Map<number, PendingRequest>();
+  readonly #pending = new Map<number, PendingRequest & { readonly header: RequestHeader }>();
+  readonly #profile: RequestProfile | undefined;
   readonly #idleWaiters: (() => void)[] = [];
   /** Controllers of requests that were not interrupted. A new one costs as much as a lookup. */
   readonly #controllers: AbortController[] = [];
@@ -61,6 +65,8 @@ export class Dispatcher {
     this.#logger = components.logger;
     this.#names = components.names;
     this.#interrupts = components.interrupts ?? immediateInterrupts;
+    this.#profile =
+      components.profiler && new RequestProfile(components.profiler, () => this.#pending.values());
     this.#options = options;
     this.#validities = {
       entry: validityOf(0),
@@ -176,6 +182,7 @@ export class Dispatcher {
 
   #answer(header: RequestHeader, body: RequestReader, done: () => void): void {
     const controller = this.#controllers.pop() ?? new AbortController();
+    this.#profile?.begin(header);
     try {
       const answer = this.#handle(header, body, controller.signal);
       if (answer instanceof Promise) {
@@ -202,7 +209,7 @@ export class Dispatcher {
     done: () => void,
   ): Promise<void> {
     const { opcode, unique } = header;
-    this.#pending.set(unique, { pid: header.pid, controller, untilSignal: opcode === OPCODE.SETLKW });
+    this.#pending.set(unique, { header, pid: header.pid, controller, untilSignal: opcode === OPCODE.SETLKW });
     try {
       this.#deliver(unique, await answer);
       if (!controller.signal.aborted) this.#controllers.push(controller);
@@ -226,6 +233,7 @@ export class Dispatcher {
   }
 
   #deliver(unique: number, reply: Answer): void {
+    this.#profile?.end(unique, reply);
     if (typeof reply === 'string') {
       this.#channel.reply([encodeError(unique, ERRNO[reply])]);
       return;
