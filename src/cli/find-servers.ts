@@ -1,10 +1,9 @@
-import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import { isRingfs, mountOf, parseMountInfo } from '../../mount/mount-point.ts';
 import { ownClusters } from '../io/os/own-clusters.ts';
 import { CliError } from './cli-error.ts';
 import { type ClusterChoice, DEFAULT_DATA, SERVERS_VARIABLE } from './cluster-choice.ts';
 import type { Target } from './cluster-report.ts';
+import { mountInfo, ringfsMountOf } from './local-mounts.ts';
 import { serversIn } from './run-state.ts';
 import { parseAddresses, parseNamed } from './values.ts';
 
@@ -65,8 +64,8 @@ function serversOfVariable(env: Surroundings['env']): readonly string[] | undefi
 
 /** The source of a mount names its servers. With fuse-native, only `ringfs up` knows them. */
 function serversOfMount({ mounts, directory }: Surroundings): readonly string[] | undefined {
-  const mount = mountOf(parseMountInfo(mounts), directory);
-  if (mount === undefined || !isRingfs(mount)) return undefined;
+  const mount = ringfsMountOf(directory, mounts);
+  if (mount === undefined) return undefined;
   try {
     return parseAddresses(withoutDirectory(mount.source));
   } catch {
@@ -74,12 +73,8 @@ function serversOfMount({ mounts, directory }: Surroundings): readonly string[] 
   }
 }
 
-function surroundingsNow(): Surroundings {
-  let mounts = '';
-  try {
-    mounts = readFileSync('/proc/self/mountinfo', 'utf8');
-  } catch {
-    // Not Linux.
-  }
-  return { env: process.env, directory: process.cwd(), mounts };
-}
+const surroundingsNow = (): Surroundings => ({
+  env: process.env,
+  directory: process.cwd(),
+  mounts: mountInfo(),
+});

@@ -75,6 +75,5 @@ export function useKeys(file: string | undefined, role: PeerRole, name: string):
 export const keyFileInUse = (): string | undefined => process.env[KEY_VARIABLE];
 
 /** Gives this process the keys for a command of an administrator. Throws CliError. */
-export function useKeysFor(flags: KeyFlags, namesServers: boolean, addresses?: readonly string[]): void {
-  useKeys(keyFileFor(flags, namesServers, addresses), 'admin', administratorName());
-}
+export const useAdministratorKeys = (file: string | undefined): KeyRing | undefined =>
+  useKeys(file, 'admin', administratorName());

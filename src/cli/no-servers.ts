@@ -1,6 +1,7 @@
 import { type ProblemKind, problemKind } from '../io/grpc/connection-problem.ts';
 import type { NoServersError } from '../library/tree-client.ts';
 import { CliError } from './cli-error.ts';
+import { KEY_VARIABLE } from './settings.ts';
 
 const ADVICE: Readonly<Record<ProblemKind, string>> = {
   key: 'ringfs up keeps the key in its data directory; --data DIR finds the servers and the key',
@@ -8,21 +9,32 @@ const ADVICE: Readonly<Record<ProblemKind, string>> = {
   dns: 'check the name with: getent hosts NAME, or name the servers by IP address',
 };
 
-export const NEW_KEY_ADVICE =
+const NEW_KEY_ADVICE =
   'an administrator makes a new key with: ringfs client add NAME, or ends a suspension with: ringfs client resume NAME';
 const START = 'start the cluster with: ringfs up, or name other servers: --servers HOST:PORT[,HOST:PORT...]';
+
+/** A key has many sources, so the user may not know which one was taken. See useKeys(). */
+function withKeyFile(advice: string): string {
+  const file = process.env[KEY_VARIABLE];
+  return file === undefined ? advice : `the key was that of ${file}; ${advice}`;
+}
+
+/** The leader refuses the key of a client. */
+export const refusedKeyError = (reason: string): CliError =>
+  new CliError(`the cluster refuses the key: ${reason}`, withKeyFile(NEW_KEY_ADVICE));
 
 /** What to do about a failed connection. `otherwise` is the advice for servers that are down. */
 export function noServersAdvice(reason = '', otherwise = START): string {
   const kind = problemKind(reason);
-  return kind === undefined ? otherwise : ADVICE[kind];
+  if (kind === undefined) return otherwise;
+  return kind === 'key' ? withKeyFile(ADVICE.key) : ADVICE[kind];
 }
 
 /**
  * What to do after a client could not connect. `otherwise` is the advice for servers that are down.
  */
 export function contactAdvice({ message, refused }: NoServersError, otherwise?: string): string {
-  return noServersAdvice(message, refused ? NEW_KEY_ADVICE : otherwise);
+  return noServersAdvice(message, refused ? withKeyFile(NEW_KEY_ADVICE) : otherwise);
 }
 
 /** Whether the server runs, but has not accepted the connection. Waiting does not help then. */
@@ -53,4 +65,4 @@ export const allDownError = (
 
 /** A command for administrators was run with the key of a client. */
 export const deniedError = (reason: string): CliError =>
-  new CliError(`refused: ${reason}`, 'this command needs the key of the cluster: --key FILE');
+  new CliError(`refused: ${reason}`, withKeyFile('this command needs the key of the cluster: --key FILE'));

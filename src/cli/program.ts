@@ -7,8 +7,11 @@ import { readManifest } from './package-manifest.ts';
 import { reportToParent } from './ringfs-child.ts';
 import { guardTerminal, printableLines } from './terminal-text.ts';
 import { addCluster, addNode, addStatus } from './usage/administration.ts';
+import { CLUSTER_HELP, chooseCluster, withCommandFirst } from './usage/cluster-options.ts';
 import { addCompletion, addDiagnosis } from './usage/diagnosis.ts';
 import { addFiles } from './usage/files.ts';
+import { groupCommands } from './usage/help-groups.ts';
+import { addInspection } from './usage/inspection.ts';
 import { addClient, addKey } from './usage/key.ts';
 import { expandHomeIn, expandHomeInKeyVariable, withDashes } from './usage/lenient.ts';
 import { addMcp } from './usage/mcp.ts';
@@ -18,6 +21,7 @@ import { addMount } from './usage/mount.ts';
 import { addServer } from './usage/server.ts';
 import { addSync } from './usage/sync.ts';
 import { addUp } from './usage/up.ts';
+import { addVersion } from './usage/version.ts';
 
 /** As if SIGPIPE had ended the process, like other programs in a pipeline. */
 const OUTPUT_CLOSED = 141;
@@ -42,7 +46,7 @@ export function program(): Command {
     .showHelpAfterError('  add --help to see the usage')
     .addHelpText(
       'after',
-      '\nringfs COMMAND --help explains a command. Exit status: 0 success, 1 failure, 2 wrong usage.',
+      `${CLUSTER_HELP}\n\nringfs COMMAND --help explains a command. Exit status: 0 success, 1 failure, 2 wrong usage.`,
     );
   addUp(root);
   addServer(root, version);
@@ -51,6 +55,7 @@ export function program(): Command {
   addSync(root);
   addStatus(root);
   addDiagnosis(root);
+  addInspection(root);
   addCluster(root);
   addNode(root);
   addMeta(root);
@@ -58,27 +63,13 @@ export function program(): Command {
   addKey(root);
   addClient(root);
   addMcp(root, version);
+  addVersion(root, version);
   addCompletion(root);
+  groupCommands(root);
   expandHomeIn(root);
-  root.hook('preAction', giveKeys);
+  root.hook('preAction', chooseCluster);
   return root;
 }
-
-/** Commands with --key ask running servers. They get their keys here, before they run. */
-async function giveKeys(_root: Command, command: Command): Promise<void> {
-  if (!command.options.some(({ long }) => long === '--key') || command.name() === 'server') return;
-  const flags = command.opts<{ key?: string; data?: string; servers?: readonly string[] }>();
-  const [{ useKeysFor }, { addressesFor, namesServers }] = await Promise.all([
-    import('./keys.ts'),
-    import('./find-servers.ts'),
-  ]);
-  const choice = { data: flags.data, servers: flags.servers ?? serversInArgument(command) };
-  useKeysFor(flags, namesServers(choice), addressesFor(choice));
-}
-
-/** `ringfs status HOST:PORT`. Other arguments that make a list are paths. */
-const serversInArgument = ({ registeredArguments, processedArgs }: Command): readonly string[] | undefined =>
-  registeredArguments[0]?.name() === 'addresses' ? processedArgs[0] : undefined;
 
 /** Runs one command line. Returns the exit status: 0 success, 1 failure, 2 wrong usage. */
 export async function main(args: readonly string[]): Promise<number> {
@@ -86,7 +77,7 @@ export async function main(args: readonly string[]): Promise<number> {
   try {
     expandHomeInKeyVariable();
     const root = program();
-    await root.parseAsync(withDashes(root, args), { from: 'user' });
+    await root.parseAsync(withDashes(root, withCommandFirst(root, args)), { from: 'user' });
     return 0;
   } catch (error) {
     if (error instanceof CommanderError) {

@@ -16,24 +16,32 @@ export interface NoContact {
 }
 
 /**
- * The first search for a leader. It ends early if the key fits none of the servers. A wrong clock
- * does not end it: a machine that has just started may get the right time soon.
+ * The first search for a leader. It ends early if the key fits none of the servers that can be
+ * reached. A wrong clock does not end it: a machine that has just started may get the right time
+ * soon.
  */
 export class FirstContact {
   /** For the client that searches. */
   readonly connector: Connector;
   readonly #addresses: readonly string[];
   readonly #wrongKeyAt = new Map<string, string>();
+  readonly #failedAt = new Set<string>();
   readonly #hopeless = new AbortController();
 
   constructor(connector: Connector, addresses: readonly string[]) {
     this.#addresses = addresses;
     this.connector = {
       connect: (address, options) =>
-        connector.connect(address, options).catch((error: unknown) => {
-          this.#failed(address, (error as Error).message);
-          throw error;
-        }),
+        connector.connect(address, options).then(
+          (connection) => {
+            this.#failedAt.delete(address);
+            return connection;
+          },
+          (error: unknown) => {
+            this.#failed(address, (error as Error).message);
+            throw error;
+          },
+        ),
     };
   }
 
@@ -66,6 +74,9 @@ export class FirstContact {
     if (!this.#addresses.includes(address)) return;
     if (problemKind(reason) === 'key') this.#wrongKeyAt.set(address, reason);
     else this.#wrongKeyAt.delete(address);
-    if (this.#addresses.every((each) => this.#wrongKeyAt.has(each))) this.#hopeless.abort();
+    if (problemKind(reason) === 'clock') this.#failedAt.delete(address);
+    else this.#failedAt.add(address);
+    const allFail = this.#addresses.every((each) => this.#failedAt.has(each));
+    if (allFail && this.#wrongKeyAt.size > 0) this.#hopeless.abort();
   }
 }

@@ -8,7 +8,7 @@
  */
 import { parseArgs } from 'node:util';
 import { ROOT_INO } from '../../src/base/ids.ts';
-import { useKeysFor } from '../../src/cli/keys.ts';
+import { keyFileFor, useAdministratorKeys } from '../../src/cli/keys.ts';
 import { BlockClient } from '../../src/client/blocks/block-client.ts';
 import { MetaClient } from '../../src/client/meta/meta-client.ts';
 import { blockConnector, metaConnector } from '../../src/io/grpc/connectors.ts';
@@ -25,7 +25,7 @@ if (addresses === undefined) {
   process.stderr.write('usage: layers.js HOST:PORT[,HOST:PORT...] [--commits N] [--mib N]\n');
   process.exit(2);
 }
-useKeysFor({}, true);
+useAdministratorKeys(keyFileFor({}, true));
 const alive = setInterval(() => {}, 60_000);
 const parts = { timers: new SystemTimers(), random: systemRandom, logger: new RecordingLogger() };
 const meta = new MetaClient({ connector: metaConnector(), ...parts }, { addresses, clientName: 'bench' });

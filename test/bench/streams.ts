@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import type { BlockId } from '../../src/base/ids.ts';
-import { useKeysFor } from '../../src/cli/keys.ts';
+import { keyFileFor, useAdministratorKeys } from '../../src/cli/keys.ts';
 import { BlockClient } from '../../src/client/blocks/block-client.ts';
 import { MetaClient } from '../../src/client/meta/meta-client.ts';
 import { blockConnector, metaConnector } from '../../src/io/grpc/connectors.ts';
@@ -79,7 +79,7 @@ async function references(): Promise<object> {
 }
 
 async function connect(addresses: readonly string[]): Promise<{ meta: MetaClient; blocks: BlockClient }> {
-  useKeysFor({}, true);
+  useAdministratorKeys(keyFileFor({}, true));
   const parts = { timers: new SystemTimers(), random: systemRandom, logger: new RecordingLogger() };
   const meta = new MetaClient({ connector: metaConnector(), ...parts }, { addresses, clientName: 'bench' });
   const { replicas, clusterId } = await meta.topology();

@@ -1,7 +1,9 @@
 import type { Command } from 'commander';
+import { leadingOptions } from '../../base/leading-options.ts';
 import type { FileInfo } from '../../files/file-info.ts';
-import type { ClusterChoice } from '../cluster-choice.ts';
-import { findServers } from '../find-servers.ts';
+import { chosenCluster } from '../chosen-cluster.ts';
+import { useAdministratorKeys } from '../keys.ts';
+import { parseLocalPath } from '../local-path.ts';
 import { write } from '../output.ts';
 import type { Shell } from '../values.ts';
 import { withFiles } from './files/session.ts';
@@ -67,7 +69,10 @@ export type ListTree = (
 ) => AsyncIterable<Pick<FileInfo, 'type'> & { readonly name: string }>;
 
 /** Words that can stand at the end of a command line. `words` begins after `ringfs`. */
-export async function candidates(root: Command, words: readonly string[], list: ListTree): Promise<string[]> {
+export async function candidates(root: Command, line: readonly string[], list: ListTree): Promise<string[]> {
+  const words = line.slice(leadingOptions(line));
+  // The last word is the value of an option.
+  if (words.length === 0 && line.length > 0) return [];
   const last = words.at(-1) ?? '';
   let command = root;
   let at = 0;
@@ -104,11 +109,20 @@ async function treePaths(begin: string, list: ListTree): Promise<string[]> {
 /** Prints candidates, one a line. Prints nothing if the cluster does not answer. */
 export async function runComplete(words: readonly string[], root: Command): Promise<void> {
   const flagValue = (flag: string): string | undefined => words[words.indexOf(flag) + 1 || words.length];
-  const choice: ClusterChoice = { data: flagValue('--data'), servers: flagValue('--servers')?.split(',') };
+  const pathOf = (flag: string): string | undefined => {
+    const text = flagValue(flag);
+    return text === undefined ? undefined : parseLocalPath(text);
+  };
   const list: ListTree = async function* (directory) {
     const found: (Pick<FileInfo, 'type'> & { name: string })[] = [];
-    const servers = findServers(choice).map(({ address }) => address);
-    await withFiles({ servers, timeout: TIMEOUT_SECONDS }, async ({ files }) => {
+    const named = {
+      servers: flagValue('--servers')?.split(','),
+      data: pathOf('--data'),
+      key: pathOf('--key'),
+    };
+    const chosen = await chosenCluster(named);
+    useAdministratorKeys(chosen.key);
+    await withFiles({ ...chosen, timeout: TIMEOUT_SECONDS }, async ({ files }) => {
       for await (const file of files.list(directory)) found.push(file);
     });
     yield* found;

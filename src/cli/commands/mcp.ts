@@ -11,7 +11,7 @@ import { SystemTimers } from '../../io/os/system-timers.ts';
 import { connect, NoServersError, type RingFs } from '../../library/index.ts';
 import { mcpServer } from '../../mcp/mcp-server.ts';
 import { CliError, usageError } from '../cli-error.ts';
-import { DEFAULT_DATA } from '../cluster-choice.ts';
+import { type ClusterChoice, DEFAULT_DATA } from '../cluster-choice.ts';
 import { clusterReport } from '../cluster-report.ts';
 import { findServers } from '../find-servers.ts';
 import { certificateFilesOf } from '../http-certificate.ts';
@@ -20,12 +20,12 @@ import { StartedCluster } from '../local-cluster.ts';
 import type { LocalUsers } from '../local-users.ts';
 import { listenForMcp, type McpListenerOptions } from '../mcp-listener.ts';
 import { contactAdvice } from '../no-servers.ts';
+import { withAddresses } from './status.ts';
 
 /** The token of HTTP clients. It is no flag, because every user can see the flags of a process. */
 const TOKEN_VARIABLE = 'RINGFS_MCP_TOKEN';
 
-export interface McpFlags {
-  readonly data?: string;
+export interface McpFlags extends ClusterChoice {
   readonly root: string;
   readonly readOnly?: boolean;
   readonly scenarios?: boolean;
@@ -45,7 +45,7 @@ export async function runMcp(
   flags: McpFlags,
   { version, stopSignal }: { readonly version: string; readonly stopSignal: () => Promise<string> },
 ): Promise<void> {
-  const targets = findServers({ servers: addresses, data: flags.data });
+  const targets = findServers(withAddresses(addresses, flags));
   const http = listenerOptionsOf(flags);
   const local =
     flags.scenarios === true

@@ -2,7 +2,7 @@ import { CliError } from '../cli-error.ts';
 import type { ClusterChoice } from '../cluster-choice.ts';
 import { type ClusterReport, clusterReport, type ServerReport } from '../cluster-report.ts';
 import { findServers } from '../find-servers.ts';
-import { allDownError } from '../no-servers.ts';
+import { allDownError, isRejection } from '../no-servers.ts';
 import { formatBytes, printJson, table } from '../output.ts';
 import { drainFinding, silentClientFindings } from '../watch/cluster-findings.ts';
 import { lineOf } from '../watch/finding.ts';
@@ -19,7 +19,7 @@ export async function runStatus(addresses: readonly string[] | undefined, flags:
   const healthy = servers.filter((server) => server.health === 'ok').length;
   if (flags.json === true) {
     printJson(report);
-  } else {
+  } else if (!refusesAll(servers)) {
     const summary = `${health}: ${healthy} of ${servers.length} servers healthy, leader ${leader ?? 'none'}`;
     const risks = report.risks.map((risk) => `risk: ${lineOf(risk)}`);
     process.stdout.write(`${[serverTable(servers), ...notesOn(report), ...risks, summary].join('\n')}\n`);
@@ -29,6 +29,10 @@ export async function runStatus(addresses: readonly string[] | undefined, flags:
   }
   if (flags.check === true && health !== 'ok') throw new CliError(`the cluster is ${health}`);
 }
+
+/** A table would show these servers as down, although they run. */
+export const refusesAll = (servers: readonly ServerReport[]): boolean =>
+  servers.every(({ health }) => health === 'down') && servers.some(({ detail }) => isRejection(detail));
 
 /** The servers may be named by the argument, by --servers, or by both. */
 export function withAddresses(

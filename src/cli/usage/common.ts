@@ -38,6 +38,7 @@ export const commands = {
   put: () => import('../commands/files/put.ts'),
   rm: () => import('../commands/files/rm.ts'),
   server: () => import('../commands/server.ts'),
+  sessions: () => import('../commands/sessions.ts'),
   stat: () => import('../commands/files/stat.ts'),
   status: () => import('../commands/status.ts'),
   top: () => import('../commands/top/top.ts'),
@@ -71,7 +72,10 @@ export const data = (description = 'data directory of ringfs up'): Option =>
   new Option('--data <dir>', description).default(DEFAULT_DATA);
 
 export const key = (): Option =>
-  new Option('--key <file>', 'key of the cluster (default: RINGFS_KEY_FILE, or the one in --data)');
+  new Option(
+    '--key <file>',
+    'key of the cluster or of a client (default: the one in --data, RINGFS_KEY_FILE, or that of the mount)',
+  );
 
 /**
  * Adds the options of commands that look for a running cluster: its data directory (see

@@ -4,7 +4,7 @@ import type { McpFlags } from '../commands/mcp.ts';
 import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../local-users.ts';
 import { KEY_VARIABLE } from '../settings.ts';
 import { parseAddress, parseAddresses } from '../values.ts';
-import { commands, key, SERVERS_HELP, stopSignal } from './common.ts';
+import { commands, key, SERVERS_HELP, servers, stopSignal } from './common.ts';
 
 const MCP_HELP = `
 The server speaks over standard input and output, or with --listen over HTTP at /mcp.
@@ -23,6 +23,7 @@ export function addMcp(root: Command, version: string): void {
       '--data <dir>',
       `data directory of ringfs up (default: ${DEFAULT_DATA}, else the mount of this directory)`,
     )
+    .addOption(servers())
     .addOption(keyOption)
     .description('give a folder to programs that speak the Model Context Protocol')
     .argument('[addresses]', SERVERS_HELP, parseAddresses)

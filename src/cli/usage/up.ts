@@ -5,7 +5,7 @@ import type { UpFlags } from '../commands/up-options.ts';
 import { detach } from '../detach.ts';
 import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../local-users.ts';
 import { integer, parseDriver, parseLogLevel, parsePort, REPLICAS_MAX } from '../values.ts';
-import { commands, data, json, lazily, mountOptions, stopSignal } from './common.ts';
+import { commands, data, json, mountOptions, stopSignal } from './common.ts';
 
 /** Servers of a local cluster: more only compete for the same machine. */
 const NODES_MAX = 99;
@@ -75,7 +75,15 @@ export function addUp(root: Command): void {
     .addOption(data())
     .option('-f, --force', 'stop even if written data cannot be stored; it is then lost')
     .addOption(json())
-    .action(lazily(commands.down, (module) => module.runDown));
+    .action(runDown);
+}
+
+async function runDown(flags: { readonly data: string }, command: Command): Promise<void> {
+  const [module, { dataOfMountHere }] = await Promise.all([commands.down(), import('../chosen-cluster.ts')]);
+  const ofMount = command.getOptionValueSource('data') === 'default' ? dataOfMountHere() : undefined;
+  // This process must not keep the mount busy.
+  if (ofMount !== undefined) process.chdir('/');
+  await module.runDown({ ...flags, data: ofMount ?? flags.data });
 }
 
 async function runUp(flags: UpFlags): Promise<void> {

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
+import { leadingOptions } from '../../base/leading-options.ts';
 
 /** Finds ringfs processes of any release in /proc. Without /proc there are none. */
 
@@ -7,7 +8,7 @@ export interface RingfsProcess {
   readonly pid: number;
   readonly parent: number;
   readonly uid: number;
-  /** What follows `ringfs` on the command line. */
+  /** What follows `ringfs` on the command line, with the name of the command first. */
   readonly args: readonly string[];
 }
 
@@ -22,7 +23,10 @@ export function ringfsArguments(commandLine: string): readonly string[] | undefi
   const [program = '', ...args] = commandLine.replace(/\0$/, '').split('\0');
   const isNode = /^node(js)?[-.\d]*$/.test(path.basename(program)) || program === process.execPath;
   const script = args.findIndex((arg) => !arg.startsWith('-'));
-  return isNode && ENTRY_POINT.test(args[script] ?? '') ? args.slice(script + 1) : undefined;
+  if (!isNode || !ENTRY_POINT.test(args[script] ?? '')) return undefined;
+  const words = args.slice(script + 1);
+  const options = words.splice(0, leadingOptions(words));
+  return [...words, ...options];
 }
 
 export function ringfsProcesses(): RingfsProcess[] {

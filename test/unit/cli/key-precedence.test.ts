@@ -9,6 +9,7 @@ import { defined } from '../../../src/base/assert.ts';
 import { makeOwnKey } from '../../../src/cli/commands/key.ts';
 import { program } from '../../../src/cli/program.ts';
 import { KEY_VARIABLE } from '../../../src/cli/settings.ts';
+import { getsChosenCluster } from '../../../src/cli/usage/cluster-options.ts';
 import { ClusterKey } from '../../../src/io/tls/cluster-key.ts';
 import { readKeyFile } from '../../../src/io/tls/key-ring.ts';
 import { processKeys } from '../../../src/io/tls/process-keys.ts';
@@ -20,16 +21,13 @@ const commandsOf = (parent: Command, words: readonly string[] = []): [string[], 
     return [[own, command] as [string[], Command], ...commandsOf(command, own)];
   });
 
-const takesKey = (command: Command): boolean =>
-  command.name() !== 'server' && command.options.some(({ long }) => long === '--key');
-
 it('no command with --key has the key of the environment, nor leaves it for the library or a child', async (test) => {
   const dir = await mkdtemp(path.join(tmpdir(), 'ringfs-keys-'));
   test.after(() => rmSync(dir, { recursive: true }));
   const [named, ofShell] = [makeOwnKey(path.join(dir, 'a'), false), makeOwnKey(path.join(dir, 'b'), false)];
   const { fingerprint } = ClusterKey.parse(readKeyFile(named));
   const root = program();
-  const found = commandsOf(root).filter(([, command]) => takesKey(command));
+  const found = commandsOf(root).filter(([, command]) => getsChosenCluster(command));
   for (const name of ['mcp', 'sync', 'ls', 'status', 'client add']) {
     assert.ok(
       found.some(([words]) => words.join(' ') === name),

@@ -61,7 +61,8 @@ async function clockCheck(flags: FileFlags): Promise<Finding> {
       finding = clockFinding((theirs.sec - ours.sec) * 1000 + (theirs.nsec - ours.nsec) / 1e6);
     });
   } catch (error) {
-    return failure(`files cannot be read: ${(error as Error).message}`, 'see: ringfs status');
+    const { message, hint = 'see: ringfs status' } = error as Error & { readonly hint?: string };
+    return failure(`files cannot be read: ${message}`, hint);
   }
   return finding!;
 }

@@ -10,7 +10,7 @@ import { RpcError } from '../../../ports/rpc.ts';
 import { CliError } from '../../cli-error.ts';
 import type { ClusterChoice } from '../../cluster-choice.ts';
 import { findServers } from '../../find-servers.ts';
-import { contactAdvice, NEW_KEY_ADVICE, noServersError } from '../../no-servers.ts';
+import { contactAdvice, noServersError, refusedKeyError } from '../../no-servers.ts';
 import { askServers, leaderAmong, membersKnownTo } from '../../server-statuses.ts';
 import { printable } from '../../terminal-text.ts';
 
@@ -95,9 +95,7 @@ async function withoutMajority(addresses: readonly string[]): Promise<CliError> 
 
 async function explained(error: unknown, addresses: readonly string[]): Promise<unknown> {
   if (error instanceof FsError && error.code === 'ETIMEDOUT') return await withoutMajority(addresses);
-  if (error instanceof KeyRefused) {
-    return new CliError(`the cluster refuses the key: ${error.reason}`, NEW_KEY_ADVICE);
-  }
+  if (error instanceof KeyRefused) return refusedKeyError(error.reason);
   return error instanceof FsError || error instanceof RpcError
     ? new CliError(printable(reasonOf(error)))
     : error;

@@ -1,0 +1,33 @@
+import { existsSync } from 'node:fs';
+import path from 'node:path';
+import { ownClusters } from '../io/os/own-clusters.ts';
+import { type ClusterChoice, DEFAULT_DATA } from './cluster-choice.ts';
+import { addressesFor, namesServers } from './find-servers.ts';
+import { keyFileFor } from './keys.ts';
+import { ringfsMountOf } from './local-mounts.ts';
+
+/** A cluster and its key. `servers` and `data` are for findServers(). */
+export interface ChosenCluster extends ClusterChoice {
+  /** A file. Undefined: there is none. */
+  readonly key?: string | undefined;
+}
+
+/** Whether nothing but a mount can tell which cluster the user means. */
+const namesNoCluster = (choice: ClusterChoice): boolean =>
+  choice.data === undefined && !namesServers(choice) && !existsSync(path.join(DEFAULT_DATA, 'cluster.json'));
+
+/** The data directory of the user's `ringfs up` whose mount contains the current directory. */
+export function dataOfMountHere(): string | undefined {
+  const mount = ringfsMountOf(process.cwd());
+  if (mount === undefined || !namesNoCluster({})) return undefined;
+  return ownClusters().find((cluster) => cluster.mount === mount.mountPoint)?.data;
+}
+
+/**
+ * Completes what the user has named. In a mount of the same user, its process tells the servers and
+ * the key. Throws CliError.
+ */
+export async function chosenCluster(named: ChosenCluster): Promise<ChosenCluster> {
+  const { servers, data } = named;
+  return { servers, data, key: keyFileFor(named, namesServers(named), addressesFor(named)) };
+}

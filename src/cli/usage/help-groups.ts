@@ -1,0 +1,37 @@
+import type { Command } from 'commander';
+
+/** The headings of `ringfs --help`, and the commands below each. */
+const GROUPS: Readonly<Record<string, readonly string[]>> = {
+  'Start and mount:': ['up', 'down', 'mount', 'umount', 'warmup'],
+  'Files, without a mount:': [
+    'ls',
+    'cat',
+    'stat',
+    'info',
+    'put',
+    'get',
+    'cp',
+    'mv',
+    'rm',
+    'mkdir',
+    'du',
+    'find',
+  ],
+  'Folders and other programs:': ['sync', 'conflicts', 'mcp'],
+  'Watch and diagnose:': ['status', 'top', 'doctor', 'bench', 'sessions', 'profile', 'debug'],
+  'Run a cluster:': ['server', 'cluster', 'node', 'key', 'client'],
+  'Maintain and repair:': ['gc', 'fsck', 'meta', 'migrate'],
+  'This program:': ['version', 'completion', 'help'],
+};
+
+/** Puts each command of `root` into its group. Commander lists them in the order of `commands`. */
+export function groupCommands(root: Command): void {
+  const order = Object.values(GROUPS).flat();
+  for (const [heading, names] of Object.entries(GROUPS)) {
+    for (const command of root.commands) if (names.includes(command.name())) command.helpGroup(heading);
+    if (names.includes('help'))
+      root.commandsGroup(heading).helpCommand('help [command]', 'explain a command');
+  }
+  (root.commands as Command[]).sort((a, b) => order.indexOf(a.name()) - order.indexOf(b.name()));
+  root.configureHelp({ subcommandTerm: (command) => command.name() });
+}
