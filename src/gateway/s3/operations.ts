@@ -1,6 +1,7 @@
 import type { HttpMethod, HttpReply, HttpRequest } from '../../ports/http.ts';
 import type { S3Call } from './call.ts';
 import { S3Error } from './errors.ts';
+import { LEGACY_PARAMETERS } from './request/legacy-link.ts';
 import {
   bucketLocation,
   bucketVersioning,
@@ -100,7 +101,8 @@ const OPERATIONS: readonly Operation[] = [
 ];
 
 /** Signatures, headers that a link carries, and the name of the operation that some SDKs add. */
-const isGeneral = (name: string): boolean => name === 'x-id' || name.toLowerCase().startsWith('x-amz-');
+const isGeneral = (name: string): boolean =>
+  name === 'x-id' || LEGACY_PARAMETERS.includes(name) || name.toLowerCase().startsWith('x-amz-');
 
 /**
  * Demands that this gateway cannot meet. A client must not believe that its object is locked or

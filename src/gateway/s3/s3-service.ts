@@ -15,6 +15,7 @@ import { REQUEST_ID_BYTES, S3_XML_REQUESTS_MAX } from './limits.ts';
 import { ComputedMd5s } from './objects/changed-content.ts';
 import { removeAbandoned } from './objects/uploads.ts';
 import { operationOf } from './operations.ts';
+import { isLegacyLink, verifyLegacyLink } from './request/legacy-link.ts';
 import { withLinkHeaders } from './request/link-headers.ts';
 import { isSigned, verifySignature } from './request/signature.ts';
 import { xml } from './xml.ts';
@@ -87,11 +88,14 @@ export class S3Service implements HttpService {
 
   async #admitted(request: HttpRequest): Promise<S3Call> {
     const { keys, timers } = this.#components;
-    if (keys === undefined)
-      return new S3Call(this.#context, await withLinkHeaders(request), EVERYTHING, undefined);
+    const whole = await withLinkHeaders(request);
+    if (keys === undefined) return new S3Call(this.#context, whole, EVERYTHING, undefined);
     if (!isSigned(request)) throw new S3Error('AccessDenied', 'the request is not signed');
-    const { access, signer } = await verifySignature(request, keys, timers.wallTime().sec * 1000);
-    return new S3Call(this.#contextOf(access), await withLinkHeaders(request), access, signer);
+    const nowMs = timers.wallTime().sec * 1000;
+    const { access, signer } = isLegacyLink(request)
+      ? { access: await verifyLegacyLink(whole, keys, nowMs), signer: undefined }
+      : await verifySignature(request, keys, nowMs);
+    return new S3Call(this.#contextOf(access), whole, access, signer);
   }
 
   #contextOf({ owner, root }: S3Access): S3Context {

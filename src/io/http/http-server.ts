@@ -1,4 +1,4 @@
-import type { IncomingMessage, Server } from 'node:http';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Server as HttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
@@ -53,6 +53,8 @@ export class HttpServer {
   readonly #gate: UserGate | undefined;
   readonly #app: FastifyInstance;
   readonly #stats = new RequestStats();
+  /** Requests whose clients wait for `100 Continue` before they send the body. */
+  readonly #expecting = new WeakMap<IncomingMessage, ServerResponse>();
   #receivedBytes = 0;
   #sentBytes = 0;
   #inFlight = 0;
@@ -83,6 +85,11 @@ export class HttpServer {
         ? fastify({ ...options, http: limits })
         : (fastify({ ...options, https: { ...limits, ...certificate } }) as unknown as FastifyInstance);
     this.#app.server.maxConnections = GATEWAY_CONNECTIONS_MAX;
+    // Node would ask for the body at once, also if the request is then refused.
+    this.#app.server.on('checkContinue', (request, response) => {
+      this.#expecting.set(request, response);
+      this.#app.server.emit('request', request, response);
+    });
     this.#app.removeAllContentTypeParsers();
     this.#app.addContentTypeParser('*', (_request, _payload, done) => done(null));
     this.#app.setErrorHandler((error, request, reply) => {
@@ -192,6 +199,7 @@ export class HttpServer {
   }
 
   async *#received(raw: IncomingMessage): AsyncGenerator<Uint8Array, void> {
+    this.#expecting.get(raw)?.writeContinue();
     // A destroyed request closes the connection, before the client has the reply.
     for await (const data of raw.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>) {
       this.#receivedBytes += data.length;

@@ -1,4 +1,4 @@
-import { S3Client } from '@aws-sdk/client-s3';
+import { S3 } from '@aws-sdk/client-s3';
 import type { Ino } from '../../../src/base/ids.ts';
 import type { S3Access, S3Keys } from '../../../src/gateway/s3/access.ts';
 import { S3Service } from '../../../src/gateway/s3/s3-service.ts';
@@ -37,7 +37,7 @@ export class S3Fixture {
   readonly server: HttpServer;
   readonly service: S3Service;
   port = 0;
-  readonly #clients: S3Client[] = [];
+  readonly #clients: S3[] = [];
 
   private constructor(http: GatewayFixture, keys: S3Keys | undefined) {
     this.http = http;
@@ -53,8 +53,8 @@ export class S3Fixture {
     return fixture;
   }
 
-  client(accessKeyId = 'all', secretAccessKey = SECRET): S3Client {
-    const client = new S3Client({
+  client(accessKeyId = 'all', secretAccessKey = SECRET): S3 {
+    const client = new S3({
       endpoint: `http://127.0.0.1:${this.port}`,
       region: 'us-east-1',
       forcePathStyle: true,

@@ -53,10 +53,7 @@ export async function verifySignature(request: HttpRequest, keys: S3Keys, nowMs:
   const claim = claimOf(request);
   checkTime(claim, nowMs);
   checkAllSigned(request, claim);
-  const access = await keys.find(claim.accessKey);
-  if (access === undefined) {
-    throw new S3Error('InvalidAccessKeyId', `there is no access key ${JSON.stringify(claim.accessKey)}`);
-  }
+  const access = await findKey(keys, claim.accessKey);
   const [day = '', region = '', service = ''] = claim.scope.split('/');
   const credentials = { accessKeyId: claim.accessKey, secretAccessKey: access.secret };
   const key = await getSigningKey(Sha256, credentials, day, region, service);
@@ -70,6 +67,13 @@ export async function verifySignature(request: HttpRequest, keys: S3Keys, nowMs:
   const signChunk = (kind = '', ...lines: readonly string[]): Promise<string> =>
     sign(`${ALGORITHM}-${kind}`, ...lines);
   return { access, signer: { signature: claim.signature, sign: signChunk } };
+}
+
+/** Throws InvalidAccessKeyId. */
+export async function findKey(keys: S3Keys, accessKey: string): Promise<S3Access> {
+  const access = await keys.find(accessKey);
+  if (access !== undefined) return access;
+  throw new S3Error('InvalidAccessKeyId', `there is no access key ${JSON.stringify(accessKey)}`);
 }
 
 /** Throws SignatureDoesNotMatch. Takes the same time for every wrong signature. */
@@ -95,7 +99,7 @@ function claimOf({ headers, query }: HttpRequest): Claim {
     );
   }
   const [algorithm, ...rest] = authorization.trim().split(/\s+/);
-  if (algorithm !== ALGORITHM) malformed(`only ${ALGORITHM} is supported`);
+  if (algorithm !== ALGORITHM) malformed(`sign with ${ALGORITHM}, which is Signature Version 4`);
   const fields = new Map(
     rest
       .join('')

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { createHash } from 'node:crypto';
+import { createHash, createHmac } from 'node:crypto';
+import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
 import { after, before, test } from 'node:test';
 import { Sha256 } from '@aws-sdk/checksums/sha';
@@ -201,6 +202,116 @@ test('malformed XML is refused', async () => {
     assert.equal(await post(body), '400 MalformedXML', body.slice(0, 50));
   }
   assert.equal(await post(`<Delete>${' '.repeat(2 ** 22)}</Delete>`), '400 EntityTooLarge');
+});
+
+test('each way to write a key in XML deletes that key and no other', async () => {
+  const s3 = fixture.client();
+  const Bucket = 'escapes';
+  await s3.createBucket({ Bucket });
+  const written = {
+    "it's": 'it&#39;s',
+    '"a"': '&#x22;a&quot;',
+    'Icon\r': 'Icon&#xD;',
+    'a\nb\x01': 'a&#10;b&#1;',
+    '😀\u0085': '&#x1F600;&#133;',
+    '&lt;': '&amp;lt;',
+    '&#34;': '&#38;#34;',
+    '<&amp;': '<![CDATA[<&amp;]]>',
+    ' 007 ': ' 007 ',
+  };
+  const kept = ['"', '&nbsp;', '7', '<', 'Icon\n', 'cr\r', 'it&#39;s'];
+  for (const Key of [...Object.keys(written), ...kept]) await s3.putObject({ Bucket, Key, Body: '' });
+  const remove = (keys: readonly string[]): Promise<Answer> => {
+    const body = `<Delete>${keys.map((key) => `<Object><Key>${key}</Key></Object>`).join('')}</Delete>`;
+    return signed({ method: 'POST', path: `/${Bucket}`, query: { delete: '' }, body });
+  };
+  for (const wrong of ['&nbsp;', '7&#0;', '7&#xD800;', '7&#x110000;', '7&']) {
+    assert.equal(codeOf(await remove([wrong])), '400 MalformedXML', wrong);
+  }
+  assert.equal((await remove(Object.values(written))).status, 200);
+  const left = (await s3.listObjectsV2({ Bucket })).Contents?.map(({ Key }) => Key);
+  assert.deepEqual(left, kept);
+  assert.match((await signed({ path: `/${Bucket}` })).body.toString(), /<Key>cr&#13;</);
+});
+
+/** Sends a request as a presigned link, which has its `x-amz-*` headers in the query. */
+async function linked(raw: Raw): Promise<Answer> {
+  const headers = { 'X-Amz-Content-Sha256': 'UNSIGNED-PAYLOAD', ...raw.headers };
+  const { query } = await signer.presign(described({ ...raw, headers }), { expiresIn: 60 });
+  return await send({ ...raw, headers: {}, query: query as Record<string, string> });
+}
+
+test('the parameters of a link count as its headers', async () => {
+  const s3 = fixture.client();
+  const put = (headers: Record<string, string>, body = ''): Promise<Answer> =>
+    linked({ method: 'PUT', path: '/open/linked', headers, body });
+  // The first checksum is that of no content, which the SDK adds to every link.
+  await put({ 'x-amz-meta-color': 'red', 'x-amz-tagging': 'a=b', 'x-amz-checksum-crc32': 'AAAAAA==' }, 'old');
+  const head = await s3.headObject({ Bucket: 'open', Key: 'linked' });
+  assert.deepEqual([head.Metadata, head.TagCount], [{ color: 'red' }, 1]);
+  assert.equal(codeOf(await put({ 'x-amz-checksum-crc32': 'AAAAAQ==' }, 'new')), '400 BadDigest');
+  assert.equal(codeOf(await put({ 'x-amz-object-lock-mode': 'COMPLIANCE' })), '501 NotImplemented');
+  await s3.putObject({ Bucket: 'open', Key: 'a source', Body: 'copied' });
+  assert.equal((await put({ 'x-amz-copy-source': 'open/a%20source' })).status, 200);
+  assert.equal((await signed({ path: '/open/linked' })).body.toString(), 'copied');
+});
+
+test('a link with Signature Version 2 does what was signed, and nothing else', async () => {
+  const link = (Expires: number, more: object = {}, path = '/open/legacy'): Promise<Answer> => {
+    const text = `PUT\n\n\n${Expires}\nx-amz-meta-a:b\n/open/legacy`;
+    const Signature = createHmac('sha1', SECRET).update(text).digest('base64');
+    const query = { AWSAccessKeyId: 'all', Expires: `${Expires}`, Signature, 'x-amz-meta-a': 'b', ...more };
+    return send({ method: 'PUT', path, query, body: 'x' });
+  };
+  const soon = Math.floor(Date.now() / 1000) + 3600;
+  assert.equal(codeOf(await link(soon - 7200)), '403 AccessDenied');
+  for (const more of [{ Expires: `${soon + 1}` }, { 'x-amz-copy-source': 'secret/x' }, { tagging: '' }]) {
+    assert.equal(codeOf(await link(soon, more)), '403 SignatureDoesNotMatch');
+  }
+  assert.equal(codeOf(await link(soon, {}, '/open/other')), '403 SignatureDoesNotMatch');
+  assert.equal(codeOf(await link(soon, { AWSAccessKeyId: 'reader' })), '403 AccessDenied');
+  assert.equal((await link(soon)).status, 200);
+  assert.equal((await signed({ path: '/open/legacy' })).headers['x-amz-meta-a'], 'b');
+});
+
+test('a trailer may have a line feed behind its checksum, but must have the checksum', async () => {
+  const headers = {
+    'x-amz-content-sha256': 'STREAMING-UNSIGNED-PAYLOAD-TRAILER',
+    'x-amz-decoded-content-length': '5',
+    'x-amz-trailer': 'x-amz-checksum-crc32',
+  };
+  const put = async (trailer: string): Promise<string> =>
+    codeOf(await signed({ method: 'PUT', path: '/open/t', headers, body: `5\r\nhello\r\n0\r\n${trailer}` }));
+  for (const end of ['\r\n\r\n', '\n\r\n\r\n']) {
+    assert.equal(await put(`x-amz-checksum-crc32:NhCmhg==${end}`), '200 ');
+    assert.equal(await put(`x-amz-checksum-crc32:AAAAAA==${end}`), '400 BadDigest');
+  }
+  assert.equal(await put(''), '400 BadDigest');
+  assert.equal(await put('\r\n'.repeat(100)), '400 InvalidRequest');
+});
+
+test('a client is asked for its body only if the request is admitted', async () => {
+  const ask = async (path: string): Promise<[boolean, Answer]> => {
+    const own = { 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', 'content-length': '1', expect: '100-continue' };
+    const { headers } = await signer.sign(described({ method: 'PUT', path, headers: own }));
+    const sent = httpRequest({
+      host: '127.0.0.1',
+      port: fixture.port,
+      path,
+      method: 'PUT',
+      headers,
+      agent: false,
+    });
+    const answer = answerOf(sent);
+    const asked = await Promise.race([once(sent, 'continue').then(() => true), answer.then(() => false)]);
+    sent.end('x');
+    return [asked, await answer];
+  };
+  const [asked, refusal] = await ask('/absent/x');
+  assert.deepEqual([asked, codeOf(refusal)], [false, '404 NoSuchBucket']);
+  assert.ok(refusal.body.includes(`<RequestId>${refusal.headers['x-amz-request-id']}</RequestId>`));
+  const [askedNow, stored] = await ask('/open/expected');
+  assert.deepEqual([askedNow, stored.status], [true, 200]);
 });
 
 /** A body in signed chunks, as older SDKs send it. */
