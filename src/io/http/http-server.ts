@@ -90,6 +90,10 @@ export class HttpServer {
       this.#expecting.set(request, response);
       this.#app.server.emit('request', request, response);
     });
+    // S3 ignores other expectations. Node would answer 417.
+    this.#app.server.on('checkExpectation', (request, response) => {
+      this.#app.server.emit('request', request, response);
+    });
     this.#app.removeAllContentTypeParsers();
     this.#app.addContentTypeParser('*', (_request, _payload, done) => done(null));
     this.#app.setErrorHandler((error, request, reply) => {

@@ -149,7 +149,7 @@ function claimFrom(
 function lifetimeOf(text: string | undefined): number {
   const seconds = /^\d+$/.test(text ?? '') ? Number(text) : 0;
   if (seconds < 1 || seconds > S3_LINK_SECONDS_MAX) {
-    malformed(`X-Amz-Expires must be from 1 to ${S3_LINK_SECONDS_MAX} seconds`);
+    throw new S3Error('AccessDenied', `X-Amz-Expires must be from 1 to ${S3_LINK_SECONDS_MAX} seconds`);
   }
   return seconds;
 }

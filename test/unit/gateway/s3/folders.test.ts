@@ -40,7 +40,7 @@ test('a bucket lists exactly the keys that were put, and deleting them at once e
       const Bucket = await newBucket();
       const model = new Set<string>();
       for (const { Key, put } of all) {
-        await (put ? s3.putObject({ Bucket, Key, Body: '' }) : s3.deleteObject({ Bucket, Key }));
+        await (put ? s3.putObject({ Bucket, Key, Body: Buffer.alloc(0) }) : s3.deleteObject({ Bucket, Key }));
         if (put) model.add(Key);
         else model.delete(Key);
       }
@@ -58,7 +58,7 @@ test('a folder object has metadata, which a copy takes and an upload replaces', 
   const Bucket = await newBucket();
   const metadataOf = async (Key: string) => (await s3.headObject({ Bucket, Key })).Metadata;
   await s3.putObject({ Bucket, Key: 'home/file', Body: 'x' });
-  const home = { Bucket, Key: 'home/', Body: '' };
+  const home = { Bucket, Key: 'home/', Body: Buffer.alloc(0) };
   await s3.putObject({ ...home, IfNoneMatch: '*', Metadata: { uid: '1000', mode: '16832' } });
   await assert.rejects(s3.putObject({ ...home, IfNoneMatch: '*' }), { name: 'PreconditionFailed' });
   await assert.rejects(s3.deleteObject({ ...home, IfMatch: '"0"' }), { name: 'PreconditionFailed' });

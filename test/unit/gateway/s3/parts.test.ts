@@ -143,7 +143,7 @@ test('an upload that was begun without an algorithm is checked if its end names 
 
 test('an object that was uploaded in one piece is its only part', async () => {
   for (const Body of ['', 'content']) {
-    await s3.putObject({ Bucket, Key: 'single', Body });
+    await s3.putObject({ Bucket, Key: 'single', Body: Buffer.from(Body) });
     const got = await s3.getObject({ Bucket, Key: 'single', PartNumber: 1 });
     assert.deepEqual([await got.Body!.transformToString(), got.PartsCount], [Body, undefined]);
     await assert.rejects(s3.getObject({ Bucket, Key: 'single', PartNumber: 2 }), { name: 'InvalidPart' });

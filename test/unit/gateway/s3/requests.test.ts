@@ -220,7 +220,7 @@ test('each way to write a key in XML deletes that key and no other', async () =>
     ' 007 ': ' 007 ',
   };
   const kept = ['"', '&nbsp;', '7', '<', 'Icon\n', 'cr\r', 'it&#39;s'];
-  for (const Key of [...Object.keys(written), ...kept]) await s3.putObject({ Bucket, Key, Body: '' });
+  for (const Key of [...Object.keys(written), ...kept]) await s3.putObject({ Bucket, Key, Body: 'x' });
   const remove = (keys: readonly string[]): Promise<Answer> => {
     const body = `<Delete>${keys.map((key) => `<Object><Key>${key}</Key></Object>`).join('')}</Delete>`;
     return signed({ method: 'POST', path: `/${Bucket}`, query: { delete: '' }, body });
