@@ -47,7 +47,14 @@ const SILENCE_MS: Readonly<Record<ControlRequest, number>> = {
   'give-up': 5_000,
 };
 
-type Place = Pick<MountEntry, 'device' | 'ownerUid'>;
+/** Further requests of one connection, which are answered at once. See inspection.ts. */
+export interface Conversation {
+  /** Undefined: the request is unknown. */
+  answer(line: string): object | undefined;
+  close(): void;
+}
+
+export type Place = Pick<MountEntry, 'device' | 'ownerUid'>;
 
 const folderOf = (uid: number): string => (uid === 0 ? '/run/ringfs/control' : userFolder(uid));
 
@@ -66,7 +73,11 @@ export class ControlServer {
   #listening: { readonly path: string; readonly ino: number } | undefined;
 
   /** `answer` never rejects. */
-  constructor(timers: Pick<Timers, 'after'>, answer: (request: ControlRequest) => Promise<StoreReport>) {
+  constructor(
+    timers: Pick<Timers, 'after'>,
+    answer: (request: ControlRequest) => Promise<StoreReport>,
+    converse?: () => Conversation,
+  ) {
     this.#timers = timers;
     this.#server = createServer((socket) => {
       this.#clients.add(socket);
@@ -76,9 +87,15 @@ export class ControlServer {
         timers.after(ALIVE_INTERVAL_MS, alive);
       };
       alive();
-      socket.on('close', () => this.#clients.delete(socket));
+      const conversation = converse?.();
+      socket.on('close', () => {
+        this.#clients.delete(socket);
+        conversation?.close();
+      });
       onLines(socket, (line) => {
-        if (Object.hasOwn(SILENCE_MS, line))
+        const known = conversation?.answer(line);
+        if (known !== undefined) send(socket, known);
+        else if (Object.hasOwn(SILENCE_MS, line))
           void answer(line as ControlRequest).then((report) => send(socket, report));
         else socket.destroy();
       });
@@ -123,16 +140,27 @@ export class ControlServer {
   }
 }
 
-function send(socket: Socket, report: StoreReport): void {
+function send(socket: Socket, report: object): void {
   if (socket.writable) socket.write(`${JSON.stringify(report)}\n`);
 }
 
 /** Errors are ignored, because `close` follows each. */
-function onLines(socket: Socket, listener: (line: string) => void): void {
+export function onLines(socket: Socket, listener: (line: string) => void): void {
   socket.on('error', () => {});
   createInterface({ input: socket })
     .on('line', listener)
     .on('error', () => {});
+}
+
+/** Undefined if no process listens, or if this user may not ask it. */
+export async function connectToMount(place: Place, folder?: string): Promise<Socket | undefined> {
+  try {
+    const socket = connect(socketPath(place, folder));
+    await once(socket, 'connect');
+    return socket;
+  } catch {
+    return undefined;
+  }
 }
 
 /** A connection to the process of a mount. It outlasts the unmount. One request at a time. */
@@ -164,13 +192,8 @@ export class ControlClient {
     timers: Pick<Timers, 'after'>,
     folder?: string,
   ): Promise<ControlClient | undefined> {
-    try {
-      const socket = connect(socketPath(place, folder));
-      await once(socket, 'connect');
-      return new ControlClient(socket, timers);
-    } catch {
-      return undefined;
-    }
+    const socket = await connectToMount(place, folder);
+    return socket && new ControlClient(socket, timers);
   }
 
   /** Never rejects. */

@@ -13,6 +13,7 @@ import {
   mountPointsOf,
   umountPath,
 } from '../mount-point.ts';
+import type { Profiler } from '../profile/profiler.ts';
 import { forgetServing, recordServing, type ServedRecord } from '../serving-process.ts';
 import { setMountFlags } from '../shared-mount.ts';
 import { ownUid } from '../user-folder.ts';
@@ -37,6 +38,7 @@ export interface DevfuseComponents {
   readonly fileSystem: FileSystem;
   readonly logger: Logger;
   readonly timers: Timers;
+  readonly profiler?: Profiler;
 }
 
 export interface DevfuseOptions extends MountFlags {
@@ -156,7 +158,7 @@ export class DevfuseFrontEnd implements FrontEnd {
 
   /** Starts to answer requests, until the kernel ends the connection. The end is not awaited. */
   #serve(device: KernelDevice): Dispatcher {
-    const { fileSystem, logger, timers } = this.#components;
+    const { fileSystem, logger, timers, profiler } = this.#components;
     const interrupts = new GracefulInterrupts({ timers });
     const channel = new Channel(
       { device, logger },
@@ -168,7 +170,7 @@ export class DevfuseFrontEnd implements FrontEnd {
     const names = new KernelNames(timers);
     fileSystem.onNamesEnd(() => names.expired());
     const dispatcher = new Dispatcher(
-      { channel, fileSystem, logger, interrupts, names },
+      { channel, fileSystem, logger, interrupts, names, profiler },
       {
         init: {
           maxWriteBytes: MAX_WRITE_BYTES,

@@ -4,7 +4,8 @@ import { ownClusters } from '../io/os/own-clusters.ts';
 import { type ClusterChoice, DEFAULT_DATA } from './cluster-choice.ts';
 import { addressesFor, namesServers } from './find-servers.ts';
 import { keyFileFor } from './keys.ts';
-import { ringfsMountOf } from './local-mounts.ts';
+import { describeMount, isOwnMount, ringfsMountOf } from './local-mounts.ts';
+import { KEY_VARIABLE } from './settings.ts';
 
 /** A cluster and its key. `servers` and `data` are for findServers(). */
 export interface ChosenCluster extends ClusterChoice {
@@ -28,6 +29,11 @@ export function dataOfMountHere(): string | undefined {
  * the key. Throws CliError.
  */
 export async function chosenCluster(named: ChosenCluster): Promise<ChosenCluster> {
-  const { servers, data } = named;
+  const { servers, data, key } = named;
+  const mount = namesNoCluster(named) ? ringfsMountOf(process.cwd()) : undefined;
+  const told = mount !== undefined && isOwnMount(mount) ? await describeMount(mount) : undefined;
+  if (told !== undefined) {
+    return { servers: told.addresses, key: key ?? process.env[KEY_VARIABLE] ?? told.keyFile };
+  }
   return { servers, data, key: keyFileFor(named, namesServers(named), addressesFor(named)) };
 }

@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs';
+import { type MountDescription, MountInspector } from '../../mount/inspection.ts';
 import { isRingfs, type MountEntry, mountOf, parseMountInfo } from '../../mount/mount-point.ts';
 import { ifReadable } from '../io/os/ringfs-processes.ts';
+import { SystemTimers } from '../io/os/system-timers.ts';
 
 /** The RingFS mounts of this machine. Nothing here accesses a path in one, which could hang. */
 
@@ -13,4 +15,18 @@ export const ringfsMounts = (): readonly MountEntry[] => parseMountInfo(mountInf
 export function ringfsMountOf(directory: string, mounts: string = mountInfo()): MountEntry | undefined {
   const mount = mountOf(parseMountInfo(mounts), directory);
   return mount !== undefined && isRingfs(mount) ? mount : undefined;
+}
+
+export const isOwnMount = ({ ownerUid = 0 }: MountEntry): boolean => ownerUid === process.geteuid?.();
+
+/** Undefined if its process does not answer, is of an earlier release, or is not for this user. */
+export async function describeMount(mount: MountEntry): Promise<MountDescription | undefined> {
+  const inspector = await MountInspector.connect(mount, new SystemTimers());
+  try {
+    return await inspector?.describe();
+  } catch {
+    return undefined;
+  } finally {
+    inspector?.close();
+  }
 }

@@ -1,10 +1,12 @@
 import { hostname } from 'node:os';
 import path from 'node:path';
-import { ControlServer, type StoreReport } from '../../mount/control-socket.ts';
-import { DevfuseFrontEnd } from '../../mount/devfuse/front-end.ts';
+import { ControlServer, type Conversation, type StoreReport } from '../../mount/control-socket.ts';
+import { type DevfuseComponents, DevfuseFrontEnd } from '../../mount/devfuse/front-end.ts';
 import type { FrontEnd, FuseblkChoice, MountFlags } from '../../mount/front-end.ts';
 import { FuseNativeFrontEnd } from '../../mount/fuse-native/front-end.ts';
+import { inspection } from '../../mount/inspection.ts';
 import { findMount, MountError } from '../../mount/mount-point.ts';
+import { Profiler } from '../../mount/profile/profiler.ts';
 import type { ServedCache, ServedFileSystem, ServedRecord } from '../../mount/serving-process.ts';
 import {
   mountPointOfCluster,
@@ -19,11 +21,11 @@ import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../base/limits.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { unsentFolder } from '../io/os/unsent-folder.ts';
 import { TreeClient } from '../library/tree-client.ts';
-import type { FileSystem } from '../ports/file-system.ts';
 import type { Logger } from '../ports/logger.ts';
 import type { MetricsSource } from '../ports/metrics.ts';
 import { DataKeeper } from './data-keeper.ts';
 import { growHeapSlowly } from './heap-growth.ts';
+import { describer, problemOf } from './mount-description.ts';
 import { chooseDriver, type Driver } from './mount-driver.ts';
 import { limitsOfMount, type MountOutcome } from './mount-limits.ts';
 import { linkToMount, type MountLink } from './mount-link.ts';
@@ -39,6 +41,8 @@ export interface MountOptions extends MountFlags {
   readonly addresses: readonly string[];
   /** The file with the keys of this process. */
   readonly key?: string | undefined;
+  /** The file of the log. Undefined: standard error. */
+  readonly log?: string | undefined;
   readonly mountPoint: string;
   readonly driver: DriverChoice;
   readonly cacheBytes: number;
@@ -144,7 +148,10 @@ async function serveMount(
   const { meta, blocks, vfs } = client;
   const { driver } = outcome;
   const readOnly = options.readOnly === true || client.rights?.readOnly === true;
-  const frontEnd = makeFrontEnd(driver, client.files, { ...options, readOnly }, logger, timers);
+  const profiler = new Profiler(timers);
+  const describe = describer(client, driver, options);
+  const components = { fileSystem: client.files, logger, timers, profiler };
+  const frontEnd = makeFrontEnd(driver, components, { ...options, readOnly });
   await frontEnd.start();
   raisePriority(logger);
   const { mountPoint } = options;
@@ -154,13 +161,13 @@ async function serveMount(
     driver,
     limits,
     sharedWith: undefined,
-    ...(await stopping(client, frontEnd, { logger, timers })),
+    ...(await stopping(client, frontEnd, () => inspection(profiler, describe), { logger, timers })),
     metrics: async () =>
       mountMetrics({ mountPoint, driver, vfs: vfs.stats(), meta: meta.stats(), blocks: blocks.stats() }),
-    health: async () =>
-      meta.stats().leader === undefined
-        ? { status: 'degraded', detail: 'no leader of the metadata cluster answers' }
-        : { status: 'ok', detail: '' },
+    async health() {
+      const detail = problemOf(client);
+      return detail === undefined ? { status: 'ok', detail: '' } : { status: 'degraded', detail };
+    },
   };
 }
 
@@ -168,6 +175,7 @@ async function serveMount(
 async function stopping(
   client: TreeClient,
   frontEnd: FrontEnd,
+  converse: () => Conversation,
   { logger, timers }: { readonly logger: Logger; readonly timers: SystemTimers },
 ): Promise<Pick<RunningMount, 'unmounted' | 'stop'>> {
   const keeper = new DataKeeper(
@@ -176,7 +184,7 @@ async function stopping(
     timers,
   );
   const ask = keeper.ask.bind(keeper);
-  const control = new ControlServer(timers, ask);
+  const control = new ControlServer(timers, ask, converse);
   try {
     const mounted = await findMount(frontEnd.directory);
     if (mounted !== undefined) await control.listen(mounted);
@@ -262,22 +270,26 @@ function cacheOf({
 
 function makeFrontEnd(
   driver: Driver,
-  fileSystem: FileSystem,
+  components: DevfuseComponents,
   options: MountOptions & { readonly served: ServedRecord },
-  logger: Logger,
-  timers: SystemTimers,
 ): FrontEnd {
   const { mountPoint: directory, allowOther, readOnly = false, served, fuseblk, source: fsName } = options;
   const { noSuid = false, noDev = false, noExec = false } = options;
   const flags: MountFlags = { readOnly, noSuid, noDev, noExec };
   if (driver === 'devfuse') {
-    return new DevfuseFrontEnd(
-      { fileSystem, logger, timers },
-      { directory, allowOther, fsName, fuseblk, remoteLocks: options.locks === 'cluster', served, ...flags },
-    );
+    return new DevfuseFrontEnd(components, {
+      directory,
+      allowOther,
+      fsName,
+      fuseblk,
+      remoteLocks: options.locks === 'cluster',
+      served,
+      ...flags,
+    });
   }
-  return new FuseNativeFrontEnd(
-    { fileSystem, logger, timers },
-    { directory, allowOther: allowOther && ownUid() === 0, ...flags },
-  );
+  return new FuseNativeFrontEnd(components, {
+    directory,
+    allowOther: allowOther && ownUid() === 0,
+    ...flags,
+  });
 }

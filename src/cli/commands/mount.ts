@@ -1,5 +1,4 @@
-import { mkdirSync, openSync } from 'node:fs';
-import os from 'node:os';
+import { openSync } from 'node:fs';
 import path from 'node:path';
 import { checkMountPoint, findMount, isRingfs, unmountDead } from '../../../mount/mount-point.ts';
 import { setMountFlags } from '../../../mount/shared-mount.ts';
@@ -8,13 +7,16 @@ import { ownClusterAt } from '../../io/os/own-clusters.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { NoServersError } from '../../library/tree-client.ts';
 import type { Logger } from '../../ports/logger.ts';
+import type { ChosenCluster } from '../chosen-cluster.ts';
 import { CliError } from '../cli-error.ts';
 import { detach } from '../detach.ts';
 import { administratorName, useKeys } from '../keys.ts';
 import { listenForMetrics } from '../metrics-listener.ts';
 import { driverText } from '../mount-limits.ts';
 import { notStored } from '../mount-link.ts';
+import { defaultMountLog } from '../mount-log.ts';
 import { type MountOptions, type RunningMount, startMount } from '../mount-process.ts';
+import { mountRequest } from '../mount-source.ts';
 import { contactAdvice } from '../no-servers.ts';
 import { reportToParent } from '../ringfs-child.ts';
 import { KEY_VARIABLE } from '../settings.ts';
@@ -23,15 +25,7 @@ import { type ParsedOptions, parseMountOptions } from './mount-options.ts';
 /** Reason of the end of a process whose mount point is served by another one. */
 const SHARED = 'shared';
 
-/**
- * Servers of a file system, and the text that named them. mount(8) shows the text as the device.
- */
-export interface MountSource {
-  readonly text: string;
-  readonly addresses: readonly string[];
-}
-
-export interface MountFlags {
+export interface MountFlags extends ChosenCluster {
   readonly options?: string;
   readonly foreground?: boolean;
   readonly metricsListen?: string;
@@ -40,16 +34,15 @@ export interface MountFlags {
 
 /** Mounts, in the background unless --foreground is set. Throws CliError. */
 export async function runMount(
-  source: MountSource,
-  dir: string,
+  words: readonly [string, string | undefined],
   flags: MountFlags,
   stopSignal: () => Promise<string>,
 ): Promise<void> {
-  const { addresses } = source;
+  const { source, addresses, directory, key } = await mountRequest(words, flags);
   const options = parseMountOptions(flags.options ?? '');
   options.metricsListen = flags.metricsListen ?? options.metricsListen;
-  options.key ??= process.env[KEY_VARIABLE] ?? ownClusterAt(addresses)?.keyFile;
-  const mountPoint = path.resolve(dir);
+  options.key ??= key ?? process.env[KEY_VARIABLE] ?? ownClusterAt(addresses)?.keyFile;
+  const mountPoint = path.resolve(directory);
   if (options.remount) {
     await remount(mountPoint, options);
     return;
@@ -71,18 +64,19 @@ export async function runMount(
   };
   if (flags.foreground === true) {
     const printReady = (ready: Record<string, unknown>): void => print(ready, options.log);
-    const wanted = { addresses, mountPoint, source: source.text, ...options };
+    const wanted = { addresses, mountPoint, source, ...options };
     await runForeground(wanted, options, printReady, stopSignal());
   } else {
     const args = [
       'mount',
-      source.text,
+      source,
       mountPoint,
       '--foreground',
+      ...(key === undefined ? [] : ['--key', path.resolve(key)]),
       ...(flags.options === undefined ? [] : ['-o', flags.options]),
       ...(options.metricsListen === undefined ? [] : ['--metrics-listen', options.metricsListen]),
     ];
-    const log = options.log ?? defaultLog(mountPoint);
+    const log = options.log ?? defaultMountLog(mountPoint);
     const ready = await detach(args, log);
     print(ready, log);
   }
@@ -98,12 +92,6 @@ async function remount(mountPoint: string, options: ParsedOptions): Promise<void
     throw new CliError(`${mountPoint} is not a mounted RingFS`, 'see: findmnt -t fuse.ringfs,fuseblk.ringfs');
   }
   await setMountFlags(mountPoint, options);
-}
-
-function defaultLog(mountPoint: string): string {
-  const state = process.getuid?.() === 0 ? '/var/log' : path.join(os.homedir(), '.local', 'state', 'ringfs');
-  mkdirSync(state, { recursive: true });
-  return path.join(state, `ringfs-mount${mountPoint.replaceAll('/', '-')}.log`);
 }
 
 function openLog(file: string): number {

@@ -1,11 +1,32 @@
 import type { Command } from 'commander';
+import type { ProfileFlags } from '../commands/profile/profile.ts';
+import { duration } from '../duration.ts';
+import { parseUser } from '../local-users.ts';
 import { integer } from '../values.ts';
-import { askingLeader, commands, lazily } from './common.ts';
+import { askingLeader, commands, json, lazily, ofCluster, servers, stopSignal } from './common.ts';
+
+const INTERVAL_SECONDS_MAX = 3_600;
+const DURATION_SECONDS_MAX = 86_400;
+/** PID_MAX_LIMIT of Linux. */
+const PID_MAX = 4 * 1024 * 1024;
+
+const PROFILE_HELP = `
+The times are those from the request of the kernel to the reply of the mount. What the kernel answers
+from its own cache is not seen. Only the user who has mounted, and root, may look.
+
+  ringfs profile /mnt/ringfs                  live; q quits
+  ringfs profile /mnt/ringfs -d 30s --json    one report of half a minute`;
 
 const SESSIONS_HELP = `
 A session is a mount, a gateway, a synced folder or a program that is connected to the cluster. A
 delegation is a directory that only this session uses for now. With the key of a client, only the
 sessions of that key are shown.`;
+
+const DEBUG_HELP = `
+The file has versions, the findings of doctor, the status of the cluster, its sessions, the mounts and
+RingFS processes of this machine with their settings, and the ends of their logs. It has no keys,
+passwords or tokens, and no content of files. It does have names of machines, users and files.
+What cannot be collected, as when the cluster is down, is noted in it.`;
 
 /** Commands that show what clients do, and the one for bug reports. */
 export function addInspection(root: Command): void {
@@ -15,4 +36,27 @@ export function addInspection(root: Command): void {
     .option('-l, --long', 'each lock and delegation of all sessions')
     .addHelpText('after', SESSIONS_HELP)
     .action(lazily(commands.sessions, (module) => module.runSessions));
+  root
+    .command('profile')
+    .description('show which operations of a mount are slow, and whose they are')
+    .argument('[dir]', 'mount point, or a directory below it (default: the current directory)')
+    .option(
+      '-d, --duration <time>',
+      'watch this long, and print one report',
+      duration(1, DURATION_SECONDS_MAX),
+    )
+    .option('-i, --interval <time>', 'time of each live report', duration(1, INTERVAL_SECONDS_MAX), 2)
+    .option('-p, --pid <pid>', 'only this process', integer(1, PID_MAX))
+    .option('-u, --user <user>', 'only this user', parseUser)
+    .addOption(json())
+    .addHelpText('after', PROFILE_HELP)
+    .action(async (directory: string | undefined, flags: ProfileFlags) =>
+      (await commands.profile()).runProfile(directory ?? '.', flags, stopSignal),
+    );
+  ofCluster(root.command('debug').addOption(servers()))
+    .description('collect what a bug report needs in one ZIP file, without secrets')
+    .option('--out <file>', 'the file; - is standard output (default: ringfs-debug-TIME.zip)')
+    .addOption(json())
+    .addHelpText('after', DEBUG_HELP)
+    .action(lazily(commands.debug, (module) => module.runDebug));
 }

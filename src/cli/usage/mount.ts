@@ -1,8 +1,8 @@
 import { type Command, Option } from 'commander';
-import type { MountFlags, MountSource } from '../commands/mount.ts';
+import type { MountFlags } from '../commands/mount.ts';
 import { METRICS_VARIABLE } from '../ringfs-child.ts';
-import { parseAddress, parseAddresses } from '../values.ts';
-import { commands, json, lazily, mountOptions, stopSignal } from './common.ts';
+import { parseAddress } from '../values.ts';
+import { commands, json, lazily, mountOptions, ofCluster, servers, stopSignal } from './common.ts';
 
 const MOUNT_OPTIONS_HELP = `
 Mount options:
@@ -46,18 +46,12 @@ Mount options:
 Example:
   ringfs mount 10.0.0.1:7400,10.0.0.2:7400 /mnt/ring -o cache=1G`;
 
-/** fstab(5) names a file system of the network with a directory: HOST:PORT:/ */
-const parseSource = (text: string): MountSource => ({
-  text,
-  addresses: parseAddresses(text.replace(/:\/$/, '')),
-});
-
 export function addMount(root: Command): void {
-  root
-    .command('mount')
+  ofCluster(root.command('mount').addOption(servers()))
+    .usage('[options] [addresses] <dir>')
     .description('mount a RingFS on a directory, in the background; unmount it with: ringfs umount DIR')
-    .argument('<addresses>', 'meta servers, as host:port[,host:port...][:/]', parseSource)
-    .argument('<dir>', 'mount point; must exist and be empty')
+    .argument('[addresses]', 'meta servers, as host:port[,host:port...][:/] (default: as for --servers)')
+    .argument('[dir]', 'mount point; must exist and be empty')
     .addOption(mountOptions('comma-separated mount options, see below'))
     .addOption(new Option('-n', 'accepted because mount(8) passes it on').hideHelp())
     .option('-f, --foreground', 'stay until unmounted or interrupted')
@@ -71,8 +65,11 @@ export function addMount(root: Command): void {
     )
     .option('--json', 'print the ready line as: ready {json}')
     .addHelpText('after', MOUNT_OPTIONS_HELP)
-    .action(async (source: MountSource, dir: string, flags: MountFlags) =>
-      (await commands.mount()).runMount(source, dir, flags, stopSignal),
+    .action(
+      async (first: string | undefined, second: string | undefined, flags: MountFlags, mount: Command) => {
+        if (first === undefined) return mount.error("missing required argument 'dir'");
+        await (await commands.mount()).runMount([first, second], flags, stopSignal);
+      },
     );
   root
     .command('umount')

@@ -1,0 +1,123 @@
+import type { Socket } from 'node:net';
+import type { Timers } from '../src/ports/clock.ts';
+import { type Conversation, connectToMount, onLines, type Place } from './control-socket.ts';
+import type { Profiler, Watch } from './profile/profiler.ts';
+import type { ProfileFilter, ProfileWindow } from './profile/tally.ts';
+
+/**
+ * Questions to the process of a mount, on its control socket. So only the owner of the mount and
+ * root can ask them, and they are answered while the cluster is down.
+ *
+ * `describe` gets a MountDescription. `profile PID UID` gets a ProfileWindow with all that has
+ * happened since the last one on this connection; `-` stands for any process or user.
+ */
+
+export interface MountDescription {
+  readonly version: string;
+  readonly pid: number;
+  readonly driver: string;
+  /** host:port of the metadata servers that the mount knows now. */
+  readonly addresses: readonly string[];
+  /** Absolute. Absent if the cluster has no keys. */
+  readonly keyFile?: string | undefined;
+  /** Absolute. Absent if the log goes to standard error. */
+  readonly logFile?: string | undefined;
+  /** Why operations fail now, if the mount knows. */
+  readonly problem?: string | undefined;
+  /** Counters, for people. Their form may change with each release. */
+  readonly counters: object;
+}
+
+const PROFILE = /^profile (\d+|-) (\d+|-)$/;
+/** The process sends a sign of life each second. */
+const SILENCE_MS = 5_000;
+
+/** The side of the mount, for one connection. */
+export function inspection(profiler: Profiler, describe: () => MountDescription): Conversation {
+  let watch: Watch | undefined;
+  return {
+    answer(line) {
+      if (line === 'describe') return describe();
+      const [pid, uid] = PROFILE.exec(line)?.slice(1) ?? [];
+      if (pid === undefined) return undefined;
+      const numberOf = (text?: string): number | undefined => (text === '-' ? undefined : Number(text));
+      watch ??= profiler.watch({ pid: numberOf(pid), uid: numberOf(uid) });
+      return watch.take();
+    },
+    close: () => watch?.close(),
+  };
+}
+
+/** The process has ended or hung up, or is `silent`: it is stopped or hangs. */
+export class InspectionEnded extends Error {
+  override readonly name = 'InspectionEnded';
+  readonly silent: boolean;
+
+  constructor(silent: boolean) {
+    super(`the process of the mount ${silent ? 'does not answer' : 'has ended'}`);
+    this.silent = silent;
+  }
+}
+
+/** The side of a command. One question at a time; each may throw InspectionEnded. */
+export class MountInspector {
+  readonly #socket: Socket;
+  readonly #timers: Pick<Timers, 'after'>;
+  #onLine: (line: string) => void = () => {};
+
+  private constructor(socket: Socket, timers: Pick<Timers, 'after'>) {
+    this.#socket = socket;
+    this.#timers = timers;
+    onLines(socket, (line) => this.#onLine(line));
+  }
+
+  /** Undefined if no process listens, or if this user may not ask it. */
+  static async connect(
+    place: Place,
+    timers: Pick<Timers, 'after'>,
+    folder?: string,
+  ): Promise<MountInspector | undefined> {
+    const socket = await connectToMount(place, folder);
+    return socket && new MountInspector(socket, timers);
+  }
+
+  describe(): Promise<MountDescription> {
+    return this.#ask('describe');
+  }
+
+  /** The first call begins to watch, and its filter stays. */
+  profile({ pid, uid }: ProfileFilter): Promise<ProfileWindow> {
+    return this.#ask(`profile ${pid ?? '-'} ${uid ?? '-'}`);
+  }
+
+  close(): void {
+    this.#socket.destroy();
+  }
+
+  async #ask<T>(question: string): Promise<T> {
+    const socket = this.#socket;
+    const line = await new Promise<string | InspectionEnded>((resolve) => {
+      const silent = (): void => settle(new InspectionEnded(true));
+      const ended = (): void => settle(new InspectionEnded(false));
+      let timer = this.#timers.after(SILENCE_MS, silent);
+      const settle = (answer: string | InspectionEnded): void => {
+        timer.cancel();
+        socket.off('close', ended);
+        this.#onLine = () => {};
+        resolve(answer);
+      };
+      this.#onLine = (text) => {
+        timer.cancel();
+        if (text === '') timer = this.#timers.after(SILENCE_MS, silent);
+        else settle(text);
+      };
+      socket.once('close', ended);
+      if (socket.writable) socket.write(`${question}\n`);
+      else ended();
+    });
+    if (line instanceof InspectionEnded) throw line;
+    const answer = JSON.parse(line) as T & { readonly last?: true };
+    if (answer.last) throw new InspectionEnded(false);
+    return answer;
+  }
+}

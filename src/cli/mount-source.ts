@@ -1,0 +1,35 @@
+import { type ChosenCluster, chosenCluster } from './chosen-cluster.ts';
+import { usageError } from './cli-error.ts';
+import { findServers } from './find-servers.ts';
+import { parseLocalPath } from './local-path.ts';
+import { parseAddresses, parseNamed } from './values.ts';
+
+/** What `ringfs mount` is to mount, and where. */
+export interface MountRequest {
+  /** The text that named the servers. mount(8) shows it as the device. */
+  readonly source: string;
+  readonly addresses: readonly string[];
+  readonly directory: string;
+  /** The key file that the options of the cluster name or lead to. */
+  readonly key: string | undefined;
+}
+
+/** `words` are the servers and the mount point, or only the mount point. Throws CliError. */
+export async function mountRequest(
+  [first, second]: readonly [string, string | undefined],
+  named: ChosenCluster,
+): Promise<MountRequest> {
+  if (second === undefined && /^[^/]+:\d+(:\/)?$/.test(first)) {
+    throw usageError("missing required argument 'dir'", `name a mount point: ringfs mount ${first} DIR`);
+  }
+  if (second === undefined) {
+    const chosen = await chosenCluster(named);
+    const addresses = findServers(chosen).map(({ address }) => address);
+    return { source: addresses.join(','), addresses, directory: parseLocalPath(first), key: chosen.key };
+  }
+  // fstab(5) names a file system of the network with a directory: HOST:PORT:/
+  const addresses = parseNamed('the servers', first.replace(/:\/$/, ''), parseAddresses);
+  const key =
+    named.data === undefined ? named.key : (await chosenCluster({ ...named, servers: undefined })).key;
+  return { source: first, addresses, directory: second, key };
+}

@@ -1,0 +1,31 @@
+import type { Command } from 'commander';
+
+/** Every command below `parent` that does something, by the words that call it. */
+export const allCommands = (parent: Command, words: readonly string[] = []): [string, Command][] =>
+  parent.commands.flatMap((command): [string, Command][] => {
+    const own = [...words, command.name()];
+    return command.commands.length === 0 ? [[own.join(' '), command]] : allCommands(command, own);
+  });
+
+export const hasFlag = (command: Command, flag: string): boolean =>
+  command.options.some(({ long }) => long === flag);
+
+/** Words for the required arguments and options of a command. Each is `word`, or valid like it. */
+export function requiredWords(command: Command, word = 'x'): string[] {
+  const values: Readonly<Record<string, string>> = {
+    member: 'x=127.0.0.1:1',
+    shell: 'bash',
+    id: 'x',
+    name: 'x',
+  };
+  const ofOptions: Readonly<Record<string, string>> = { '--peers': 'x=127.0.0.1:1', '--id': 'x' };
+  return [
+    ...command.registeredArguments
+      .filter(({ required }) => required)
+      .map((each) => values[each.name()] ?? word),
+    ...(command.name() === 'mount' ? [word] : []),
+    ...command.options
+      .filter(({ mandatory, long }) => mandatory && long !== '--data')
+      .flatMap(({ long = '' }) => [long, ofOptions[long] ?? `${word}.out`]),
+  ];
+}
