@@ -122,16 +122,16 @@ describe('the cached layout of a file', () => {
   it('equals them too if the client works ahead', () => search(true));
 
   it('is checked so that a forgotten truncation is noticed', async (t) => {
-    const { committed } = ChunkCache.prototype;
-    const forgetful: typeof committed = function (this: ChunkCache, ino, versions, changes) {
-      committed.call(
+    const { apply } = ChunkCache.prototype;
+    const forgetful: typeof apply = function (this: ChunkCache, inode, edits, mayAdd) {
+      apply.call(
         this,
-        ino,
-        versions,
-        changes?.filter(({ type }) => type !== 'punch'),
+        inode,
+        edits?.map((edit) => ({ ...edit, holeTo: 0 })),
+        mayAdd,
       );
     };
-    t.mock.method(ChunkCache.prototype, 'committed', forgetful);
+    t.mock.method(ChunkCache.prototype, 'apply', forgetful);
     await assert.rejects(search(false), /Property failed/);
   });
 });

@@ -17,7 +17,7 @@ import type {
   XattrNamesRow,
   XattrRow,
 } from '../../gen/ringfs/v1/rows.ts';
-import type { XattrChange, Xattrs } from './xattr-cache.ts';
+import type { Xattrs } from './xattr-cache.ts';
 
 /**
  * The cached part of the tree. Undefined: not known. Null: there is no such row. Nothing is known
@@ -36,28 +36,8 @@ export interface KnownTree {
   readonly grants?: SessionGrantsRow;
 }
 
-/** The rows that changed, in the order of their last change. */
-export interface RowChanges {
-  readonly attrs: readonly Attr[];
-  readonly entries: readonly {
-    readonly parent: number;
-    readonly name: Uint8Array;
-    readonly entry: Dentry | undefined;
-  }[];
-  readonly chunks: readonly {
-    readonly ino: number;
-    readonly index: number;
-    readonly chunk: Chunk | undefined;
-  }[];
-  readonly xattrs: readonly (XattrChange & { readonly ino: number })[];
-  /** Undefined: no lock is left. */
-  readonly locks: readonly (LockRow | undefined)[];
-  readonly grants: SessionGrantsRow | undefined;
-}
-
 interface Write {
   readonly id: RowId;
-  readonly key: Uint8Array;
   readonly row: object | undefined;
 }
 
@@ -65,7 +45,7 @@ const CHUNKS_PER_PAGE = 1024;
 
 /**
  * Runs the state machine on the cached rows of a client, for one change. Reads come from the cache.
- * Writes are kept apart, and `changes` returns them. If a row is not cached, a read throws
+ * Writes are kept apart, and only later reads see them. If a row is not cached, a read throws
  * RowNotLoaded, and the cluster has to decide.
  *
  * Only the cluster keeps the counters of the tree, the references to blocks, and the list of files
@@ -99,11 +79,11 @@ export class CachedRows implements Rows {
   }
 
   write<T extends object>(key: Uint8Array, _codec: RowCodec<T>, value: T): void {
-    this.#writes.push({ id: rowId(key), key, row: value });
+    this.#writes.push({ id: rowId(key), row: value });
   }
 
   del(key: Uint8Array): void {
-    this.#writes.push({ id: rowId(key), key, row: undefined });
+    this.#writes.push({ id: rowId(key), row: undefined });
   }
 
   require(): void {
@@ -124,50 +104,6 @@ export class CachedRows implements Rows {
 
   rollback(): void {
     this.#writes.length = this.#savepoints.pop() ?? 0;
-  }
-
-  changes(): RowChanges {
-    const attrs: Attr[] = [];
-    const entries: RowChanges['entries'][number][] = [];
-    const chunks: RowChanges['chunks'][number][] = [];
-    const xattrs: RowChanges['xattrs'][number][] = [];
-    const locks: (LockRow | undefined)[] = [];
-    let grants: SessionGrantsRow | undefined;
-    for (const write of this.#writes) {
-      const { id, key, row } = write;
-      if (this.#lastWrite(id) !== write) continue;
-      switch (key[0]) {
-        case TABLE.inode:
-          if (row !== undefined) attrs.push(row as Attr);
-          break;
-        case TABLE.dentry:
-          entries.push({ parent: numberOfKey(key), name: nameOfKey(key), entry: row as Dentry | undefined });
-          break;
-        case TABLE.chunk:
-          chunks.push({
-            ino: numberOfKey(key),
-            index: chunkIndexOfKey(key),
-            chunk: row as Chunk | undefined,
-          });
-          break;
-        case TABLE.xattr:
-          xattrs.push({
-            ino: numberOfKey(key),
-            name: nameOfKey(key),
-            value: (row as XattrRow | undefined)?.value,
-          });
-          break;
-        case TABLE.lock:
-          locks.push(row as LockRow | undefined);
-          break;
-        case TABLE.sessionGrants:
-          grants = row as SessionGrantsRow;
-          break;
-        default:
-          break;
-      }
-    }
-    return { attrs, entries, chunks, xattrs, locks, grants };
   }
 
   #lastWrite(id: RowId): Write | undefined {
@@ -197,8 +133,7 @@ export class CachedRows implements Rows {
       case TABLE.lock:
         return tree.locks?.(numberOfKey(key));
       // No other session has a delegation here: `attr` returns only inodes that are delegated to
-      // this one. The other rows are kept by the cluster, and `changes` ignores what is written to
-      // them.
+      // this one. The other rows are kept by the cluster.
       case TABLE.delegation:
       case TABLE.counters:
       case TABLE.session:

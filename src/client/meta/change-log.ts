@@ -4,6 +4,7 @@ import { count } from '../../base/counts.ts';
 import { asFsError, errnoName, FsError } from '../../base/errno.ts';
 import { CHANGES_PER_BATCH_MAX, COSTLY_OPS_PER_BATCH_MAX, OPS_PER_COMMIT_MAX } from '../../base/limits.ts';
 import { coveringDirectory } from '../../core/namespace/delegations.ts';
+import { extentsSentBy } from '../../core/namespace/operations.ts';
 import { isCostly } from '../../core/rules/commit.ts';
 import type { CommitResult, Delegation, Op, Time } from '../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
@@ -436,15 +437,12 @@ function hasRoom(batch: OpenBatch, more: { ops: number; costlyOps: number; bytes
 /** The encoded size of the operations, or a little more. Encoding them twice would cost more. */
 function bytesOf(ops: readonly Op[]): number {
   let bytes = 0;
-  for (const { body } of ops) {
+  for (const op of ops) {
     bytes += OP_NUMBERS_BYTES;
-    if (body?.$case === 'writeExtents' || body?.$case === 'appendExtents') {
-      for (const { inline } of body.value.extents) bytes += EXTENT_NUMBERS_BYTES + inline.length;
-    } else if (body !== undefined) {
-      // Names, targets of symbolic links, and values of extended attributes.
-      const fields: Record<string, unknown> = body.value as never;
-      for (const field in fields) if (fields[field] instanceof Uint8Array) bytes += fields[field].length;
-    }
+    for (const { inline } of extentsSentBy(op)) bytes += EXTENT_NUMBERS_BYTES + inline.length;
+    // Names, targets of symbolic links, and values of extended attributes.
+    const fields: Record<string, unknown> = op.body?.value as never;
+    for (const field in fields) if (fields[field] instanceof Uint8Array) bytes += fields[field].length;
   }
   return bytes;
 }

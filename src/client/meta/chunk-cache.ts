@@ -1,14 +1,9 @@
 import { LruMap } from '../../base/lru-map.ts';
+import { isCreated } from '../../core/namespace/change-set.ts';
 import { ExtentDelta, overwrite, punch, splitAtChunks } from '../../core/namespace/extents.ts';
-import type { Chunk, Extent } from '../../gen/ringfs/v1/namespace.ts';
+import type { ChangedInode } from '../../core/namespace/types.ts';
+import type { Chunk, ContentEdit, Extent } from '../../gen/ringfs/v1/namespace.ts';
 import { CACHED_EXTENTS_MAX } from '../limits.ts';
-
-/** The effect of one operation on the content of a file. Changed chunks get `version`. */
-export type ContentChange =
-  /** Nothing of the earlier content is left. */
-  | { readonly type: 'clear' }
-  | { readonly type: 'write'; readonly version: number; readonly extents: readonly Extent[] }
-  | { readonly type: 'punch'; readonly version: number; readonly from: number; readonly to: number };
 
 /** Memory of a cached extent, in bytes. */
 const EXTENT_BYTES = 200;
@@ -52,22 +47,17 @@ class KnownChunks {
   }
 
   /** Changes the known chunks as the state machine does. The others stay unknown. */
-  apply(ino: number, change: Exclude<ContentChange, { type: 'clear' }>): void {
+  apply({ ino, version, holeFrom, holeTo, extents: written }: ContentEdit): void {
     const delta = new ExtentDelta();
-    const put = (index: number, extents: readonly Extent[]): void => {
-      const chunk = { ino, index, version: change.version, extents: extents as Extent[] };
-      this.set(index, extents.length === 0 ? null : chunk);
-    };
-    if (change.type === 'write') {
-      for (const { index, extents } of splitAtChunks(change.extents)) {
-        const chunk = this.get(index);
-        if (chunk !== undefined) put(index, overwrite(chunk?.extents ?? [], extents, delta));
-      }
-      return;
-    }
-    for (const { index, extents } of this.rows()) {
-      const left = punch(extents, change.from, change.to, delta);
+    const put = (index: number, extents: readonly Extent[]): void =>
+      this.set(index, extents.length === 0 ? null : { ino, index, version, extents: extents as Extent[] });
+    for (const { index, extents } of holeFrom < holeTo ? this.rows() : []) {
+      const left = punch(extents, holeFrom, holeTo, delta);
       if (left !== extents) put(index, left);
+    }
+    for (const { index, extents } of splitAtChunks(written)) {
+      const chunk = this.get(index);
+      if (chunk !== undefined) put(index, overwrite(chunk?.extents ?? [], extents, delta));
     }
   }
 }
@@ -115,46 +105,25 @@ export class ChunkCache {
   }
 
   /**
-   * A change ahead of the cluster brought the file from data version `from` to `to`, and wrote
-   * these rows. `from` is 0 if it created the file.
-   */
-  advance(
-    ino: number,
-    from: number,
-    to: number,
-    changed: readonly { readonly index: number; readonly chunk: Chunk | undefined }[],
-  ): void {
-    const known = from === 0 ? new KnownChunks(from, true) : this.#files.peek(ino);
-    if (known?.dataVersion !== from) {
-      this.#files.delete(ino);
-      return;
-    }
-    for (const { index, chunk } of changed) known.set(index, chunk ?? null);
-    known.dataVersion = to;
-    this.#files.set(ino, known);
-  }
-
-  /**
-   * A commit brought the file from data version `from` to `to`. If `changes` is undefined, they are
+   * Brings a file to the data version that a change has given it. If `edits` is undefined, they are
    * not known, and the file is dropped. `mayAdd`: the file may be cached even if it was not before.
    */
-  committed(
-    ino: number,
-    { from, to, mayAdd }: { readonly from: number; readonly to: number; readonly mayAdd: boolean },
-    changes: readonly ContentChange[] | undefined,
-  ): void {
-    const before = this.#files.peek(ino);
-    if (before !== undefined && before.dataVersion >= to) return;
-    let known = before?.dataVersion === from && changes !== undefined ? before : undefined;
-    for (const change of changes ?? []) {
-      if (change.type !== 'clear') known?.apply(ino, change);
-      else if (mayAdd || known !== undefined) known = new KnownChunks(to, true);
+  apply(inode: ChangedInode, edits: readonly ContentEdit[] | undefined, mayAdd: boolean): void {
+    const { ino, dataVersion } = inode.attr;
+    const cached = this.#files.peek(ino);
+    if (cached !== undefined && cached.dataVersion >= dataVersion) return;
+    let known = cached?.dataVersion === inode.previousDataVersion ? cached : undefined;
+    if (isCreated(inode) && mayAdd) known = new KnownChunks(0, true);
+    for (const edit of edits ?? []) {
+      if (edit.replacesAll && (mayAdd || known !== undefined)) known = new KnownChunks(0, true);
+      if (edit.leftOut) known = undefined;
+      known?.apply(edit);
     }
-    if (known === undefined) {
+    if (known === undefined || edits === undefined) {
       this.#files.delete(ino);
       return;
     }
-    known.dataVersion = to;
+    known.dataVersion = dataVersion;
     this.#files.set(ino, known);
   }
 

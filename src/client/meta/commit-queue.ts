@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts';
 import { Backoff } from '../../base/backoff.ts';
 import { ERRNO, errnoName, FsError } from '../../base/errno.ts';
 import { COMMAND_BYTES_MAX, SESSION_WINDOW_MAX } from '../../base/limits.ts';
@@ -157,6 +158,7 @@ export class CommitQueue {
 
   /** To be called once for each batch that was answered as lost, or failed with SessionEnded. */
   replayed(): void {
+    assert(this.#stranded > 0, 'a batch is replayed once');
     this.#stranded--;
     this.#pump();
     this.#notifyIdle();
@@ -318,6 +320,7 @@ export class CommitQueue {
         this.#settle(entry, () => entry.reject(refusal));
         continue;
       }
+      assert(entry.sequence === 0 && !entry.settled, 'a waiting commit has no number and no outcome');
       entry.session = this.#session;
       entry.sequence = this.#nextSequence;
       entry.after = this.#lastBatch;
@@ -343,6 +346,7 @@ export class CommitQueue {
     const { numbers } = this.#c;
     const { ops, preconditions, uploadedAt, replayedAt } = entry.withdrawn ? NO_COMMIT : entry.body;
     const { session, sequence, after } = entry;
+    assert(after < sequence && ackedBelow <= sequence, 'a commit refers only to earlier ones');
     if (batch !== undefined) {
       const value = { session, sequence, ackedBelow, after, ...batch };
       return Command.encode({ body: { $case: 'batch', value: numbers.toCluster(value) } }).finish();
@@ -363,6 +367,8 @@ export class CommitQueue {
   #send(entry: Entry): void {
     const link = this.#link;
     if (link === undefined || entry.settled || entry.command === undefined) return;
+    assert(this.#inFlight.get(entry.sequence) === entry, 'a commit is sent under its own number');
+    assert(entry.session === link.session, 'a commit is sent in its own session');
     entry.retry?.cancel();
     entry.retry = undefined;
     if (this.#isBehindSuspect(entry)) return;
@@ -543,6 +549,7 @@ export class CommitQueue {
   }
 
   #settle(entry: Entry, notify: () => void): void {
+    assert(!entry.settled, 'a commit has one outcome');
     entry.settled = true;
     entry.release();
     this.#abandoned.delete(entry);

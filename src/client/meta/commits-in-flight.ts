@@ -1,11 +1,13 @@
 import { toBinary } from '../../base/bytes.ts';
 import { count } from '../../base/counts.ts';
+import { entriesNamedBy, operationOf } from '../../core/namespace/operations.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
-import { changedBy, entriesIn } from './commit-effects.ts';
 import type { CachedEntry } from './directory-cache.ts';
 
 /** Key for all inodes. No inode has this number. */
 const ALL = 0;
+
+type EntryOf = (parent: number, name: Uint8Array) => CachedEntry | null | undefined;
 
 interface Commit {
   /** The inodes that it may change. */
@@ -28,11 +30,8 @@ export class CommitsInFlight {
   }
 
   /** Adds a commit. Returns the function that removes it. `entry` reads the cache. */
-  add(
-    ops: readonly Op[],
-    entry: (parent: number, name: Uint8Array) => CachedEntry | null | undefined,
-  ): () => void {
-    const names = entriesIn(ops).map(({ parent, name }) => `${parent}/${toBinary(name)}`);
+  add(ops: readonly Op[], entry: EntryOf): () => void {
+    const names = ops.flatMap(entriesNamedBy).map(({ parent, name }) => `${parent}/${toBinary(name)}`);
     const directories: number[] = [];
     const inos = changedBy(ops, (parent, name) => {
       directories.push(parent);
@@ -62,4 +61,24 @@ export class CommitsInFlight {
       count(this.#inos, ALL, 1);
     }
   }
+}
+
+/**
+ * Existing inodes that the operations may change. Undefined if `entry` does not know one of the
+ * entries that they name: then any inode may change.
+ */
+function changedBy(ops: readonly Op[], entry: EntryOf): ReadonlySet<number> | undefined {
+  const inos = new Set<number>();
+  for (const { body } of ops) {
+    const operation = body && operationOf(body);
+    if (body === undefined || operation === undefined || operation.subject === 'locks') continue;
+    for (const ino of operation.changes(body.value)) inos.add(ino);
+    if (operation.subject !== 'names' || !operation.changesTargets) continue;
+    for (const { parent, name } of operation.entries(body.value)) {
+      const found = entry(parent, name);
+      if (found === undefined) return undefined;
+      if (found !== null) inos.add(found.ino);
+    }
+  }
+  return inos;
 }

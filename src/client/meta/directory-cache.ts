@@ -1,5 +1,8 @@
 import { fromBinary, toBinary } from '../../base/bytes.ts';
 import { LruMap } from '../../base/lru-map.ts';
+import { isCreated } from '../../core/namespace/change-set.ts';
+import type { ChangedInode } from '../../core/namespace/types.ts';
+import type { EntryEdit } from '../../gen/ringfs/v1/namespace.ts';
 import { CACHED_DENTRIES_MAX, CACHED_DIRECTORIES_MAX } from '../limits.ts';
 
 export interface CachedEntry {
@@ -10,11 +13,6 @@ export interface CachedEntry {
   readonly since?: number | undefined;
 }
 
-/** The effect of a commit on one directory. */
-export type EntryChange =
-  | { readonly type: 'add'; readonly name: Uint8Array; readonly entry: CachedEntry }
-  | { readonly type: 'remove'; readonly name: Uint8Array };
-
 /** The known entries of one directory at `dataVersion`. */
 class Directory {
   dataVersion: number;
@@ -23,12 +21,13 @@ class Directory {
   /** All names up to this one are known. If one of them is not in `entries`, it does not exist. */
   knownUpTo: string | undefined;
   /** All names are known. */
-  complete = false;
+  complete: boolean;
   /** The existing names, sorted. Built when it is needed. */
   sorted: string[] | undefined;
 
-  constructor(dataVersion: number) {
+  constructor(dataVersion: number, complete = false) {
     this.dataVersion = dataVersion;
+    this.complete = complete;
   }
 }
 
@@ -140,33 +139,27 @@ export class DirectoryCache {
     this.#directories.set(ino, directory);
   }
 
-  /** Stores a directory that this client has just created, with the entries of the same commit. */
-  putCreated(ino: number, dataVersion: number, changes: readonly EntryChange[]): void {
-    const directory = new Directory(dataVersion);
-    directory.complete = true;
-    applyChanges(directory, changes);
-    this.#directories.set(ino, directory);
-  }
-
   /**
-   * A commit brought the directory from `fromVersion` to `toVersion`. If `changes` is undefined,
-   * the changes are unknown, and the directory is dropped.
+   * Brings a directory to the data version that a change has given it. If `edits` is undefined, they
+   * are not known, and the directory is dropped. `mayAdd`: a new directory may be cached.
    */
-  change(
-    ino: number,
-    fromVersion: number,
-    toVersion: number,
-    changes: readonly EntryChange[] | undefined,
-  ): void {
-    const before = this.#directories.peek(ino);
-    if (before === undefined || before.dataVersion >= toVersion) return;
-    if (before.dataVersion !== fromVersion || changes === undefined) {
+  apply(inode: ChangedInode, edits: readonly EntryEdit[] | undefined, mayAdd: boolean): void {
+    const { ino, dataVersion } = inode.attr;
+    const cached = this.#directories.peek(ino);
+    if (cached !== undefined && cached.dataVersion >= dataVersion) return;
+    const directory = isCreated(inode) && mayAdd ? new Directory(0, true) : cached;
+    if (directory?.dataVersion !== inode.previousDataVersion || edits === undefined) {
       this.#directories.delete(ino);
       return;
     }
-    before.dataVersion = toVersion;
-    applyChanges(before, changes);
-    this.#directories.set(ino, before);
+    for (const { name, after } of edits) {
+      // In a complete directory, a name without an entry is known to be absent.
+      if (after === undefined && directory.complete) directory.entries.delete(toBinary(name));
+      else directory.entries.set(toBinary(name), after ?? null);
+    }
+    directory.dataVersion = dataVersion;
+    directory.sorted = undefined;
+    this.#directories.set(ino, directory);
   }
 
   drop(ino: number): void {
@@ -188,34 +181,6 @@ export class DirectoryCache {
     }
     return new Directory(dataVersion);
   }
-}
-
-/** Applies the changes of one commit, which has brought the directory to its data version. */
-function applyChanges(directory: Directory, changes: readonly EntryChange[]): void {
-  const before = new Map<string, CachedEntry | null | undefined>();
-  for (const change of changes) {
-    const key = toBinary(change.name);
-    if (!before.has(key)) before.set(key, directory.entries.get(key));
-    applyChange(directory, key, change, before.get(key));
-  }
-}
-
-function applyChange(
-  directory: Directory,
-  key: string,
-  change: EntryChange,
-  before: CachedEntry | null | undefined,
-): void {
-  directory.sorted = undefined;
-  if (change.type === 'add') {
-    const { ino, type } = change.entry;
-    // A name that existed before the commit keeps its `since`, even if the commit has replaced it.
-    const since = before ? before.since : directory.dataVersion;
-    directory.entries.set(key, { ino, type, since });
-  }
-  // In a complete directory, a name without an entry is known to be absent.
-  else if (directory.complete) directory.entries.delete(key);
-  else directory.entries.set(key, null);
 }
 
 function sortedNames(directory: Directory): string[] {

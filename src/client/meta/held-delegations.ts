@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts';
 import { coveringDirectory } from '../../core/namespace/delegations.ts';
 import type { Attr, Delegation, InoRange } from '../../gen/ringfs/v1/namespace.ts';
 import type { SessionGrantsRow } from '../../gen/ringfs/v1/rows.ts';
@@ -53,12 +54,15 @@ export class HeldDelegations {
   granted(delegations: readonly Delegation[], inos: InoRange | undefined): void {
     for (const { ino, epoch } of delegations) this.#delegated.set(ino, { epoch, usedAt: ++this.#uses });
     // Ranges ascend, and the last one stays here when it is used up.
-    if (inos === undefined || inos.end <= (this.#inos.at(-1)?.end ?? 0)) return;
+    const end = this.#inos.at(-1)?.end ?? 0;
+    if (inos === undefined || inos.next < end || inos.end <= end) return;
     this.#inos = [...this.#inos.filter(({ next, end }) => next < end), inos];
   }
 
   used(grants: SessionGrantsRow): void {
+    const before = this.nextIno;
     this.#inos = grants.inos;
+    assert(this.nextIno !== before, 'an inode number is used once');
   }
 
   /** The delegation that covers a directory. Undefined if there is none. */

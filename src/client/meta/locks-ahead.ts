@@ -1,12 +1,16 @@
+import { assert } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import { F_UNLCK, F_WRLCK } from '../../base/posix.ts';
 import { executeOps } from '../../core/namespace/commit.ts';
 import { CommitContext } from '../../core/namespace/context.ts';
 import { coveringDirectory } from '../../core/namespace/delegations.ts';
+import { lockKey } from '../../core/namespace/keys.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../core/namespace/locks/ranges.ts';
+import { hasSubject, nodeMadeBy } from '../../core/namespace/operations.ts';
 import { conflictingLock, requestOf } from '../../core/namespace/ops/lock.ts';
-import { RowNotLoaded } from '../../core/namespace/types.ts';
+import { LOCK } from '../../core/namespace/rows.ts';
+import { type ChangeSet, RowNotLoaded } from '../../core/namespace/types.ts';
 import { inodesOf } from '../../core/rules/subtree.ts';
 import type { Attr, CommitOk, Delegation, Op, SetLock, Time } from '../../gen/ringfs/v1/namespace.ts';
 import type { LockEntry } from '../../gen/ringfs/v1/rows.ts';
@@ -43,14 +47,9 @@ export interface LocksAheadHooks {
   onLocksLost(ino: number): void;
 }
 
-/** Operations that request a lock, or after which a delegation may not cover a file any more. */
-const LEAVING: ReadonlySet<string | undefined> = new Set([
-  'setLock',
-  'cancelLock',
-  'link',
-  'unlink',
-  'rename',
-]);
+/** Whether an operation is about locks, or a delegation may not cover a file after it. */
+const isLeaving = (op: Op): boolean =>
+  hasSubject(op.body, 'locks') || (hasSubject(op.body, 'names') && nodeMadeBy(op) === undefined);
 
 /**
  * Decides about locks in files that are delegated to this client, with the rules of the cluster. No
@@ -117,8 +116,10 @@ export class LocksAhead {
     });
     try {
       const op: Op = { body: { $case: 'setLock', value: wanted } };
-      const ok = executeOps(new CommitContext(rows, 0, this.#hooks.now(), 0), [op]);
-      for (const locks of rows.changes().locks) file.held = locks?.held ?? [];
+      const { ok } = executeOps(new CommitContext(rows, 0, this.#hooks.now(), 0), [op]);
+      const row = rows.read(lockKey(wanted.ino), LOCK);
+      assert((row?.waiting.length ?? 0) === 0, 'only the cluster lets a request wait');
+      file.held = row?.held ?? [];
       if (isUntold(file)) this.#arm();
       return ok;
     } catch (error) {
@@ -227,18 +228,18 @@ export class LocksAhead {
   }
 
   /** Must be called before a change of these attributes is added to the log. */
-  moving({ touched }: CommitOk): void {
+  moving({ inodes }: ChangeSet): void {
     if (this.#files.size === 0) return;
-    for (const { attr } of touched) {
-      const file = attr && this.#files.get(attr.ino);
-      if (file !== undefined && coveringDirectory(attr!) !== file.directory) this.#leave(attr!.ino);
+    for (const { attr } of inodes) {
+      const file = this.#files.get(attr.ino);
+      if (file !== undefined && coveringDirectory(attr) !== file.directory) this.#leave(attr.ino);
     }
   }
 
   /** Must be called before the cluster is asked to apply `ops`. */
   asking(ops: readonly Op[]): void {
     if (this.#files.size === 0) return;
-    const named = inodesOf(ops.filter(({ body }) => LEAVING.has(body?.$case)));
+    const named = inodesOf(ops.filter(isLeaving));
     if (named.size === 0) return;
     for (const [ino, { directory }] of this.#files) {
       if (named.has(ino) || named.has(directory)) this.#leave(ino);

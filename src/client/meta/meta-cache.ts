@@ -1,5 +1,7 @@
+import { assert } from '../../base/assert.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import { fileType, isDirectory, isRegular } from '../../base/posix.ts';
+import { type AnsweredChangeSet, hasNewData, isCreated } from '../../core/namespace/change-set.ts';
 import type {
   DirEntry,
   GetAttrReply,
@@ -9,14 +11,11 @@ import type {
   ReadDirReply,
   RecalledInode,
 } from '../../gen/ringfs/v1/meta.ts';
-import type { Attr, Chunk, CommitOk, Op, TouchedInode } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, Chunk, Op } from '../../gen/ringfs/v1/namespace.ts';
 import { CACHED_ATTRS_MAX, CACHED_RECALLS_MAX } from '../limits.ts';
-import type { RowChanges } from './cached-rows.ts';
 import { ChunkCache } from './chunk-cache.ts';
-import { entryChanges } from './commit-effects.ts';
 import { CommitsInFlight } from './commits-in-flight.ts';
-import { contentChanges } from './content-changes.ts';
-import { type CachedEntry, DirectoryCache, type EntryChange } from './directory-cache.ts';
+import { type CachedEntry, DirectoryCache } from './directory-cache.ts';
 import { XattrCache, Xattrs } from './xattr-cache.ts';
 
 /**
@@ -335,73 +334,48 @@ export class MetaCache {
     return (this.#recalledAt.peek(ino) ?? 0) <= token.recalls;
   }
 
-  // Changes ahead of the cluster ------------------------------------------------------------------
-
-  /** Applies a change that this client has answered before the cluster has it. */
-  advance({ touched }: CommitOk, { attrs, entries, chunks, xattrs }: RowChanges): void {
-    // This comes first, because new attributes may displace the old ones of another inode.
-    for (const attr of attrs) {
-      if (!attr.hasXattrs) continue;
-      const changed = xattrs.filter(({ ino }) => ino === attr.ino);
-      this.#xattrs.advance(this.#attrs.peek(attr.ino), attr, changed);
-    }
-    for (const attr of attrs) {
-      this.#attrs.set(attr.ino, attr);
-      const from = touched.find((inode) => inode.attr?.ino === attr.ino)?.previousDataVersion ?? 0;
-      if (!isDirectory(attr)) {
-        if (from !== attr.dataVersion) {
-          const changed = chunks.filter(({ ino }) => ino === attr.ino);
-          this.#chunks.advance(attr.ino, from, attr.dataVersion, changed);
-        }
-        continue;
-      }
-      const changes = entries.filter((e) => e.parent === attr.ino).map((e) => entryChange(e.name, e.entry));
-      if (attr.nlink === 0) this.#directories.drop(attr.ino);
-      else if (from === 0) this.#directories.putCreated(attr.ino, attr.dataVersion, changes);
-      else if (from !== attr.dataVersion) {
-        this.#directories.change(attr.ino, from, attr.dataVersion, changes);
-      }
-    }
-  }
-
-  // Own commits -----------------------------------------------------------------------------------
+  // Own changes -----------------------------------------------------------------------------------
 
   /**
-   * A commit of this client was applied. Cached inodes stay leased to this client, and move to
-   * their new versions. Other inodes are added only with a `token` from the sending of the commit,
-   * as for any reply.
+   * Follows a change of this client. Cached inodes stay leased to it, and move to their new
+   * versions. What the change set does not tell is dropped.
+   *
+   * `since` decides about inodes that are not cached. With the token from the sending of a commit,
+   * they are added as for any reply. With `delegated`, the change was answered here, and they are
+   * always added.
    */
-  committed(token: CacheToken | undefined, ops: readonly Op[], ok: CommitOk): void {
-    const entries = entryChanges(ops, ok);
-    for (const touched of ok.touched) {
-      const attr = touched.attr;
-      if (attr === undefined) continue;
-      const fresh = token !== undefined && this.#accepts(token, attr.ino);
-      if (this.#attrs.peek(attr.ino) !== undefined || fresh) this.#putNewer(attr);
-      if (isDirectory(attr)) this.#moveDirectory(touched, attr, entries, fresh);
-      if (!isRegular(attr) || attr.dataVersion === touched.previousDataVersion) continue;
-      const versions = { from: touched.previousDataVersion, to: attr.dataVersion, mayAdd: fresh };
-      this.#chunks.committed(attr.ino, versions, contentChanges(ops, ok, attr, touched.previousVersion));
+  apply({ inodes, edits }: AnsweredChangeSet, since: CacheToken | 'delegated' | undefined): void {
+    // All of them first, because new attributes may displace the old ones of another inode.
+    const cached = inodes.map(({ attr }) => this.#attrs.peek(attr.ino));
+    for (const [at, inode] of inodes.entries()) {
+      const { attr } = inode;
+      const { ino } = attr;
+      const isNext = (cached[at]?.version ?? inode.previousVersion) === inode.previousVersion;
+      assert(since !== 'delegated' || isCreated(inode) || isNext, 'a change is based on the cached version');
+      const mayAdd = since === 'delegated' || (since !== undefined && this.#accepts(since, ino));
+      if (mayAdd || this.has(ino)) {
+        this.#putNewer(attr);
+        if (attr.hasXattrs)
+          this.#xattrs.apply(
+            inode,
+            cached[at],
+            edits?.xattrs.filter((edit) => edit.ino === ino),
+          );
+      }
+      if (isDirectory(attr) && inode.removed) this.#directories.drop(ino);
+      else if (isDirectory(attr) && hasNewData(inode)) {
+        this.#directories.apply(
+          inode,
+          edits?.entries.filter(({ parent }) => parent === ino),
+          mayAdd,
+        );
+      } else if (isRegular(attr) && hasNewData(inode)) {
+        this.#chunks.apply(
+          inode,
+          edits?.content.filter((edit) => edit.ino === ino),
+          mayAdd,
+        );
+      }
     }
   }
-
-  #moveDirectory(
-    touched: TouchedInode,
-    attr: Attr,
-    entries: ReadonlyMap<number, readonly EntryChange[] | undefined>,
-    fresh: boolean,
-  ): void {
-    const created = touched.previousVersion === 0;
-    const changes = created && !entries.has(attr.ino) ? [] : entries.get(attr.ino);
-    if (touched.removed) this.#directories.drop(attr.ino);
-    else if (created && fresh && changes !== undefined) {
-      this.#directories.putCreated(attr.ino, attr.dataVersion, changes);
-    } else {
-      this.#directories.change(attr.ino, touched.previousDataVersion, attr.dataVersion, changes);
-    }
-  }
-}
-
-function entryChange(name: Uint8Array, entry: CachedEntry | undefined): EntryChange {
-  return entry === undefined ? { type: 'remove', name } : { type: 'add', name, entry };
 }

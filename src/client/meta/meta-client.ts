@@ -3,6 +3,8 @@ import { errnoName, FsError } from '../../base/errno.ts';
 import { type BlockId, type Ino, ROOT_INO } from '../../base/ids.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
+import { changeSetOfAnswer, recallOf } from '../../core/namespace/change-set.ts';
+import { lockRequestedBy } from '../../core/namespace/operations.ts';
 import type {
   ClientCounts,
   MetaReply,
@@ -672,20 +674,13 @@ export class MetaClient implements MetaService {
     abandoned: boolean,
   ): void {
     if (result.body?.$case !== 'ok') return;
-    const ok = result.body.value;
-    this.#cache.committed(token, ops, ok);
-    this.#ahead?.applied(ops, ok);
-    this.#past?.changed(ok.touched.flatMap(({ attr }) => (attr === undefined ? [] : [attr.ino])));
-    if (!abandoned) return;
+    const changes = changeSetOfAnswer(ops, result.body.value, result.edits);
+    this.#cache.apply(changes, token);
+    this.#ahead?.applied(ops, changes);
+    this.#past?.changed(changes.inodes.map(({ attr }) => attr.ino));
     // The caller of an abandoned commit does not know its outcome. So listeners are notified as of
     // a change by another client.
-    const changes: InodeChange[] = [];
-    for (const { attr, previousDataVersion, removed } of ok.touched) {
-      if (attr === undefined) continue;
-      const dataChanged = attr.dataVersion !== previousDataVersion;
-      changes.push({ ino: attr.ino as Ino, version: attr.version, dataChanged, removed });
-    }
-    this.#listeners.changed(changes);
+    if (abandoned) this.#listeners.changed(changes.inodes.map(recallOf) as InodeChange[]);
   }
 
   async #close(): Promise<void> {
@@ -711,8 +706,7 @@ export class MetaClient implements MetaService {
 }
 
 function requestedLock(ops: readonly Op[]): SetLock | undefined {
-  const body = ops.length === 1 ? ops[0]?.body : undefined;
-  return body?.$case === 'setLock' ? body.value : undefined;
+  return ops.length === 1 ? lockRequestedBy(ops[0]!) : undefined;
 }
 
 function rejection(rejected: CommitRejected): Error {

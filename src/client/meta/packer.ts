@@ -1,6 +1,8 @@
+import { assert } from '../../base/assert.ts';
 import { raceAbort } from '../../base/async.ts';
 import { concatBytes, EMPTY_BYTES, fromHex } from '../../base/bytes.ts';
 import { INLINE_BYTES_MAX } from '../../base/limits.ts';
+import { extentsSentBy } from '../../core/namespace/operations.ts';
 import type { Change, Extent, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../../ports/block-service.ts';
 import type { Timers } from '../../ports/clock.ts';
@@ -65,9 +67,7 @@ export class Packer {
 
 const isWaiting = ({ packable, inline }: Extent): boolean => packable === true && inline.length > 0;
 
-function packableExtents({ body }: Op): Extent[] {
-  return body?.$case === 'writeExtents' ? body.value.extents.filter(isWaiting) : [];
-}
+const packableExtents = (op: Op): Extent[] => extentsSentBy(op).filter(isWaiting);
 
 /** The same changes with references to a pack, which has their packable extents in order. */
 function referringTo(
@@ -90,16 +90,19 @@ function referringTo(
       packable: true,
     };
   };
-  return changes.map((change) => {
+  const packed = changes.map((change) => {
     const start = end;
     const ops = change.ops.map((op): Op => {
-      if (op.body?.$case !== 'writeExtents') return op;
-      const { value } = op.body;
-      return { body: { $case: 'writeExtents', value: { ...value, extents: value.extents.map(refer) } } };
+      const { body } = op;
+      if (body === undefined || !extentsSentBy(op).some(isWaiting)) return op;
+      assert('extents' in body.value, 'an operation carries its extents in the field `extents`');
+      return { body: { ...body, value: { ...body.value, extents: body.value.extents.map(refer) } } } as Op;
     });
     // Other blocks of the change were uploaded before the pack.
     return end === start
       ? change
       : { time: change.time, ops, uploadedAt: change.uploadedAt ?? pack.uploadedAt };
   });
+  assert(end === blockLength, 'the extents fill the pack');
+  return packed;
 }

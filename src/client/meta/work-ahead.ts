@@ -1,13 +1,18 @@
 import type { Ino } from '../../base/ids.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import { isDirectory, S_IFDIR } from '../../base/posix.ts';
+import { type AnsweredChangeSet, isCreated } from '../../core/namespace/change-set.ts';
 import { executeOps } from '../../core/namespace/commit.ts';
 import { CommitContext } from '../../core/namespace/context.ts';
 import { coveringDirectory } from '../../core/namespace/delegations.ts';
-import { chunkOf } from '../../core/namespace/extents.ts';
-import { RowNotLoaded } from '../../core/namespace/types.ts';
+import { chunkOf, splitAtChunks } from '../../core/namespace/extents.ts';
+import { chunkKey, sessionGrantsKey } from '../../core/namespace/keys.ts';
+import type { XattrFlag } from '../../core/namespace/operation.ts';
+import { moveBy, nodeMadeBy, operationOf } from '../../core/namespace/operations.ts';
+import { CHUNK, SESSION_GRANTS } from '../../core/namespace/rows.ts';
+import { type ChangeSet, RowNotLoaded, type Rows } from '../../core/namespace/types.ts';
 import type { Granted, RecallDelegations } from '../../gen/ringfs/v1/meta.ts';
-import type { Attr, CommitOk, Delegation, Dentry, Op } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, Chunk, CommitOk, Delegation, Dentry, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { CommitOptions } from '../../ports/meta-service.ts';
@@ -121,36 +126,36 @@ export class WorkAhead {
     if (numbered === undefined) return undefined;
     const time = this.#hooks.now();
     let ok: CommitOk;
+    let changes: ChangeSet;
     try {
-      ok = executeOps(new CommitContext(rows, 0, time, 0), numbered);
+      ({ ok, changes } = executeOps(new CommitContext(rows, 0, time, 0), numbered));
     } catch (error) {
       if (error instanceof RowNotLoaded) return undefined;
       throw error;
     }
-    const changes = rows.changes();
-    if (changes.grants !== undefined) delegations.used(changes.grants);
+    if (changes.inodes.some(isCreated)) delegations.used(rows.read(sessionGrantsKey(0), SESSION_GRANTS)!);
     const bases = basesOf(this.#cache, ops, ok, attrs);
-    const isCopy = ops.some(({ body }) => body?.$case === 'copyRange');
-    const copied = isCopy ? changes.chunks.flatMap(({ chunk }) => chunk ?? []) : undefined;
+    const copied = copiedChunks(rows, changes);
     const footprint = { attrs, entries, xattrs, bases, copied, ok, underLock: options.sameSession === true };
-    this.#followDirectories(ok);
-    this.#cache.advance(ok, changes);
-    this.locks.moving(ok);
-    this.applied(ops, ok);
-    const inos = ok.touched.map(({ attr }) => attr!.ino);
-    const directories = changes.entries.map(({ parent }) => parent);
-    for (const { attr, previousVersion } of ok.touched) {
-      if (previousVersion === 0 && isDirectory(attr!)) directories.push(attr!.ino);
+    this.#followDirectories(changes);
+    this.#cache.apply(changes, 'delegated');
+    this.locks.moving(changes);
+    this.applied(ops, changes);
+    const inos = changes.inodes.map(({ attr }) => attr.ino);
+    const directories = changes.edits.entries.map(({ parent }) => parent);
+    for (const inode of changes.inodes) {
+      if (isCreated(inode) && isDirectory(inode.attr)) directories.push(inode.attr.ino);
     }
     log.append({ time, ops: numbered, uploadedAt, blocks, inos, directories, reliesOn, footprint });
     return ok;
   }
 
-  #followDirectories({ touched }: CommitOk): void {
-    for (const { attr, previousVersion } of touched) {
-      if (attr === undefined || coveringDirectory(attr) !== attr.ino) continue;
-      if (previousVersion === 0) this.delegations.created(attr.ino, attr.parent);
-      else if (attr.nlink === 0) this.delegations.removed(attr.ino);
+  #followDirectories({ inodes }: ChangeSet): void {
+    for (const inode of inodes) {
+      const { attr } = inode;
+      if (!isDirectory(attr)) continue;
+      if (isCreated(inode)) this.delegations.created(attr.ino, attr.parent);
+      else if (inode.removed) this.delegations.removed(attr.ino);
     }
   }
 
@@ -169,11 +174,12 @@ export class WorkAhead {
     [op]: readonly Op[],
     options: Uploads,
   ): { readonly ino: Ino; readonly index: number } | undefined {
-    const ino = op && changesContentOf(op);
-    if (ino === undefined || lacksBlocks(options)) return undefined;
+    const content = op && contentChangedBy(op);
+    if (content === undefined || lacksBlocks(options)) return undefined;
+    const { ino, where } = content;
     const size = this.#ownAttr(ino)?.size ?? 0;
     const index = chunkOf(size);
-    if (size === 0 || (index > 0 && op?.body?.$case !== 'appendExtents')) return undefined;
+    if (size === 0 || (index > 0 && where !== 'end')) return undefined;
     return { ino: ino as Ino, index };
   }
 
@@ -185,12 +191,13 @@ export class WorkAhead {
   }
 
   /** Must be called for each commit that took effect, here or in the cluster. */
-  applied(ops: readonly Op[], { touched }: CommitOk): void {
-    for (const { body } of ops) {
-      if (body?.$case !== 'rename' || body.value.parent === body.value.newParent) continue;
-      const { parent, newParent } = body.value;
-      for (const { attr } of touched) {
-        if (attr === undefined || attr.ino === parent || attr.ino === newParent) continue;
+  applied(ops: readonly Op[], { inodes }: AnsweredChangeSet): void {
+    for (const op of ops) {
+      const move = moveBy(op);
+      if (move === undefined) continue;
+      const { parent } = move.from;
+      for (const { attr } of inodes) {
+        if (attr.ino === parent || attr.ino === move.to.parent) continue;
         if (!isDirectory(attr)) this.delegations.moved(attr);
         else if (this.#isStaging(parent)) this.#stage(parent);
       }
@@ -226,10 +233,13 @@ export class WorkAhead {
   async prepare(ops: readonly Op[]): Promise<void> {
     const directories: number[] = [];
     for (const op of ops) {
-      if (op.body?.$case !== 'rename' || !this.#leavesDelegation(op)) continue;
-      const { parent, newParent } = op.body.value;
-      this.#stage(parent);
-      directories.push(...this.delegations.rootsOf(parent), ...this.delegations.rootsOf(newParent));
+      const move = moveBy(op);
+      if (move === undefined || !this.#leavesDelegation(op)) continue;
+      this.#stage(move.from.parent);
+      directories.push(
+        ...this.delegations.rootsOf(move.from.parent),
+        ...this.delegations.rootsOf(move.to.parent),
+      );
     }
     if (directories.length > 0) await this.#giveBack(directories);
     this.locks.asking(ops);
@@ -322,9 +332,10 @@ export class WorkAhead {
     const out: Op[] = [];
     for (const op of ops) {
       const own = ownBytes(op);
-      if (own.body?.$case === 'makeNode') {
+      const made = nodeMadeBy(own);
+      if (made !== undefined) {
         if (next === undefined) return undefined;
-        own.body.value.ino = next++;
+        made.ino = next++;
       }
       out.push(own);
     }
@@ -335,14 +346,13 @@ export class WorkAhead {
    * Whether a rename may move a directory out of the delegation that covers it. Other clients could
    * then reach the directory, and everything below it, without a recall.
    */
-  #leavesDelegation({ body }: Op): boolean {
-    if (body?.$case !== 'rename') return false;
-    const { parent, name, newParent, newName } = body.value;
+  #leavesDelegation(op: Op): boolean {
+    const move = moveBy(op);
+    if (move === undefined) return false;
+    const [parent, newParent] = [move.from.parent, move.to.parent];
     const { delegations } = this;
-    if (parent === newParent || `${delegations.rootsOf(parent)}` === `${delegations.rootsOf(newParent)}`) {
-      return false;
-    }
-    const ends = [this.#cache.entry(parent, name), this.#cache.entry(newParent, newName)];
+    if (`${delegations.rootsOf(parent)}` === `${delegations.rootsOf(newParent)}`) return false;
+    const ends = [this.#cache.entry(parent, move.from.name), this.#cache.entry(newParent, move.to.name)];
     if (ends.includes(undefined)) return true;
     const moved = ends.flatMap((entry) => (entry?.type === S_IFDIR ? [entry.ino] : []));
     // A delegation moves with its directory. Only a cover depends on the path.
@@ -350,8 +360,9 @@ export class WorkAhead {
   }
 
   /** Whether the operation makes a directory that will probably move away. It gets no cover. */
-  #isStaged({ body }: Op): boolean {
-    return body?.$case === 'makeNode' && isDirectory(body.value) && this.#isStaging(body.value.parent);
+  #isStaged(op: Op): boolean {
+    const made = nodeMadeBy(op);
+    return made !== undefined && isDirectory(made) && this.#isStaging(made.parent);
   }
 
   #stage(directory: number): void {
@@ -369,7 +380,7 @@ export class WorkAhead {
  */
 function ownBytes(op: Op): Op {
   const { body } = op;
-  if (body === undefined || body.$case === 'writeExtents' || body.$case === 'appendExtents') return op;
+  if (body === undefined) return op;
   const value: Record<string, unknown> = { ...body.value };
   for (const field in value) {
     const part = value[field];
@@ -378,19 +389,34 @@ function ownBytes(op: Op): Op {
   return { body: { $case: body.$case, value } } as unknown as Op;
 }
 
-function changesContentOf({ body }: Op): number | undefined {
-  if (body?.$case === 'writeExtents' || body?.$case === 'appendExtents') return body.value.ino;
-  return body?.$case === 'setAttr' && body.value.size !== undefined ? body.value.ino : undefined;
+function contentChangedBy({
+  body,
+}: Op): { readonly ino: number; readonly where: 'end' | 'offsets' } | undefined {
+  const operation = body && operationOf(body);
+  if (body === undefined || operation?.subject !== 'inode') return undefined;
+  const where = operation.content(body.value);
+  return where && { ino: operation.changes(body.value)[0], where };
 }
 
 /** The operation reads extended attributes of this inode, if the inode has this flag. */
-function readsXattrsOf({ body }: Op): { readonly ino: number; readonly flag: keyof Attr } | undefined {
-  if (body?.$case === 'makeNode') return { ino: body.value.parent, flag: 'hasDefaultAcl' };
-  if (body?.$case === 'setXattr' || body?.$case === 'removeXattr') {
-    return { ino: body.value.ino, flag: 'hasXattrs' };
-  }
-  const isChmod = body?.$case === 'setAttr' && body.value.mode !== undefined;
-  return isChmod ? { ino: body.value.ino, flag: 'hasAccessAcl' } : undefined;
+function readsXattrsOf(op: Op): { readonly ino: number; readonly flag: XattrFlag } | undefined {
+  const made = nodeMadeBy(op);
+  if (made !== undefined) return { ino: made.parent, flag: 'hasDefaultAcl' };
+  const { body } = op;
+  const operation = body && operationOf(body);
+  if (body === undefined || operation?.subject !== 'inode') return undefined;
+  const flag = operation.readsXattrsIf(body.value);
+  return flag && { ino: operation.changes(body.value)[0], flag };
+}
+
+/** The rows with extents that a change has taken from a file. Undefined if there are none. */
+function copiedChunks(rows: Rows, { edits }: ChangeSet): Chunk[] | undefined {
+  const copies = edits.content.filter(({ sent, extents }) => sent === undefined && extents.length > 0);
+  if (copies.length === 0) return undefined;
+  const keys = copies.flatMap(({ ino, extents }) =>
+    splitAtChunks(extents).map(({ index }) => chunkKey(ino, index)),
+  );
+  return [...new Set(keys.flatMap((key) => rows.read(key, CHUNK) ?? []))];
 }
 
 function dentryOf(entry: CachedEntry | null | undefined): Dentry | null | undefined {

@@ -1,14 +1,10 @@
 import { fromBinary, toBinary } from '../../base/bytes.ts';
 import { LruMap } from '../../base/lru-map.ts';
+import { isCreated } from '../../core/namespace/change-set.ts';
+import type { ChangedInode } from '../../core/namespace/types.ts';
 import type { ListXattrReply } from '../../gen/ringfs/v1/meta.ts';
-import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, XattrEdit } from '../../gen/ringfs/v1/namespace.ts';
 import { CACHED_XATTR_BYTES_MAX } from '../limits.ts';
-
-export interface XattrChange {
-  readonly name: Uint8Array;
-  /** Undefined: the attribute is removed. */
-  readonly value: Uint8Array | undefined;
-}
 
 /** Memory of an inode in the cache, and of each attribute beside its name and value. */
 const ENTRY_BYTES = 250;
@@ -45,10 +41,10 @@ export class Xattrs {
     return this.#values.has(key) ? this.#values.get(key) : null;
   }
 
-  with(changes: readonly XattrChange[]): Xattrs {
-    if (changes.length === 0) return this;
+  with(edits: readonly XattrEdit[]): Xattrs {
+    if (edits.length === 0) return this;
     const values = new Map(this.#values);
-    for (const { name, value } of changes) {
+    for (const { name, value } of edits) {
       if (value === undefined) values.delete(toBinary(name));
       else values.set(toBinary(name), value);
     }
@@ -74,10 +70,12 @@ export class XattrCache {
     if (hasXattrs && !isOld) this.#inodes.set(ino, { version, xattrs });
   }
 
-  /** A change brought the inode from `before` to `after`. `before` is undefined for a new inode. */
-  advance(before: Attr | undefined, after: Attr, changes: readonly XattrChange[]): void {
-    const known = before === undefined ? Xattrs.NONE : this.get(before);
-    if (known !== undefined) this.put(after, known.with(changes));
+  /** Follows a change. `before` is the cached inode. `edits` is undefined if they are not known. */
+  apply(inode: ChangedInode, before: Attr | undefined, edits: readonly XattrEdit[] | undefined): void {
+    if (edits === undefined || edits.some(({ leftOut }) => leftOut)) return;
+    const isNext = before?.version === inode.previousVersion;
+    const known = isCreated(inode) ? Xattrs.NONE : isNext ? this.get(before) : undefined;
+    if (known !== undefined) this.put(inode.attr, known.with(edits));
   }
 
   drop(ino: number): void {

@@ -6,15 +6,16 @@ import {
   type ChangeFailure,
   type CommitResult,
   LockOutcome,
-  type TouchedInode,
 } from '../../gen/ringfs/v1/namespace.ts';
 import { staleUploads } from './blocks.ts';
+import { mergeChangeSets } from './change-set.ts';
 import { executeOps } from './commit.ts';
 import { CommitContext, fail } from './context.ts';
 import { DelegatedElsewhere, giveBack, holdsAll } from './delegations.ts';
+import { extentsSentBy } from './operations.ts';
 import { rejectedResult } from './outcome.ts';
 import { earlierAnswer, hasApplied, recordAnswer } from './sessions.ts';
-import { type ApplyOutcome, type LockGrant, RowNotLoaded, type Rows } from './types.ts';
+import { type ApplyOutcome, type ChangeSet, type LockGrant, RowNotLoaded, type Rows } from './types.ts';
 
 /**
  * Applies the changes that a client has already answered under a delegation. Each change is atomic.
@@ -40,18 +41,18 @@ export function applyBatch(rows: Rows, index: number, batch: Batch): ApplyOutcom
     const result = { index, body: { $case: 'missingBlocks' as const, value: { blockIds: missing } } };
     return { result, value: 0, session, duplicate: false };
   }
-  const effects: Effects = { touched: new Map(), grants: [] };
+  const effects: Effects = { sets: [], grants: [] };
   const result = execute(rows, index, batch, effects);
   const givenBack = giveBack(rows, session, batch.giveBackAll === true ? 'all' : batch.giveBack);
   recordAnswer(rows, index, batch, result);
   const { grants } = effects;
-  const touched = [...effects.touched.values()];
+  const changes = mergeChangeSets(effects.sets);
   return {
     result,
     value: 0,
     session,
     duplicate: false,
-    touched,
+    changes,
     givenBack,
     ...(grants.length > 0 && { grants }),
   };
@@ -59,7 +60,7 @@ export function applyBatch(rows: Rows, index: number, batch: Batch): ApplyOutcom
 
 /** What the changes of a batch have done. */
 interface Effects {
-  readonly touched: Map<number, TouchedInode>;
+  readonly sets: ChangeSet[];
   readonly grants: LockGrant[];
 }
 
@@ -73,9 +74,7 @@ function execute(rows: Rows, index: number, batch: Batch, effects: Effects): Com
   const unloaded: Uint8Array[] = [];
   changes.forEach((change, i) => {
     try {
-      const ctx = applyChange(rows, index, session, change);
-      for (const inode of ctx.touched()) note(effects.touched, inode);
-      effects.grants.push(...ctx.grants);
+      applyChange(rows, index, session, change, effects);
     } catch (error) {
       if (error instanceof RowNotLoaded) {
         unloaded.push(...error.keys);
@@ -94,7 +93,9 @@ function execute(rows: Rows, index: number, batch: Batch, effects: Effects): Com
 
 /** The state before the batch decides, as for a commit. */
 function missingBlocks(rows: Rows, { session, changes, reliesOn }: Batch): Uint8Array[] {
-  const missing = changes.flatMap(({ ops, uploadedAt = 0 }) => staleUploads(rows, ops, uploadedAt));
+  const missing = changes.flatMap(({ ops, uploadedAt = 0 }) =>
+    staleUploads(rows, ops.flatMap(extentsSentBy), uploadedAt),
+  );
   // Without its delegations the batch is lost, and needs no blocks.
   return missing.length > 0 && holdsAll(rows, session, reliesOn) ? missing : [];
 }
@@ -103,38 +104,20 @@ function missingBlocks(rows: Rows, { session, changes, reliesOn }: Batch): Uint8
  * Throws FsError, also if a lock is not free: the client has answered that it was granted. Throws
  * DelegatedElsewhere if the batch does not rely on the delegation that the change needs.
  */
-function applyChange(rows: Rows, index: number, session: number, change: Change): CommitContext {
+function applyChange(rows: Rows, index: number, session: number, change: Change, effects: Effects): void {
   const { time, ops } = change;
   if (time === undefined) throw new FsError('EINVAL', 'a change has a time');
   const ctx = new CommitContext(rows, index, time, session);
   rows.begin();
   try {
-    const { results } = executeOps(ctx, ops);
-    const granted = results.every(({ lock = LockOutcome.GRANTED }) => lock === LockOutcome.GRANTED);
+    const { ok, changes } = executeOps(ctx, ops);
+    const granted = ok.results.every(({ lock = LockOutcome.GRANTED }) => lock === LockOutcome.GRANTED);
     if (!granted) fail('EAGAIN', 'another client has the lock');
     rows.commit();
-    return ctx;
+    effects.sets.push(changes);
+    effects.grants.push(...ctx.grants);
   } catch (error) {
     rows.rollback();
     throw error;
   }
-}
-
-/**
- * Merges all changes of an inode into one: its versions before the first change, its attributes
- * after the last.
- */
-function note(touched: Map<number, TouchedInode>, inode: TouchedInode): void {
-  const ino = inode.attr?.ino ?? 0;
-  const before = touched.get(ino);
-  touched.set(
-    ino,
-    before === undefined
-      ? inode
-      : {
-          ...inode,
-          previousVersion: before.previousVersion,
-          previousDataVersion: before.previousDataVersion,
-        },
-  );
 }

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { toBinary } from '../../base/bytes.ts';
 import { BLOCK_ID_BYTES } from '../../base/limits.ts';
-import type { Op } from '../../gen/ringfs/v1/namespace.ts';
+import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import { fail } from './context.ts';
 import type { ExtentDelta } from './extents.ts';
 import { blockKey, condemnedKey, RECLAIM_KEY } from './keys.ts';
@@ -50,19 +50,16 @@ export function applyBlockDelta(rows: Rows, index: number, ino: number, delta: E
 }
 
 /**
- * The blocks in `ops` that must be uploaded again, because copies with the upload index
+ * The blocks of `extents` that must be uploaded again, because copies with the upload index
  * `uploadedAt` may have been deleted. Only blocks without references can be among them. The state
  * before the commit decides. A block with references then keeps its copies while the commit is
  * applied.
  */
-export function staleUploads(rows: Rows, ops: readonly Op[], uploadedAt: number): Uint8Array[] {
+export function staleUploads(rows: Rows, extents: readonly Extent[], uploadedAt: number): Uint8Array[] {
   const named = new Map<string, Uint8Array>();
-  for (const { body } of ops) {
-    if (body?.$case !== 'writeExtents' && body?.$case !== 'appendExtents') continue;
-    // An invalid block id is refused later, by the operation itself.
-    for (const { blockId } of body.value.extents) {
-      if (blockId.length === BLOCK_ID_BYTES) named.set(toBinary(blockId), blockId);
-    }
+  // An invalid block id is refused later, by the operation itself.
+  for (const { blockId } of extents) {
+    if (blockId.length === BLOCK_ID_BYTES) named.set(toBinary(blockId), blockId);
   }
   return named.size === 0 ? [] : staleBlocks(rows, [...named.values()], uploadedAt);
 }

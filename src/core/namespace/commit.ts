@@ -4,12 +4,12 @@ import type { Commit, CommitOk, CommitResult, Op, OpResult } from '../../gen/rin
 import { staleUploads } from './blocks.ts';
 import { CommitContext, fail } from './context.ts';
 import { DelegatedElsewhere } from './delegations.ts';
-import { operationOf } from './operations.ts';
+import { extentsSentBy, nodeMadeBy, operationOf } from './operations.ts';
 import { rejectedResult } from './outcome.ts';
 import { failedPreconditions } from './preconditions.ts';
 import { earlierAnswer, hasApplied, recordAnswer } from './sessions.ts';
 import { checkTime } from './times.ts';
-import type { ApplyOutcome, LockGrant, Rows } from './types.ts';
+import type { ApplyOutcome, ChangeSet, Rows } from './types.ts';
 
 /** Applies a commit at most once. Either all of its operations take effect or none. */
 export function applyCommit(rows: Rows, index: number, commit: Commit): ApplyOutcome {
@@ -20,67 +20,70 @@ export function applyCommit(rows: Rows, index: number, commit: Commit): ApplyOut
     return { result: { index, body }, value: 0, session, duplicate: false };
   };
   if (!hasApplied(rows, session, commit.after ?? 0)) return unrecorded({ $case: 'outOfOrder', value: {} });
-  const grants: LockGrant[] = [];
   try {
-    const result = execute(rows, index, commit, grants);
-    recordAnswer(rows, index, commit, result);
-    return { result, value: 0, session, duplicate: false, ...(grants.length > 0 && { grants }) };
+    const outcome = execute(rows, index, commit);
+    recordAnswer(rows, index, commit, outcome.result);
+    return { value: 0, session, duplicate: false, ...outcome };
   } catch (error) {
     if (!(error instanceof DelegatedElsewhere)) throw error;
     return unrecorded({ $case: 'delegated', value: { inos: [error.directory] } });
   }
 }
 
-/**
- * If the commit takes effect, the lock requests that it granted are added to `grants`. Throws
- * DelegatedElsewhere.
- */
-function execute(rows: Rows, index: number, commit: Commit, grants: LockGrant[]): CommitResult {
+/** Throws DelegatedElsewhere. */
+function execute(
+  rows: Rows,
+  index: number,
+  commit: Commit,
+): Pick<ApplyOutcome, 'result' | 'changes' | 'grants'> {
   const { time, ops } = commit;
-  if (time === undefined) return rejectedResult(index, 'EINVAL', 'a commit has a time');
-  if (ops.length > OPS_PER_COMMIT_MAX) return rejectedResult(index, 'EINVAL', 'too many ops');
+  const invalid = (detail: string) => ({ result: rejectedResult(index, 'EINVAL', detail) });
+  const resultOf = (body: CommitResult['body']) => ({ result: { index, body } });
+  if (time === undefined) return invalid('a commit has a time');
+  if (ops.length > OPS_PER_COMMIT_MAX) return invalid('too many ops');
   const ctx = new CommitContext(rows, index, time, commit.session);
-  const failed = failedPreconditions(ctx, commit.preconditions);
-  if (failed === undefined) return rejectedResult(index, 'EINVAL', 'an empty precondition');
-  if (failed.length > 0) {
-    const value = { errno: 0, opIndex: 0, detail: 'precondition', current: failed };
-    return { index, body: { $case: 'rejected', value } };
+  const current = failedPreconditions(ctx, commit.preconditions);
+  if (current === undefined) return invalid('an empty precondition');
+  if (current.length > 0) {
+    return resultOf({ $case: 'rejected', value: { errno: 0, opIndex: 0, detail: 'precondition', current } });
   }
-  const missing = staleUploads(rows, ops, commit.uploadedAt ?? 0);
-  if (missing.length > 0) return { index, body: { $case: 'missingBlocks', value: { blockIds: missing } } };
+  const blockIds = staleUploads(rows, ops.flatMap(extentsSentBy), commit.uploadedAt ?? 0);
+  if (blockIds.length > 0) return resultOf({ $case: 'missingBlocks', value: { blockIds } });
   try {
-    const value = executeOps(ctx, ops);
-    grants.push(...ctx.grants);
-    return { index, body: { $case: 'ok', value } };
+    const { ok, changes } = executeOps(ctx, ops);
+    const { grants } = ctx;
+    return {
+      result: { index, body: { $case: 'ok', value: ok } },
+      changes,
+      ...(grants.length > 0 && { grants }),
+    };
   } catch (error) {
     if (!(error instanceof FsError)) throw error;
-    // Cuts off the name of the errno, because the FsError of the client adds it again.
-    const detail = error.message.slice(error.code.length + 2);
-    return rejectedResult(index, error.code, detail, ctx.made.length);
+    return { result: rejectedResult(index, error.code, error.reason, ctx.made.length) };
   }
 }
 
 /** Applies all operations or none, in order. Throws FsError and DelegatedElsewhere. */
-export function executeOps(ctx: CommitContext, ops: readonly Op[]): CommitOk {
+export function executeOps(
+  ctx: CommitContext,
+  ops: readonly Op[],
+): { readonly ok: CommitOk; readonly changes: ChangeSet } {
   const results: OpResult[] = [];
   ctx.rows.begin();
   try {
     checkTime(ctx.time);
     for (const op of ops) {
-      const result = executeOp(ctx, op);
+      const body = op.body ?? fail('EINVAL', 'unknown op');
+      ctx.sent = extentsSentBy(op);
+      const result = operationOf(body).apply(ctx, body.value);
       results.push(result);
-      ctx.made.push(op.body?.$case === 'makeNode' ? result.ino : 0);
+      ctx.made.push(nodeMadeBy(op) === undefined ? 0 : result.ino);
     }
-    const ok = { results, touched: ctx.touched() };
+    const changes = ctx.changeSet();
     ctx.rows.commit();
-    return ok;
+    return { ok: { results, touched: [...changes.inodes] }, changes };
   } catch (error) {
     ctx.rows.rollback();
     throw error;
   }
-}
-
-function executeOp(ctx: CommitContext, { body }: Op): OpResult {
-  if (body === undefined) return fail('EINVAL', 'unknown op');
-  return operationOf(body).apply(ctx, body.value);
 }

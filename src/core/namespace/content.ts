@@ -7,12 +7,21 @@ import {
   INLINE_BYTES_MAX,
 } from '../../base/limits.ts';
 import { isDirectory, isRegular } from '../../base/posix.ts';
-import type { Attr, Extent } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, Extent, SentExtents } from '../../gen/ringfs/v1/namespace.ts';
 import { applyBlockDelta } from './blocks.ts';
 import { chunksBetween, forgetChunk, noteChunk } from './chunk-index.ts';
-import { fail, nextVersion } from './context.ts';
+import { type CommitContext, fail, nextVersion } from './context.ts';
 import { addToCounters } from './counters.ts';
-import { chunkOf, ExtentDelta, endOf, inlineLength, overwrite, punch, splitAtChunks } from './extents.ts';
+import {
+  chunkOf,
+  ExtentDelta,
+  endOf,
+  extentsIn,
+  inlineLength,
+  overwrite,
+  punch,
+  splitAtChunks,
+} from './extents.ts';
 import { chunkKey } from './keys.ts';
 import { EXTENTS_PER_CHUNK_MAX, INLINE_BYTES_PER_CHUNK_MAX } from './limits.ts';
 import { CHUNK } from './rows.ts';
@@ -33,10 +42,11 @@ export function checkRegular(attr: Attr): void {
 }
 
 /**
- * Validates extents of a request and converts them to the stored form. `base` is added to the
- * offsets. Extents must be sorted, disjoint and within their blocks.
+ * Validates extents of a request, and converts them to the stored form at their place in the file.
+ * Extents must be sorted, disjoint and within their blocks.
  */
-export function checkedExtents(extents: readonly Extent[], base: number): Extent[] {
+export function placedExtents(extents: readonly Extent[], place: Omit<SentExtents, 'op'>): Extent[] {
+  const { base } = place;
   const out: Extent[] = [];
   let end = 0;
   for (const extent of extents) {
@@ -47,7 +57,7 @@ export function checkedExtents(extents: readonly Extent[], base: number): Extent
     if (base + end > FILE_SIZE_BYTES_MAX) fail('EFBIG');
     out.push(extent.blockId.length === 0 ? checkedInline(extent, base) : checkedBlock(extent, base));
   }
-  return out;
+  return place.end === undefined ? out : extentsIn(out, 0, place.end);
 }
 
 function checkedInline(extent: Extent, base: number): Extent {
@@ -84,39 +94,36 @@ function checkedBlock(extent: Extent, base: number): Extent {
 }
 
 /**
- * Writes `extents`, which `checkedExtents` has returned, over the old content. Returns the change
- * of the inode's allocated bytes.
+ * Writes the extents of the running operation over the old content. Returns them as they are
+ * stored, and the change of the inode's allocated bytes.
  */
-export function writeContent(rows: Rows, index: number, file: Attr, extents: readonly Extent[]): number {
+export function writeContent(
+  ctx: CommitContext,
+  file: Attr,
+  place: Omit<SentExtents, 'op'>,
+): { readonly extents: readonly Extent[]; readonly added: number } {
+  const extents = placedExtents(ctx.sent, place);
+  if (extents.length > 0) record(ctx, file, 0, 0, extents, { op: ctx.made.length, ...place });
   const edits = splitAtChunks(extents).map((chunk) => ({
     index: chunk.index,
     edit: (list: readonly Extent[], delta: ExtentDelta) => overwrite(list, chunk.extents, delta),
   }));
-  return editChunks(rows, index, file, edits);
-}
-
-/** Makes [from, to) a hole. Returns the change of the inode's allocated bytes. */
-export function punchContent(rows: Rows, index: number, file: Attr, from: number, to: number): number {
-  if (from >= to) return 0;
-  const edits = chunksBetween(rows, file.ino, chunkOf(from), chunkOf(to - 1)).map((chunk) => ({
-    index: chunk,
-    edit: (list: readonly Extent[], delta: ExtentDelta) => punch(list, from, to, delta),
-  }));
-  return editChunks(rows, index, file, edits);
+  return { extents, added: editChunks(ctx.rows, ctx.index, file, edits) };
 }
 
 /**
- * Replaces the content of [from, to) by `extents`, which lie within it. The rest of the range
- * becomes a hole. Returns the change of the inode's allocated bytes.
+ * Replaces the content of [from, to) by `extents`, which lie within it and come from a file. The
+ * rest of the range becomes a hole. Returns the change of the inode's allocated bytes.
  */
 export function replaceContent(
-  rows: Rows,
-  index: number,
+  ctx: CommitContext,
   file: Attr,
   from: number,
   to: number,
-  extents: readonly Extent[],
+  extents: Extent[] = [],
 ): number {
+  const { rows, index } = ctx;
+  record(ctx, file, from, to, extents, undefined);
   const pieces = new Map(splitAtChunks(extents).map((chunk) => [chunk.index, chunk.extents]));
   const chunks = new Set(chunksHeld(rows, file.ino, from, Math.min(to, file.size)));
   for (const chunk of pieces.keys()) chunks.add(chunk);
@@ -130,6 +137,34 @@ export function replaceContent(
   }));
   return editChunks(rows, index, file, edits);
 }
+
+function record(
+  ctx: CommitContext,
+  file: Attr,
+  holeFrom: number,
+  holeTo: number,
+  extents: Extent[],
+  sent: SentExtents | undefined,
+): void {
+  let replacedUpTo = holeFrom === 0 ? holeTo : 0;
+  for (const extent of extents) if (extent.offset === replacedUpTo) replacedUpTo = endOf(extent);
+  const replacesAll = replacedUpTo >= file.size;
+  const version = nextVersion(file);
+  ctx.edits.content.push({
+    ino: file.ino,
+    version,
+    replacesAll,
+    holeFrom,
+    holeTo,
+    extents,
+    leftOut: false,
+    sent,
+  });
+}
+
+/** Makes [from, to) a hole. `to` is at most the size. Returns what `replaceContent` returns. */
+export const punchContent = (ctx: CommitContext, file: Attr, from: number, to: number): number =>
+  from >= to ? 0 : replaceContent(ctx, file, from, to);
 
 /** Up to `limit` chunks that may have extents in [from, to), in order. */
 export function chunksHeld(rows: Rows, ino: number, from: number, to: number, limit?: number): number[] {

@@ -3,13 +3,13 @@ import { toBinary } from '../../base/bytes.ts';
 import { type ErrnoName, FsError } from '../../base/errno.ts';
 import { OPS_PER_COMMIT_MAX } from '../../base/limits.ts';
 import { fileType, isDirectory, isRegular } from '../../base/posix.ts';
-import type { Attr, Dentry, Time, TouchedInode } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, Dentry, Edits, Extent, Time } from '../../gen/ringfs/v1/namespace.ts';
 import { checkNotDelegated, coveringDirectory } from './delegations.ts';
 import { chunkKey, dentryKey, inodeKey, orphanKey } from './keys.ts';
 import { RELATIVE_INO_MAX } from './limits.ts';
 import { lastIn, withoutName } from './names.ts';
 import { ATTR, DENTRY, ORPHAN } from './rows.ts';
-import type { LockGrant, Rows } from './types.ts';
+import type { ChangedInode, ChangeSet, LockGrant, Rows } from './types.ts';
 
 /**
  * The version of an inode after its next change. Versions count changes. So a client that applies
@@ -23,8 +23,7 @@ export function fail(code: ErrnoName, detail?: string): never {
 }
 
 /**
- * The state of one commit while it is applied: its log index, its time and the inodes that it has
- * touched.
+ * The state of one commit while it is applied: its log index, its time and its change set.
  */
 export class CommitContext {
   readonly rows: Rows;
@@ -36,10 +35,14 @@ export class CommitContext {
   readonly grants: LockGrant[] = [];
   /** For each operation so far: the inode that it made, or 0. */
   readonly made: number[] = [];
+  /** The extents that the running operation declares. No others of the request can be written. */
+  sent: readonly Extent[] = [];
+  /** Each function that writes an entry, a chunk or an extended attribute adds to them. */
+  readonly edits: Edits = { entries: [], content: [], xattrs: [] };
   /** Directories already known not to be delegated to another session. 0 means "no directory". */
   readonly #accessible = [0];
   /** Changed inodes in the order of their first change, with their versions before the commit. */
-  readonly #touched = new Map<number, TouchedInode>();
+  readonly #touched = new Map<number, ChangedInode>();
   /** `since` of the entries that this commit has removed, by key. */
   #removedSince: Map<string, number> | undefined;
 
@@ -100,13 +103,11 @@ export class CommitContext {
     const key = dentryKey(parent, name);
     // If one commit removes and restores a name, the name existed at every moment. So `since`
     // stays.
-    const earlier = this.dentry(parent, name)?.since ?? this.#removedSince?.get(toBinary(key));
-    const since = earlier ?? this.#versionBefore(parent) + 1;
-    this.rows.write(key, DENTRY, {
-      ino: attr.ino,
-      type: fileType(attr),
-      since,
-    });
+    const before = this.dentry(parent, name);
+    const earlier = before?.since ?? this.#removedSince?.get(toBinary(key));
+    const after = { ino: attr.ino, type: fileType(attr), since: earlier ?? this.#versionBefore(parent) + 1 };
+    this.rows.write(key, DENTRY, after);
+    this.edits.entries.push({ parent, name, before, after });
   }
 
   /** The inode's version before this commit. */
@@ -120,6 +121,7 @@ export class CommitContext {
     this.#removedSince ??= new Map();
     if (removed !== undefined) this.#removedSince.set(toBinary(key), removed.since);
     this.rows.del(key);
+    this.edits.entries.push({ parent, name, before: removed, after: undefined });
   }
 
   /** Writes a new inode. */
@@ -220,11 +222,17 @@ export class CommitContext {
     return { ctimeSec: time.sec, ctimeNsec: time.nsec };
   }
 
-  /** All changed inodes with their current attributes. */
-  touched(): TouchedInode[] {
-    const touched = [...this.#touched.values()];
-    for (const { attr } of touched) this.#checkAccess(coveringDirectory(attr!));
-    return touched;
+  /** To be called after the last operation. Throws DelegatedElsewhere. */
+  changeSet(): ChangeSet {
+    const inodes = [...this.#touched.values()];
+    for (const { attr } of inodes) this.#checkAccess(coveringDirectory(attr));
+    // Caches and recalls go by inodes, so they would miss an edit whose inode has not changed.
+    const { entries, content, xattrs } = this.edits;
+    for (const { parent } of entries)
+      assert(this.#touched.has(parent), 'an entry changes with its directory');
+    for (const { ino } of content) assert(this.#touched.has(ino), 'content changes with its inode');
+    for (const { ino } of xattrs) assert(this.#touched.has(ino), 'an attribute changes with its inode');
+    return { inodes, edits: this.edits };
   }
 }
 

@@ -1,4 +1,4 @@
-import type { OpResult } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, Extent, MakeNode, OpResult, SetLock } from '../../gen/ringfs/v1/namespace.ts';
 import type { CommitContext } from './context.ts';
 
 /** A directory entry that an operation names. */
@@ -8,10 +8,13 @@ export interface NamedEntry {
 }
 
 /**
- * The definition of one kind of operation on the file tree. The state machine, its prefetch, the
- * recalls of the leader and the caches of clients all use it.
+ * The definition of one kind of operation on the file tree: all that follows from its message,
+ * before it is applied. What it did is in the change set. No member is optional, so a new operation
+ * has to answer each question.
  */
-export interface Operation<Message> {
+export type Operation<Message> = NameOperation<Message> | InodeOperation<Message> | LockOperation<Message>;
+
+interface AnyOperation<Message> {
   /** Applies the operation. Throws FsError; then the whole commit has no effect. */
   apply(ctx: CommitContext, message: Message): OpResult;
   /**
@@ -19,14 +22,43 @@ export interface Operation<Message> {
    * them together saves a round trip for each.
    */
   rows(message: Message, session: number): Uint8Array[];
-  /** Inodes that the operation changes and that the message names by number. */
-  changes(message: Message): readonly number[];
-  /** Entries that the operation adds, removes or replaces. */
-  entries(message: Message): readonly NamedEntry[];
-  /** True if the operation also changes the inodes to which `entries` point before it. */
-  readonly changesTargets?: boolean;
-  /** Inodes about which success reveals something, even if the operation changes nothing. */
-  reveals?(message: Message): readonly number[];
 }
 
-export const NO_ENTRIES: readonly NamedEntry[] = [];
+/** Makes an inode, or changes directory entries. */
+export interface NameOperation<Message> extends AnyOperation<Message> {
+  readonly subject: 'names';
+  /** Inodes that the operation changes and that the message names by number. */
+  changes(message: Message): readonly number[];
+  /** Entries that the operation adds, removes or replaces. With two, an inode moves between them. */
+  entries(message: Message): readonly NamedEntry[];
+  /** True if the operation also changes the inodes to which `entries` point before it. */
+  readonly changesTargets: boolean;
+  /** The part of the message that describes a new inode. */
+  makes(message: Message): MakeNode | undefined;
+}
+
+/** Changes the content or the attributes of one inode. */
+export interface InodeOperation<Message> extends AnyOperation<Message> {
+  readonly subject: 'inode';
+  changes(message: Message): readonly [ino: number];
+  /**
+   * The extents that the message carries. `writeContent` can write only these, and their blocks are
+   * checked against garbage collection first.
+   */
+  extents(message: Message): readonly Extent[];
+  /** Where the operation changes content: at the end of the file, or at offsets of its own. */
+  content(message: Message): 'end' | 'offsets' | undefined;
+  /** The operation reads the extended attributes of the inode if this flag is set. */
+  readsXattrsIf(message: Message): XattrFlag | undefined;
+}
+
+export type XattrFlag = keyof Pick<Attr, 'hasXattrs' | 'hasAccessAcl' | 'hasDefaultAcl'>;
+
+/** Changes only locks, which clients do not cache. */
+export interface LockOperation<Message> extends AnyOperation<Message> {
+  readonly subject: 'locks';
+  /** The lock that is taken or released. */
+  request(message: Message): SetLock | undefined;
+}
+
+export const NONE: readonly never[] = [];

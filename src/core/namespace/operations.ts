@@ -1,5 +1,5 @@
-import type { Op } from '../../gen/ringfs/v1/namespace.ts';
-import type { Operation } from './operation.ts';
+import type { Extent, MakeNode, Op, SetLock } from '../../gen/ringfs/v1/namespace.ts';
+import { type NamedEntry, NONE, type Operation } from './operation.ts';
 import { copyRange } from './ops/copy-range.ts';
 import { fallocate } from './ops/fallocate.ts';
 import { link } from './ops/link.ts';
@@ -18,9 +18,7 @@ type Body = NonNullable<Op['body']>;
  * All operations by their names on the wire. A new message in `Op` does not compile until it has a
  * definition here.
  */
-const OPERATIONS: {
-  readonly [Case in Body['$case']]: Operation<Extract<Body, { readonly $case: Case }>['value']>;
-} = {
+const OPERATIONS = {
   makeNode,
   link,
   unlink,
@@ -35,9 +33,52 @@ const OPERATIONS: {
   removeXattr,
   setLock,
   cancelLock,
+} satisfies {
+  readonly [Case in Body['$case']]: Operation<Extract<Body, { readonly $case: Case }>['value']>;
 };
+
+type Subject = Operation<never>['subject'];
+
+/** The operations of one subject. A switch over them must have a case for each new one. */
+export type BodyOf<S extends Subject> = {
+  [Case in Body['$case']]: (typeof OPERATIONS)[Case]['subject'] extends S
+    ? Extract<Body, { $case: Case }>
+    : never;
+}[Body['$case']];
 
 /** The definition of the operation in `body`. Its functions take `body.value`. */
 export function operationOf(body: Body): Operation<Body['value']> {
   return OPERATIONS[body.$case] as Operation<Body['value']>;
+}
+
+export function hasSubject<S extends Subject>(body: Op['body'], subject: S): body is BodyOf<S> {
+  return body !== undefined && operationOf(body).subject === subject;
+}
+
+/** The extents that an operation carries. */
+export function extentsSentBy({ body }: Op): readonly Extent[] {
+  const operation = body && operationOf(body);
+  return operation?.subject === 'inode' ? operation.extents(body!.value) : NONE;
+}
+
+/** The entries that an operation adds, removes or replaces. */
+export function entriesNamedBy({ body }: Op): readonly NamedEntry[] {
+  const operation = body && operationOf(body);
+  return operation?.subject === 'names' ? operation.entries(body!.value) : NONE;
+}
+
+/** The two ends, if an operation moves an inode from one directory to another. */
+export function moveBy(op: Op): { readonly from: NamedEntry; readonly to: NamedEntry } | undefined {
+  const [from, to] = entriesNamedBy(op);
+  return from && to && from.parent !== to.parent ? { from, to } : undefined;
+}
+
+export function nodeMadeBy({ body }: Op): MakeNode | undefined {
+  const operation = body && operationOf(body);
+  return operation?.subject === 'names' ? operation.makes(body!.value) : undefined;
+}
+
+export function lockRequestedBy({ body }: Op): SetLock | undefined {
+  const operation = body && operationOf(body);
+  return operation?.subject === 'locks' ? operation.request(body!.value) : undefined;
 }

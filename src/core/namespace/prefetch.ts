@@ -18,7 +18,7 @@ import {
   TABLE,
   xattrNamesKey,
 } from './keys.ts';
-import { operationOf } from './operations.ts';
+import { entriesNamedBy, nodeMadeBy, operationOf } from './operations.ts';
 import { preconditionKeys } from './preconditions.ts';
 import { repackKeys } from './repack.ts';
 
@@ -89,7 +89,7 @@ function batchKeys(batch: Batch): Uint8Array[] {
   const made = new Set<number | undefined>();
   for (const { ops } of changes) {
     for (const op of ops) {
-      if (op.body?.$case === 'makeNode') made.add(op.body.value.ino);
+      made.add(nodeMadeBy(op)?.ino);
       for (const key of opKeys(op, session)) {
         const isOfInode = key[0] === TABLE.inode || key[0] === TABLE.chunk;
         if (!isOfInode || !made.has(numberOfKey(key))) keys.push(key);
@@ -99,11 +99,11 @@ function batchKeys(batch: Batch): Uint8Array[] {
   return keys;
 }
 
-function opKeys({ body }: Op, session: number): Uint8Array[] {
+function opKeys(op: Op, session: number): Uint8Array[] {
+  const { body } = op;
   if (body === undefined) return [];
-  const operation = operationOf(body);
-  const directories = operation.entries(body.value).map(({ parent }) => delegationKey(parent));
-  return [...operation.rows(body.value, session), ...directories];
+  const directories = entriesNamedBy(op).map(({ parent }) => delegationKey(parent));
+  return [...operationOf(body).rows(body.value, session), ...directories];
 }
 
 const orphanKeys = (ino: number): Uint8Array[] => [

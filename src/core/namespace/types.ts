@@ -1,4 +1,11 @@
-import type { CommitResult, Delegation, InoRange, TouchedInode } from '../../gen/ringfs/v1/namespace.ts';
+import type {
+  Attr,
+  CommitResult,
+  Delegation,
+  Edits,
+  InoRange,
+  TouchedInode,
+} from '../../gen/ringfs/v1/namespace.ts';
 
 /**
  * The contract of the namespace state machine, which is pure and synchronous.
@@ -97,6 +104,15 @@ export interface LockGrant {
   readonly ticket: number;
 }
 
+export type ChangedInode = TouchedInode & { readonly attr: Attr };
+
+/** What a commit or a batch did to the tree. See change-set.ts. */
+export interface ChangeSet {
+  /** Each changed inode once, in the order of the first changes. Each edit changes an inode too. */
+  readonly inodes: readonly ChangedInode[];
+  readonly edits: Edits;
+}
+
 /** The result of applying one command. */
 export interface ApplyOutcome {
   /**
@@ -117,8 +133,8 @@ export interface ApplyOutcome {
   readonly duplicate: boolean;
   /** Waiting lock requests that the command granted. */
   readonly grants?: readonly LockGrant[];
-  /** Batch: the inodes that its changes touched. For a commit they are in `result`. */
-  readonly touched?: readonly TouchedInode[];
+  /** Commit and Batch, if they took effect with this command. */
+  readonly changes?: ChangeSet;
   /** Delegate: what the session received. */
   readonly granted?: Granted;
   /** ReapOrphans: the inodes that were deleted. */

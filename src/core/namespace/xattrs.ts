@@ -52,7 +52,9 @@ export function putXattr(
     if (listBytes(next) > XATTR_LIST_BYTES_MAX) fail('ENOSPC', 'too many extended attributes');
     ctx.rows.write(xattrNamesKey(ino), XATTR_NAMES, { names: next, version: ctx.index });
   }
-  ctx.rows.write(xattrKey(ino, name), XATTR, { value: value.slice(), version: ctx.index });
+  const row = { value: value.slice(), version: ctx.index };
+  ctx.rows.write(xattrKey(ino, name), XATTR, row);
+  ctx.edits.xattrs.push({ ino, name, value: row.value, leftOut: false });
   return { hasXattrs: true };
 }
 
@@ -63,6 +65,7 @@ export function dropXattr(ctx: CommitContext, ino: number, name: Uint8Array): Pi
   if (left.length > 0) ctx.rows.write(key, XATTR_NAMES, { names: left, version: ctx.index });
   else ctx.rows.del(key);
   ctx.rows.del(xattrKey(ino, name));
+  ctx.edits.xattrs.push({ ino, name, value: undefined, leftOut: false });
   return { hasXattrs: left.length > 0 };
 }
 

@@ -1,5 +1,6 @@
 import type { ErrnoName } from '../../base/errno.ts';
 import type { ClientList, ClientRights, Op, Owner } from '../../gen/ringfs/v1/namespace.ts';
+import { hasSubject } from '../namespace/operations.ts';
 import { accessRefusal, BLOCK_ACCESS, type BlockBody, type Principal } from './access.ts';
 
 /** What a client with a key of its own may do. Servers and administrators have no such limits. */
@@ -22,9 +23,6 @@ export class ClientTable {
 }
 
 export const NO_CLIENTS = new ClientTable({ clients: [], version: 0 });
-
-/** Requests that change no file: locks, and the end of delegations. */
-const HARMLESS: ReadonlySet<string> = new Set(['setLock', 'cancelLock']);
 
 /**
  * Why `principal` may not send this request to a block node; undefined if it may. `clients` is
@@ -55,15 +53,15 @@ export function changesRefusal(
   { name, readOnly, squash }: ClientRights,
   ops: readonly Op[],
 ): RightsRefusal | undefined {
-  if (readOnly && ops.some(({ body }) => body !== undefined && !HARMLESS.has(body.$case))) {
+  if (readOnly && ops.some(({ body }) => body !== undefined && !hasSubject(body, 'locks'))) {
     return { code: 'EROFS', reason: `client ${name} may only read` };
   }
   if (squash === undefined || ops.every((op) => belongsTo(op, squash))) return undefined;
   return { code: 'EPERM', reason: `files of client ${name} belong to ${squash.uid}:${squash.gid}` };
 }
 
+/** Whether each owner that an operation names is this one. */
 function belongsTo({ body }: Op, { uid, gid }: Owner): boolean {
-  if (body?.$case !== 'makeNode' && body?.$case !== 'setAttr') return true;
-  const owner = body.value;
-  return (owner.uid ?? uid) === uid && (owner.gid ?? gid) === gid;
+  const owner: Partial<Record<string, unknown>> = { ...body?.value };
+  return (owner['uid'] ?? uid) === uid && (owner['gid'] ?? gid) === gid;
 }

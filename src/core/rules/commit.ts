@@ -15,6 +15,7 @@ import type {
   SetLock,
   Time,
 } from '../../gen/ringfs/v1/namespace.ts';
+import { extentsSentBy } from '../namespace/operations.ts';
 import { logIndex } from './fields.ts';
 import {
   COSTLY_OPS_PER_COMMIT_MAX,
@@ -160,29 +161,29 @@ const fields: Rule<Commit> = message({
  * hole may change 64 chunk rows, a rename to another directory walks up the tree, and a lock is
  * compared with all others of its inode.
  */
-const COSTLY: Readonly<Record<OpBody['$case'], boolean>> = {
-  makeNode: false,
-  link: false,
-  unlink: false,
-  removeDir: false,
-  rename: true,
-  setAttr: false,
-  writeExtents: false,
-  appendExtents: false,
-  fallocate: true,
-  setXattr: false,
-  removeXattr: false,
-  copyRange: true,
-  setLock: true,
-  cancelLock: true,
-};
-
-/** Whether an operation may change or read many rows. */
 export function isCostly({ body }: Op): boolean {
-  if (body === undefined) return false;
-  if (body.$case === 'rename' && body.value.parent === body.value.newParent) return false;
-  // A shorter file may lose any number of chunk rows.
-  return COSTLY[body.$case] || (body.$case === 'setAttr' && body.value.size !== undefined);
+  switch (body?.$case) {
+    case 'fallocate':
+    case 'copyRange':
+    case 'setLock':
+    case 'cancelLock':
+      return true;
+    case 'rename':
+      return body.value.parent !== body.value.newParent;
+    case 'setAttr':
+      // A shorter file may lose any number of chunk rows.
+      return body.value.size !== undefined;
+    case 'makeNode':
+    case 'link':
+    case 'unlink':
+    case 'removeDir':
+    case 'writeExtents':
+    case 'appendExtents':
+    case 'setXattr':
+    case 'removeXattr':
+    case undefined:
+      return false;
+  }
 }
 
 function costFault(ops: readonly Op[], costlyMax: number): Fault | undefined {
@@ -191,12 +192,7 @@ function costFault(ops: readonly Op[], costlyMax: number): Fault | undefined {
     const kinds = [...new Set(costly.map(({ body }) => body?.$case))].join(' and ');
     return { field: 'ops', problem: `has more than ${costlyMax} of the kind ${kinds}` };
   }
-  let extentCount = 0;
-  for (const { body } of ops) {
-    if (body?.$case === 'writeExtents' || body?.$case === 'appendExtents') {
-      extentCount += body.value.extents.length;
-    }
-  }
+  const extentCount = ops.reduce((sum, each) => sum + extentsSentBy(each).length, 0);
   if (extentCount <= EXTENTS_PER_COMMIT_MAX) return undefined;
   return { field: 'ops', problem: `has ${extentCount} extents, more than ${EXTENTS_PER_COMMIT_MAX}` };
 }

@@ -1,6 +1,7 @@
 import { equalBytes } from '../../base/bytes.ts';
 import { isDirectory } from '../../base/posix.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
+import { entriesNamedBy, nodeMadeBy } from '../namespace/operations.ts';
 
 /** The room on the disk of one voter, as the leader knows it. */
 export interface VoterRoom {
@@ -34,8 +35,10 @@ export function needsRoom(ops: readonly Op[]): boolean {
  * FLUSHDB of Redis moves a directory away, to delete it later, and puts an empty one in its place.
  */
 function emptiesDirectory([first, second, ...more]: readonly Op[]): boolean {
-  if (first?.body?.$case !== 'rename' || second?.body?.$case !== 'makeNode' || more.length > 0) return false;
-  const [away, made] = [first.body.value, second.body.value];
+  if (first === undefined || second === undefined || more.length > 0) return false;
+  const [away, to] = entriesNamedBy(first);
+  const made = nodeMadeBy(second);
+  if (away === undefined || to === undefined || made === undefined) return false;
   return isDirectory(made) && made.parent === away.parent && equalBytes(made.name, away.name);
 }
 

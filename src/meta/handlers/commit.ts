@@ -1,6 +1,7 @@
 import { FsError } from '../../base/errno.ts';
 import { F_UNLCK } from '../../base/posix.ts';
-import { operationOf } from '../../core/namespace/operations.ts';
+import { editsForAnswer } from '../../core/namespace/change-set.ts';
+import { hasSubject, lockRequestedBy } from '../../core/namespace/operations.ts';
 import { batch as batchRule, commit as commitRule } from '../../core/rules/commit.ts';
 import { check } from '../../core/rules/rule.ts';
 import { inodesOf } from '../../core/rules/subtree.ts';
@@ -44,12 +45,14 @@ async function commitAdmitted(
   // A batch changes only delegated directories, which no other client has in its cache.
   if (decoded.$case === 'commit') {
     const ino = inodeLocked(decoded.value, applied);
-    if (ino !== undefined) void lead.delegations.used(session.id, ino);
+    if (ino !== undefined) void lead.grants.used(session.id, ino);
     await untilAcknowledgeable(ctx, decoded.value, applied);
   }
   // If leadership has ended, the recalls may be unconfirmed. Then only the new leader may answer.
   lead.check();
-  return withRefusals(applied.outcome.result, refused);
+  const { result, changes } = applied.outcome;
+  if (changes === undefined || decoded.$case === 'batch') return withRefusals(result, refused);
+  return { ...result, edits: editsForAnswer(changes.edits) };
 }
 
 /** Proposes a command until no delegation of another session is in its way. */
@@ -75,39 +78,33 @@ async function decideUndelegated(
 
 /** The inode in which a commit has taken a lock. */
 function inodeLocked({ ops: [op] }: Commit, { outcome: { result } }: Applied): number | undefined {
-  if (op?.body?.$case !== 'setLock' || op.body.value.type === F_UNLCK) return undefined;
+  const lock = op && lockRequestedBy(op);
+  if (lock === undefined || lock.type === F_UNLCK) return undefined;
   const outcome = result.body?.$case === 'ok' ? result.body.value.results[0]?.lock : undefined;
-  return outcome === LockOutcome.GRANTED ? op.body.value.ino : undefined;
+  return outcome === LockOutcome.GRANTED ? lock.ino : undefined;
 }
 
 /** Resolves when the answer to a commit reveals nothing that another client may not see yet. */
 async function untilAcknowledgeable(
   { lead, session }: SessionContext,
-  commit: Commit,
+  { ops, preconditions }: Commit,
   applied: Applied,
 ): Promise<void> {
-  const { result, duplicate } = applied.outcome;
+  const { result, changes, duplicate } = applied.outcome;
   if (result.body?.$case !== 'ok') {
     // A refusal reveals the state, like the answer to a read. Example: it says EEXIST because of a
     // new name, while a third client still has a cache without that name. So it waits for recalls.
     await lead.leases.allSettled(session.id);
     return;
   }
-  const inos = result.body.value.touched.flatMap(({ attr }) => (attr === undefined ? [] : [attr.ino]));
-  for (const ino of revealed(commit)) inos.push(ino);
+  // Success also reveals the state of inodes that it does not change. Renaming a hard link onto its
+  // sibling reveals that both names exist.
+  const revealing = ops.filter(({ body }) => !hasSubject(body, 'locks'));
+  const inos = inodesOf(revealing, preconditions);
+  for (const { attr } of changes?.inodes ?? []) inos.add(attr.ino);
   // The answer to a duplicate is that of the first copy, whose recalls may not be confirmed yet.
   const settled = duplicate ? lead.leases.allSettled(session.id) : lead.leases.settled(inos, session.id);
   await Promise.all([settled, lead.gracePeriod.wait()]);
-}
-
-/** Inodes whose state the success of a commit reveals, although the commit does not change them. */
-function* revealed({ ops, preconditions }: Commit): IterableIterator<number> {
-  for (const { body } of preconditions) {
-    if (body !== undefined) yield body.$case === 'dentry' ? body.value.parent : body.value.ino;
-  }
-  for (const { body } of ops) {
-    if (body !== undefined) yield* operationOf(body).reveals?.(body.value) ?? [];
-  }
 }
 
 /**

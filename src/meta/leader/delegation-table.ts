@@ -1,27 +1,24 @@
+import { assert } from '../../base/assert.ts';
+import { type Deferred, deferred } from '../../base/async.ts';
+import { count } from '../../base/counts.ts';
 import { DELEGATIONS_PER_SESSION_MAX, RESERVED_INO_RANGES_MAX } from '../../base/limits.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import { RESERVED_INOS_MIN } from '../../core/namespace/limits.ts';
 import type { SessionGrants } from '../../core/namespace/read.ts';
 import type { Granted } from '../../core/namespace/types.ts';
-import type { Attr, InoRange } from '../../gen/ringfs/v1/namespace.ts';
+import type { InoRange } from '../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import {
   DELEGATION_CHECK_MS,
   DELEGATION_MEMORY_MAX,
   DELEGATION_PATIENCE_MS,
-  DELEGATION_PAUSE_MS_MAX,
-  DELEGATION_PAUSE_MS_MIN,
   DELEGATION_RECALL_MS_MAX,
-  DELEGATION_STRIDE_MS,
-  DELEGATION_WALK_MIN,
-  DELEGATIONS_PER_WALK_MAX,
   LEASE_MARGIN_MS,
   LEASE_TTL_MS,
 } from '../limits.ts';
 import { proposeCommand } from '../propose.ts';
 import { isTransient, type Replica } from '../replica.ts';
-import { type Deferred, deferred } from './deferred.ts';
 import type { LeaseTable } from './leases.ts';
 import type { SessionTable } from './sessions.ts';
 
@@ -34,28 +31,8 @@ export interface DelegationComponents {
   /** Whether the disks have room for changes that mounts answer ahead. */
   readonly hasRoom: () => boolean;
   readonly listGrants: () => Promise<readonly SessionGrants[]>;
-  readonly listSubdirectories: (directory: number) => Promise<readonly number[]>;
-  /** The directory whose delegation would cover the inode. */
-  readonly readCovering: (ino: number) => Promise<Attr | undefined>;
-}
-
-/** A session changes the subdirectories of one directory, one after another. */
-interface Walk {
-  readonly session: number;
-  readonly changed: number;
-}
-
-/** The directories that are delegated together with another one. */
-interface Around {
-  /** The parent, if the siblings are among them. */
-  readonly siblingsOf: number | undefined;
-  readonly withBelow: boolean;
-}
-
-/** A session changes one directory soon after another. */
-interface Stride {
-  readonly directories: number;
-  readonly lastMs: number;
+  /** The recall of a directory begins. */
+  readonly onRecall: (directory: number) => void;
 }
 
 interface PendingRecall {
@@ -65,13 +42,6 @@ interface PendingRecall {
   timer: TimerHandle | undefined;
   revoking: boolean;
 }
-
-interface Pause {
-  readonly untilMs: number;
-  readonly lengthMs: number;
-}
-
-const NO_STRIDE: Stride = { directories: 0, lastMs: 0 };
 
 /**
  * Sets a value. If the map has more than DELEGATION_MEMORY_MAX entries then, the oldest one is
@@ -85,7 +55,7 @@ function remember<V>(map: LruMap<number, V>, key: number, value: V): V | undefin
 /**
  * The delegations of all sessions, and their recalls. The rows are in the state machine, so a new
  * leader reads the grants of former leaders and can recall them. `core/namespace/delegations.ts`
- * defines what a delegation covers.
+ * defines what a delegation covers. GrantPolicy chooses the directories.
  *
  * Two rules keep other sessions from seeing an old state:
  *
@@ -109,18 +79,11 @@ export class DelegationTable {
   readonly #firstInos = new Map<number, number>();
   /** Recalls under way, by directory. */
   readonly #recalls = new Map<number, PendingRecall>();
-  /** Directories that were recalled lately, and are not delegated again before a pause is over. */
-  readonly #pauses = new LruMap<number, Pause>();
   /** The value of `ends` when the last delegation of a directory ended. */
   readonly #endedAt = new LruMap<number, number>();
   /** `#endedAt` may lack values up to this one. */
   #endsForgotten = 0;
   #ends = 0;
-  /** The last walk below each directory. */
-  readonly #walks = new LruMap<number, Walk>();
-  readonly #strides = new LruMap<number, Stride>();
-  /** The last session that used each file or directory, as `used` was told. */
-  readonly #users = new LruMap<number, number>();
   /** Directories whose grant is proposed and not applied yet. */
   readonly #grantsProposed = new Set<number>();
   readonly #loaded: Deferred<void> = deferred();
@@ -142,7 +105,9 @@ export class DelegationTable {
   /** Reads the delegations that former leaders granted. All reads wait for it. */
   async load(): Promise<void> {
     const before = this.#ends;
-    for (const { session, delegated, inos } of await this.#c.listGrants()) {
+    const grants = await this.#c.listGrants();
+    if (this.#endsForgotten > before) throw new Error('too many delegations have ended during the read');
+    for (const { session, delegated, inos } of grants) {
       for (const range of inos) this.#reserve(session, range);
       for (const directory of delegated) {
         // Skips a delegation that ended, or was granted again, while the rows were read.
@@ -234,6 +199,7 @@ export class DelegationTable {
       if (session === undefined) continue;
       const pending = this.#recalls.get(directory);
       if (pending !== undefined) {
+        assert(pending.session === session, 'a recall ends with its delegation');
         waits.push(pending.done.promise);
         continue;
       }
@@ -251,78 +217,26 @@ export class DelegationTable {
     if (!this.#closed && this.#holders.size > this.#recalls.size) void this.recall([...this.#holders.keys()]);
   }
 
-  /**
-   * Proposes to delegate a directory to a session that has changed its entries. More changes are
-   * likely to follow.
-   *
-   * After DELEGATION_WALK_MIN subdirectories of one parent, the session probably changes the others
-   * too, as `rm -r` and `tar` do. After as many directories anywhere, one soon after another, it
-   * probably changes those below this one. They are delegated too, unless another
-   * session uses them.
-   */
-  proposeGrant(session: number, { ino, parent }: Pick<Attr, 'ino' | 'parent'>): void {
-    if (this.#closed || !this.#isLoaded || !this.#mayGrant(session, ino)) return;
-    if (this.#c.sessions.get(session)?.worksAhead !== true || !this.#c.hasRoom()) return;
-    this.#grantsProposed.add(ino);
-    const before = this.#walks.peek(parent);
-    const changed = before?.session === session ? before.changed + 1 : 1;
-    remember(this.#walks, parent, { session, changed });
-    const siblingsOf = changed > DELEGATION_WALK_MIN ? parent : undefined;
-    const isWalking = this.#isWalking(session);
-    const { directories, lastMs } = this.#strides.peek(session) ?? NO_STRIDE;
-    const now = this.#c.timers.nowMs();
-    const goesOn = now - lastMs < DELEGATION_STRIDE_MS;
-    remember(this.#strides, session, { directories: goesOn ? directories + 1 : 1, lastMs: now });
-    void this.#propose(session, ino, { siblingsOf, withBelow: isWalking });
+  /** Whether the session may get a further delegation now. */
+  accepts(session: number): boolean {
+    if (this.#closed || !this.#isLoaded || this.#c.sessions.get(session)?.worksAhead !== true) return false;
+    return (this.#held.get(session) ?? 0) < DELEGATIONS_PER_SESSION_MAX && this.#c.hasRoom();
+  }
+
+  /** Whether the directory is not delegated, and no grant of it is under way. */
+  isFree(directory: number): boolean {
+    return !this.#holders.has(directory) && !this.#grantsProposed.has(directory);
   }
 
   /** A batch of the session has made the inode `ino`. Reserves more numbers if few are left. */
   made(session: number, ino: number): void {
     remember(this.#nextInos, session, ino + 1);
     const last = this.#reserved.peek(session)?.at(-1);
-    if (last !== undefined && last.end - ino <= RESERVED_INOS_MIN) void this.#proposeAll(session, []);
+    if (last !== undefined && last.end - ino <= RESERVED_INOS_MIN) void this.propose(session, []);
   }
 
-  /** Whether the session changes many directories, one soon after another. */
-  #isWalking(session: number): boolean {
-    const { directories, lastMs } = this.#strides.peek(session) ?? NO_STRIDE;
-    return directories > DELEGATION_WALK_MIN && this.#c.timers.nowMs() - lastMs < DELEGATION_STRIDE_MS;
-  }
-
-  /**
-   * A session has locked a file, or has changed something in a directory other than its entries. If
-   * it is the second time in a row, or if the session walks through a tree, more requests are
-   * likely to follow. The session can decide about them itself once it has the directory. Never
-   * rejects.
-   */
-  async used(session: number, ino: number): Promise<void> {
-    const again = this.#users.peek(ino) === session || this.#isWalking(session);
-    remember(this.#users, ino, session);
-    if (!again || this.#holders.has(ino) || this.#c.sessions.get(session)?.worksAhead !== true) return;
-    try {
-      const directory = await this.#c.readCovering(ino);
-      if (directory !== undefined) this.proposeGrant(session, directory);
-    } catch (error) {
-      this.#c.logger.debug({ err: error, ino }, 'a directory could not be read, and is not delegated');
-    }
-  }
-
-  #mayGrant(session: number, directory: number): boolean {
-    if (this.#holders.has(directory) || this.#grantsProposed.has(directory)) return false;
-    if ((this.#pauses.peek(directory)?.untilMs ?? 0) > this.#c.timers.nowMs()) return false;
-    return (this.#held.get(session) ?? 0) < DELEGATIONS_PER_SESSION_MAX;
-  }
-
-  /** Never rejects. */
-  async #propose(session: number, directory: number, around: Around): Promise<void> {
-    // At once, because the next change is on its way.
-    void this.#proposeAll(session, [directory]);
-    const others = await this.#directoriesAround(session, directory, around);
-    if (others.length > 0) await this.#proposeAll(session, others);
-  }
-
-  /** Never rejects. */
-  async #proposeAll(session: number, inos: number[]): Promise<void> {
+  /** The state machine passes over directories that are delegated by then. Never rejects. */
+  async propose(session: number, inos: number[]): Promise<void> {
     try {
       for (const ino of inos) this.#grantsProposed.add(ino);
       await proposeCommand(this.#c.replica, { $case: 'delegate', value: { session, inos } });
@@ -336,40 +250,6 @@ export class DelegationTable {
   }
 
   /**
-   * Directories that the session probably changes after this one: those below it, the nearest
-   * first, then its siblings and those below them. Never rejects.
-   */
-  async #directoriesAround(
-    session: number,
-    directory: number,
-    { siblingsOf, withBelow }: Around,
-  ): Promise<number[]> {
-    const found = [directory];
-    const add = async (parent: number): Promise<void> => {
-      // The parent may have been removed. Then it has no subdirectories.
-      const more = await this.#subdirectories(session, directory, parent).catch(() => []);
-      found.push(...more.slice(0, DELEGATIONS_PER_WALK_MAX + 1 - found.length));
-    };
-    let next = 0;
-    const descend = async (): Promise<void> => {
-      while (next < found.length && found.length <= DELEGATIONS_PER_WALK_MAX) await add(found[next++]!);
-    };
-    if (withBelow) await descend();
-    if (siblingsOf !== undefined) await add(siblingsOf);
-    if (withBelow) await descend();
-    return found.slice(1);
-  }
-
-  /** Subdirectories of `parent` that can be delegated, first those after `directory`. */
-  async #subdirectories(session: number, directory: number, parent: number): Promise<readonly number[]> {
-    const all = await this.#c.listSubdirectories(parent);
-    const next = all.indexOf(directory) + 1;
-    return [...all.slice(next), ...all.slice(0, next)].filter(
-      (ino) => this.#mayGrant(session, ino) && !this.#c.leases.isUsedByOthers(ino, session),
-    );
-  }
-
-  /**
    * A grant was applied. Its session is told once no other session caches what the delegations
    * cover.
    */
@@ -379,6 +259,7 @@ export class DelegationTable {
     const firstReserved = this.#isLoaded ? this.#reserved.peek(session)?.[0]?.next : undefined;
     const firstIno = this.#nextInos.peek(session) ?? firstReserved ?? 0;
     for (const { ino } of delegations) {
+      assert((this.#holders.get(ino) ?? session) === session, 'a directory is delegated to one session');
       this.#hold(ino, session);
       this.#firstInos.set(ino, firstIno);
     }
@@ -409,6 +290,9 @@ export class DelegationTable {
       pending?.timer?.cancel();
       pending?.done.resolve();
     }
+    assert(this.#recalls.size <= this.#holders.size, 'only a delegated directory is being recalled');
+    assert(this.#firstInos.size <= this.#holders.size, 'only a delegated directory has a first number');
+    assert(this.#held.size <= this.#holders.size, 'only a session with a delegation has a count');
   }
 
   /**
@@ -428,7 +312,7 @@ export class DelegationTable {
   #hold(directory: number, session: number): void {
     this.#release(directory);
     this.#holders.set(directory, session);
-    this.#held.set(session, (this.#held.get(session) ?? 0) + 1);
+    count(this.#held, session, 1);
   }
 
   /** Returns false if the directory was not delegated. */
@@ -437,9 +321,7 @@ export class DelegationTable {
     if (session === undefined) return false;
     this.#holders.delete(directory);
     this.#firstInos.delete(directory);
-    const left = (this.#held.get(session) ?? 0) - 1;
-    if (left > 0) this.#held.set(session, left);
-    else this.#held.delete(session);
+    count(this.#held, session, -1);
     return true;
   }
 
@@ -449,14 +331,10 @@ export class DelegationTable {
   }
 
   #begin(directory: number, session: number): PendingRecall {
-    const now = this.#c.timers.nowMs();
-    const last = this.#pauses.peek(directory);
-    const recent = last !== undefined && now < last.untilMs + DELEGATION_PAUSE_MS_MAX;
-    const lengthMs = recent ? Math.min(last.lengthMs * 2, DELEGATION_PAUSE_MS_MAX) : DELEGATION_PAUSE_MS_MIN;
-    remember(this.#pauses, directory, { untilMs: now + lengthMs, lengthMs });
+    this.#c.onRecall(directory);
     const pending: PendingRecall = {
       session,
-      sinceMs: now,
+      sinceMs: this.#c.timers.nowMs(),
       done: deferred(),
       timer: undefined,
       revoking: false,
@@ -495,6 +373,7 @@ export class DelegationTable {
     const { logger, replica } = this.#c;
     // The recall has ended if the client has given the directory back meanwhile.
     if (this.#closed || this.#recalls.get(directory) !== pending) return;
+    assert(this.#holders.get(directory) === pending.session, 'only the holder loses its delegations');
     const value = { session: pending.session };
     proposeCommand(replica, { $case: 'revokeDelegations', value }).catch((error: unknown) => {
       pending.revoking = false;

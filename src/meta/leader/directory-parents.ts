@@ -1,6 +1,7 @@
 import { isDirectory } from '../../base/posix.ts';
+import type { ChangedInode } from '../../core/namespace/types.ts';
 import type { Parents } from '../../core/rules/subtree.ts';
-import type { Attr, TouchedInode } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import { DIRECTORY_PARENTS_MAX } from '../limits.ts';
 
 /**
@@ -42,10 +43,10 @@ export class DirectoryParents {
   }
 
   /** A command was applied that changed these inodes. */
-  changed(touched: readonly TouchedInode[]): void {
+  changed(inodes: readonly ChangedInode[]): void {
     if (this.#parents.size === 0 && this.#reads.size === 0) return;
-    for (const { attr } of touched) {
-      if (attr === undefined || !isDirectory(attr)) continue;
+    for (const { attr } of inodes) {
+      if (!isDirectory(attr)) continue;
       this.#reads.delete(attr.ino);
       if (this.#parents.has(attr.ino)) this.#parents.set(attr.ino, attr.parent);
     }

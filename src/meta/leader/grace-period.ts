@@ -1,6 +1,6 @@
+import { type Deferred, deferred } from '../../base/async.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import { LEASE_MARGIN_MS, LEASE_TTL_MS } from '../limits.ts';
-import { type Deferred, deferred } from './deferred.ts';
 
 /**
  * Keeps a new leader from acknowledging changes while clients may use leases of the former leader.

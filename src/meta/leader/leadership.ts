@@ -1,6 +1,8 @@
+import { assert } from '../../base/assert.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { S_IFDIR } from '../../base/posix.ts';
+import { isCreated } from '../../core/namespace/change-set.ts';
 import { coveringDirectory } from '../../core/namespace/delegations.ts';
 import {
   findAttrs,
@@ -12,7 +14,7 @@ import {
 } from '../../core/namespace/read.ts';
 import type { ApplyOutcome } from '../../core/namespace/types.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
-import { BlockNodeMode, type TouchedInode } from '../../gen/ringfs/v1/namespace.ts';
+import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../../ports/block-service.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -24,6 +26,7 @@ import { DelegationTable } from './delegation-table.ts';
 import { DirectoryParents } from './directory-parents.ts';
 import { type DeleteCopies, GarbageCollector, type GarbageCollectorOptions } from './garbage-collector.ts';
 import { GracePeriod } from './grace-period.ts';
+import { GrantPolicy } from './grant-policy.ts';
 import { LeaseTable, type SessionChange } from './leases.ts';
 import { OrphanReaper } from './orphan-reaper.ts';
 import { Repacker } from './repacker.ts';
@@ -58,6 +61,7 @@ export class Leadership {
   readonly leases: LeaseTable;
   readonly sessions: SessionTable;
   readonly delegations: DelegationTable;
+  readonly grants: GrantPolicy;
   readonly gracePeriod: GracePeriod;
   readonly parents: DirectoryParents;
   readonly reaper: OrphanReaper;
@@ -113,6 +117,13 @@ export class Leadership {
       leases: this.leases,
       sessions: this.sessions,
       listGrants: () => replica.waitApplied(this.#noticed).then(() => listGrants(state)),
+      onRecall: (directory) => this.grants.recalled(directory),
+    });
+    this.grants = new GrantPolicy({
+      timers,
+      logger,
+      leases: this.leases,
+      delegations: this.delegations,
       listSubdirectories: async (ino) => {
         const { entries } = await readdir(state, ino, EMPTY_BYTES, READDIR_ENTRIES_MAX, false);
         return entries.filter(({ type }) => type === S_IFDIR).map((entry) => entry.ino);
@@ -212,20 +223,19 @@ export class Leadership {
    */
   onApplied(batch: readonly Applied[]): void {
     const changes: SessionChange[] = [];
-    const answered: SessionChange[] = [];
-    this.#noticed = batch.at(-1)?.index ?? this.#noticed;
-    for (const { outcome } of batch) {
+    for (const { index, outcome } of batch) {
+      assert(index > this.#noticed, 'each command is announced once, in the order of the log');
+      assert(!outcome.duplicate || outcome.changes === undefined, 'a duplicate changes nothing');
+      this.#noticed = index;
       // A client that is not connected asks for its locks when it connects again.
       for (const { session, ino, ticket } of outcome.grants ?? []) {
         this.sessions.get(session)?.link?.lockGranted({ ino, ticket });
       }
-      const touched = touchedBy(outcome);
-      this.parents.changed(touched);
-      for (const { attr, removed } of touched) if (removed && attr !== undefined) this.reaper.add(attr.ino);
-      if (outcome.duplicate || touched.length === 0) continue;
-      changes.push({ session: outcome.session, touched });
-      // Only the outcome of a batch has `touched`. Its directories are delegated already.
-      if (outcome.touched === undefined) answered.push({ session: outcome.session, touched });
+      const inodes = outcome.changes?.inodes ?? [];
+      if (inodes.length === 0) continue;
+      this.parents.changed(inodes);
+      for (const { attr, removed } of inodes) if (removed) this.reaper.add(attr.ino);
+      changes.push({ session: outcome.session, inodes });
     }
     if (changes.length > 0) this.leases.change(changes);
     // After the recalls: when a session is told of a grant, it has all recalls of earlier commits.
@@ -233,27 +243,13 @@ export class Leadership {
       if (outcome.repacked !== undefined) this.leases.recallUnchanged(outcome.repacked);
       if (outcome.givenBack !== undefined) this.delegations.ended(outcome.givenBack);
       if (outcome.granted !== undefined) this.delegations.granted(outcome.granted);
-      const made = outcome.touched?.findLast(({ previousVersion }) => previousVersion === 0)?.attr;
-      if (made !== undefined) this.delegations.made(outcome.session, made.ino);
+      const made = isBatch(outcome) ? outcome.changes?.inodes.findLast(isCreated) : undefined;
+      if (made !== undefined) this.delegations.made(outcome.session, made.attr.ino);
     }
-    for (const { session, touched } of answered) this.#proposeGrants(session, touched);
-  }
-
-  /**
-   * Proposes to delegate the directories whose entries the session has changed. If there are none,
-   * it has only changed files or attributes, as `chmod -R` does.
-   */
-  #proposeGrants(session: number, touched: readonly TouchedInode[]): void {
-    if (session === 0) return;
-    const changed = touched.flatMap(({ attr, previousDataVersion }) => {
-      const isChanged = attr !== undefined && attr.nlink > 0 && attr.dataVersion !== previousDataVersion;
-      return isChanged && coveringDirectory(attr) === attr.ino ? [attr] : [];
-    });
-    for (const directory of changed) this.delegations.proposeGrant(session, directory);
-    if (changed.length > 0) return;
-    for (const { attr } of touched) {
-      const directory = attr === undefined ? 0 : coveringDirectory(attr);
-      if (directory !== 0) void this.delegations.used(session, directory);
+    // The directories of a batch are delegated already.
+    for (const { outcome } of batch) {
+      if (outcome.changes !== undefined && !isBatch(outcome))
+        this.grants.committed(outcome.session, outcome.changes);
     }
   }
 
@@ -273,10 +269,7 @@ export class Leadership {
   }
 }
 
-/** The inodes that a command changed. */
-function touchedBy({ touched, result }: ApplyOutcome): readonly TouchedInode[] {
-  return touched ?? (result.body?.$case === 'ok' ? result.body.value.touched : []);
-}
+const isBatch = ({ result }: ApplyOutcome): boolean => result.body?.$case === 'batch';
 
 /** All nodes except removed ones, whose copies do not count. */
 export async function servingNodes(registry: BlockNodeRegistry): Promise<BlockNodeState[]> {

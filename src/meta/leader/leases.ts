@@ -1,10 +1,12 @@
 import { assert } from '../../base/assert.ts';
+import { type Deferred, deferred } from '../../base/async.ts';
 import { LruMap } from '../../base/lru-map.ts';
+import { recallOf } from '../../core/namespace/change-set.ts';
+import type { ChangedInode } from '../../core/namespace/types.ts';
 import type { RecalledInode } from '../../gen/ringfs/v1/meta.ts';
-import type { Attr, TouchedInode } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import { LEASE_EVICTION_BATCH, LEASE_MARGIN_MS, LEASE_TTL_MS, LEASES_PER_SESSION_MAX } from '../limits.ts';
-import { type Deferred, deferred } from './deferred.ts';
 import type { LeaseHolder, LeaseStream } from './lease-holder.ts';
 import { LeasedFiles } from './leased-files.ts';
 import { type LeasedReply, ReadsInProgress, ReadTicket } from './reads-in-progress.ts';
@@ -12,7 +14,7 @@ import { type LeasedReply, ReadsInProgress, ReadTicket } from './reads-in-progre
 /** Inodes that one command of a session changed. */
 export interface SessionChange {
   readonly session: number;
-  readonly touched: readonly TouchedInode[];
+  readonly inodes: readonly ChangedInode[];
 }
 
 interface Holder extends LeaseHolder {
@@ -201,13 +203,10 @@ export class LeaseTable {
     this.#changes++;
     const recalls = new Map<Holder, Set<RecalledInode>>();
     // In log order: if several sessions changed an inode, only the last one keeps its lease.
-    for (const { session, touched } of batch) {
+    for (const { session, inodes } of batch) {
       const committer = this.#bySession.get(session);
-      for (const { attr } of touched) {
-        const recalled = attr && changed.get(attr.ino);
-        if (recalled !== undefined) this.#changeOne(recalled, session, committer, recalls);
-      }
-      this.noteDirectories(touched.flatMap(({ attr }) => (attr === undefined ? [] : [attr])));
+      for (const { attr } of inodes) this.#changeOne(changed.get(attr.ino)!, session, committer, recalls);
+      this.noteDirectories(inodes.map(({ attr }) => attr));
       if (committer !== undefined && committer.inos.size > this.#leasesPerSessionMax) this.#evict(committer);
     }
     for (const [holder, inodes] of recalls) this.#recall(holder, [...inodes]);
@@ -228,6 +227,7 @@ export class LeaseTable {
       if (inodes === undefined) recalls.set(holder, new Set([recalled]));
       else inodes.add(recalled);
     }
+    assert(!this.isUsedByOthers(ino, session), 'a change ends the leases of all other sessions');
     if (committer === undefined) return;
     if (this.#usable(committer)) this.#list(ino, committer);
     else if (this.#overfull(committer)) this.#dropClient(committer);
@@ -313,6 +313,11 @@ export class LeaseTable {
     this.#closed = true;
     for (const holder of [...this.#holders]) this.end(holder);
     this.#reads.close();
+    assert(this.#byIno.size === 0 && this.#stats.leases === 0, 'each lease belongs to a holder');
+    assert(
+      this.#pendingByIno.size === 0 && this.#stats.recallsPending === 0,
+      'each recall belongs to a holder',
+    );
   }
 
   #usable(holder: Holder): boolean {
@@ -350,6 +355,7 @@ export class LeaseTable {
   }
 
   #list(ino: number, holder: Holder): void {
+    assert(holder.stream !== undefined && !holder.ended, 'a new lease can be recalled');
     const listed = holder.inos.has(ino);
     holder.inos.set(ino, true);
     if (listed) return;
@@ -391,6 +397,7 @@ export class LeaseTable {
   }
 
   #recall(holder: Holder, inodes: RecalledInode[]): void {
+    assert(!holder.ended, 'a holder that has ended has no leases');
     const waitMs = holder.validUntilMs - this.#timers.nowMs();
     const id = this.#nextRecallId++;
     if (waitMs > 0) {
@@ -436,18 +443,14 @@ function own(holder: LeaseHolder): Holder {
 /** One entry per changed inode, with its last version and the flags of all its changes. */
 function changedInodes(batch: readonly SessionChange[]): Map<number, RecalledInode> {
   const changed = new Map<number, RecalledInode>();
-  for (const { touched } of batch) {
-    for (const { attr, previousDataVersion, removed } of touched) {
-      if (attr === undefined) continue;
-      const known = changed.get(attr.ino);
-      const dataChanged = attr.dataVersion !== previousDataVersion;
-      if (known === undefined) {
-        changed.set(attr.ino, { ino: attr.ino, version: attr.version, dataChanged, removed });
-      } else {
-        known.version = attr.version;
-        known.dataChanged ||= dataChanged;
-        known.removed ||= removed;
-      }
+  for (const { inodes } of batch) {
+    for (const inode of inodes) {
+      const recall = recallOf(inode);
+      const earlier = changed.get(recall.ino);
+      assert(recall.version > (earlier?.version ?? inode.previousVersion), 'each change raises the version');
+      recall.dataChanged ||= earlier?.dataChanged === true;
+      recall.removed ||= earlier?.removed === true;
+      changed.set(recall.ino, recall);
     }
   }
   return changed;

@@ -1,3 +1,5 @@
+import { assert } from '../../base/assert.ts';
+import { type Deferred, deferred } from '../../base/async.ts';
 import { ORPHAN_BATCH_MAX } from '../../base/limits.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -12,7 +14,6 @@ import {
 } from '../limits.ts';
 import { proposeCommand } from '../propose.ts';
 import { isTransient, type Replica } from '../replica.ts';
-import { type Deferred, deferred } from './deferred.ts';
 import { OrphanQueue } from './orphan-queue.ts';
 import type { Session, SessionTable } from './sessions.ts';
 
@@ -149,6 +150,8 @@ export class OrphanReaper {
 
   /** The elements of `inos` that a client has open. Undefined: a session did not answer. */
   async #openInodes(inos: readonly number[]): Promise<ReadonlySet<number> | undefined> {
+    assert(this.#c.sessions.loaded, 'all sessions are asked');
+    assert(this.#query === undefined, 'one query is under way at a time');
     const sessions = [...this.#c.sessions.values()];
     if (sessions.some((session) => session.link === undefined)) return undefined;
     if (sessions.length === 0) return new Set();
@@ -197,6 +200,7 @@ export class OrphanReaper {
       });
       if (this.#closed) return;
       const { reaped = [], value } = outcome;
+      assert(reaped.length + value <= left.length, 'a command deletes only the inodes that it names');
       this.#reaped += reaped.length;
       for (const ino of reaped) this.#c.onReaped(ino);
       for (const ino of left.slice(0, left.length - value)) this.#queue.done(ino);

@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { LeaseHolder } from './lease-holder.ts';
 
@@ -46,6 +47,7 @@ export class ReadsInProgress {
 
   /** Adds inodes to a read. Returns true if some of them are new. */
   add(ticket: ReadTicket, inos: Iterable<number>): boolean {
+    assert(ticket.reply === undefined, 'a read names its inodes before its reply');
     const before = ticket.inos.size;
     for (const ino of inos) {
       if (ticket.inos.has(ino)) continue;

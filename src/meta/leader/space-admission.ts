@@ -1,3 +1,5 @@
+import { assert } from '../../base/assert.ts';
+import { count } from '../../base/counts.ts';
 import { FsError } from '../../base/errno.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import { answerKey } from '../../core/namespace/keys.ts';
@@ -105,10 +107,9 @@ export class SpaceAdmission {
   }
 
   #count(key: string, step: 1 | -1, bytes: number): void {
-    const copies = (this.#underWay.get(key) ?? 0) + step;
-    if (copies > 0) this.#underWay.set(key, copies);
-    else this.#underWay.delete(key);
+    count(this.#underWay, key, step);
     this.#underWayBytes += step * bytes;
+    assert(this.#underWay.size > 0 || this.#underWayBytes === 0, 'only commits under way take room');
   }
 
   #check(): void {

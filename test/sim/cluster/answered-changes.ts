@@ -81,7 +81,7 @@ export class AnsweredChanges {
       for (const [at, change] of command.value.changes.entries()) {
         if (!failures.some((failure) => failure.change === at)) this.#note(client, change, undefined);
       }
-      this.#touched(client, outcome.touched ?? []);
+      this.#touched(client, outcome.changes?.inodes ?? []);
     }
   }
 

@@ -25,15 +25,16 @@ export class DelegationCheck {
 
   /** Must be called once for each entry, in the order of the log. */
   applied(index: number, outcome: Applied['outcome']): void {
-    const { session, duplicate, touched = [], givenBack = [], granted } = outcome;
+    const { session, duplicate, result, changes, givenBack = [], granted } = outcome;
     if (duplicate) return;
-    const directories = touched.filter(({ attr }) => attr !== undefined && isDirectory(attr));
+    const inodes = result.body?.$case === 'batch' ? (changes?.inodes ?? []) : [];
+    const directories = inodes.filter(({ attr }) => isDirectory(attr));
     const made = directories.filter(({ previousVersion }) => previousVersion === 0);
-    const parents = new Map(made.map(({ attr }) => [attr!.ino, attr!.parent]));
+    const parents = new Map(made.map(({ attr }) => [attr.ino, attr.parent]));
     for (const ino of parents.keys()) this.#covers.set(ino, this.#grantsOver(ino, parents));
     for (const { attr } of directories) {
-      if (this.#grantsOver(attr!.ino, parents).some((grant) => grant.session === session)) continue;
-      const message = `batch ${index} of session ${session} changed directory ${attr!.ino} without a delegation`;
+      if (this.#grantsOver(attr.ino, parents).some((grant) => grant.session === session)) continue;
+      const message = `batch ${index} of session ${session} changed directory ${attr.ino} without a delegation`;
       this.#world.fail(new Violation('delegation', message));
     }
     for (const ino of givenBack) {

@@ -1,7 +1,7 @@
-import { defined } from '../../../src/base/assert.ts';
 import { errnoName, FsError } from '../../../src/base/errno.ts';
 import type { BlockId, Ino } from '../../../src/base/ids.ts';
 import { OPS_PER_COMMIT_MAX } from '../../../src/base/limits.ts';
+import { recallOf } from '../../../src/core/namespace/change-set.ts';
 import { FORMAT_VERSION } from '../../../src/core/namespace/cluster.ts';
 import { conflictingLock, requestOf } from '../../../src/core/namespace/ops/lock.ts';
 import * as read from '../../../src/core/namespace/read.ts';
@@ -105,13 +105,9 @@ export class SharedMemoryMeta {
   applyCommit(command: Command, from: MemoryMetaService): ApplyOutcome {
     const outcome = this.machine.apply(command);
     this.#tellGrants(outcome);
-    const { body } = outcome.result;
-    if (body?.$case === 'ok' && !outcome.duplicate) {
-      const changes = changesOf(body.value);
-      if (changes.length > 0) {
-        for (const client of this.#clients) if (client !== from) client.tellChange(changes);
-      }
-    }
+    const changes = (outcome.changes?.inodes ?? []).map(recallOf) as InodeChange[];
+    if (changes.length > 0)
+      for (const client of this.#clients) if (client !== from) client.tellChange(changes);
     return outcome;
   }
 
@@ -146,18 +142,6 @@ export class SharedMemoryMeta {
     this.#clients.delete(client);
     this.expire(client);
   }
-}
-
-function changesOf(ok: CommitOk): InodeChange[] {
-  return ok.touched.map((touched) => {
-    const attr = defined(touched.attr, 'the attributes of a touched inode');
-    return {
-      ino: attr.ino as Ino,
-      version: attr.version,
-      dataChanged: attr.dataVersion !== touched.previousDataVersion,
-      removed: touched.removed,
-    };
-  });
 }
 
 /** One client of a SharedMemoryMeta, with a real session and sequence numbers. */

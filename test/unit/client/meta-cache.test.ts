@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { MetaCache } from '../../../src/client/meta/meta-cache.ts';
-import type { Attr, CommitOk, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { type CacheToken, MetaCache } from '../../../src/client/meta/meta-cache.ts';
+import type { AnsweredChangeSet } from '../../../src/core/namespace/change-set.ts';
+import type { Attr, ContentEdit, Edits, EntryEdit } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { fakeAttr } from '../../support/meta/fake-meta.ts';
-import { bytes, mkfile, rename, setAttr, unlink, write } from '../../support/namespace/namespace-ops.ts';
+import { bytes, setAttr, unlink } from '../../support/namespace/namespace-ops.ts';
 
 const DIR = 1;
 const FILE = 7;
@@ -23,17 +24,25 @@ function known(options = {}): MetaCache {
   return cache;
 }
 
-function ok(touched: [Attr, number][], ino = 0): CommitOk {
+/** Inodes with their earlier versions, and the edits of their commit. */
+function changed(inodes: [Attr, number][], edits: Partial<Edits> = {}): AnsweredChangeSet {
   return {
-    results: [{ ino, offset: 0 }],
-    touched: touched.map(([attr, previous]) => ({
+    inodes: inodes.map(([attr, previous]) => ({
       attr,
       previousVersion: previous,
-      previousDataVersion: previous,
+      previousDataVersion: Math.min(previous, attr.dataVersion),
       removed: false,
     })),
+    edits: { entries: [], content: [], xattrs: [], ...edits },
   };
 }
+
+/** The name leads to `ino` afterwards. Without one, it is removed. */
+const entry = (name: string, ino?: number, parent = DIR): EntryEdit => ({
+  parent,
+  name: bytes(name),
+  after: ino === undefined ? undefined : { ino, type: 0o100000, since: 11 },
+});
 
 const names = (cache: MetaCache): string[] | undefined =>
   cache.page(DIR, EMPTY, 100, false)?.entries.map((e) => Buffer.from(e.name).toString());
@@ -72,8 +81,8 @@ describe('the cache of leased metadata', () => {
     assert.deepEqual(names(cache), ['f']);
     lose();
     // Only commits of this client change a delegated inode meanwhile.
-    cache.committed(cache.token(), [setAttr(FILE, { mode: 0 })], ok([[file(6, 5), 5]], FILE));
-    cache.committed(cache.token(), [setAttr(8, { mode: 0 })], ok([[fakeAttr(8, { version: 2 }), 1]], 8));
+    cache.apply(changed([[file(6, 5), 5]]), cache.token());
+    cache.apply(changed([[fakeAttr(8, { version: 2 }), 1]]), cache.token());
     held = true;
     assert.equal(cache.attr(8), undefined);
     assert.equal(cache.attr(FILE)?.version, 6);
@@ -91,22 +100,12 @@ describe('the cache of leased metadata', () => {
 
   it('applies its own commits version by version', () => {
     const cache = known();
-    cache.committed(undefined, [mkfile(DIR, 'g')], ok([[dir(11), 10]], 8));
+    cache.apply(changed([[dir(11), 10]], { entries: [entry('g', 8)] }), undefined);
     assert.deepEqual(names(cache), ['f', 'g']);
-    cache.committed(undefined, [unlink(DIR, 'f')], ok([[dir(12), 11]], FILE));
+    cache.apply(changed([[dir(12), 11]], { entries: [entry('f')] }), undefined);
     assert.deepEqual(names(cache), ['g']);
     assert.equal(cache.lookup(DIR, bytes('f')), null);
-    cache.committed(
-      undefined,
-      [rename(DIR, 'g', DIR, 'h')],
-      ok(
-        [
-          [dir(13), 12],
-          [fakeAttr(8, { version: 2 }), 1],
-        ],
-        8,
-      ),
-    );
+    cache.apply(changed([[dir(13), 12]], { entries: [entry('g'), entry('h', 8)] }), undefined);
     assert.deepEqual(names(cache), ['h']);
   });
 
@@ -115,45 +114,44 @@ describe('the cache of leased metadata', () => {
     const other = (dataVersion: number): Attr => ({ ...dir(dataVersion), ino: 2 });
     const entries = [{ name: bytes('f'), ino: 9, type: 0o100000, attr: undefined }];
     cache.putPage(cache.token(), 2, EMPTY, { entries, end: true, attr: other(22), leased: true });
-    const moved = fakeAttr(8, { version: 2 });
-    cache.committed(
-      undefined,
-      [rename(2, 'f', DIR, 'g')],
-      ok(
+    const edits = { entries: [entry('f', undefined, 2), entry('g', 8)] };
+    cache.apply(
+      changed(
         [
           [other(21), 20],
           [dir(11), 10],
-          [moved, 1],
         ],
-        8,
+        edits,
       ),
+      undefined,
     );
     assert.equal(cache.entry(DIR, bytes('g'))?.ino, 8);
+    assert.equal(cache.entry(2, bytes('f'))?.ino, 9);
   });
 
   it('drops the entries of a directory when a version is missing', () => {
     const cache = known();
-    cache.committed(undefined, [mkfile(DIR, 'g')], ok([[dir(12), 11]], 8));
+    cache.apply(changed([[dir(12), 11]], { entries: [entry('g', 8)] }), undefined);
     assert.equal(names(cache), undefined);
     assert.equal(cache.lookup(DIR, bytes('g')), undefined);
   });
 
   it('ignores versions that it already has', () => {
     const cache = known();
-    cache.committed(undefined, [unlink(DIR, 'f')], ok([[dir(10), 9]], FILE));
+    cache.apply(changed([[dir(10), 9]], { entries: [entry('f')] }), undefined);
     assert.deepEqual(names(cache), ['f']);
   });
 
   it('adds inodes from the answer to a commit that was sent once, but not from a late answer', () => {
     const cache = known();
     const made = fakeAttr(8, { version: 11, dataVersion: 11 });
-    cache.committed(undefined, [setAttr(8, { mode: 0 })], ok([[made, 3]], 8));
+    cache.apply(changed([[made, 3]]), undefined);
     assert.equal(cache.attr(8), undefined);
-    cache.committed(cache.token(), [setAttr(8, { mode: 0 })], ok([[made, 3]], 8));
+    cache.apply(changed([[made, 3]]), cache.token());
     assert.equal(cache.attr(8)?.version, 11);
     const before = cache.token();
     cache.recall([{ ino: 8, version: 12, dataChanged: true, removed: false }]);
-    cache.committed(before, [setAttr(8, { mode: 0 })], ok([[made, 3]], 8));
+    cache.apply(changed([[made, 3]]), before);
     assert.equal(cache.attr(8), undefined);
   });
 
@@ -207,30 +205,31 @@ describe('the cache of leased metadata', () => {
       inline: bytes('hi'),
       packable: undefined,
     };
-    const commit = (op: Op, from: number, to: number): void =>
-      cache.committed(undefined, [op], ok([[file(to), from]], FILE));
-    commit(write(FILE, [extent]), 5, 11);
+    const commit = (edit: Partial<ContentEdit>, from: number, version: number, token?: CacheToken): void => {
+      const none = { replacesAll: false, holeFrom: 0, holeTo: 0, extents: [], leftOut: false };
+      const content = [{ ino: FILE, version, ...none, ...edit }];
+      cache.apply(changed([[file(version), from]], { content }), token);
+    };
+    commit({ extents: [extent] }, 5, 11);
     assert.equal(cache.layout(FILE, 0, 1), undefined, 'the earlier content is unknown');
-    commit(setAttr(FILE, { size: 0 }), 11, 12);
+    commit({ replacesAll: true }, 11, 12);
     cache.putLayout(cache.token(), 0, 1, { chunks: [], attr: file(12), leased: true, nextFiles: [] });
     assert.deepEqual(cache.layout(FILE, 0, 1)?.chunks, []);
     assert.equal(cache.layout(FILE, 1, 1), undefined);
-    commit(setAttr(FILE, { size: 0 }), 12, 13);
+    commit({ replacesAll: true }, 12, 13);
     assert.deepEqual(cache.layout(FILE, 5, 1)?.chunks, [], 'the whole content is gone');
-    commit(write(FILE, [extent]), 13, 14);
+    commit({ extents: [extent] }, 13, 14);
     assert.deepEqual(cache.layout(FILE, 0, 2)?.chunks, [
       { ino: FILE, index: 0, version: 14, extents: [extent] },
     ]);
-    commit(write(FILE, [{ ...extent, offset: 3 }]), 14, 15);
+    commit({ extents: [{ ...extent, offset: 3 }] }, 14, 15);
     assert.deepEqual(cache.layout(FILE, 0, 1)?.chunks[0]?.extents, [extent, { ...extent, offset: 3 }]);
     const forget = (): void => cache.recall([{ ino: FILE, version: 0, dataChanged: false, removed: false }]);
     forget();
-    const replaced = { ...file(16), size: 2 };
-    cache.committed(cache.token(), [write(FILE, [extent])], ok([[replaced, 15]], FILE));
+    commit({ replacesAll: true, extents: [extent] }, 15, 16, cache.token());
     assert.deepEqual(cache.layout(FILE, 0, 1)?.chunks[0]?.extents, [extent], 'every byte is new');
     forget();
-    const longer = { ...file(17), size: 3 };
-    cache.committed(cache.token(), [write(FILE, [extent])], ok([[longer, 16]], FILE));
+    commit({ extents: [extent] }, 16, 17, cache.token());
     assert.equal(cache.layout(FILE, 0, 1), undefined, 'the last byte is an old one');
   });
 

@@ -3,6 +3,8 @@ import { test } from 'node:test';
 import type { Granted } from '../../../src/core/namespace/types.ts';
 import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { type DelegationComponents, DelegationTable } from '../../../src/meta/leader/delegation-table.ts';
+import { GrantPolicy, type GrantPolicyComponents } from '../../../src/meta/leader/grant-policy.ts';
+import { DELEGATION_PAUSE_MS_MIN } from '../../../src/meta/limits.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
 import { RecordingLogger } from '../../support/output/recording-logger.ts';
 
@@ -21,6 +23,7 @@ const SUBDIRECTORIES: Readonly<Record<number, number[]>> = {
  */
 async function table(): Promise<{
   readonly delegations: DelegationTable;
+  readonly policy: GrantPolicy;
   readonly messages: string[];
   readonly settle: () => Promise<void>;
   readonly proposed: number[][];
@@ -37,6 +40,7 @@ async function table(): Promise<{
   const timers = new VirtualTimers();
   const components = {
     hasRoom: () => true,
+    onRecall: (directory: number) => policy.recalled(directory),
     timers,
     logger: new RecordingLogger(),
     sessions: { get: () => ({ link, worksAhead: true, lastContactMs: 0 }) },
@@ -56,12 +60,16 @@ async function table(): Promise<{
     },
   };
   const delegations = new DelegationTable(components as unknown as DelegationComponents);
+  const policy: GrantPolicy = new GrantPolicy({
+    ...components,
+    delegations,
+  } as unknown as GrantPolicyComponents);
   await delegations.load();
   const settle = async (): Promise<void> => {
     for (const resolve of settled.splice(0)) resolve();
     await new Promise(setImmediate);
   };
-  return { delegations, messages, settle, proposed, timers };
+  return { delegations, policy, messages, settle, proposed, timers };
 }
 
 test('a session learns of its delegation when no other session caches the directory', async () => {
@@ -92,37 +100,56 @@ test('a session does not learn of a delegation that has ended and was granted ag
 });
 
 test('a session that changes one subdirectory after another gets the next ones too', async () => {
-  const { delegations, settle, proposed } = await table();
+  const { policy, settle, proposed } = await table();
   for (const ino of [10, 11, 12, 13]) {
-    delegations.proposeGrant(7, { ino, parent: 1 });
+    policy.proposeGrant(7, { ino, parent: 1 });
     await settle();
   }
   assert.deepEqual(proposed, [[10], [11], [12], [13], [14, 16]]);
-  delegations.proposeGrant(7, { ino: 14, parent: 1 });
-  delegations.proposeGrant(8, { ino: 15, parent: 1 });
+  policy.proposeGrant(7, { ino: 14, parent: 1 });
+  policy.proposeGrant(8, { ino: 15, parent: 1 });
   await settle();
   assert.deepEqual(proposed.slice(5), [[15]], 'a proposed one is not proposed again');
 });
 
 test('a session that changes directories anywhere, soon one after another, gets those below too', async () => {
-  const { delegations, settle, proposed, timers } = await table();
-  for (const ino of [30, 40, 50, 60]) delegations.proposeGrant(7, { ino, parent: ino - 1 });
+  const { policy, settle, proposed, timers } = await table();
+  for (const ino of [30, 40, 50, 60]) policy.proposeGrant(7, { ino, parent: ino - 1 });
   await timers.advance(2_000);
-  delegations.proposeGrant(7, { ino: 70, parent: 69 });
+  policy.proposeGrant(7, { ino: 70, parent: 69 });
   await settle();
   assert.deepEqual(proposed, [[30], [40], [50], [60], [70]], 'a pause ends the walk');
-  for (const ino of [80, 90, 100]) delegations.proposeGrant(7, { ino, parent: ino - 1 });
-  delegations.proposeGrant(7, { ino: 20, parent: 19 });
+  for (const ino of [80, 90, 100]) policy.proposeGrant(7, { ino, parent: ino - 1 });
+  policy.proposeGrant(7, { ino: 20, parent: 19 });
   await settle();
   assert.deepEqual(proposed.slice(8), [[20], [21, 22, 23]]);
 });
 
 test('a session gets a directory that it uses twice in a row without changing its entries', async () => {
-  const { delegations, proposed } = await table();
-  await delegations.used(7, 30);
-  await delegations.used(8, 30);
-  await delegations.used(7, 30);
+  const { policy, proposed } = await table();
+  await policy.used(7, 30);
+  await policy.used(8, 30);
+  await policy.used(7, 30);
   assert.deepEqual(proposed, []);
-  await delegations.used(7, 30);
+  await policy.used(7, 30);
   assert.deepEqual(proposed, [[30]]);
+});
+
+test('a recalled directory is not proposed again before a pause is over', async () => {
+  const { delegations, policy, proposed, timers } = await table();
+  delegations.granted(grant(5));
+  const recalled = delegations.recall([1]);
+  delegations.ended([1]);
+  await recalled;
+  policy.proposeGrant(7, { ino: 1, parent: 1 });
+  assert.deepEqual(proposed, []);
+  await timers.advance(DELEGATION_PAUSE_MS_MIN);
+  policy.proposeGrant(7, { ino: 1, parent: 1 });
+  assert.deepEqual(proposed, [[1]]);
+});
+
+test('a second holder of one directory stops the leader', async () => {
+  const { delegations } = await table();
+  delegations.granted(grant(5));
+  assert.throws(() => delegations.granted({ ...grant(6), session: 8 }), { name: 'AssertionError' });
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { ChangedInode } from '../../../src/core/namespace/types.ts';
 import type { Recall } from '../../../src/gen/ringfs/v1/meta.ts';
-import type { TouchedInode } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { GracePeriod } from '../../../src/meta/leader/grace-period.ts';
 import type { LeaseHolder } from '../../../src/meta/leader/lease-holder.ts';
@@ -21,7 +21,7 @@ class Stream {
   }
 }
 
-function touched(ino: number, version: number): TouchedInode {
+function touched(ino: number, version: number): ChangedInode {
   const attr = { ...Attr.decode(new Uint8Array(0)), ino, version, dataVersion: version };
   return { attr, previousVersion: version - 1, previousDataVersion: version - 1, removed: false };
 }
@@ -52,7 +52,7 @@ describe('LeaseTable', () => {
     await timers.advance(LEASE_TTL_MS + LEASE_MARGIN_MS - 1);
     leases.prune();
     assert.equal(leases.stats().leases, 1);
-    leases.change([{ session: 2, touched: [touched(7, 5)] }]);
+    leases.change([{ session: 2, inodes: [touched(7, 5)] }]);
     const settled = leases.settled([7], 2);
     assert.ok(settled !== undefined);
     assert.equal(stream.recalls.length, 0);
@@ -79,13 +79,13 @@ describe('LeaseTable', () => {
     const early = { leased: false };
     leases.finish(leases.begin(holder, [7]), early);
     assert.equal(early.leased, true);
-    leases.change([{ session: 2, touched: [touched(7, 5)] }]);
+    leases.change([{ session: 2, inodes: [touched(7, 5)] }]);
     assert.equal(early.leased, false);
 
     const late = { leased: false };
     leases.finish(leases.begin(holder, [7]), late);
     await timers.advance(10);
-    leases.change([{ session: 2, touched: [touched(7, 6)] }]);
+    leases.change([{ session: 2, inodes: [touched(7, 6)] }]);
     assert.equal(late.leased, true, 'a reply sent before the recall keeps its lease');
   });
 
@@ -93,7 +93,7 @@ describe('LeaseTable', () => {
     const { leases, open } = table();
     const { holder, stream } = open(1);
     const ticket = leases.begin(holder, [7]);
-    leases.change([{ session: 1, touched: [touched(7, 5)] }]);
+    leases.change([{ session: 1, inodes: [touched(7, 5)] }]);
     const reply = { leased: false };
     leases.finish(ticket, reply);
     assert.equal(reply.leased, false);
@@ -109,7 +109,7 @@ describe('LeaseTable', () => {
     assert.equal(leases.stats().leases, 10 + LEASE_EVICTION_BATCH);
     // The client caches the answer to its commit without asking. Closing the stream empties that
     // cache.
-    leases.change([{ session: 1, touched: [touched(1_000_000, 5)] }]);
+    leases.change([{ session: 1, inodes: [touched(1_000_000, 5)] }]);
     assert.equal(stream.closed, true);
   });
 
@@ -117,7 +117,7 @@ describe('LeaseTable', () => {
     const { timers, leases, open, read } = table();
     const a = open(1);
     read(a.holder, 7);
-    leases.change([{ session: 2, touched: [touched(7, 5)] }]);
+    leases.change([{ session: 2, inodes: [touched(7, 5)] }]);
     const settled = leases.allSettled(2);
     assert.ok(settled !== undefined);
     const reply = { leased: false };

@@ -10,7 +10,7 @@ import {
   COPY_EXTENTS_PER_COMMIT_MAX,
   COPY_INLINE_BYTES_PER_COMMIT_MAX,
 } from '../limits.ts';
-import { NO_ENTRIES, type Operation } from '../operation.ts';
+import { type InodeOperation, NONE } from '../operation.ts';
 import type { Rows } from '../types.ts';
 
 /**
@@ -36,7 +36,7 @@ function apply(ctx: CommitContext, op: CopyRange): OpResult {
   const piece = takeExtents(ctx.rows, source, from, from + Math.min(asked, room));
   const end = clearableEnd(ctx.rows, target, op.offset, piece.to + shift);
   const extents = shifted(piece.extents, shift, end);
-  const added = replaceContent(ctx.rows, ctx.index, target, op.offset, end, extents);
+  const added = replaceContent(ctx, target, op.offset, end, extents);
   const changes: Partial<Attr> = {
     size: Math.max(target.size, end),
     allocatedBytes: target.allocatedBytes + added,
@@ -96,7 +96,8 @@ function shifted(extents: readonly Extent[], shift: number, end: number): Extent
   return out;
 }
 
-export const copyRange: Operation<CopyRange> = {
+export const copyRange: InodeOperation<CopyRange> = {
+  subject: 'inode',
   apply,
   rows: ({ ino, offset, source, sourceOffset }) => [
     inodeKey(ino),
@@ -105,6 +106,7 @@ export const copyRange: Operation<CopyRange> = {
     chunkKey(source, chunkOf(sourceOffset)),
   ],
   changes: ({ ino }) => [ino],
-  entries: () => NO_ENTRIES,
-  reveals: ({ source }) => [source],
+  extents: () => NONE,
+  content: () => 'offsets',
+  readsXattrsIf: () => undefined,
 };

@@ -5,7 +5,7 @@ import { checkRegular, punchContent } from '../content.ts';
 import { type CommitContext, fail } from '../context.ts';
 import { chunkOf } from '../extents.ts';
 import { chunkKey, inodeKey } from '../keys.ts';
-import { NO_ENTRIES, type Operation } from '../operation.ts';
+import { type InodeOperation, NONE } from '../operation.ts';
 
 /**
  * fallocate(2). Punches a hole, also for FALLOC_FL_ZERO_RANGE, because a hole reads as zeros.
@@ -17,7 +17,7 @@ function apply(ctx: CommitContext, op: Fallocate): OpResult {
   if (op.length === 0) fail('EINVAL', 'empty range');
   const end = op.offset + op.length;
   if (end > FILE_SIZE_BYTES_MAX) fail('EFBIG');
-  const freed = op.punch ? punchContent(ctx.rows, ctx.index, attr, op.offset, Math.min(attr.size, end)) : 0;
+  const freed = op.punch ? punchContent(ctx, attr, op.offset, Math.min(attr.size, end)) : 0;
   const size = op.keepSize ? attr.size : Math.max(attr.size, end);
   const changes: Partial<Attr> = {
     size,
@@ -30,10 +30,13 @@ function apply(ctx: CommitContext, op: Fallocate): OpResult {
   return { ino: attr.ino, offset: 0 };
 }
 
-export const fallocate: Operation<Fallocate> = {
+export const fallocate: InodeOperation<Fallocate> = {
+  subject: 'inode',
   apply,
   rows: ({ ino, offset, punch }) =>
     punch ? [inodeKey(ino), chunkKey(ino, chunkOf(offset))] : [inodeKey(ino)],
   changes: ({ ino }) => [ino],
-  entries: () => NO_ENTRIES,
+  extents: () => NONE,
+  content: () => 'offsets',
+  readsXattrsIf: () => undefined,
 };

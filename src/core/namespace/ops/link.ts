@@ -4,7 +4,7 @@ import { type CommitContext, fail } from '../context.ts';
 import { dentryKey, inodeKey } from '../keys.ts';
 import { LINK_COUNT_MAX } from '../limits.ts';
 import { withName } from '../names.ts';
-import type { Operation } from '../operation.ts';
+import type { NameOperation } from '../operation.ts';
 
 /**
  * link(2). An inode that has lost its last name cannot get a new one (ENOENT). An inode that was
@@ -32,9 +32,12 @@ function apply(ctx: CommitContext, op: Link): OpResult {
   return { ino: attr.ino, offset: 0 };
 }
 
-export const link: Operation<Link> = {
+export const link: NameOperation<Link> = {
+  subject: 'names',
   apply,
   rows: ({ ino, parent, name }) => [inodeKey(ino), inodeKey(parent), dentryKey(parent, name)],
   changes: ({ ino, parent }) => [parent, ino],
   entries: (op) => [op],
+  changesTargets: false,
+  makes: () => undefined,
 };

@@ -13,7 +13,7 @@ import { wouldDeadlock } from '../locks/deadlock.ts';
 import { InodeLocks, lockOf } from '../locks/inode-locks.ts';
 import { conflicts, type Lock, rangeOf, sameOwner } from '../locks/ranges.ts';
 import { addLockedInode, lockBucket, removeLockedInode } from '../locks/session-locks.ts';
-import { NO_ENTRIES, type Operation } from '../operation.ts';
+import type { LockOperation } from '../operation.ts';
 import { LOCK_WAITER } from '../rows.ts';
 
 /**
@@ -138,17 +138,16 @@ const lockRows = (ino: number, session: number): Uint8Array[] => [
   lockedInodesKey(session, lockBucket(ino)),
 ];
 
-// Locks are not part of cached metadata, so a lock operation changes nothing that clients cache.
-export const setLock: Operation<SetLock> = {
+export const setLock: LockOperation<SetLock> = {
+  subject: 'locks',
   apply: set,
   rows: ({ ino }, session) => [inodeKey(ino), ...lockRows(ino, session)],
-  changes: () => [],
-  entries: () => NO_ENTRIES,
+  request: (op) => op,
 };
 
-export const cancelLock: Operation<CancelLock> = {
+export const cancelLock: LockOperation<CancelLock> = {
+  subject: 'locks',
   apply: cancel,
   rows: ({ ino }, session) => lockRows(ino, session),
-  changes: () => [],
-  entries: () => NO_ENTRIES,
+  request: () => undefined,
 };

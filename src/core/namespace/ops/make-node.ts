@@ -23,7 +23,7 @@ import { useReservedIno } from '../delegations.ts';
 import { dentryKey, inodeKey } from '../keys.ts';
 import { LINK_COUNT_MAX } from '../limits.ts';
 import { lastIn } from '../names.ts';
-import { NO_ENTRIES, type Operation } from '../operation.ts';
+import { type NameOperation, NONE } from '../operation.ts';
 import { inheritAcl } from '../posix-acl.ts';
 import { readAcl, writeAcl } from '../xattrs.ts';
 
@@ -139,10 +139,13 @@ function newInode(ctx: CommitContext, op: MakeNode, parent: Attr, ino: number): 
   };
 }
 
-export const makeNode: Operation<MakeNode> = {
+export const makeNode: NameOperation<MakeNode> = {
+  subject: 'names',
   apply,
   rows: ({ parent, name, unnamed }) =>
     unnamed === undefined ? [inodeKey(parent), dentryKey(parent, name)] : [inodeKey(parent)],
   changes: ({ parent, unnamed }) => (unnamed === undefined ? [parent] : []),
-  entries: (op) => (op.unnamed === undefined ? [op] : NO_ENTRIES),
+  entries: (op) => (op.unnamed === undefined ? [op] : NONE),
+  changesTargets: false,
+  makes: (op) => op,
 };

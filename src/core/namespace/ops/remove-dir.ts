@@ -2,7 +2,7 @@ import { checkName, isDirectory } from '../../../base/posix.ts';
 import type { OpResult, RemoveDir } from '../../../gen/ringfs/v1/namespace.ts';
 import { type CommitContext, fail } from '../context.ts';
 import { dentryKey, inodeKey } from '../keys.ts';
-import type { Operation } from '../operation.ts';
+import type { NameOperation } from '../operation.ts';
 
 /** rmdir(2). */
 function apply(ctx: CommitContext, op: RemoveDir): OpResult {
@@ -20,10 +20,12 @@ function apply(ctx: CommitContext, op: RemoveDir): OpResult {
   return { ino: attr.ino, offset: 0 };
 }
 
-export const removeDir: Operation<RemoveDir> = {
+export const removeDir: NameOperation<RemoveDir> = {
+  subject: 'names',
   apply,
   rows: ({ parent, name }) => [inodeKey(parent), dentryKey(parent, name)],
   changes: ({ parent }) => [parent],
   entries: (op) => [op],
   changesTargets: true,
+  makes: () => undefined,
 };

@@ -5,7 +5,7 @@ import { type CommitContext, fail } from '../context.ts';
 import { dentryKey, inodeKey } from '../keys.ts';
 import { LINK_COUNT_MAX } from '../limits.ts';
 import { withName, withoutName } from '../names.ts';
-import type { Operation } from '../operation.ts';
+import type { NameOperation } from '../operation.ts';
 
 /** One end of a rename. */
 interface Place {
@@ -133,7 +133,8 @@ function movedName(file: Attr, from: number, to: number): Attr['names'] {
   return withName({ ...file, parent: 0, names: withoutName(file, from) }, to);
 }
 
-export const rename: Operation<Rename> = {
+export const rename: NameOperation<Rename> = {
+  subject: 'names',
   apply,
   rows: ({ parent, name, newParent, newName }) => [
     inodeKey(parent),
@@ -144,6 +145,5 @@ export const rename: Operation<Rename> = {
   changes: ({ parent, newParent }) => [parent, newParent],
   entries: (op) => [op, { parent: op.newParent, name: op.newName }],
   changesTargets: true,
-  // Renaming a hard link onto its sibling changes nothing, but reveals that both names exist.
-  reveals: ({ parent, newParent }) => [parent, newParent],
+  makes: () => undefined,
 };

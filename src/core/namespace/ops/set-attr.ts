@@ -4,7 +4,7 @@ import type { Attr, OpResult, SetAttr } from '../../../gen/ringfs/v1/namespace.t
 import { checkRegular, punchContent } from '../content.ts';
 import { type CommitContext, fail } from '../context.ts';
 import { chunkKey, inodeKey } from '../keys.ts';
-import { NO_ENTRIES, type Operation } from '../operation.ts';
+import { type InodeOperation, NONE } from '../operation.ts';
 import { chmodAcl } from '../posix-acl.ts';
 import { checkTime } from '../times.ts';
 import { readAcl, writeAcl } from '../xattrs.ts';
@@ -42,13 +42,16 @@ function resize(ctx: CommitContext, attr: Attr, size: number): Partial<Attr> {
   checkRegular(attr);
   if (size > FILE_SIZE_BYTES_MAX) fail('EFBIG');
   // No extent reaches beyond the size. So growing a file only adds a hole.
-  const freed = punchContent(ctx.rows, ctx.index, attr, size, attr.size);
+  const freed = punchContent(ctx, attr, size, attr.size);
   return { size, allocatedBytes: attr.allocatedBytes + freed };
 }
 
-export const setAttr: Operation<SetAttr> = {
+export const setAttr: InodeOperation<SetAttr> = {
+  subject: 'inode',
   apply,
   rows: ({ ino, size }) => (size === undefined ? [inodeKey(ino)] : [inodeKey(ino), chunkKey(ino, 0)]),
   changes: ({ ino }) => [ino],
-  entries: () => NO_ENTRIES,
+  extents: () => NONE,
+  content: ({ size }) => (size === undefined ? undefined : 'offsets'),
+  readsXattrsIf: ({ mode }) => (mode === undefined ? undefined : 'hasAccessAcl'),
 };

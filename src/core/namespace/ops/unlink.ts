@@ -2,7 +2,7 @@ import { checkName, isDirectory } from '../../../base/posix.ts';
 import type { OpResult, Unlink } from '../../../gen/ringfs/v1/namespace.ts';
 import { type CommitContext, fail } from '../context.ts';
 import { dentryKey, inodeKey } from '../keys.ts';
-import type { Operation } from '../operation.ts';
+import type { NameOperation } from '../operation.ts';
 
 /** unlink(2). Throws EISDIR for a directory, as Linux does. */
 function apply(ctx: CommitContext, op: Unlink): OpResult {
@@ -19,10 +19,12 @@ function apply(ctx: CommitContext, op: Unlink): OpResult {
   return { ino: attr.ino, offset: 0 };
 }
 
-export const unlink: Operation<Unlink> = {
+export const unlink: NameOperation<Unlink> = {
+  subject: 'names',
   apply,
   rows: ({ parent, name }) => [inodeKey(parent), dentryKey(parent, name)],
   changes: ({ parent }) => [parent],
   entries: (op) => [op],
   changesTargets: true,
+  makes: () => undefined,
 };

@@ -4,13 +4,14 @@ import type {
   Attr,
   Extent,
   OpResult,
+  SentExtents,
   WriteExtents,
 } from '../../../gen/ringfs/v1/namespace.ts';
-import { checkedExtents, checkRegular, writeContent } from '../content.ts';
+import { checkRegular, writeContent } from '../content.ts';
 import type { CommitContext } from '../context.ts';
-import { chunkOf, endOf, extentsIn } from '../extents.ts';
+import { chunkOf, endOf } from '../extents.ts';
 import { blockKey, chunkKey, inodeKey, RECLAIM_KEY } from '../keys.ts';
-import { NO_ENTRIES, type Operation } from '../operation.ts';
+import type { InodeOperation } from '../operation.ts';
 import { checkTime } from '../times.ts';
 
 /** write(2) at given offsets. Compaction also uses it to rewrite content. */
@@ -18,10 +19,8 @@ function write(ctx: CommitContext, op: WriteExtents): OpResult {
   const attr = ctx.inode(ctx.resolve(op.ino));
   checkRegular(attr);
   if (op.mtime !== undefined) checkTime(op.mtime);
-  let extents = checkedExtents(op.extents, 0);
-  if (op.keepSize) extents = extentsIn(extents, 0, attr.size);
   const times = op.keepTimes ? {} : { ...ctx.mtime(op.mtime), ...ctx.ctime() };
-  store(ctx, attr, extents, times, op.clearSuidSgid);
+  store(ctx, attr, { base: 0, end: op.keepSize ? attr.size : undefined }, times, op.clearSuidSgid);
   return { ino: attr.ino, offset: 0 };
 }
 
@@ -30,19 +29,18 @@ function append(ctx: CommitContext, op: AppendExtents): OpResult {
   const attr = ctx.inode(ctx.resolve(op.ino));
   checkRegular(attr);
   if (op.mtime !== undefined) checkTime(op.mtime);
-  const extents = checkedExtents(op.extents, attr.size);
-  store(ctx, attr, extents, { ...ctx.mtime(op.mtime), ...ctx.ctime() }, op.clearSuidSgid);
+  store(ctx, attr, { base: attr.size }, { ...ctx.mtime(op.mtime), ...ctx.ctime() }, op.clearSuidSgid);
   return { ino: attr.ino, offset: attr.size };
 }
 
 function store(
   ctx: CommitContext,
   attr: Attr,
-  extents: readonly Extent[],
+  place: Omit<SentExtents, 'op'>,
   times: Partial<Attr>,
   clearSuidSgid: boolean,
 ): void {
-  const added = writeContent(ctx.rows, ctx.index, attr, extents);
+  const { extents, added } = writeContent(ctx, attr, place);
   const last = extents.at(-1);
   const changes: Partial<Attr> = {
     ...times,
@@ -73,16 +71,22 @@ function chunkRows(ino: number, extents: readonly Extent[]): Uint8Array[] {
   return Array.from(chunks, (chunk) => chunkKey(ino, chunk));
 }
 
-export const writeExtents: Operation<WriteExtents> = {
+export const writeExtents: InodeOperation<WriteExtents> = {
+  subject: 'inode',
   apply: write,
   rows: ({ ino, extents }) => [inodeKey(ino), ...chunkRows(ino, extents), ...blockRows(extents)],
   changes: ({ ino }) => [ino],
-  entries: () => NO_ENTRIES,
+  extents: ({ extents }) => extents,
+  content: () => 'offsets',
+  readsXattrsIf: () => undefined,
 };
 
-export const appendExtents: Operation<AppendExtents> = {
+export const appendExtents: InodeOperation<AppendExtents> = {
+  subject: 'inode',
   apply: append,
   rows: ({ ino, extents }) => [inodeKey(ino), chunkKey(ino, 0), ...blockRows(extents)],
   changes: ({ ino }) => [ino],
-  entries: () => NO_ENTRIES,
+  extents: ({ extents }) => extents,
+  content: () => 'end',
+  readsXattrsIf: () => undefined,
 };

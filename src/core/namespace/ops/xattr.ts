@@ -3,7 +3,7 @@ import { isDirectory, isSymlink, S_ISGID } from '../../../base/posix.ts';
 import type { Attr, OpResult, RemoveXattr, SetXattr } from '../../../gen/ringfs/v1/namespace.ts';
 import { type CommitContext, fail } from '../context.ts';
 import { inodeKey, xattrNamesKey } from '../keys.ts';
-import { NO_ENTRIES, type Operation } from '../operation.ts';
+import { type InodeOperation, NONE } from '../operation.ts';
 import { type AclKind, aclKindOf, hasAcl, isMinimal, modeOf, parseAcl } from '../posix-acl.ts';
 import { dropXattr, findXattr, putXattr, writeAcl } from '../xattrs.ts';
 
@@ -79,11 +79,14 @@ function checkXattrName(name: Uint8Array): void {
   if (name.includes(0)) fail('EINVAL', 'zero byte in the name of an attribute');
 }
 
-const unchangedTree = {
-  rows: ({ ino }: { readonly ino: number }) => [inodeKey(ino), xattrNamesKey(ino)],
-  changes: ({ ino }: { readonly ino: number }) => [ino],
-  entries: () => NO_ENTRIES,
+const onXattrs: Omit<InodeOperation<{ readonly ino: number }>, 'apply'> = {
+  subject: 'inode',
+  rows: ({ ino }) => [inodeKey(ino), xattrNamesKey(ino)],
+  changes: ({ ino }) => [ino],
+  extents: () => NONE,
+  content: () => undefined,
+  readsXattrsIf: () => 'hasXattrs',
 };
 
-export const setXattr: Operation<SetXattr> = { apply: set, ...unchangedTree };
-export const removeXattr: Operation<RemoveXattr> = { apply: remove, ...unchangedTree };
+export const setXattr: InodeOperation<SetXattr> = { apply: set, ...onXattrs };
+export const removeXattr: InodeOperation<RemoveXattr> = { apply: remove, ...onXattrs };

@@ -504,6 +504,61 @@ export interface CommitResult {
     | { $case: "delegated"; value: Delegated }
     | { $case: "outOfOrder"; value: OutOfOrder }
     | undefined;
+  /** With `ok`; never stored. Absent if the commit had been applied before, and from RingFS 0.1.0. */
+  edits?: Edits | undefined;
+}
+
+/** What a commit did besides changing inode rows, in order. See core/namespace/change-set.ts. */
+export interface Edits {
+  entries: EntryEdit[];
+  content: ContentEdit[];
+  xattrs: XattrEdit[];
+}
+
+export interface EntryEdit {
+  parent: number;
+  name: Uint8Array;
+  /** absent: the name is new */
+  before?:
+    | Dentry
+    | undefined;
+  /** absent: the name is removed */
+  after?: Dentry | undefined;
+}
+
+/** A range of a file becomes a hole. Then extents are written. */
+export interface ContentEdit {
+  ino: number;
+  /** of the chunk rows that change */
+  version: number;
+  /** no earlier byte of the file is left */
+  replacesAll: boolean;
+  holeFrom: number;
+  holeTo: number;
+  extents: Extent[];
+  /** this message lacks the extents */
+  leftOut: boolean;
+  /** absent if the commit did not carry the extents */
+  sent?: SentExtents | undefined;
+}
+
+/** The extents of an operation, moved by `base` and cut off at `end`. */
+export interface SentExtents {
+  /** its place in the commit */
+  op: number;
+  base: number;
+  end?: number | undefined;
+}
+
+export interface XattrEdit {
+  ino: number;
+  name: Uint8Array;
+  /** absent: the attribute is removed, or `left_out` */
+  value?:
+    | Uint8Array
+    | undefined;
+  /** this message lacks the value */
+  leftOut: boolean;
 }
 
 export interface BatchResult {
@@ -4224,7 +4279,7 @@ export const MissingBlocks: MessageFns<MissingBlocks> = {
 };
 
 function createBaseCommitResult(): CommitResult {
-  return { index: 0, body: undefined };
+  return { index: 0, body: undefined, edits: undefined };
 }
 
 export const CommitResult: MessageFns<CommitResult> = {
@@ -4254,6 +4309,9 @@ export const CommitResult: MessageFns<CommitResult> = {
       case "outOfOrder":
         OutOfOrder.encode(message.body.value, writer.uint32(66).fork()).join();
         break;
+    }
+    if (message.edits !== undefined) {
+      Edits.encode(message.edits, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -4333,6 +4391,440 @@ export const CommitResult: MessageFns<CommitResult> = {
             }
 
             message.body = { $case: "outOfOrder", value: OutOfOrder.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.edits = Edits.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEdits(): Edits {
+  return { entries: [], content: [], xattrs: [] };
+}
+
+export const Edits: MessageFns<Edits> = {
+  encode(message: Edits, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.entries) {
+      EntryEdit.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.content) {
+      ContentEdit.encode(v!, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.xattrs) {
+      XattrEdit.encode(v!, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Edits {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEdits();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.entries.push(EntryEdit.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.content.push(ContentEdit.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.xattrs.push(XattrEdit.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEntryEdit(): EntryEdit {
+  return { parent: 0, name: new Uint8Array(0), before: undefined, after: undefined };
+}
+
+export const EntryEdit: MessageFns<EntryEdit> = {
+  encode(message: EntryEdit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.parent !== 0) {
+      writer.uint32(8).uint64(message.parent);
+    }
+    if (message.name.length !== 0) {
+      writer.uint32(18).bytes(message.name);
+    }
+    if (message.before !== undefined) {
+      Dentry.encode(message.before, writer.uint32(26).fork()).join();
+    }
+    if (message.after !== undefined) {
+      Dentry.encode(message.after, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EntryEdit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEntryEdit();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.parent = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.before = Dentry.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.after = Dentry.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseContentEdit(): ContentEdit {
+  return {
+    ino: 0,
+    version: 0,
+    replacesAll: false,
+    holeFrom: 0,
+    holeTo: 0,
+    extents: [],
+    leftOut: false,
+    sent: undefined,
+  };
+}
+
+export const ContentEdit: MessageFns<ContentEdit> = {
+  encode(message: ContentEdit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ino !== 0) {
+      writer.uint32(8).uint64(message.ino);
+    }
+    if (message.version !== 0) {
+      writer.uint32(16).uint64(message.version);
+    }
+    if (message.replacesAll !== false) {
+      writer.uint32(24).bool(message.replacesAll);
+    }
+    if (message.holeFrom !== 0) {
+      writer.uint32(32).uint64(message.holeFrom);
+    }
+    if (message.holeTo !== 0) {
+      writer.uint32(40).uint64(message.holeTo);
+    }
+    for (const v of message.extents) {
+      Extent.encode(v!, writer.uint32(50).fork()).join();
+    }
+    if (message.leftOut !== false) {
+      writer.uint32(56).bool(message.leftOut);
+    }
+    if (message.sent !== undefined) {
+      SentExtents.encode(message.sent, writer.uint32(66).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ContentEdit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseContentEdit();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ino = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.version = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.replacesAll = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.holeFrom = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.holeTo = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.extents.push(Extent.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.leftOut = reader.bool();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.sent = SentExtents.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSentExtents(): SentExtents {
+  return { op: 0, base: 0, end: undefined };
+}
+
+export const SentExtents: MessageFns<SentExtents> = {
+  encode(message: SentExtents, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.op !== 0) {
+      writer.uint32(8).uint32(message.op);
+    }
+    if (message.base !== 0) {
+      writer.uint32(16).uint64(message.base);
+    }
+    if (message.end !== undefined) {
+      writer.uint32(24).uint64(message.end);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SentExtents {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSentExtents();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.op = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.base = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.end = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseXattrEdit(): XattrEdit {
+  return { ino: 0, name: new Uint8Array(0), value: undefined, leftOut: false };
+}
+
+export const XattrEdit: MessageFns<XattrEdit> = {
+  encode(message: XattrEdit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ino !== 0) {
+      writer.uint32(8).uint64(message.ino);
+    }
+    if (message.name.length !== 0) {
+      writer.uint32(18).bytes(message.name);
+    }
+    if (message.value !== undefined) {
+      writer.uint32(26).bytes(message.value);
+    }
+    if (message.leftOut !== false) {
+      writer.uint32(32).bool(message.leftOut);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): XattrEdit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseXattrEdit();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ino = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.leftOut = reader.bool();
             continue;
           }
         }
