@@ -180,6 +180,10 @@ export class ChangeLog {
     readonly onLost?: (() => void) | undefined;
   }): void {
     const { time, ops, uploadedAt, blocks, inos, directories, reliesOn, footprint, onLost } = change;
+    if (footprint !== undefined) {
+      assert(reliesOn.length > 0, 'a delegation covers each change of the tree');
+      assert(!this.replaying, 'no change is answered during a replay');
+    }
     const costlyOps = ops.filter(isCostly).length;
     const bytes = bytesOf(ops);
     if (!hasRoom(this.#open, { ops: ops.length, costlyOps, bytes })) this.#seal();
@@ -226,6 +230,7 @@ export class ChangeLog {
   /** Resolves when one more batch is answered or has failed. Some change must be pending. */
   async progress(): Promise<void> {
     if (this.#inFlight.size === 0) this.#seal();
+    assert(this.#inFlight.size > 0, 'a full log has a batch under way');
     await Promise.race(this.#inFlight.keys());
   }
 
@@ -320,12 +325,17 @@ export class ChangeLog {
     if (isStranded) await this.#replay;
     this.#inFlight.delete(done.promise);
     this.#pending -= batch.changes.length;
+    assert(this.#pending >= this.#open.changes.length, 'each change is pending until its batch is done');
     for (const { inos, directories, blocks } of batch.changes) {
       for (const ino of inos) count(this.#pendingByIno, ino, -1);
       for (const ino of directories) count(this.#pendingEntries, ino, -1);
       this.#keptBytes -= blocks?.bytes ?? 0;
     }
-    if (this.#pending === 0) this.replays.idle();
+    if (this.#pending === 0) {
+      const counted = this.#pendingByIno.size + this.#pendingEntries.size + this.#keptBytes;
+      assert(counted === 0, 'only pending changes are counted');
+      this.replays.idle();
+    }
     if (isStranded) this.#hooks.onReplayed();
     done.resolve();
   }

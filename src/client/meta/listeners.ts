@@ -1,4 +1,4 @@
-import { asFsError } from '../../base/errno.ts';
+import { asFsError, type FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { ChangeListener, LockEvent } from '../../ports/meta-service.ts';
@@ -11,6 +11,11 @@ export class Listeners {
   readonly #changes: ChangeListener[] = [];
   readonly #locks: ((event: LockEvent) => void)[] = [];
   #openInodes: OpenInodesProbe = () => Promise.resolve([]);
+
+  /** See the methods of MetaService that set these. */
+  onLoss: (inos: readonly Ino[], error: FsError) => void = () => undefined;
+  onRecovery: () => void = () => undefined;
+  namesEnd: () => Promise<void> = () => Promise.resolve();
 
   constructor(logger: Logger) {
     this.#logger = logger;
@@ -30,6 +35,13 @@ export class Listeners {
 
   changed(...change: Parameters<ChangeListener>): void {
     for (const listener of this.#changes) this.#guard('a listener for changes', () => listener(...change));
+  }
+
+  /** These inodes are not watched any more. `replayed`: their versions may differ from now on. */
+  forgotten(inos: readonly number[], more?: { readonly replayed: true }): void {
+    this.changed(
+      inos.map((ino) => ({ ino: ino as Ino, version: 0, dataChanged: true, removed: false, ...more })),
+    );
   }
 
   lock(event: LockEvent): void {

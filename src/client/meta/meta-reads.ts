@@ -21,7 +21,7 @@ export interface MetaReadsComponents {
   readonly requests: MetaRequests;
   /** Undefined if this client waits for the cluster with each change. */
   readonly ahead: WorkAhead | undefined;
-  readonly deadline: (what: string, signal: AbortSignal | undefined) => Deadline;
+  deadline(what: string, signal: AbortSignal | undefined): Deadline;
 }
 
 /**
@@ -35,8 +35,8 @@ export class MetaReads {
   readonly #listing = new ListingChoice();
   readonly #filesAhead: FilesAhead;
   /** Reads that the cache could answer, and those that it could not. */
-  hits = 0;
-  misses = 0;
+  protected hits = 0;
+  protected misses = 0;
   /** Counts only hits. After a miss, the caller makes the read that may wait. */
   readonly cached: CachedTree = {
     attr: (ino) => this.#countHit(this.#c.cache.attr(ino)),

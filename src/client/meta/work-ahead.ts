@@ -1,60 +1,58 @@
-import type { Ino } from '../../base/ids.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import { isDirectory, S_IFDIR } from '../../base/posix.ts';
 import { type AnsweredChangeSet, isCreated } from '../../core/namespace/change-set.ts';
-import { executeOps } from '../../core/namespace/commit.ts';
-import { CommitContext } from '../../core/namespace/context.ts';
-import { coveringDirectory } from '../../core/namespace/delegations.ts';
-import { chunkOf, splitAtChunks } from '../../core/namespace/extents.ts';
-import { chunkKey, sessionGrantsKey } from '../../core/namespace/keys.ts';
-import type { XattrFlag } from '../../core/namespace/operation.ts';
-import { moveBy, nodeMadeBy, operationOf } from '../../core/namespace/operations.ts';
-import { CHUNK, SESSION_GRANTS } from '../../core/namespace/rows.ts';
-import { type ChangeSet, RowNotLoaded, type Rows } from '../../core/namespace/types.ts';
+import { lockRequestedBy, moveBy, nodeMadeBy } from '../../core/namespace/operations.ts';
+import type { ChangeSet } from '../../core/namespace/types.ts';
 import type { Granted, RecallDelegations } from '../../gen/ringfs/v1/meta.ts';
-import type { Attr, Chunk, CommitOk, Delegation, Dentry, Op } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, CommitOk, CommitResult, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
-import type { CommitOptions } from '../../ports/meta-service.ts';
+import type { CommitOptions, MetaService } from '../../ports/meta-service.ts';
+import type { Deadline } from '../deadline.ts';
 import {
   DELEGATIONS_GIVEN_BACK,
   DELEGATIONS_HELD_MAX,
   STAGING_DIRECTORIES_MAX,
   STAGING_MS,
 } from '../limits.ts';
-import { CachedRows } from './cached-rows.ts';
 import { ChangeLog, type ChangeLogHooks } from './change-log.ts';
-import type { CachedEntry } from './directory-cache.ts';
 import { HeldDelegations } from './held-delegations.ts';
+import { commitLocally, type DelegatedTree, directoriesOf } from './local-commit.ts';
 import { LocksAhead, type LocksAheadHooks } from './locks-ahead.ts';
 import type { MetaCache } from './meta-cache.ts';
-import { basesOf, notePlaces } from './replay/footprints.ts';
-import type { Footprint } from './replay/steps.ts';
-import type { Xattrs } from './xattr-cache.ts';
+import { missingXattrs, neededChunk } from './missing-rows.ts';
+import { notePlaces } from './replay/footprints.ts';
 
 export interface WorkAheadHooks extends LocksAheadHooks, ChangeLogHooks {
+  seenIndex(): number;
   /** Resolves when the kernel keeps no names of directories that are being given back. */
   namesEnd(): Promise<void>;
-  /** The next change of these inodes by another client may not be told. */
+  /** The next change of these inodes by another client may come without a recall. */
   onForgotten(inos: readonly number[]): void;
 }
 
-type Uploads = Pick<CommitOptions, 'uploadedAt' | 'blocks' | 'sameSession'>;
+/** How one commit reaches the cluster. */
+export interface CommitRoute {
+  readonly reads: Pick<MetaService, 'getChunks' | 'listxattr'>;
+  /** A new deadline, for one wait. */
+  deadline(): Deadline;
+  /** Queues the commit before it returns. */
+  submit(): Promise<CommitResult>;
+}
 
 /** Without the blocks in memory, a change whose blocks are missing would be lost. */
-const lacksBlocks = ({ uploadedAt, blocks }: Uploads): boolean =>
+const lacksBlocks = ({ uploadedAt, blocks }: CommitOptions): boolean =>
   uploadedAt !== undefined && blocks === undefined;
 
 /**
- * Answers changes before the cluster has them, in directories that are delegated to this client. It
- * runs the state machine of the cluster on the cached rows. So the cluster gets the same result
- * when it applies the changes later.
+ * Answers changes before the cluster has them, in directories that are delegated to this client.
  */
 export class WorkAhead {
   readonly delegations = new HeldDelegations();
   readonly log: ChangeLog;
   readonly locks: LocksAhead;
   readonly #cache: MetaCache;
+  readonly #tree: DelegatedTree;
   readonly #timers: Timers;
   readonly #hooks: WorkAheadHooks;
   recalls = 0;
@@ -81,73 +79,62 @@ export class WorkAhead {
     this.#hooks = hooks;
     this.log = new ChangeLog(components, hooks);
     const { delegations, log } = this;
-    this.locks = new LocksAhead(
-      { ...components, delegations, log, ownAttr: (ino) => this.#ownAttr(ino) },
-      hooks,
-    );
+    const ownAttr = (ino: number): Attr | undefined => {
+      const attr = components.cache.attr(ino);
+      return attr !== undefined && delegations.covers(attr) ? attr : undefined;
+    };
+    this.#tree = { cache: components.cache, delegations, ownAttr };
+    this.locks = new LocksAhead({ ...components, delegations, log, ownAttr }, hooks);
   }
 
   /**
-   * Applies `ops` here and adds them to the change log. Returns undefined if the cluster has to
-   * decide. Throws the same FsError as the cluster would.
+   * Answers a commit here if the delegations allow it. Otherwise the cluster decides, after all
+   * changes that were answered before. Throws FsError.
    */
-  apply(ops: readonly Op[], options: Uploads): CommitOk | undefined {
+  async commit(ops: readonly Op[], options: CommitOptions, route: CommitRoute): Promise<CommitResult> {
+    const { log, locks } = this;
+    const race = (work: Promise<void>): Promise<void> => route.deadline().race(work);
+    const [first] = ops;
+    const isLocal = first !== undefined && (options.preconditions ?? []).length === 0;
+    const chunk = isLocal && !lacksBlocks(options) ? neededChunk(this.#tree, first) : undefined;
+    if (chunk !== undefined) await route.reads.getChunks(chunk.ino, chunk.index, 1, options.signal);
+    const withXattrs = isLocal ? missingXattrs(this.#tree, first) : undefined;
+    if (withXattrs !== undefined) await route.reads.listxattr(withXattrs, options.signal);
+    while (log.full) await race(log.progress());
+    const refusal = log.replays.takeRefusal(ops);
+    if (refusal !== undefined) throw refusal;
+    const lock = ops.length === 1 ? lockRequestedBy(first!) : undefined;
+    const preparing = lock && locks.prepare(lock);
+    if (preparing !== undefined) await race(preparing);
+    const ok = lock === undefined ? isLocal && this.#answer(ops, options) : locks.decide(lock);
+    if (ok) return { index: this.#hooks.seenIndex(), body: { $case: 'ok', value: ok } };
+    await race(this.#prepare(ops));
+    if (lock === undefined && options.sameSession === true) await race(locks.confirmed(ops));
+    // The commit must come after every change that was answered, so nothing is awaited in between.
+    log.seal();
+    const result = await route.submit();
+    if (lock !== undefined) locks.answered(lock);
+    return result;
+  }
+
+  /** Applies `ops` here and adds them to the change log. Undefined if the cluster has to decide. */
+  #answer(ops: readonly Op[], options: CommitOptions): CommitOk | undefined {
     const { delegations, log } = this;
-    const { uploadedAt, blocks } = options;
     if (lacksBlocks(options) || delegations.size === 0 || log.full || log.replaying) return undefined;
     if (ops.some((op) => this.#leavesDelegation(op) || this.#isStaged(op))) return undefined;
-    // The result depends on each inode that is read, even if it does not change.
-    const reliesOn: Delegation[] = [];
-    const attrs: Attr[] = [];
-    const entries: Footprint['entries'][number][] = [];
-    let xattrs: Xattrs | undefined;
-    const rows = new CachedRows({
-      attr: (ino) => {
-        const attr = this.#ownAttr(ino);
-        const delegation = attr && delegations.delegationOf(coveringDirectory(attr));
-        if (delegation !== undefined) reliesOn.push(delegation);
-        if (attr !== undefined) attrs.push(attr);
-        return attr;
-      },
-      entry: (parent, name) => {
-        const entry = this.#cache.entry(parent, name);
-        entries.push({ parent, name, ino: entry?.ino ?? 0 });
-        return dentryOf(entry);
-      },
-      chunk: (ino, index) => this.#cache.chunk(ino, index),
-      chunks: (ino) => this.#cache.chunkIndexes(ino),
-      xattrs: (ino) => {
-        xattrs = this.#cache.xattrs(ino);
-        return xattrs;
-      },
-      grants: delegations.grants,
-    });
-    const numbered = this.#numbered(ops);
-    if (numbered === undefined) return undefined;
     const time = this.#hooks.now();
-    let ok: CommitOk;
-    let changes: ChangeSet;
-    try {
-      ({ ok, changes } = executeOps(new CommitContext(rows, 0, time, 0), numbered));
-    } catch (error) {
-      if (error instanceof RowNotLoaded) return undefined;
-      throw error;
-    }
-    if (changes.inodes.some(isCreated)) delegations.used(rows.read(sessionGrantsKey(0), SESSION_GRANTS)!);
-    const bases = basesOf(this.#cache, ops, ok, attrs);
-    const copied = copiedChunks(rows, changes);
-    const footprint = { attrs, entries, xattrs, bases, copied, ok, underLock: options.sameSession === true };
+    const local = commitLocally(this.#tree, ops, { time, underLock: options.sameSession === true });
+    if (local === undefined) return undefined;
+    const { changes, reliesOn, footprint } = local;
     this.#followDirectories(changes);
     this.#cache.apply(changes, 'delegated');
     this.locks.moving(changes);
     this.applied(ops, changes);
+    const { uploadedAt, blocks } = options;
     const inos = changes.inodes.map(({ attr }) => attr.ino);
-    const directories = changes.edits.entries.map(({ parent }) => parent);
-    for (const inode of changes.inodes) {
-      if (isCreated(inode) && isDirectory(inode.attr)) directories.push(inode.attr.ino);
-    }
-    log.append({ time, ops: numbered, uploadedAt, blocks, inos, directories, reliesOn, footprint });
-    return ok;
+    const directories = directoriesOf(changes);
+    log.append({ time, ops: local.ops, uploadedAt, blocks, inos, directories, reliesOn, footprint });
+    return footprint.ok;
   }
 
   #followDirectories({ inodes }: ChangeSet): void {
@@ -163,31 +150,6 @@ export class WorkAhead {
   keepNames(): void {
     const { log } = this;
     if (log.pending > 0) notePlaces(this.#cache, log.inos, log.replays.places);
-  }
-
-  /**
-   * The chunk that `apply` needs in the cache to change the content of a delegated file. The answer
-   * to a commit does not bring it. So without one read, each change would wait for the cluster.
-   * Undefined if no chunk is needed, or perhaps several.
-   */
-  neededChunk(
-    [op]: readonly Op[],
-    options: Uploads,
-  ): { readonly ino: Ino; readonly index: number } | undefined {
-    const content = op && contentChangedBy(op);
-    if (content === undefined || lacksBlocks(options)) return undefined;
-    const { ino, where } = content;
-    const size = this.#ownAttr(ino)?.size ?? 0;
-    const index = chunkOf(size);
-    if (size === 0 || (index > 0 && where !== 'end')) return undefined;
-    return { ino: ino as Ino, index };
-  }
-
-  /** Like `neededChunk`: the delegated inode whose extended attributes are missing in the cache. */
-  neededXattrs([op]: readonly Op[]): Ino | undefined {
-    const read = op && readsXattrsOf(op);
-    if (read === undefined || this.#ownAttr(read.ino)?.[read.flag] !== true) return undefined;
-    return this.#cache.xattrs(read.ino) === undefined ? (read.ino as Ino) : undefined;
   }
 
   /** Must be called for each commit that took effect, here or in the cluster. */
@@ -230,7 +192,7 @@ export class WorkAhead {
    * Prepares for a commit that the cluster has to decide. If a rename may move a directory out of
    * the delegation that covers it, the delegation is given back first.
    */
-  async prepare(ops: readonly Op[]): Promise<void> {
+  async #prepare(ops: readonly Op[]): Promise<void> {
     const directories: number[] = [];
     for (const op of ops) {
       const move = moveBy(op);
@@ -321,27 +283,6 @@ export class WorkAhead {
     await this.log.giveBack(directories);
   }
 
-  #ownAttr(ino: number): Attr | undefined {
-    const attr = this.#cache.attr(ino);
-    return attr !== undefined && this.delegations.covers(attr) ? attr : undefined;
-  }
-
-  /** Gives a reserved number to each new inode. Undefined if no numbers are left. */
-  #numbered(ops: readonly Op[]): readonly Op[] | undefined {
-    let next = this.delegations.nextIno;
-    const out: Op[] = [];
-    for (const op of ops) {
-      const own = ownBytes(op);
-      const made = nodeMadeBy(own);
-      if (made !== undefined) {
-        if (next === undefined) return undefined;
-        made.ino = next++;
-      }
-      out.push(own);
-    }
-    return out;
-  }
-
   /**
    * Whether a rename may move a directory out of the delegation that covers it. Other clients could
    * then reach the directory, and everything below it, without a recall.
@@ -372,53 +313,4 @@ export class WorkAhead {
   #isStaging(directory: number): boolean {
     return this.#timers.nowMs() < (this.#staging.peek(directory) ?? 0);
   }
-}
-
-/**
- * A copy of the operation, with its own names and values. A front end uses their memory again as
- * soon as the change is answered. Content is not copied, because the file system never changes it.
- */
-function ownBytes(op: Op): Op {
-  const { body } = op;
-  if (body === undefined) return op;
-  const value: Record<string, unknown> = { ...body.value };
-  for (const field in value) {
-    const part = value[field];
-    if (part instanceof Uint8Array && part.length > 0) value[field] = new Uint8Array(part);
-  }
-  return { body: { $case: body.$case, value } } as unknown as Op;
-}
-
-function contentChangedBy({
-  body,
-}: Op): { readonly ino: number; readonly where: 'end' | 'offsets' } | undefined {
-  const operation = body && operationOf(body);
-  if (body === undefined || operation?.subject !== 'inode') return undefined;
-  const where = operation.content(body.value);
-  return where && { ino: operation.changes(body.value)[0], where };
-}
-
-/** The operation reads extended attributes of this inode, if the inode has this flag. */
-function readsXattrsOf(op: Op): { readonly ino: number; readonly flag: XattrFlag } | undefined {
-  const made = nodeMadeBy(op);
-  if (made !== undefined) return { ino: made.parent, flag: 'hasDefaultAcl' };
-  const { body } = op;
-  const operation = body && operationOf(body);
-  if (body === undefined || operation?.subject !== 'inode') return undefined;
-  const flag = operation.readsXattrsIf(body.value);
-  return flag && { ino: operation.changes(body.value)[0], flag };
-}
-
-/** The rows with extents that a change has taken from a file. Undefined if there are none. */
-function copiedChunks(rows: Rows, { edits }: ChangeSet): Chunk[] | undefined {
-  const copies = edits.content.filter(({ sent, extents }) => sent === undefined && extents.length > 0);
-  if (copies.length === 0) return undefined;
-  const keys = copies.flatMap(({ ino, extents }) =>
-    splitAtChunks(extents).map(({ index }) => chunkKey(ino, index)),
-  );
-  return [...new Set(keys.flatMap((key) => rows.read(key, CHUNK) ?? []))];
-}
-
-function dentryOf(entry: CachedEntry | null | undefined): Dentry | null | undefined {
-  return entry && { ...entry, since: entry.since ?? 0 };
 }

@@ -1,6 +1,7 @@
 import { defined } from '../../../src/base/assert.ts';
 import { seededRandom } from '../../../src/base/random.ts';
-import { MetaClient, type MetaClientOptions } from '../../../src/client/meta/meta-client.ts';
+import { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import type { MetaClientOptions } from '../../../src/client/meta/options.ts';
 import { ReadPoints } from '../../../src/client/meta/read-points.ts';
 import { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { MetaServerComponents } from '../../../src/meta/context.ts';

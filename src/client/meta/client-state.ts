@@ -1,0 +1,299 @@
+import { assert } from '../../base/assert.ts';
+import { FsError } from '../../base/errno.ts';
+import { type Ino, ROOT_INO } from '../../base/ids.ts';
+import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
+import { changeSetOfAnswer, recallOf } from '../../core/namespace/change-set.ts';
+import type { ClientCounts, Topology } from '../../gen/ringfs/v1/meta.ts';
+import type { CommitResult } from '../../gen/ringfs/v1/namespace.ts';
+import type { InodeChange } from '../../ports/meta-service.ts';
+import { Deadline } from '../deadline.ts';
+import { SESSION_CONFIRMED_MS_MAX } from '../limits.ts';
+import { RunningTime } from '../running-time.ts';
+import { ClusterTime } from './cluster-time.ts';
+import type { CommitBody } from './commit-entry.ts';
+import { CommitQueue, type CommitQueueHooks } from './commit-queue.ts';
+import { LeaderConnection, type LeaderLink } from './leader-connection.ts';
+import type { MetaConnection, MetaPush } from './leader-search.ts';
+import { Lease } from './lease.ts';
+import { Listeners } from './listeners.ts';
+import { type CacheToken, MetaCache } from './meta-cache.ts';
+import { MetaRequests } from './meta-requests.ts';
+import type { MetaClientComponents, MetaClientOptions } from './options.ts';
+import { PastTree } from './past-tree.ts';
+import { Renumbering } from './renumbering.ts';
+import type { ReplayPort } from './replay/cluster-access.ts';
+import { Session } from './session.ts';
+import { SleepClock } from './sleep-clock.ts';
+import { WorkAhead } from './work-ahead.ts';
+
+/**
+ * The parts of a MetaClient, and what each event from the cluster means for them: a connection, a
+ * lease or a session that begins or ends, a recall, the answer to a commit.
+ */
+export class ClientState {
+  readonly session: Session;
+  readonly time: ClusterTime;
+  readonly runningTime: RunningTime;
+  readonly numbers = new Renumbering();
+  readonly lease: Lease;
+  readonly cache: MetaCache;
+  readonly past: PastTree | undefined;
+  readonly leader: LeaderConnection;
+  readonly requests: MetaRequests;
+  readonly commits: CommitQueue;
+  /** Undefined if this client waits for the cluster with each change. */
+  readonly ahead: WorkAhead | undefined;
+  readonly listeners: Listeners;
+  root: Ino = ROOT_INO;
+  counts: () => ClientCounts | undefined = () => undefined;
+  /** No call may begin any more. */
+  closing = false;
+  readonly #c: MetaClientComponents;
+  readonly #timeoutMs: number;
+  readonly #clock: SleepClock;
+  /** When the last request was sent whose answer has confirmed the session, by `#clock`. */
+  #confirmedMs = 0;
+
+  constructor(components: MetaClientComponents, options: MetaClientOptions) {
+    const { timers, random, logger } = components;
+    const { addresses, followers = true } = options;
+    this.#c = components;
+    this.#timeoutMs = options.operationTimeoutMs ?? CLIENT_OPERATION_TIMEOUT_MS_DEFAULT;
+    this.session = new Session(random, options);
+    this.listeners = new Listeners(logger);
+    this.time = new ClusterTime(timers);
+    this.#clock = new SleepClock(timers);
+    this.runningTime = new RunningTime(timers);
+    this.lease = new Lease(timers, this.#clock, {
+      onLost: (endMs) => {
+        this.past?.keep(this.cache, endMs);
+        this.#leaseChanged();
+      },
+      onGained: () => {
+        this.past?.forget();
+        this.#leaseChanged();
+      },
+    });
+    const { staleMsMax = 0 } = options;
+    assert(staleMsMax === 0 || options.worksAhead !== true, 'a client that works ahead keeps its cache');
+    if (staleMsMax > 0) this.past = new PastTree(this.#clock, staleMsMax);
+    this.cache = new MetaCache(() => this.lease.held);
+    this.leader = new LeaderConnection(
+      { ...components, session: this.session },
+      {
+        onUp: (link, sentMs, receivedMs) => this.#up(link, sentMs, receivedMs),
+        onDown: () => this.#down(),
+        onPing: (link, reply, sentMs, receivedMs) => {
+          this.session.sawIndex(reply.appliedIndex);
+          if (reply.time !== undefined) this.time.sample(reply.time, sentMs, receivedMs);
+          this.#confirmedMs = this.#clock.at(sentMs);
+          // A closing client does not extend its lease, so it caches no late replies.
+          if (reply.leaseValid && !this.closing) {
+            this.lease.extend(this.#confirmedMs + link.hello.leaseTtlMs);
+          }
+          this.commits.confirmed();
+        },
+        onPush: (connection, body) => this.#pushed(connection, this.numbers.toLocal(body)),
+        onSessionLost: (id) => this.#sessionLost(id),
+        counts: () => this.counts(),
+        unansweredBytes: () => this.commits.bytesInFlight,
+      },
+      { addresses, relays: followers },
+    );
+    this.requests = new MetaRequests({
+      leader: this.leader,
+      random,
+      logger,
+      cacheToken: () => this.cache.token(),
+      numbers: this.numbers,
+    });
+    this.commits = new CommitQueue({ timers, random, logger, numbers: this.numbers }, this.#commitHooks());
+    if (options.worksAhead === true) this.ahead = this.#makeWorkAhead(options.clientName);
+  }
+
+  #commitHooks(): CommitQueueHooks {
+    return {
+      now: () => this.time.now(),
+      cacheToken: () => this.cache.token(),
+      sawIndex: (index) => this.session.sawIndex(index),
+      // The cluster applies a queued commit before all changes that are answered from now on.
+      onQueue: ({ ops }) => (this.ahead === undefined ? () => undefined : this.cache.changing(ops)),
+      onSend: ({ ops }) => {
+        const answered = this.past?.sending();
+        const changed = this.cache.changing(ops);
+        return () => {
+          changed();
+          answered?.();
+        };
+      },
+      onAnswer: (body, result, token, abandoned) => this.#answered(body, result, token, abandoned),
+      isConfirmed: () => this.#clock.nowMs() - this.#confirmedMs < SESSION_CONFIRMED_MS_MAX,
+      refusal: ({ ops }) => this.ahead?.log.replays.takeRefusal(ops),
+      onNotLeader: (link, hint) => this.leader.lost(link, 'not the leader any more', hint),
+      onBroken: (link, reason) => this.leader.lost(link, reason),
+      onSessionUnknown: (link) => {
+        this.#sessionLost(link.session);
+        this.leader.lost(link, 'session unknown');
+      },
+    };
+  }
+
+  #makeWorkAhead(clientName: string): WorkAhead {
+    const { timers, logger } = this.#c;
+    return new WorkAhead(
+      { timers, logger, cache: this.cache },
+      {
+        now: () => this.time.now(),
+        seenIndex: () => this.session.seenIndex,
+        send: (batch, uploadAgain) => this.commits.submitBatch(batch, uploadAgain),
+        namesEnd: () => this.listeners.namesEnd(),
+        readLocks: async (wanted) => {
+          const { value } = await this.requests.ask('getLock', { wanted }, this.deadline('setlk', undefined));
+          return value.alone?.locks;
+        },
+        onLocksLost: (ino) => this.listeners.lock({ type: 'revoked', ino }),
+        onForgotten: (inos) => this.listeners.forgotten(inos),
+        replay: this.#replayPort(clientName),
+        onReplay: (inos) => {
+          this.#dropAll();
+          this.listeners.forgotten(inos, { replayed: true });
+        },
+        onReplayed: () => this.commits.replayed(),
+        onLost: (inos, error) => {
+          // The cache contains the lost changes, and later ones that are based on them.
+          this.#dropAll();
+          this.listeners.onLoss(inos as Ino[], error);
+        },
+      },
+    );
+  }
+
+  /** A replay goes on while `close` waits for it. */
+  #replayPort(clientName: string): ReplayPort {
+    const { timers } = this.#c;
+    return {
+      timers,
+      host: clientName.replace(/[:/].*/s, ''),
+      ask: (question, value) =>
+        this.requests.ask(
+          question,
+          value,
+          new Deadline(timers, CLIENT_OPERATION_TIMEOUT_MS_DEFAULT, 'replay'),
+        ),
+      submit: (body) => this.commits.submitReplayed(body),
+      swap: (a, b) => this.numbers.swap(a, b),
+      now: () => this.time.now(),
+      isClosed: () => this.commits.closed,
+      onProgress: () => this.runningTime.progress(),
+    };
+  }
+
+  /** Throws EIO if the client is closed. */
+  deadline(what: string, signal: AbortSignal | undefined): Deadline {
+    if (this.closing) throw new FsError('EIO', 'the client is closed');
+    return new Deadline(this.runningTime, this.#timeoutMs, what, signal, this.leader.refusal);
+  }
+
+  /** The members of the metadata cluster, and the block nodes. Throws FsError. */
+  async topology(signal?: AbortSignal): Promise<Topology> {
+    const reply = await this.requests.ask('topology', {}, this.deadline('topology', signal));
+    this.leader.learnTopology(reply.value);
+    this.root = (reply.value.rights?.subtree?.ino ?? ROOT_INO) as Ino;
+    return reply.value;
+  }
+
+  #up(link: LeaderLink, sentMs: number, receivedMs: number): void {
+    this.time.newServer();
+    if (link.recovered) this.#epochEnded();
+    if (link.hello.time !== undefined) this.time.sample(link.hello.time, sentMs, receivedMs);
+    this.#confirmedMs = this.#clock.at(sentMs);
+    this.commits.connected(link);
+    this.ahead?.connected();
+    this.listeners.lock({ type: 'reconnected' });
+    this.topology().catch((error: unknown) => {
+      this.#c.logger.debug({ err: error }, 'fetching the topology failed');
+    });
+  }
+
+  #down(): void {
+    this.ahead?.disconnected();
+    this.commits.disconnected();
+    if (this.lease.held) this.lease.drop();
+    else this.#dropAll();
+  }
+
+  #sessionLost(id: number): void {
+    if (this.session.lost(id)) {
+      this.#c.logger.warn({ session: id }, 'the cluster has ended the session');
+      this.ahead?.sessionLost();
+      this.commits.sessionLost(id);
+      this.listeners.lock({ type: 'lost' });
+    }
+  }
+
+  /**
+   * The session has ended, and the cluster is in another epoch now, after a restore or a forced
+   * recovery. Must be called before the commits are sent under the new session. Closed files of the
+   * pending changes are kept as copies, and nothing is applied by inode number or version.
+   */
+  #epochEnded(): void {
+    this.#c.logger.warn({}, 'the cluster was restored or recovered; files that are open here are stale');
+    this.ahead?.epochEnded();
+    this.commits.epochEnded();
+    this.past?.forget();
+    this.#dropAll();
+    this.listeners.onRecovery();
+  }
+
+  #leaseChanged(): void {
+    const ahead = this.ahead;
+    ahead?.keepNames();
+    this.cache.resetExcept((attr) => ahead?.owns(attr) === true);
+    this.listeners.changed(undefined, (ino) => this.cache.has(ino));
+  }
+
+  #dropAll(): void {
+    this.cache.reset();
+    this.listeners.changed(undefined);
+  }
+
+  #pushed(connection: MetaConnection, body: MetaPush): void {
+    if (body.$case === 'recall') {
+      const { recallId, inodes } = body.value;
+      this.cache.recall(inodes);
+      this.listeners.changed(inodes.map((i) => ({ ...i, ino: i.ino as Ino })));
+      connection.send({ $case: 'recallAck', value: { recallId } });
+    } else if (body.$case === 'openInodesQuery') {
+      const { queryId, inos } = body.value;
+      void this.listeners.openAmong(inos as Ino[]).then((open) => {
+        const value = this.numbers.toCluster({ queryId, open });
+        if (connection.open) connection.send({ $case: 'openInodesReply', value });
+      });
+    } else if (body.$case === 'lockGranted') {
+      this.listeners.lock({ type: 'granted', ...body.value });
+    } else if (body.$case === 'granted') {
+      this.ahead?.granted(body.value);
+    } else if (body.$case === 'recallDelegations') {
+      void this.ahead?.recalled(body.value);
+    } else if (body.$case === 'notLeader') {
+      const link = this.leader.link;
+      if (link?.connection === connection) this.leader.lost(link, 'not the leader any more', body.value);
+    }
+  }
+
+  #answered(
+    { ops }: CommitBody,
+    result: CommitResult,
+    token: CacheToken | undefined,
+    abandoned: boolean,
+  ): void {
+    if (result.body?.$case !== 'ok') return;
+    const changes = changeSetOfAnswer(ops, result.body.value, result.edits);
+    this.cache.apply(changes, token);
+    this.ahead?.applied(ops, changes);
+    this.past?.changed(changes.inodes.map(({ attr }) => attr.ino));
+    // The caller of an abandoned commit does not know its outcome. So listeners are notified as of
+    // a change by another client.
+    if (abandoned) this.listeners.changed(changes.inodes.map(recallOf) as InodeChange[]);
+  }
+}

@@ -1,0 +1,42 @@
+import type { Random } from '../../base/random.ts';
+import type { MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
+import type { Timers } from '../../ports/clock.ts';
+import type { Logger } from '../../ports/logger.ts';
+import type { RpcConnector } from '../../ports/rpc.ts';
+
+export interface MetaClientComponents {
+  readonly connector: RpcConnector<MetaRequest, MetaReply>;
+  readonly timers: Timers;
+  /**
+   * Source of the session nonces. It must be seeded well, because two clients must not draw the
+   * same 16 bytes.
+   */
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export interface MetaClientOptions {
+  /** host:port of some metadata servers. The others are learned from them. */
+  readonly addresses: readonly string[];
+  /** Shown to people. Usually host:pid:mount point. */
+  readonly clientName: string;
+  /** Servers of other clusters are refused. Default: the first cluster that answers. */
+  readonly clusterId?: string;
+  /**
+   * If the leader cannot be reached for FOLLOWERS_ASKED_AFTER_MS, a follower carries the stream to
+   * it. Default true.
+   */
+  readonly followers?: boolean;
+  /**
+   * Changes in delegated directories are answered before the cluster has them, and `durable` waits
+   * for the cluster. Default false: a change is durable when `commit` resolves.
+   */
+  readonly worksAhead?: boolean;
+  /**
+   * After the lease has ended, `past` answers from the cache for so long. Default 0: never. Not for
+   * clients that work ahead.
+   */
+  readonly staleMsMax?: number;
+  /** An operation without progress for this long throws ETIMEDOUT. Default 30,000 ms. */
+  readonly operationTimeoutMs?: number;
+}
