@@ -175,6 +175,7 @@ const CASES: Record<string, (world: MetaWorld) => Promise<void>> = {
     const { a, b } = world;
     const ino = await makeFile(world, 'f', 'one');
     assert.equal(await content(world, b, ino), 'one');
+    await b.getattr(ino);
     assert.ok(b.watches(ino));
     const heard: InodeChange[] = [];
     b.onChange((changes) => heard.push(...(changes ?? [])));

@@ -182,7 +182,9 @@ export class WorkAhead {
     const { log } = this;
     if (log.pending === 0) return false;
     if (log.replaying) return true;
-    if (question === 'inode') return log.touches(ino);
+    const cached = this.#cache.newestAttr(ino);
+    // A file has no entries, but the cluster must know it to say so.
+    if (question === 'inode' || (cached !== undefined && !isDirectory(cached))) return log.touches(ino);
     if (log.touchesEntriesOf(ino)) return true;
     for (const changed of log.inos) if (this.#cache.attr(changed) === undefined) return true;
     return false;
