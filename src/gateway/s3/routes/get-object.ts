@@ -45,17 +45,20 @@ async function answer(call: S3Call, attr: Attr): Promise<ContentReply> {
   const { checksums = {} } = stored;
   const wantsChecksums =
     http.headers['x-amz-checksum-mode']?.toUpperCase() === 'ENABLED' && http.headers['range'] === undefined;
+  const { 'content-disposition': disposition, ...others }: Readonly<Record<string, string>> = {
+    'content-type': directory ? 'application/x-directory' : typeOf(call.path().names.at(-1) ?? EMPTY_BYTES),
+    ...describedHeaders(stored.changed === true ? await upToDate(call, attr, described) : described),
+    ...(wantsChecksums && checksumHeaders(part?.checksums ?? checksums, checksumType(checksums))),
+    ...(part?.total !== undefined && { 'x-amz-mp-parts-count': String(part.total) }),
+    ...overrides(http),
+  };
+  // Node changes the bytes beyond ASCII of a Content-Disposition that follows Content-Length.
+  const first = disposition === undefined ? {} : { 'content-disposition': disposition };
   return contentReply(
     headers,
     { etag: etagFrom(attr, stored), mtimeSec: attr.mtimeSec, size: part?.size === 0 ? 0 : size },
-    { ...SANDBOX_HEADERS, 'x-ringfs-version': versionOf(attr) },
-    {
-      'content-type': directory ? 'application/x-directory' : typeOf(call.path().names.at(-1) ?? EMPTY_BYTES),
-      ...describedHeaders(stored.changed === true ? await upToDate(call, attr, described) : described),
-      ...(wantsChecksums && checksumHeaders(part?.checksums ?? checksums, checksumType(checksums))),
-      ...(part?.total !== undefined && { 'x-amz-mp-parts-count': String(part.total) }),
-      ...overrides(http),
-    },
+    { ...first, ...SANDBOX_HEADERS, 'x-ringfs-version': versionOf(attr) },
+    others,
   );
 }
 

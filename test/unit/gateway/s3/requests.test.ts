@@ -256,6 +256,21 @@ test('the parameters of a link count as its headers', async () => {
   assert.equal((await signed({ path: '/open/linked' })).body.toString(), 'copied');
 });
 
+test('headers beyond ASCII come back with the bytes that were sent', async () => {
+  const value = 'attachment; filename="ü 日本.txt"';
+  await linked({ method: 'PUT', path: '/open/named', headers: { 'x-amz-meta-name': value }, body: 'x' });
+  for (const method of ['GET', 'HEAD']) {
+    const { headers } = await linked({
+      method,
+      path: '/open/named',
+      query: { 'response-content-disposition': value },
+    });
+    for (const name of ['x-amz-meta-name', 'content-disposition']) {
+      assert.equal(Buffer.from(String(headers[name]), 'latin1').toString(), value, `${method} ${name}`);
+    }
+  }
+});
+
 test('a link with Signature Version 2 does what was signed, and nothing else', async () => {
   const link = (Expires: number, more: object = {}, path = '/open/legacy'): Promise<Answer> => {
     const text = `PUT\n\n\n${Expires}\nx-amz-meta-a:b\n/open/legacy`;
