@@ -8,6 +8,7 @@ import { type ClusterFile, readCluster, writeCluster } from '../run-state.ts';
 import type { DriverChoice } from '../values.ts';
 import { hasContentKey } from './key.ts';
 import { grown, inMode, type Mode, serversFor } from './up-mode.ts';
+import { ownS3KeysFile } from './up-s3-keys.ts';
 
 export interface UpFlags {
   readonly nodes?: number;
@@ -24,6 +25,8 @@ export interface UpFlags {
   readonly encrypt?: boolean;
   readonly redisPort?: number;
   readonly s3Port?: number;
+  /** `true`: the file in the data directory. */
+  readonly s3Keys?: string | true;
   readonly localUsers?: LocalUsers;
   readonly httpLogin?: boolean;
   readonly redisPasswordFile?: string;
@@ -50,6 +53,8 @@ export interface UpOptions {
   readonly http: string | undefined;
   readonly s3: string | undefined;
   readonly redis: string | undefined;
+  /** File with the access keys of S3. */
+  readonly s3Keys: string | undefined;
   /** Flags of the gateway that say whom it serves. */
   readonly access: readonly string[];
   /**
@@ -97,9 +102,17 @@ export function upOptions(flags: UpFlags, newClusterId: () => string): UpOptions
     http: flags.httpPort === undefined ? undefined : `${HOST}:${flags.httpPort}`,
     s3: flags.s3Port === undefined ? undefined : `${HOST}:${flags.s3Port}`,
     redis: flags.redisPort === undefined ? undefined : `${HOST}:${flags.redisPort}`,
+    s3Keys: s3KeysFile(flags, data),
     access: accessFlags(flags),
     metrics: metricsAddresses(flags, cluster.servers.length),
   };
+}
+
+/** Throws CliError. */
+function s3KeysFile({ s3Keys, s3Port }: UpFlags, data: string): string | undefined {
+  if (s3Keys === undefined) return undefined;
+  if (s3Port === undefined) throw usageError('--s3-keys is for S3', 'add --s3-port');
+  return s3Keys === true ? ownS3KeysFile(data) : path.resolve(s3Keys);
 }
 
 /** Throws CliError. */

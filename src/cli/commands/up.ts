@@ -26,6 +26,7 @@ import { unmountStale } from './umount.ts';
 import { withHttpPort } from './up-http-port.ts';
 import { metaServers } from './up-mode.ts';
 import { saveCluster, type UpFlags, type UpOptions, upOptions } from './up-options.ts';
+import { prepareS3Keys } from './up-s3-keys.ts';
 
 const SERVER_READY_TIMEOUT_MS = 60_000;
 /** A new member first copies all metadata. */
@@ -173,16 +174,17 @@ class LocalCluster {
   }
 
   #readyLine(limits: unknown): string {
-    const { mount, cluster, json, data, http, s3, redis } = this.#options;
+    const { mount, cluster, json, data, http, s3, s3Keys, redis } = this.#options;
     const addresses = cluster.servers.map((server) => server.address).join(',');
     if (json) {
       const { servers, replicas } = cluster;
       // JSON leaves out what is undefined.
-      return `ready ${JSON.stringify({ mount, driver: this.#driver, limits, data, servers, replicas, http, s3, redis })}`;
+      return `ready ${JSON.stringify({ mount, driver: this.#driver, limits, data, servers, replicas, http, s3, s3Keys, redis })}`;
     }
     const doors = [
       http && `, web page at http://${http}`,
       s3 && `, S3 at http://${s3}`,
+      s3Keys && ` with the keys in ${s3Keys}`,
       redis && `, redis://${redis}`,
     ];
     const copies = Math.min(cluster.replicas, cluster.servers.length);
@@ -254,6 +256,7 @@ function gatewaySpec(options: UpOptions): ChildSpec {
     key: keyFileInUse(),
     'http-listen': http ?? 'none',
     's3-listen': s3,
+    's3-keys': options.s3Keys,
     'redis-listen': redis,
     'log-level': logLevel,
     'log-format': 'json',
@@ -314,6 +317,7 @@ async function checkPort(address: string, user: string, flag: string): Promise<v
 export async function runUp(flags: UpFlags, logger: Logger, stopSignal: Promise<string>): Promise<void> {
   const options = upOptions(await withHttpPort(flags), randomUUID);
   await checkBeforeStart(options);
+  if (options.s3Keys !== undefined) await prepareS3Keys(options.data, options.s3Keys, logger);
   saveCluster(options);
   const key = options.insecure ? undefined : makeOwnKey(options.data, options.encrypt);
   // The mount inherits it. Servers get it as a flag, which also wins over a file in RINGFS_CONFIG.

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { parseMode } from '../commands/up-mode.ts';
 import type { UpFlags } from '../commands/up-options.ts';
 import { detach } from '../detach.ts';
+import { parseLocalPath } from '../local-path.ts';
 import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../local-users.ts';
 import { integer, parseDriver, parseLogLevel, parsePort, REPLICAS_MAX } from '../values.ts';
 import { commands, data, json, mountOptions, stopSignal } from './common.ts';
@@ -53,6 +54,11 @@ export function addUp(root: Command): void {
       '--s3-port <port>',
       'port of 127.0.0.1 for S3: directories of the tree as buckets (default: no S3)',
       parsePort,
+    )
+    .option(
+      '--s3-keys [file]',
+      'S3 demands one of the access keys in this file (default file: DATA/keys/s3-keys.yaml, made with a random key)',
+      parseLocalPath,
     )
     .option(LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers)
     .option(
