@@ -31,5 +31,9 @@ export function xml(
   };
 }
 
+/** The years 1 to 9999. A mount can set others, for which clients would refuse a whole listing. */
+const [SEC_MIN, SEC_MAX] = [-62_135_596_800, 253_402_300_799];
+
 /** A time as answers have it. */
-export const isoTime = (sec: number): string => new Date(sec * 1000).toISOString();
+export const isoTime = (sec: number): string =>
+  new Date(Math.min(Math.max(sec, SEC_MIN), SEC_MAX) * 1000).toISOString();

@@ -1,10 +1,9 @@
 import { LruMap } from '../../../base/lru-map.ts';
 import { versionOf } from '../../../files/file-info.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Work } from '../../parts.ts';
 import { S3_COMPUTED_MD5_BYTES_MAX, S3_COMPUTED_MD5S_MAX } from '../limits.ts';
 import { METADATA } from './description.ts';
-import { readChecksum } from './read-checksum.ts';
+import { type Reading, readChecksum } from './read-checksum.ts';
 import type { TextXattrs } from './text-xattrs.ts';
 
 /**
@@ -33,10 +32,10 @@ export class ComputedMd5s {
   }
 
   /** Reads the file, unless it is too large. Undefined then, and while the file keeps changing. */
-  async compute(work: Work, attr: Attr): Promise<string | undefined> {
+  async compute(call: Reading, attr: Attr): Promise<string | undefined> {
     const known = this.known(attr);
     if (known !== undefined || attr.size > S3_COMPUTED_MD5_BYTES_MAX) return known;
-    const md5 = await readChecksum(work, attr, 'md5');
+    const md5 = await readChecksum(call, attr, 'md5');
     if (md5 !== undefined) this.#known.set(versionOf(attr), md5);
     return md5;
   }

@@ -2,16 +2,26 @@ import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { OpenFile } from '../../../files/open-file.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { GatewayContext } from '../../context.ts';
 import type { Work } from '../../parts.ts';
 import { type Algorithm, base64Digest, newChecksum } from '../request/checksums.ts';
 
-/** Reads [start, end) of a file for its checksum. Undefined if the content is no longer `attr`'s. */
+/** The part of a request that reading needs. */
+export interface Reading extends Work {
+  readonly context: { readonly gateway: GatewayContext };
+}
+
+/**
+ * Reads [start, end) of a file for its checksum. That counts as a download. Undefined if the content
+ * is no longer that of `attr`. Throws BUSY.
+ */
 export async function readChecksum(
-  { tree, ctx }: Work,
+  { tree, ctx, context }: Reading,
   attr: Attr,
   algorithm: Algorithm,
   { start, end } = { start: 0, end: attr.size },
 ): Promise<string | undefined> {
+  using _slot = { [Symbol.dispose]: context.gateway.downloads.take() };
   await using file = await OpenFile.open(tree, ctx, attr.ino as Ino);
   const isSame = async (): Promise<boolean> => (await file.attributes()).dataVersion === attr.dataVersion;
   const checksum = newChecksum(algorithm);

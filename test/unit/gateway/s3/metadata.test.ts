@@ -102,6 +102,13 @@ test('an object of an earlier release keeps its ETag, and is one part', async ()
   assert.deepEqual([got.ETag, await got.Body!.transformToString()], [`"${etag}"`, 'content']);
 });
 
+test('a file with a time that XML cannot express does not spoil the listing', async () => {
+  const ino = await fixture.http.otherWrites('future', 'x', bucket);
+  await fixture.http.other.vfs.setattr(ROOT, ino, { mtime: { sec: 2 ** 45, nsec: 0 } });
+  const { Contents } = await s3.listObjectsV2({ Bucket, Prefix: 'future' });
+  assert.equal(Contents?.[0]?.LastModified?.getUTCFullYear(), 9999);
+});
+
 test('tags come with an upload or a copy, and change without the object', async () => {
   const object = { Bucket, Key: 'tagged' };
   const { ETag } = await s3.putObject({ ...object, Body: 'x', Tagging: 'b=1%202&a' });
