@@ -35,8 +35,8 @@ export interface FuseNativeOptions extends MountFlags {
 }
 
 /**
- * A front end over libfuse 2.9 and the npm package fuse-native. It works without fusermount3,
- * and on macOS. LIMITS.md has its limits, above all three. New files belong to the user who mounted,
+ * A front end over libfuse 2.9 and the npm package fuse-native. It works without fusermount3, and
+ * on macOS. LIMITS.md has its limits, above all three. New files belong to the user who mounted,
  * because the caller is unknown. Times have milliseconds. The kernel's page cache sees changes of
  * other mounts only when a file is opened again.
  */

@@ -1,6 +1,12 @@
 import { ControlClient, type ControlRequest, type StoreReport } from '../../mount/control-socket.ts';
-import { findMount, isRingfs, type MountEntry, resolveMount, runCommand } from '../../mount/mount-point.ts';
-import { isServerStuck } from '../../mount/serving-process.ts';
+import {
+  findMount,
+  isRingfs,
+  isStuck,
+  type MountEntry,
+  resolveMount,
+  runCommand,
+} from '../../mount/mount-point.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { CliError } from './cli-error.ts';
 
@@ -18,7 +24,7 @@ export interface MountLink {
 /** If no living RingFS is mounted at this path, there is nothing to store. */
 export async function linkToMount(directory: string): Promise<MountLink> {
   const mounted = await resolveMount(directory);
-  if (mounted === undefined || !isRingfs(mounted) || (await isServerStuck(mounted.device))) {
+  if (mounted === undefined || !isRingfs(mounted) || (await isStuck(mounted))) {
     return { ask: async () => STORED, close: () => {} };
   }
   const client = await ControlClient.connect(mounted, new SystemTimers());
