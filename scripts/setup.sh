@@ -12,11 +12,11 @@ if [ "$major" -lt 20 ]; then
   exit 1
 fi
 
-# The prebuilt binary of fuse-native loads libfuse2. mount(8) is in the package mount, and
-# fusermount in fuse3.
+# mount(8) is in the package mount, and fusermount3 in fuse3. Only the driver fuse-native needs
+# libfuse2, so an ordinary user is not asked for it.
 wanted=""
 if [ "$(uname -s)" = Linux ]; then
-  ldconfig -p 2>/dev/null | grep -q 'libfuse\.so\.2' || [ -e /usr/lib/x86_64-linux-gnu/libfuse.so.2 ] || [ -e /lib/x86_64-linux-gnu/libfuse.so.2 ] || wanted="$wanted libfuse2"
+  [ "$(id -u)" != 0 ] || ldconfig -p 2>/dev/null | grep -q 'libfuse\.so\.2' || [ -e /usr/lib/x86_64-linux-gnu/libfuse.so.2 ] || [ -e /lib/x86_64-linux-gnu/libfuse.so.2 ] || wanted="$wanted libfuse2"
   command -v fusermount >/dev/null 2>&1 || command -v fusermount3 >/dev/null 2>&1 || wanted="$wanted fuse3"
   command -v mount >/dev/null 2>&1 || wanted="$wanted mount"
   wanted="$wanted ${RINGFS_SETUP_EXTRA:-}"
