@@ -73,6 +73,12 @@ export function moveBy(op: Op): { readonly from: NamedEntry; readonly to: NamedE
   return from && to && from.parent !== to.parent ? { from, to } : undefined;
 }
 
+/** Where an operation changes the content of a file. Undefined if it does not. */
+export function contentChangedBy({ body }: Op): 'end' | 'offsets' | undefined {
+  const operation = body && operationOf(body);
+  return operation?.subject === 'inode' ? operation.content(body!.value) : undefined;
+}
+
 export function nodeMadeBy({ body }: Op): MakeNode | undefined {
   const operation = body && operationOf(body);
   return operation?.subject === 'names' ? operation.makes(body!.value) : undefined;

@@ -1,7 +1,9 @@
+import { unreachable } from '../../../base/assert.ts';
 import { equalBytes } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { F_WRLCK } from '../../../base/posix.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../core/namespace/locks/ranges.ts';
+import { contentChangedBy } from '../../../core/namespace/operations.ts';
 import type { Attr, SetAttr } from '../../../gen/ringfs/v1/namespace.ts';
 import { REPLAY_TRIES_MAX } from '../../limits.ts';
 import { hasVersion } from './cluster-access.ts';
@@ -99,7 +101,7 @@ export class InodeSteps {
   async #mayWrite({ change, ops }: InodeStep, now: Attr, mayBeApplied: boolean): Promise<boolean> {
     const isOwn = this.#tree.versions.hasOwnContent(now);
     if (change.footprint.underLock) return isOwn && !(await this.#isLockedByOthers(now.ino));
-    return isOwn || (!mayBeApplied && ops.filter(changesContent).every((op) => op.$case === 'appendExtents'));
+    return isOwn || (!mayBeApplied && ops.every((body) => contentChangedBy({ body }) !== 'offsets'));
   }
 
   async #isLockedByOthers(ino: number): Promise<boolean> {
@@ -145,19 +147,31 @@ export class InodeSteps {
     const ops: OpBody[] = [];
     let refused = false;
     for (const op of step.ops) {
-      if (op.$case === 'setAttr') {
-        const taken = takenFields(op.value, before, now);
-        const value = { ...op.value, ...Object.fromEntries(taken.map((field) => [field, undefined])) };
-        if (!this.#tree.versions.hasOwnContent(now)) value.mtime = undefined;
-        refused ||= taken.length > 0;
-        ops.push({ $case: 'setAttr', value });
-      } else if (op.$case === 'setXattr' || op.$case === 'removeXattr') {
-        const value = await this.#xattr(step.ino, op.value.name);
-        if (isSame(value, op.$case === 'setXattr' ? op.value.value : null)) continue;
-        if (isSame(value, step.change.footprint.xattrs?.value(op.value.name) ?? null)) ops.push(op);
-        else refused = true;
-      } else {
-        ops.push(op);
+      switch (op.$case) {
+        case 'setAttr': {
+          const taken = takenFields(op.value, before, now);
+          const value = { ...op.value, ...Object.fromEntries(taken.map((field) => [field, undefined])) };
+          if (!this.#tree.versions.hasOwnContent(now)) value.mtime = undefined;
+          refused ||= taken.length > 0;
+          ops.push({ $case: 'setAttr', value });
+          break;
+        }
+        case 'setXattr':
+        case 'removeXattr': {
+          const value = await this.#xattr(step.ino, op.value.name);
+          if (isSame(value, op.$case === 'setXattr' ? op.value.value : null)) break;
+          if (isSame(value, step.change.footprint.xattrs?.value(op.value.name) ?? null)) ops.push(op);
+          else refused = true;
+          break;
+        }
+        case 'writeExtents':
+        case 'appendExtents':
+        case 'fallocate':
+        case 'copyRange':
+          ops.push(op);
+          break;
+        default:
+          unreachable(op);
       }
     }
     if (refused) this.#hooks.onRefused(step);

@@ -1,4 +1,5 @@
 import { asFsError, FsError } from '../../../base/errno.ts';
+import { entriesNamedBy, nodeMadeBy } from '../../../core/namespace/operations.ts';
 import { type ClusterAccess, EpochEnded } from './cluster-access.ts';
 import { wasApplied } from './doubt.ts';
 import { InodeSteps } from './inode-steps.ts';
@@ -110,7 +111,8 @@ export class Replay {
       else if (!(await replayName(this.#tree, step))) this.#refuse(step);
     } catch (error) {
       if (error instanceof EpochEnded) throw error;
-      const hasData = step.kind === 'inode' ? step.ops.some(changesContent) : step.op.$case === 'makeNode';
+      const hasData =
+        step.kind === 'inode' ? step.ops.some(changesContent) : nodeMadeBy({ body: step.op }) !== undefined;
       if (hasData || this.#tree.cluster.port.isClosed()) this.#losses.set(step.change, asFsError(error));
       else this.#refuse(step);
     }
@@ -125,7 +127,7 @@ export class Replay {
       return;
     }
     const { op } = step;
-    const inos = op.$case === 'rename' ? [op.value.parent, op.value.newParent] : [op.value.parent];
+    const inos = entriesNamedBy({ body: op }).map(({ parent }) => parent);
     this.#refused.set(step, { inos, path: tree.pathOf(op.value), op: op.$case });
   }
 

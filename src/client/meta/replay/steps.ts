@@ -2,6 +2,7 @@ import { toBinary } from '../../../base/bytes.ts';
 import { OPS_PER_COMMIT_MAX } from '../../../base/limits.ts';
 import { RENAME_EXCHANGE } from '../../../base/posix.ts';
 import { RELATIVE_INO_MAX } from '../../../core/namespace/limits.ts';
+import { type BodyOf, contentChangedBy, hasSubject } from '../../../core/namespace/operations.ts';
 import type { Attr, Chunk, CommitOk, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { KeptBlocks } from '../../../ports/meta-service.ts';
 import type { Xattrs } from '../xattr-cache.ts';
@@ -46,7 +47,8 @@ export interface AnsweredChange {
 }
 
 export type OpBody = NonNullable<Op['body']>;
-export type NameOp = Extract<OpBody, { $case: 'makeNode' | 'link' | 'unlink' | 'removeDir' | 'rename' }>;
+export type InodeOp = BodyOf<'inode'>;
+export type NameOp = BodyOf<'names'>;
 
 /** One operation on names. `ino` is the inode that it made, linked, removed or moved. */
 export interface NameStep {
@@ -62,19 +64,13 @@ export interface NameStep {
 export interface InodeStep {
   readonly kind: 'inode';
   readonly change: AnsweredChange;
-  readonly ops: OpBody[];
+  readonly ops: InodeOp[];
   readonly ino: number;
 }
 
 export const placeKey = ({ parent, name }: Place): string => `${parent}/${toBinary(name)}`;
 
-export function changesContent(op: OpBody): boolean {
-  if (op.$case === 'setAttr') return op.value.size !== undefined;
-  return ['writeExtents', 'appendExtents', 'fallocate', 'copyRange'].includes(op.$case);
-}
-
-const isNameOp = (op: OpBody): op is NameOp =>
-  ['makeNode', 'link', 'unlink', 'removeDir', 'rename'].includes(op.$case);
+export const changesContent = (body: OpBody): boolean => contentChangedBy({ body }) !== undefined;
 
 /** Divides a change into the parts that a replay commits one by one. */
 export function stepsOf(change: AnsweredChange): (NameStep | InodeStep)[] {
@@ -85,7 +81,10 @@ export function stepsOf(change: AnsweredChange): (NameStep | InodeStep)[] {
     const op = withNumbers(body!, ok, at);
     const { ino } = ok.results[at]!;
     const last = steps.at(-1);
-    if (isNameOp(op)) steps.push({ kind: 'name', change, op, ino, replaced: follow(names, op, ino) });
+    if (hasSubject(op, 'names'))
+      steps.push({ kind: 'name', change, op, ino, replaced: follow(names, op, ino) });
+    else if (!hasSubject(op, 'inode'))
+      continue; // locks are never replayed
     else if (last?.kind === 'inode' && last.ino === ino) last.ops.push(op);
     else steps.push({ kind: 'inode', change, ops: [op], ino });
   }
@@ -95,14 +94,23 @@ export function stepsOf(change: AnsweredChange): (NameStep | InodeStep)[] {
 /** Applies `op` to `names`. Returns the inode that had the new name of a rename. */
 function follow(names: Map<string, number>, op: NameOp, ino: number): number {
   const key = placeKey(op.value);
-  if (op.$case !== 'rename') {
-    names.set(key, op.$case === 'makeNode' || op.$case === 'link' ? ino : 0);
-    return 0;
+  switch (op.$case) {
+    case 'makeNode':
+    case 'link':
+      names.set(key, ino);
+      return 0;
+    case 'unlink':
+    case 'removeDir':
+      names.set(key, 0);
+      return 0;
+    case 'rename': {
+      const target = placeKey({ parent: op.value.newParent, name: op.value.newName });
+      const replaced = names.get(target) ?? 0;
+      if (replaced !== ino)
+        names.set(key, op.value.flags === RENAME_EXCHANGE ? replaced : 0).set(target, ino);
+      return replaced;
+    }
   }
-  const target = placeKey({ parent: op.value.newParent, name: op.value.newName });
-  const replaced = names.get(target) ?? 0;
-  if (replaced !== ino) names.set(key, op.value.flags === RENAME_EXCHANGE ? replaced : 0).set(target, ino);
-  return replaced;
 }
 
 /** Resolves numbers that refer to earlier operations. A copy gets the length that it has copied. */

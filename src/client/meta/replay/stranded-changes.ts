@@ -1,5 +1,6 @@
 import { asFsError, FsError } from '../../../base/errno.ts';
 import { LruMap } from '../../../base/lru-map.ts';
+import { hasSubject } from '../../../core/namespace/operations.ts';
 import { inodesOf } from '../../../core/rules/subtree.ts';
 import type { Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Logger } from '../../../ports/logger.ts';
@@ -87,9 +88,7 @@ export class StrandedChanges {
   takeRefusal(ops: readonly Op[]): FsError | undefined {
     if (this.#refusing.size === 0) return undefined;
     let cause: FsError | undefined;
-    for (const ino of inodesOf(
-      ops.filter(({ body }) => body?.$case !== 'setLock' && body?.$case !== 'cancelLock'),
-    )) {
+    for (const ino of inodesOf(ops.filter(({ body }) => !hasSubject(body, 'locks')))) {
       cause ??= this.#refusing.peek(ino);
       this.#refusing.delete(ino);
     }
