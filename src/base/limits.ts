@@ -75,8 +75,8 @@ export const SESSION_TTL_MS = 30_000;
  * number. The next leader continues to count from there. Otherwise frequent leader changes would
  * keep the locks of a dead client forever.
  */
-export const SESSION_SILENCE_TOLD_MS = 5_000;
-export const SESSIONS_SILENT_TOLD_MAX = 1_000;
+export const SESSION_SILENCE_REPORT_MS = 5_000;
+export const SESSIONS_SILENT_REPORTED_MAX = 1_000;
 /** `nonce` of a Hello. It is long enough that no two clients choose the same. */
 export const SESSION_NONCE_BYTES = 16;
 /** Block identifiers in one KnownBlocks request. They take 128 KiB. */

@@ -31,7 +31,7 @@ export interface MetaClientStats {
   /** Requests for locks that were answered without the cluster. */
   readonly locksAhead: number;
   /** Files about whose locks the cluster does not have the latest yet. */
-  readonly locksUntold: number;
+  readonly locksUnreported: number;
   /** Changes that the cluster does not have yet. */
   readonly changesPending: number;
   /** Changes that were answered and then lost. */

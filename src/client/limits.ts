@@ -147,17 +147,17 @@ export const REPLAY_PATH_DEPTH_MAX = 64;
 export const REFUSING_INODES_MAX = 4096;
 
 /** Files about whose locks a client decides itself. */
-export const LOCKED_FILES_AHEAD_MAX = 1024;
+export const DELEGATED_LOCK_FILES_MAX = 1024;
 /**
  * If a file has more locks, the cluster decides. All of them, and a release for each owner, must
  * fit into the costly ops of a batch.
  */
-export const LOCKS_AHEAD_MAX = 16;
+export const DELEGATED_LOCKS_MAX = 16;
 /**
  * The cluster gets a lock after this time at the latest. So it outlives a delegation that the
  * client loses because it is cut off.
  */
-export const LOCK_TELL_MS = 1_000;
+export const LOCK_REPORT_MS = 1_000;
 /** A client looks again so long after it has found locks of other clients in a file. */
 export const LOCKS_SHARED_MS = 1_000;
 

@@ -26,7 +26,7 @@ import { openInodesReply } from './handlers/open-inodes-reply.ts';
 import { pingObserver, pingSession } from './handlers/ping.ts';
 import { recallAck } from './handlers/recall-ack.ts';
 import { handle } from './handlers/table.ts';
-import type { Leadership } from './leader/leadership.ts';
+import type { LeaderState } from './leader/leader-state.ts';
 import type { Session, SessionLink } from './leader/sessions.ts';
 import { Relay } from './relay.ts';
 import { NotLeaderError } from './replica.ts';
@@ -64,7 +64,7 @@ const revoked = ({ name }: Principal): string =>
   `client ${name} was revoked, or has a newer key, or is suspended since a recovery`;
 
 interface Attached {
-  readonly lead: Leadership;
+  readonly lead: LeaderState;
   readonly session: Session;
 }
 
@@ -366,7 +366,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
   }
 
   /** Throws NotLeaderError. */
-  #lead(): Leadership {
+  #lead(): LeaderState {
     const lead = this.#c.server.leadership();
     if (lead === undefined) throw new NotLeaderError(this.#c.server.replica.leader());
     lead.check();

@@ -9,7 +9,7 @@ import type { Timers } from '../ports/clock.ts';
 import type { Logger } from '../ports/logger.ts';
 import type { RpcConnector } from '../ports/rpc.ts';
 import type { ClientRegistry } from './client-registry.ts';
-import type { GarbageOptions, Leadership } from './leader/leadership.ts';
+import type { GarbageOptions, LeaderState } from './leader/leader-state.ts';
 import type { Session } from './leader/sessions.ts';
 import type { HasCopies } from './removal-cost.ts';
 import type { Replica } from './replica.ts';
@@ -47,7 +47,7 @@ export interface ServerContext {
   /**
    * Undefined while this replica does not lead, or has not applied all entries of earlier terms.
    */
-  leadership(): Leadership | undefined;
+  leadership(): LeaderState | undefined;
   readonly unleased: UnleasedReads;
   readonly connector: RpcConnector<MetaRequest, MetaReply> | undefined;
   readonly clients: ClientRegistry;
@@ -57,7 +57,7 @@ export interface ServerContext {
 
 /** The context of a request that only the leader answers. */
 export interface LeaderContext extends ServerContext {
-  readonly lead: Leadership;
+  readonly lead: LeaderState;
   /** Notes in the audit log what the asking peer has changed. */
   readonly noteDone?: (deed: Deed) => void;
 }

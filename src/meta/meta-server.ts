@@ -22,7 +22,7 @@ import { ClientRegistry } from './client-registry.ts';
 import { ClientStream, type RequestCounters } from './client-stream.ts';
 import type { MetaServerComponents, ServerContext } from './context.ts';
 import { readPoint } from './handlers/read-point.ts';
-import { Leadership, servingNodes } from './leader/leadership.ts';
+import { LeaderState, servingNodes } from './leader/leader-state.ts';
 import { listSessions } from './list-sessions.ts';
 import { manageBlockNodes } from './manage-block-nodes.ts';
 import { manageClients } from './manage-clients.ts';
@@ -54,7 +54,7 @@ export interface MetaServerStats extends Readonly<RequestCounters> {
 
 /**
  * The session service of a metadata server. It connects the streams of clients with a replica of
- * the namespace. Only the leader serves sessions. `Leadership` has all state that exists only
+ * the namespace. Only the leader serves sessions. `LeaderState` has all state that exists only
  * there, for one term.
  */
 export class MetaServer {
@@ -65,7 +65,7 @@ export class MetaServer {
   readonly #counters: RequestCounters = { requests: 0, failed: 0, notLeader: 0, overloaded: 0 };
   readonly #requests = new RequestStats();
   readonly unleased: UnleasedReads;
-  #leadership: Leadership | undefined;
+  #leadership: LeaderState | undefined;
   /** This process has seen a leader at work, itself or another. */
   #knewLeader = false;
   #started = false;
@@ -271,7 +271,7 @@ export class MetaServer {
     const { logger } = this.#c;
     const { leasesPerSessionMax } = this.#options;
     logger.info({ term }, 'serving sessions as the leader');
-    this.#leadership = new Leadership(
+    this.#leadership = new LeaderState(
       this.#c,
       leasesPerSessionMax === undefined ? { term } : { term, leasesPerSessionMax },
     );

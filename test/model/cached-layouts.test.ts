@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { type Ino, ROOT_INO } from '../../src/base/ids.ts';
 import { CHUNK_SIZE_BYTES } from '../../src/base/limits.ts';
-import { ChunkCache } from '../../src/client/meta/chunk-cache.ts';
+import { ChunkCache } from '../../src/client/meta/cache/chunk-cache.ts';
 import { chunkOf } from '../../src/core/namespace/extents.ts';
 import { getChunks } from '../../src/core/namespace/read.ts';
 import type { Chunk, Op } from '../../src/gen/ringfs/v1/namespace.ts';

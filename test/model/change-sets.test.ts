@@ -4,7 +4,7 @@ import { EMPTY_BYTES } from '../../src/base/bytes.ts';
 import { ROOT_INO } from '../../src/base/ids.ts';
 import { isDirectory } from '../../src/base/posix.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import { MetaCache } from '../../src/client/meta/meta-cache.ts';
+import { MetaCache } from '../../src/client/meta/cache/meta-cache.ts';
 import { changeSetOfAnswer, editsForAnswer } from '../../src/core/namespace/change-set.ts';
 import { CommitContext } from '../../src/core/namespace/context.ts';
 import { answerKey } from '../../src/core/namespace/keys.ts';

@@ -2,7 +2,7 @@ import path from 'node:path';
 import { GC_GRACE_MS_DEFAULT, GC_PACE_MS_MAX, RECONCILE_INTERVAL_GRACES } from '../../base/limits.ts';
 import { BlockServer } from '../../block/block-server.ts';
 import { ClusterPin } from '../../block/cluster-pin.ts';
-import { KnownServers } from '../../client/meta/known-servers.ts';
+import { KnownServers } from '../../client/meta/connection/known-servers.ts';
 import { MetaObserver, ReportRefused } from '../../client/meta/meta-observer.ts';
 import { LEVEL_MAX } from '../../core/namespace/level.ts';
 import { ClientTable } from '../../core/rules/client-rights.ts';

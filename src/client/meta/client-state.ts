@@ -9,22 +9,22 @@ import type { InodeChange } from '../../ports/meta-service.ts';
 import { Deadline } from '../deadline.ts';
 import { SESSION_CONFIRMED_MS_MAX } from '../limits.ts';
 import { RunningTime } from '../running-time.ts';
-import { ClusterTime } from './cluster-time.ts';
-import type { CommitBody } from './commit-entry.ts';
-import { CommitQueue, type CommitQueueHooks } from './commit-queue.ts';
-import { LeaderConnection, type LeaderLink } from './leader-connection.ts';
-import type { MetaConnection, MetaPush } from './leader-search.ts';
-import { Lease } from './lease.ts';
+import { type CacheToken, MetaCache } from './cache/meta-cache.ts';
+import { StaleCache } from './cache/stale-cache.ts';
+import type { CommitBody } from './commits/commit-entry.ts';
+import { CommitQueue, type CommitQueueHooks } from './commits/commit-queue.ts';
+import { ClusterTime } from './connection/cluster-time.ts';
+import { LeaderConnection, type LeaderLink } from './connection/leader-connection.ts';
+import type { MetaConnection, MetaPush } from './connection/leader-search.ts';
+import { Lease } from './connection/lease.ts';
+import { MetaRequests } from './connection/meta-requests.ts';
+import { Renumbering } from './connection/renumbering.ts';
+import { Session } from './connection/session.ts';
+import { SleepClock } from './connection/sleep-clock.ts';
 import { Listeners } from './listeners.ts';
-import { type CacheToken, MetaCache } from './meta-cache.ts';
-import { MetaRequests } from './meta-requests.ts';
 import type { MetaClientComponents, MetaClientOptions } from './options.ts';
-import { PastTree } from './past-tree.ts';
-import { Renumbering } from './renumbering.ts';
 import type { ReplayPort } from './replay/cluster-access.ts';
-import { Session } from './session.ts';
-import { SleepClock } from './sleep-clock.ts';
-import { WorkAhead } from './work-ahead.ts';
+import { WriteBehind } from './write-behind/write-behind.ts';
 
 /**
  * The parts of a MetaClient, and what each event from the cluster means for them: a connection, a
@@ -37,12 +37,12 @@ export class ClientState {
   readonly numbers = new Renumbering();
   readonly lease: Lease;
   readonly cache: MetaCache;
-  readonly past: PastTree | undefined;
+  readonly stale: StaleCache | undefined;
   readonly leader: LeaderConnection;
   readonly requests: MetaRequests;
   readonly commits: CommitQueue;
   /** Undefined if this client waits for the cluster with each change. */
-  readonly ahead: WorkAhead | undefined;
+  readonly writeBehind: WriteBehind | undefined;
   readonly listeners: Listeners;
   root: Ino = ROOT_INO;
   counts: () => ClientCounts | undefined = () => undefined;
@@ -66,17 +66,17 @@ export class ClientState {
     this.runningTime = new RunningTime(timers);
     this.lease = new Lease(timers, this.#clock, {
       onLost: (endMs) => {
-        this.past?.keep(this.cache, endMs);
+        this.stale?.keep(this.cache, endMs);
         this.#leaseChanged();
       },
       onGained: () => {
-        this.past?.forget();
+        this.stale?.forget();
         this.#leaseChanged();
       },
     });
     const { staleMsMax = 0 } = options;
     assert(staleMsMax === 0 || options.worksAhead !== true, 'a client that works ahead keeps its cache');
-    if (staleMsMax > 0) this.past = new PastTree(this.#clock, staleMsMax);
+    if (staleMsMax > 0) this.stale = new StaleCache(this.#clock, staleMsMax);
     this.cache = new MetaCache(() => this.lease.held);
     this.leader = new LeaderConnection(
       { ...components, session: this.session },
@@ -108,7 +108,7 @@ export class ClientState {
       numbers: this.numbers,
     });
     this.commits = new CommitQueue({ timers, random, logger, numbers: this.numbers }, this.#commitHooks());
-    if (options.worksAhead === true) this.ahead = this.#makeWorkAhead(options.clientName);
+    if (options.worksAhead === true) this.writeBehind = this.#makeWriteBehind(options.clientName);
   }
 
   #commitHooks(): CommitQueueHooks {
@@ -117,9 +117,9 @@ export class ClientState {
       cacheToken: () => this.cache.token(),
       sawIndex: (index) => this.session.sawIndex(index),
       // The cluster applies a queued commit before all changes that are answered from now on.
-      onQueue: ({ ops }) => (this.ahead === undefined ? () => undefined : this.cache.changing(ops)),
+      onQueue: ({ ops }) => (this.writeBehind === undefined ? () => undefined : this.cache.changing(ops)),
       onSend: ({ ops }) => {
-        const answered = this.past?.sending();
+        const answered = this.stale?.sending();
         const changed = this.cache.changing(ops);
         return () => {
           changed();
@@ -128,7 +128,7 @@ export class ClientState {
       },
       onAnswer: (body, result, token, abandoned) => this.#answered(body, result, token, abandoned),
       isConfirmed: () => this.#clock.nowMs() - this.#confirmedMs < SESSION_CONFIRMED_MS_MAX,
-      refusal: ({ ops }) => this.ahead?.log.replays.takeRefusal(ops),
+      refusal: ({ ops }) => this.writeBehind?.log.replays.takeRefusal(ops),
       onNotLeader: (link, hint) => this.leader.lost(link, 'not the leader any more', hint),
       onBroken: (link, reason) => this.leader.lost(link, reason),
       onSessionUnknown: (link) => {
@@ -138,9 +138,9 @@ export class ClientState {
     };
   }
 
-  #makeWorkAhead(clientName: string): WorkAhead {
+  #makeWriteBehind(clientName: string): WriteBehind {
     const { timers, logger } = this.#c;
-    return new WorkAhead(
+    return new WriteBehind(
       { timers, logger, cache: this.cache },
       {
         now: () => this.time.now(),
@@ -208,7 +208,7 @@ export class ClientState {
     if (link.hello.time !== undefined) this.time.sample(link.hello.time, sentMs, receivedMs);
     this.#confirmedMs = this.#clock.at(sentMs);
     this.commits.connected(link);
-    this.ahead?.connected();
+    this.writeBehind?.connected();
     this.listeners.lock({ type: 'reconnected' });
     this.topology().catch((error: unknown) => {
       this.#c.logger.debug({ err: error }, 'fetching the topology failed');
@@ -216,7 +216,7 @@ export class ClientState {
   }
 
   #down(): void {
-    this.ahead?.disconnected();
+    this.writeBehind?.disconnected();
     this.commits.disconnected();
     if (this.lease.held) this.lease.drop();
     else this.#dropAll();
@@ -225,7 +225,7 @@ export class ClientState {
   #sessionLost(id: number): void {
     if (this.session.lost(id)) {
       this.#c.logger.warn({ session: id }, 'the cluster has ended the session');
-      this.ahead?.sessionLost();
+      this.writeBehind?.sessionLost();
       this.commits.sessionLost(id);
       this.listeners.lock({ type: 'lost' });
     }
@@ -238,17 +238,17 @@ export class ClientState {
    */
   #epochEnded(): void {
     this.#c.logger.warn({}, 'the cluster was restored or recovered; files that are open here are stale');
-    this.ahead?.epochEnded();
+    this.writeBehind?.epochEnded();
     this.commits.epochEnded();
-    this.past?.forget();
+    this.stale?.forget();
     this.#dropAll();
     this.listeners.onRecovery();
   }
 
   #leaseChanged(): void {
-    const ahead = this.ahead;
-    ahead?.keepNames();
-    this.cache.resetExcept((attr) => ahead?.owns(attr) === true);
+    const writeBehind = this.writeBehind;
+    writeBehind?.keepNames();
+    this.cache.resetExcept((attr) => writeBehind?.owns(attr) === true);
     this.listeners.changed(undefined, (ino) => this.cache.has(ino));
   }
 
@@ -272,9 +272,9 @@ export class ClientState {
     } else if (body.$case === 'lockGranted') {
       this.listeners.lock({ type: 'granted', ...body.value });
     } else if (body.$case === 'granted') {
-      this.ahead?.granted(body.value);
+      this.writeBehind?.granted(body.value);
     } else if (body.$case === 'recallDelegations') {
-      void this.ahead?.recalled(body.value);
+      void this.writeBehind?.recalled(body.value);
     } else if (body.$case === 'notLeader') {
       const link = this.leader.link;
       if (link?.connection === connection) this.leader.lost(link, 'not the leader any more', body.value);
@@ -290,8 +290,8 @@ export class ClientState {
     if (result.body?.$case !== 'ok') return;
     const changes = changeSetOfAnswer(ops, result.body.value, result.edits);
     this.cache.apply(changes, token);
-    this.ahead?.applied(ops, changes);
-    this.past?.changed(changes.inodes.map(({ attr }) => attr.ino));
+    this.writeBehind?.applied(ops, changes);
+    this.stale?.changed(changes.inodes.map(({ attr }) => attr.ino));
     // The caller of an abandoned commit does not know its outcome. So listeners are notified as of
     // a change by another client.
     if (abandoned) this.listeners.changed(changes.inodes.map(recallOf) as InodeChange[]);

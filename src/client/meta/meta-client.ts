@@ -26,12 +26,12 @@ import type { Deadline } from '../deadline.ts';
 import { CLIENT_CLOSE_WAIT_MS, CLIENT_GOODBYE_WAIT_MS } from '../limits.ts';
 import type { Refusal } from '../refusal.ts';
 import { ClientState } from './client-state.ts';
-import type { KnownServers } from './known-servers.ts';
+import type { KnownServers } from './connection/known-servers.ts';
 import { MetaReads } from './meta-reads.ts';
 import type { MetaClientComponents, MetaClientOptions } from './options.ts';
-import { Packer } from './packer.ts';
 import type { ReplayReport } from './replay/replay.ts';
 import type { Adoption, UnsentChanges } from './replay/unsent.ts';
+import { Packer } from './write-behind/packer.ts';
 
 /**
  * Client of the metadata cluster. Reads are answered from the leased cache if possible, and
@@ -62,7 +62,7 @@ export class MetaClient extends MetaReads implements MetaService {
   // Reads beside those of MetaReads ---------------------------------------------------------------
 
   past(): KnownPast | undefined {
-    return this.#state.lease.held ? undefined : this.#state.past?.read();
+    return this.#state.lease.held ? undefined : this.#state.stale?.read();
   }
 
   async getLock(
@@ -70,10 +70,10 @@ export class MetaClient extends MetaReads implements MetaService {
     signal?: AbortSignal,
   ): Promise<{ readonly held: SetLock; readonly ownSession: boolean } | undefined> {
     const deadline = this.#state.deadline('getlk', signal);
-    const locks = this.#state.ahead?.locks;
+    const locks = this.#state.writeBehind?.locks;
     const own = locks?.conflicting(wanted);
     if (own !== undefined) return own === null ? undefined : { held: own, ownSession: true };
-    if (locks?.isTelling(wanted.ino) === true) await deadline.race(this.#state.ahead!.log.flush());
+    if (locks?.isReporting(wanted.ino) === true) await deadline.race(this.#state.writeBehind!.log.flush());
     const { value } = await this.#state.requests.ask('getLock', { wanted }, deadline);
     return value.held === undefined ? undefined : { held: value.held, ownSession: value.ownSession };
   }
@@ -124,18 +124,18 @@ export class MetaClient extends MetaReads implements MetaService {
     options: CommitOptions = {},
   ): Promise<CommitOk & { readonly index: number }> {
     this.#commitCount++;
-    const { ahead, commits, closing } = this.#state;
+    const { writeBehind, commits, closing } = this.#state;
     if (closing) throw new FsError('EIO', 'the client is closed');
     const { preconditions = [], sameSession = false, uploadedAt, signal } = options;
     const deadline = (): Deadline => this.#state.deadline('commit', signal);
     const submit = (): Promise<CommitResult> =>
       commits.submit({ ops, preconditions, uploadedAt, sameSession }, deadline());
-    return okOf(await (ahead?.commit(ops, options, { reads: this, deadline, submit }) ?? submit()));
+    return okOf(await (writeBehind?.commit(ops, options, { reads: this, deadline, submit }) ?? submit()));
   }
 
   async durable(signal?: AbortSignal): Promise<void> {
-    if (this.#state.ahead === undefined) return;
-    const { log } = this.#state.ahead;
+    if (this.#state.writeBehind === undefined) return;
+    const { log } = this.#state.writeBehind;
     const { losses } = log;
     await this.#state.deadline('fsync', signal).race(log.flush());
     log.check(losses);
@@ -143,13 +143,13 @@ export class MetaClient extends MetaReads implements MetaService {
 
   /** The pending changes, for another client to `adopt`. See ChangeLog.unsent. */
   unsent(): UnsentChanges | undefined {
-    this.#state.ahead?.keepNames();
-    return this.#state.numbers.toCluster(this.#state.ahead?.log.unsent());
+    this.#state.writeBehind?.keepNames();
+    return this.#state.numbers.toCluster(this.#state.writeBehind?.log.unsent());
   }
 
   /** Closes at once, and sends nothing more. Call it in the turn in which `unsent` was stored. */
   abandon(): void {
-    this.#state.ahead?.log.abandon();
+    this.#state.writeBehind?.log.abandon();
     this.#state.closing = true;
     this.#closed ??= Promise.resolve();
     this.#state.commits.close();
@@ -160,17 +160,17 @@ export class MetaClient extends MetaReads implements MetaService {
 
   /** Needs `worksAhead`. Throws FsError if the replay makes no progress; then close the client. */
   adopt(unsent: UnsentChanges, adoption: Adoption, signal?: AbortSignal): Promise<ReplayReport> {
-    assert(this.#state.ahead !== undefined, 'a replay needs a client that works ahead');
-    return this.#state.deadline('replay', signal).race(this.#state.ahead.log.adopt(unsent, adoption));
+    assert(this.#state.writeBehind !== undefined, 'a replay needs a client that works ahead');
+    return this.#state.deadline('replay', signal).race(this.#state.writeBehind.log.adopt(unsent, adoption));
   }
 
   answersAhead(attr: Attr): boolean {
-    return this.#state.lease.held && this.#state.ahead?.owns(attr) === true;
+    return this.#state.lease.held && this.#state.writeBehind?.owns(attr) === true;
   }
 
   packInto(blocks: BlockService): void {
-    if (this.#state.ahead === undefined) return;
-    this.#state.ahead.log.packer = new Packer({
+    if (this.#state.writeBehind === undefined) return;
+    this.#state.writeBehind.log.packer = new Packer({
       ...this.#c,
       blocks,
       seenIndex: () => this.#state.session.seenIndex,
@@ -178,11 +178,11 @@ export class MetaClient extends MetaReads implements MetaService {
   }
 
   packs(attr: Attr): boolean {
-    return this.#state.ahead?.log.packer?.ready === true && this.answersAhead(attr);
+    return this.#state.writeBehind?.log.packer?.ready === true && this.answersAhead(attr);
   }
 
   mayKeepNames(directory: Ino): boolean {
-    return this.#state.ahead?.delegations.delegationOf(directory) !== undefined;
+    return this.#state.writeBehind?.delegations.delegationOf(directory) !== undefined;
   }
 
   onNamesEnd(listener: () => Promise<void>): void {
@@ -221,7 +221,7 @@ export class MetaClient extends MetaReads implements MetaService {
 
   /** Whether a change of the inode was answered, and the cluster does not have it yet. */
   hasPendingChange(ino: Ino): boolean {
-    return this.#state.ahead?.log.touches(ino) ?? false;
+    return this.#state.writeBehind?.log.touches(ino) ?? false;
   }
 
   setOpenInodesProbe(probe: (inos: readonly Ino[]) => Promise<readonly Ino[]>): void {
@@ -234,7 +234,7 @@ export class MetaClient extends MetaReads implements MetaService {
   }
 
   stats(): MetaClientStats {
-    const { cache, leader, session, lease, requests, commits, ahead } = this.#state;
+    const { cache, leader, session, lease, requests, commits, writeBehind } = this.#state;
     const { size } = cache;
     return {
       leader: leader.link?.address,
@@ -249,16 +249,16 @@ export class MetaClient extends MetaReads implements MetaService {
       commitResends: commits.resends,
       commitsPending: commits.pending,
       unknownOutcomes: commits.unknownOutcomes,
-      delegations: ahead?.delegations.size ?? 0,
-      delegationsRecalled: ahead?.recalls ?? 0,
-      changesAhead: ahead?.log.changes ?? 0,
-      locksAhead: ahead?.locks.decided ?? 0,
-      locksUntold: ahead?.locks.untold ?? 0,
-      changesPending: ahead?.log.pending ?? 0,
-      changesLost: ahead?.log.losses ?? 0,
-      changesReplayed: ahead?.log.replays.replayed ?? 0,
-      conflicts: ahead?.log.replays.conflicts ?? 0,
-      batches: ahead?.log.batches ?? 0,
+      delegations: writeBehind?.delegations.size ?? 0,
+      delegationsRecalled: writeBehind?.recalls ?? 0,
+      changesAhead: writeBehind?.log.changes ?? 0,
+      locksAhead: writeBehind?.locks.decided ?? 0,
+      locksUnreported: writeBehind?.locks.unreported ?? 0,
+      changesPending: writeBehind?.log.pending ?? 0,
+      changesLost: writeBehind?.log.losses ?? 0,
+      changesReplayed: writeBehind?.log.replays.replayed ?? 0,
+      conflicts: writeBehind?.log.replays.conflicts ?? 0,
+      batches: writeBehind?.log.batches ?? 0,
       cacheHits: this.hits,
       cacheMisses: this.misses,
       recalls: cache.recalls,
@@ -272,7 +272,7 @@ export class MetaClient extends MetaReads implements MetaService {
 
   async #close(): Promise<void> {
     this.#state.closing = true;
-    this.#state.ahead?.log.seal();
+    this.#state.writeBehind?.log.seal();
     await this.#state.commits.drain(CLIENT_CLOSE_WAIT_MS);
     this.#state.commits.close();
     this.#state.lease.drop();

@@ -12,8 +12,8 @@ import type { BlockCopy, BlockNodeInfo } from '../../gen/ringfs/v1/namespace.ts'
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { BodyOf, RpcConnection, RpcConnector, ValuesOf } from '../../ports/rpc.ts';
-import { KnownServers } from './known-servers.ts';
-import type { MetaQuestion } from './meta-requests.ts';
+import { KnownServers } from './connection/known-servers.ts';
+import type { MetaQuestion } from './connection/meta-requests.ts';
 
 const CALL_TIMEOUT_MS = 2_000;
 /**

@@ -9,18 +9,18 @@ import type { CachedTree } from '../../ports/meta-service.ts';
 import type { ValuesOf } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
 import { CACHED_ATTRS_MAX } from '../limits.ts';
-import { FilesAhead } from './files-ahead.ts';
-import { ListingChoice } from './listing-choice.ts';
-import type { DirectoryPage, Layout, MetaCache } from './meta-cache.ts';
-import type { MetaAnswer, MetaQuestion, MetaRequests } from './meta-requests.ts';
-import type { WorkAhead } from './work-ahead.ts';
-import { Xattrs } from './xattr-cache.ts';
+import { ListingChoice } from './cache/listing-choice.ts';
+import type { DirectoryPage, Layout, MetaCache } from './cache/meta-cache.ts';
+import { SmallFilePrefetch } from './cache/small-file-prefetch.ts';
+import { Xattrs } from './cache/xattr-cache.ts';
+import type { MetaAnswer, MetaQuestion, MetaRequests } from './connection/meta-requests.ts';
+import type { WriteBehind } from './write-behind/write-behind.ts';
 
 export interface MetaReadsComponents {
   readonly cache: MetaCache;
   readonly requests: MetaRequests;
   /** Undefined if this client waits for the cluster with each change. */
-  readonly ahead: WorkAhead | undefined;
+  readonly writeBehind: WriteBehind | undefined;
   deadline(what: string, signal: AbortSignal | undefined): Deadline;
 }
 
@@ -33,7 +33,7 @@ export class MetaReads {
   /** Requests under way, by what they read. */
   readonly #flights = new Map<string, Promise<unknown>>();
   readonly #listing = new ListingChoice();
-  readonly #filesAhead: FilesAhead;
+  readonly #prefetch: SmallFilePrefetch;
   /** Reads that the cache could answer, and those that it could not. */
   protected hits = 0;
   protected misses = 0;
@@ -45,7 +45,7 @@ export class MetaReads {
 
   constructor(components: MetaReadsComponents) {
     this.#c = components;
-    this.#filesAhead = new FilesAhead(components.cache);
+    this.#prefetch = new SmallFilePrefetch(components.cache);
   }
 
   async lookup(parent: Ino, name: Uint8Array, signal?: AbortSignal): Promise<Attr | undefined> {
@@ -73,13 +73,13 @@ export class MetaReads {
 
   /** Brings an entry into the cache. Undefined if a lookup at the leader is the cheapest way. */
   #load(parent: Ino, name: Uint8Array, signal: AbortSignal | undefined): Promise<unknown> | undefined {
-    const { cache, ahead } = this.#c;
+    const { cache, writeBehind } = this.#c;
     const directory = cache.attr(parent);
     const entry = cache.entry(parent, name);
     // A listing would displace its own attributes.
     const isInVain = entry !== undefined && (directory?.size ?? 0) > CACHED_ATTRS_MAX;
     if (!isInVain && this.#listing.shouldList(directory)) return this.#list(parent, signal);
-    if (!entry || ahead?.log.touchesEntriesOf(parent) !== true) return undefined;
+    if (!entry || writeBehind?.log.touchesEntriesOf(parent) !== true) return undefined;
     // A lookup would first wait for the pending changes of the directory.
     return this.getattr(entry.ino as Ino, signal).catch((error: unknown) => {
       if (!(error instanceof FsError) || error.code !== 'ESTALE') throw error;
@@ -138,14 +138,14 @@ export class MetaReads {
   async getChunks(ino: Ino, first: number, count: number, signal?: AbortSignal): Promise<Layout> {
     const known = this.#count(this.#c.cache.layout(ino, first, count));
     if (known !== undefined) {
-      this.#filesAhead.used(ino);
+      this.#prefetch.used(ino);
       return known;
     }
     return await this.#shared(
       `c${ino}/${first}/${count}`,
       () => this.#c.cache.layout(ino, first, count),
       async (deadline) => {
-        const nextFiles = first === 0 ? this.#filesAhead.next(ino) : [];
+        const nextFiles = first === 0 ? this.#prefetch.next(ino) : [];
         const request = { ino, first, count, nextFiles };
         const { value, token } = await this.#ask(ino, 'getChunks', request, deadline);
         this.#c.cache.putLayout(token, first, count, value);
@@ -157,7 +157,7 @@ export class MetaReads {
 
   cachedChunks(file: Attr, first: number, count: number): readonly Chunk[] | undefined {
     const known = this.#countHit(this.#c.cache.chunksOf(file, first, count));
-    if (known !== undefined) this.#filesAhead.used(file.ino);
+    if (known !== undefined) this.#prefetch.used(file.ino);
     return known;
   }
 
@@ -196,7 +196,7 @@ export class MetaReads {
   ): Promise<readonly Uint8Array[]> {
     if (inos.length === 0) return [];
     const deadline = this.#c.deadline('getxattr', signal);
-    if (this.#c.ahead !== undefined) await deadline.race(this.#c.ahead.log.flush());
+    if (this.#c.writeBehind !== undefined) await deadline.race(this.#c.writeBehind.log.flush());
     return (await this.#c.requests.ask('getXattrs', { inos: [...inos], name }, deadline)).value.values;
   }
 
@@ -221,7 +221,7 @@ export class MetaReads {
 
   async statfs(signal?: AbortSignal): Promise<StatFsReply> {
     const deadline = this.#c.deadline('statfs', signal);
-    if (this.#c.ahead !== undefined) await deadline.race(this.#c.ahead.log.flush());
+    if (this.#c.writeBehind !== undefined) await deadline.race(this.#c.writeBehind.log.flush());
     return (await this.#c.requests.ask('statFs', {}, deadline)).value;
   }
 
@@ -235,9 +235,9 @@ export class MetaReads {
     value: ValuesOf<MetaRequest>[Q],
     deadline: Deadline,
   ): Promise<MetaAnswer<Q>> {
-    const log = this.#c.ahead?.log;
+    const log = this.#c.writeBehind?.log;
     const about = question === 'lookup' || question === 'readDir' ? 'entries' : 'inode';
-    if (this.#c.ahead?.isAheadOf(ino, about) === true) await deadline.race(log!.flush());
+    if (this.#c.writeBehind?.isAheadOf(ino, about) === true) await deadline.race(log!.flush());
     const relies = log !== undefined && log.pending > 0;
     const answer = await this.#c.requests.ask(question, value, deadline);
     if (!relies || this.#c.cache.isCurrent(answer.token)) return answer;

@@ -1,4 +1,4 @@
-import { LOG_INDEX_MAX, SESSIONS_SILENT_TOLD_MAX } from '../../base/limits.ts';
+import { LOG_INDEX_MAX, SESSIONS_SILENT_REPORTED_MAX } from '../../base/limits.ts';
 import type {
   RaftConfState,
   RaftEnvelope,
@@ -67,7 +67,9 @@ export const raftMessage: Rule<RaftMessage> = message({
   stateHash: optional(message({ index: logIndex, hash: free })),
   force: free,
   silence: optional(
-    message({ sessions: listOf(message({ session: logIndex, silentMs: free }), SESSIONS_SILENT_TOLD_MAX) }),
+    message({
+      sessions: listOf(message({ session: logIndex, silentMs: free }), SESSIONS_SILENT_REPORTED_MAX),
+    }),
   ),
   room: optional(message({ bytes: free, index: logIndex, displaced: free })),
   sender: optional(message({ levelMax: free, identity: optional(historyId), epoch: optional(historyId) })),

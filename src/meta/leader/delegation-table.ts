@@ -264,7 +264,7 @@ export class DelegationTable {
       this.#firstInos.set(ino, firstIno);
     }
     const mark = this.#ends;
-    const tell = (): void => {
+    const announce = (): void => {
       if (this.#closed) return;
       // A recall may have begun meanwhile. The session then gives back a delegation that it never
       // used, and must not begin to use it.
@@ -276,8 +276,8 @@ export class DelegationTable {
       delegations.map(({ ino }) => ino),
       session,
     );
-    if (settled === undefined) tell();
-    else void settled.then(tell);
+    if (settled === undefined) announce();
+    else void settled.then(announce);
   }
 
   /** A command ended these delegations. */

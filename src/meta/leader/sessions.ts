@@ -1,5 +1,9 @@
 import { FsError } from '../../base/errno.ts';
-import { SESSION_SILENCE_TOLD_MS, SESSION_TTL_MS, SESSIONS_SILENT_TOLD_MAX } from '../../base/limits.ts';
+import {
+  SESSION_SILENCE_REPORT_MS,
+  SESSION_TTL_MS,
+  SESSIONS_SILENT_REPORTED_MAX,
+} from '../../base/limits.ts';
 import { addSaturating } from '../../base/saturate.ts';
 import type { Principal } from '../../core/rules/access.ts';
 import type {
@@ -105,8 +109,8 @@ export class SessionTable {
     this.silent = new SilentClients(components.replica.state, components.logger);
     this.#startMs = components.timers.nowMs();
     this.#lastSweepMs = this.#startMs;
-    const told = components.replica.knownSilentSessions();
-    this.#silentBefore = new Map(told.map(({ session, silentMs }) => [session, silentMs]));
+    const reported = components.replica.knownSilentSessions();
+    this.#silentBefore = new Map(reported.map(({ session, silentMs }) => [session, silentMs]));
     this.#scheduleSweep();
   }
 
@@ -291,9 +295,9 @@ export class SessionTable {
       await this.load();
       if (this.#closed) return;
     }
-    const told = this.#silentFor(SESSION_SILENCE_TOLD_MS, now, SESSIONS_SILENT_TOLD_MAX);
+    const reported = this.#silentFor(SESSION_SILENCE_REPORT_MS, now, SESSIONS_SILENT_REPORTED_MAX);
     this.#c.replica.shareSilentSessions(
-      told.map(({ id, lastContactMs }) => ({ session: id, silentMs: Math.floor(now - lastContactMs) })),
+      reported.map(({ id, lastContactMs }) => ({ session: id, silentMs: Math.floor(now - lastContactMs) })),
     );
     const silent = this.#silentFor(SESSION_TTL_MS, now, SESSIONS_EXPIRED_PER_COMMAND_MAX);
     if (silent.length > 0) await this.#expire(silent);

@@ -14,7 +14,7 @@ import {
   stateOf,
 } from '../../../src/meta/leader/block-node-registry.ts';
 import { GarbageCollector } from '../../../src/meta/leader/garbage-collector.ts';
-import { servingNodes } from '../../../src/meta/leader/leadership.ts';
+import { servingNodes } from '../../../src/meta/leader/leader-state.ts';
 import { manageBlockNodes } from '../../../src/meta/manage-block-nodes.ts';
 import { RpcError } from '../../../src/ports/rpc.ts';
 import type { TestBlock } from '../../support/blocks/test-blocks.ts';

@@ -156,8 +156,8 @@ export class LockUser {
   }
 
   #answered(takeBack: () => void): void {
-    const { locksUntold, changesPending } = this.#c.client.stats();
-    if (locksUntold + changesPending === 0) this.#doubtful = [];
+    const { locksUnreported, changesPending } = this.#c.client.stats();
+    if (locksUnreported + changesPending === 0) this.#doubtful = [];
     else this.#doubtful.push(takeBack);
   }
 

@@ -1,10 +1,10 @@
 import type { TestContext } from 'node:test';
 import { instantOfMs } from '../../../src/base/instant.ts';
 import { F_UNLCK } from '../../../src/base/posix.ts';
-import { Entry } from '../../../src/client/meta/commit-entry.ts';
-import { HeldDelegations } from '../../../src/client/meta/held-delegations.ts';
+import { Entry } from '../../../src/client/meta/commits/commit-entry.ts';
 import { OwnVersions } from '../../../src/client/meta/replay/own-versions.ts';
 import { Replay } from '../../../src/client/meta/replay/replay.ts';
+import { HeldDelegations } from '../../../src/client/meta/write-behind/held-delegations.ts';
 import { TABLE } from '../../../src/core/namespace/keys.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import { type Batch, Command, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';

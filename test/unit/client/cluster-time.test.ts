@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ClusterTime } from '../../../src/client/meta/cluster-time.ts';
+import { ClusterTime } from '../../../src/client/meta/connection/cluster-time.ts';
 import type { Instant } from '../../../src/ports/clock.ts';
 
 const EPOCH_MS = 1_800_000_000_000;

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { ROOT_INO } from '../../../src/base/ids.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { META_ADDRESSES_MAX } from '../../../src/client/limits.ts';
-import { KnownServers } from '../../../src/client/meta/known-servers.ts';
+import { KnownServers } from '../../../src/client/meta/connection/known-servers.ts';
 import { MetaObserver } from '../../../src/client/meta/meta-observer.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type CacheToken, MetaCache } from '../../../src/client/meta/meta-cache.ts';
+import { type CacheToken, MetaCache } from '../../../src/client/meta/cache/meta-cache.ts';
 import type { AnsweredChangeSet } from '../../../src/core/namespace/change-set.ts';
 import type { Attr, ContentEdit, Edits, EntryEdit } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { fakeAttr } from '../../support/meta/fake-meta.ts';

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { instantOfMs } from '../../../src/base/instant.ts';
 import { Deadline } from '../../../src/client/deadline.ts';
-import { Lease } from '../../../src/client/meta/lease.ts';
-import { MetaCache } from '../../../src/client/meta/meta-cache.ts';
-import { PastTree } from '../../../src/client/meta/past-tree.ts';
-import { SleepClock } from '../../../src/client/meta/sleep-clock.ts';
+import { MetaCache } from '../../../src/client/meta/cache/meta-cache.ts';
+import { StaleCache } from '../../../src/client/meta/cache/stale-cache.ts';
+import { Lease } from '../../../src/client/meta/connection/lease.ts';
+import { SleepClock } from '../../../src/client/meta/connection/sleep-clock.ts';
 import { RunningTime } from '../../../src/client/running-time.ts';
 import type { Instant } from '../../../src/ports/clock.ts';
 import { HandTimers } from '../../support/mount/vfs-fixture.ts';
@@ -66,7 +66,7 @@ describe('a lease', () => {
 
 it('the age of stale reads includes sleep', () => {
   const machine = new Machine();
-  const past = new PastTree(machine.clock, 5_000);
+  const past = new StaleCache(machine.clock, 5_000);
   past.keep(new MetaCache(() => false), machine.clock.nowMs());
   assert.notEqual(past.read(), undefined);
   machine.stepMs += 6_000;

@@ -13,8 +13,8 @@ import { KeyRefused } from '../../../ports/key-refused.ts';
 import { BlocksMissing, type KeptBlocks } from '../../../ports/meta-service.ts';
 import type { ValuesOf } from '../../../ports/rpc.ts';
 import { REPLAY_PAUSE_MS } from '../../limits.ts';
-import { type CommitBody, SessionEnded } from '../commit-entry.ts';
-import type { MetaAnswer, MetaQuestion } from '../meta-requests.ts';
+import { type CommitBody, SessionEnded } from '../commits/commit-entry.ts';
+import type { MetaAnswer, MetaQuestion } from '../connection/meta-requests.ts';
 import type { OpBody, Place } from './steps.ts';
 
 /** The parts of the client that a replay uses. None of them reads or fills the cache. */

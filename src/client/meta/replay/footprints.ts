@@ -1,7 +1,7 @@
 import { chunkOf } from '../../../core/namespace/extents.ts';
 import type { Attr, CommitOk, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import { REPLAY_PATH_DEPTH_MAX } from '../../limits.ts';
-import type { MetaCache } from '../meta-cache.ts';
+import type { MetaCache } from '../cache/meta-cache.ts';
 import { type Base, changesContent, type Place } from './steps.ts';
 
 const NO_BASES: readonly Base[] = [];

@@ -5,7 +5,7 @@ import { RELATIVE_INO_MAX } from '../../../core/namespace/limits.ts';
 import { type BodyOf, contentChangedBy, hasSubject } from '../../../core/namespace/operations.ts';
 import type { Attr, Chunk, CommitOk, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { KeptBlocks } from '../../../ports/meta-service.ts';
-import type { Xattrs } from '../xattr-cache.ts';
+import type { Xattrs } from '../cache/xattr-cache.ts';
 
 /** A name in a directory. */
 export interface Place {

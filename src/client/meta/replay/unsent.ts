@@ -1,7 +1,7 @@
 /** Converts pending changes to the message in which they outlive their mount, and back. */
 import type { Unsent, UnsentChange, UnsentXattrs } from '../../../gen/ringfs/v1/unsent.ts';
 import type { KeptBlocks } from '../../../ports/meta-service.ts';
-import { Xattrs } from '../xattr-cache.ts';
+import { Xattrs } from '../cache/xattr-cache.ts';
 import type { StrandedBatch } from './replay.ts';
 import type { AnsweredChange, Place } from './steps.ts';
 

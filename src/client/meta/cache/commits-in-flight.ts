@@ -1,0 +1,84 @@
+import { toBinary } from '../../../base/bytes.ts';
+import { count } from '../../../base/counts.ts';
+import { entriesNamedBy, operationOf } from '../../../core/namespace/operations.ts';
+import type { Op } from '../../../gen/ringfs/v1/namespace.ts';
+import type { CachedEntry } from './directory-cache.ts';
+
+/** Key for all inodes. No inode has this number. */
+const ALL = 0;
+
+type EntryOf = (parent: number, name: Uint8Array) => CachedEntry | null | undefined;
+
+interface Commit {
+  /** The inodes that it may change. */
+  readonly inos: number[];
+  /** Directories whose cached entries have told some of these inodes. */
+  readonly directories: readonly number[];
+}
+
+/** The inodes that the unanswered commits of this client may change. */
+export class CommitsInFlight {
+  /** For each inode, the number of commits that may change it. */
+  readonly #inos = new Map<number, number>();
+  /** The same for directory entries. The keys are `directory/name`. */
+  readonly #names = new Map<string, number>();
+  /** Commits whose inodes depend on cached entries. */
+  readonly #dependent = new Set<Commit>();
+
+  mayChange(ino: number): boolean {
+    return this.#inos.size > 0 && (this.#inos.has(ino) || this.#inos.has(ALL));
+  }
+
+  /** Adds a commit. Returns the function that removes it. `entry` reads the cache. */
+  add(ops: readonly Op[], entry: EntryOf): () => void {
+    const names = ops.flatMap(entriesNamedBy).map(({ parent, name }) => `${parent}/${toBinary(name)}`);
+    const directories: number[] = [];
+    const inos = changedBy(ops, (parent, name) => {
+      directories.push(parent);
+      // Another commit in flight may change this entry first.
+      return this.#names.has(`${parent}/${toBinary(name)}`) ? undefined : entry(parent, name);
+    });
+    const commit = { inos: [...(inos ?? [ALL])], directories };
+    if (inos !== undefined && directories.length > 0) this.#dependent.add(commit);
+    for (const ino of commit.inos) count(this.#inos, ino, 1);
+    for (const name of names) count(this.#names, name, 1);
+    return () => {
+      this.#dependent.delete(commit);
+      for (const ino of commit.inos) count(this.#inos, ino, -1);
+      for (const name of names) count(this.#names, name, -1);
+    };
+  }
+
+  /**
+   * Another client may have changed these directories. A name there may lead to another inode when
+   * a commit is applied. So such a commit may change any inode.
+   */
+  distrust(isChanged: (directory: number) => boolean): void {
+    for (const commit of this.#dependent) {
+      if (!commit.directories.some(isChanged)) continue;
+      this.#dependent.delete(commit);
+      commit.inos.push(ALL);
+      count(this.#inos, ALL, 1);
+    }
+  }
+}
+
+/**
+ * Existing inodes that the operations may change. Undefined if `entry` does not know one of the
+ * entries that they name: then any inode may change.
+ */
+function changedBy(ops: readonly Op[], entry: EntryOf): ReadonlySet<number> | undefined {
+  const inos = new Set<number>();
+  for (const { body } of ops) {
+    const operation = body && operationOf(body);
+    if (body === undefined || operation === undefined || operation.subject === 'locks') continue;
+    for (const ino of operation.changes(body.value)) inos.add(ino);
+    if (operation.subject !== 'names' || !operation.changesTargets) continue;
+    for (const { parent, name } of operation.entries(body.value)) {
+      const found = entry(parent, name);
+      if (found === undefined) return undefined;
+      if (found !== null) inos.add(found.ino);
+    }
+  }
+  return inos;
+}

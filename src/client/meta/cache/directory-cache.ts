@@ -1,0 +1,206 @@
+import { fromBinary, toBinary } from '../../../base/bytes.ts';
+import { LruMap } from '../../../base/lru-map.ts';
+import { isCreated } from '../../../core/namespace/change-set.ts';
+import type { ChangedInode } from '../../../core/namespace/types.ts';
+import type { EntryEdit } from '../../../gen/ringfs/v1/namespace.ts';
+import { CACHED_DENTRIES_MAX, CACHED_DIRECTORIES_MAX } from '../../limits.ts';
+
+export interface CachedEntry {
+  readonly ino: number;
+  /** S_IFMT bits. */
+  readonly type: number;
+  /** As in DirEntry. Known for all entries of a complete directory. */
+  readonly since?: number | undefined;
+}
+
+/** The known entries of one directory at `dataVersion`. */
+class Directory {
+  dataVersion: number;
+  /** Null: no such entry. */
+  readonly entries = new Map<string, CachedEntry | null>();
+  /** All names up to this one are known. If one of them is not in `entries`, it does not exist. */
+  knownUpTo: string | undefined;
+  /** All names are known. */
+  complete: boolean;
+  /** The existing names, sorted. Built when it is needed. */
+  sorted: string[] | undefined;
+
+  constructor(dataVersion: number, complete = false) {
+    this.dataVersion = dataVersion;
+    this.complete = complete;
+  }
+}
+
+/**
+ * Weight of a directory, in dentries. The constant part limits the number of directories to
+ * CACHED_DIRECTORIES_MAX.
+ */
+const weigh = (d: Directory): number =>
+  Math.ceil(CACHED_DENTRIES_MAX / CACHED_DIRECTORIES_MAX) + d.entries.size;
+
+/**
+ * LRU cache of directory entries. All cached entries of a directory are of one data version. Names
+ * are kept as strings with one character for each byte.
+ */
+export class DirectoryCache {
+  readonly #directories: LruMap<number, Directory>;
+
+  constructor(capacity = CACHED_DENTRIES_MAX) {
+    this.#directories = new LruMap(capacity, weigh);
+  }
+
+  get weight(): number {
+    return this.#directories.weight;
+  }
+
+  /** The data version of the cached entries. */
+  version(ino: number): number | undefined {
+    return this.#directories.peek(ino)?.dataVersion;
+  }
+
+  /** Undefined: not known. Null: known to be absent. */
+  entry(ino: number, name: Uint8Array): CachedEntry | null | undefined {
+    const directory = this.#directories.get(ino);
+    if (directory === undefined) return undefined;
+    const key = toBinary(name);
+    const entry = directory.entries.get(key);
+    if (entry !== undefined) return entry;
+    const covered = directory.complete || (directory.knownUpTo !== undefined && key <= directory.knownUpTo);
+    return covered ? null : undefined;
+  }
+
+  /**
+   * Up to `limit` entries after `after`. Undefined if not all entries of the directory are known.
+   */
+  list(
+    ino: number,
+    after: Uint8Array,
+    limit: number,
+  ): { entries: { name: Uint8Array; entry: CachedEntry }[]; end: boolean } | undefined {
+    const directory = this.#directories.get(ino);
+    if (!directory?.complete) return undefined;
+    const names = sortedNames(directory);
+    const start = firstAfter(names, toBinary(after));
+    const page = names.slice(start, start + limit);
+    const entries = page.map((name) => ({
+      name: fromBinary(name),
+      entry: directory.entries.get(name)!,
+    }));
+    return { entries, end: start + page.length >= names.length };
+  }
+
+  /** The cached entries of a directory that lead to one of `inos`. */
+  namesOf(ino: number, inos: ReadonlySet<number>): [ino: number, name: Uint8Array][] {
+    const found: [number, Uint8Array][] = [];
+    for (const [name, entry] of this.#directories.peek(ino)?.entries ?? []) {
+      if (entry !== null && inos.has(entry.ino)) found.push([entry.ino, fromBinary(name)]);
+    }
+    return found;
+  }
+
+  /** Stores the result of a lookup at `dataVersion`. Null: there is no such entry. */
+  putEntry(ino: number, dataVersion: number, name: Uint8Array, entry: CachedEntry | null): void {
+    const directory = this.#at(ino, dataVersion);
+    if (directory === undefined) return;
+    const key = toBinary(name);
+    const known = directory.entries.get(key);
+    if (known !== undefined && known?.ino === entry?.ino) return;
+    directory.entries.set(key, entry);
+    directory.sorted = undefined;
+    this.#directories.set(ino, directory);
+  }
+
+  /**
+   * Stores a page: all entries after `after`, up to the last one in `entries`. `end`: the directory
+   * has no more.
+   */
+  putPage(
+    ino: number,
+    dataVersion: number,
+    after: Uint8Array,
+    entries: readonly (CachedEntry & { readonly name: Uint8Array })[],
+    end: boolean,
+  ): void {
+    const directory = this.#at(ino, dataVersion);
+    if (directory === undefined || directory.complete) return;
+    for (const { name, ino, type, since } of entries) {
+      directory.entries.set(toBinary(name), { ino, type, since });
+    }
+    const from = toBinary(after);
+    if (from === '' || (directory.knownUpTo !== undefined && from <= directory.knownUpTo)) {
+      const last = entries.at(-1);
+      if (last !== undefined) {
+        const upTo = toBinary(last.name);
+        if (directory.knownUpTo === undefined || upTo > directory.knownUpTo) directory.knownUpTo = upTo;
+      }
+      if (end) directory.complete = true;
+    }
+    directory.sorted = undefined;
+    this.#directories.set(ino, directory);
+  }
+
+  /**
+   * Brings a directory to the data version that a change has given it. If `edits` is undefined, they
+   * are not known, and the directory is dropped. `mayAdd`: a new directory may be cached.
+   */
+  apply(inode: ChangedInode, edits: readonly EntryEdit[] | undefined, mayAdd: boolean): void {
+    const { ino, dataVersion } = inode.attr;
+    const cached = this.#directories.peek(ino);
+    if (cached !== undefined && cached.dataVersion >= dataVersion) return;
+    const directory = isCreated(inode) && mayAdd ? new Directory(0, true) : cached;
+    if (directory?.dataVersion !== inode.previousDataVersion || edits === undefined) {
+      this.#directories.delete(ino);
+      return;
+    }
+    for (const { name, after } of edits) {
+      // In a complete directory, a name without an entry is known to be absent.
+      if (after === undefined && directory.complete) directory.entries.delete(toBinary(name));
+      else directory.entries.set(toBinary(name), after ?? null);
+    }
+    directory.dataVersion = dataVersion;
+    directory.sorted = undefined;
+    this.#directories.set(ino, directory);
+  }
+
+  drop(ino: number): void {
+    this.#directories.delete(ino);
+  }
+
+  retain(inos: ReadonlySet<number>): void {
+    this.#directories.retain(inos);
+  }
+
+  /**
+   * The cached directory if it is at `dataVersion`. A new one if it is older or missing. Undefined
+   * if it is newer.
+   */
+  #at(ino: number, dataVersion: number): Directory | undefined {
+    const directory = this.#directories.get(ino);
+    if (directory !== undefined && directory.dataVersion >= dataVersion) {
+      return directory.dataVersion === dataVersion ? directory : undefined;
+    }
+    return new Directory(dataVersion);
+  }
+}
+
+function sortedNames(directory: Directory): string[] {
+  if (directory.sorted === undefined) {
+    const names: string[] = [];
+    for (const [name, entry] of directory.entries) if (entry !== null) names.push(name);
+    // Characters are bytes here, so the order of strings is the order of bytes.
+    directory.sorted = names.sort((a, b) => (a < b ? -1 : a > b ? 1 : 0));
+  }
+  return directory.sorted;
+}
+
+/** Index of the first name greater than `after`. */
+function firstAfter(names: readonly string[], after: string): number {
+  let low = 0;
+  let high = names.length;
+  while (low < high) {
+    const mid = (low + high) >>> 1;
+    if (names[mid]! > after) high = mid;
+    else low = mid + 1;
+  }
+  return low;
+}

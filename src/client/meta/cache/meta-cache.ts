@@ -1,0 +1,381 @@
+import { assert } from '../../../base/assert.ts';
+import { LruMap } from '../../../base/lru-map.ts';
+import { fileType, isDirectory, isRegular } from '../../../base/posix.ts';
+import { type AnsweredChangeSet, hasNewData, isCreated } from '../../../core/namespace/change-set.ts';
+import type {
+  DirEntry,
+  GetAttrReply,
+  GetChunksReply,
+  ListXattrReply,
+  LookupReply,
+  ReadDirReply,
+  RecalledInode,
+} from '../../../gen/ringfs/v1/meta.ts';
+import type { Attr, Chunk, Op } from '../../../gen/ringfs/v1/namespace.ts';
+import { CACHED_ATTRS_MAX, CACHED_RECALLS_MAX } from '../../limits.ts';
+import { ChunkCache } from './chunk-cache.ts';
+import { CommitsInFlight } from './commits-in-flight.ts';
+import { type CachedEntry, DirectoryCache } from './directory-cache.ts';
+import { XattrCache, Xattrs } from './xattr-cache.ts';
+
+/**
+ * The state of the cache when a request was sent. It decides whether the reply may be cached when
+ * it arrives.
+ */
+export interface CacheToken {
+  readonly epoch: number;
+  readonly recalls: number;
+}
+
+export interface DirectoryPage {
+  readonly entries: readonly DirEntry[];
+  readonly end: boolean;
+  readonly attr: Attr;
+}
+
+export interface Layout {
+  readonly chunks: readonly Chunk[];
+  readonly attr: Attr;
+}
+
+export interface MetaCacheOptions {
+  readonly attrsMax?: number;
+  readonly dentriesMax?: number;
+  readonly extentsMax?: number;
+}
+
+/**
+ * The inodes, directory entries and layouts that the leader leases to this client. While the lease
+ * holds, an answer from this cache equals the answer of the leader. These rules ensure it:
+ *
+ * - When the lease ends, everything is dropped that another client can change without a recall.
+ * - An inode is dropped when it is recalled.
+ * - A reply is not cached if its inode was recalled after the request was sent.
+ * - An inode is not read from the cache while a commit of this client may change it.
+ */
+export class MetaCache {
+  readonly #leaseHeld: () => boolean;
+  readonly #options: MetaCacheOptions;
+  #attrs: LruMap<number, Attr>;
+  #directories: DirectoryCache;
+  #chunks: ChunkCache;
+  #xattrs = new XattrCache();
+  /** The value of `#recalls` at the last recall of each inode. Oldest first. */
+  readonly #recalledAt = new LruMap<number, number>();
+  /** Recalls up to this count may be missing from `#recalledAt`. */
+  #recallsForgotten = 0;
+  #recalls = 0;
+  #epoch = 0;
+  readonly #inFlight = new CommitsInFlight();
+  /** Inodes that outlived the lease. The leader may not know that they are cached here. */
+  #outlived = new Set<number>();
+
+  constructor(leaseHeld: () => boolean, options: MetaCacheOptions = {}) {
+    this.#leaseHeld = leaseHeld;
+    this.#options = options;
+    this.#attrs = new LruMap(options.attrsMax ?? CACHED_ATTRS_MAX);
+    this.#directories = new DirectoryCache(options.dentriesMax);
+    this.#chunks = new ChunkCache(options.extentsMax);
+  }
+
+  get recalls(): number {
+    return this.#recalls;
+  }
+
+  get size(): { readonly attrs: number; readonly dentries: number; readonly extents: number } {
+    return {
+      attrs: this.#attrs.size,
+      dentries: this.#directories.weight,
+      extents: this.#chunks.weight,
+    };
+  }
+
+  token(): CacheToken {
+    return { epoch: this.#epoch, recalls: this.#recalls };
+  }
+
+  /** Whether the cache has kept everything that it had when the token was taken. */
+  isCurrent({ epoch }: CacheToken): boolean {
+    return epoch === this.#epoch;
+  }
+
+  /** Moves all rows into another cache, which answers without a lease. */
+  moveRows(): MetaCache {
+    const moved = new MetaCache(() => true, this.#options);
+    [moved.#attrs, this.#attrs] = [this.#attrs, moved.#attrs];
+    [moved.#directories, this.#directories] = [this.#directories, moved.#directories];
+    [moved.#chunks, this.#chunks] = [this.#chunks, moved.#chunks];
+    [moved.#xattrs, this.#xattrs] = [this.#xattrs, moved.#xattrs];
+    this.#epoch++;
+    return moved;
+  }
+
+  /** Everything may have changed. Replies to requests that are in flight are not cached either. */
+  reset(): void {
+    this.resetExcept(() => false);
+  }
+
+  /**
+   * Like `reset`, but keeps the inodes that `isDelegated`. They are not read while there is no
+   * lease. They are current when it is held again, because no other client can change them before
+   * their delegation is recalled.
+   */
+  resetExcept(isDelegated: (attr: Attr) => boolean): void {
+    const kept = new Set<number>();
+    for (const ino of this.#attrs.keys()) {
+      const attr = this.#attrs.peek(ino);
+      if (attr !== undefined && isDelegated(attr)) kept.add(ino);
+    }
+    this.#epoch++;
+    this.#attrs.retain(kept);
+    this.#directories.retain(kept);
+    this.#chunks.retain(kept);
+    this.#xattrs.retain(kept);
+    this.#recalledAt.clear();
+    this.#outlived = kept;
+    this.#inFlight.distrust((directory) => !kept.has(directory));
+  }
+
+  /** Drops the inodes that `resetExcept` has kept, because a delegation ends. Returns them. */
+  dropOutlived(): ReadonlySet<number> {
+    const dropped = this.#outlived;
+    if (dropped.size === 0) return dropped;
+    this.#epoch++;
+    for (const ino of dropped) this.#drop(ino);
+    this.#outlived = new Set();
+    return dropped;
+  }
+
+  #drop(ino: number): void {
+    this.#inFlight.distrust((directory) => directory === ino);
+    this.#attrs.delete(ino);
+    this.#directories.drop(ino);
+    this.#chunks.drop(ino);
+    this.#xattrs.drop(ino);
+  }
+
+  recall(inodes: readonly RecalledInode[]): void {
+    for (const { ino } of inodes) {
+      this.#recalls++;
+      this.#drop(ino);
+      this.#recalledAt.set(ino, this.#recalls);
+    }
+    while (this.#recalledAt.size > CACHED_RECALLS_MAX) {
+      this.#recallsForgotten = this.#recalledAt.takeOldest() ?? this.#recalls;
+    }
+  }
+
+  /**
+   * To be called before a commit of this client is sent. Once the commit is applied, other clients
+   * may see its effect before its answer arrives here. The leader does not recall the changed
+   * inodes from this client. So inodes that the commit may change are not read from the cache until
+   * the returned function is called. That is when the outcome is known.
+   */
+  changing(ops: readonly Op[]): () => void {
+    return this.#inFlight.add(ops, (parent, name) => this.#directories.entry(parent, name));
+  }
+
+  /** Whether the lease holds and no commit in flight may change `ino`. */
+  #usable(ino: number): boolean {
+    return this.#leaseHeld() && !this.#inFlight.mayChange(ino);
+  }
+
+  /** Whether the inode is cached, even if a commit in flight may change it. */
+  has(ino: number): boolean {
+    return this.#attrs.peek(ino) !== undefined;
+  }
+
+  /** The attributes of the highest known version, even if the lease has ended since. */
+  newestAttr(ino: number): Attr | undefined {
+    return this.#attrs.peek(ino);
+  }
+
+  /** The last known names of `inos` in a directory, even if the lease has ended since. */
+  namesOf(directory: number, inos: ReadonlySet<number>): [ino: number, name: Uint8Array][] {
+    return this.#directories.namesOf(directory, inos);
+  }
+
+  // Reading ---------------------------------------------------------------------------------------
+
+  attr(ino: number): Attr | undefined {
+    return this.#usable(ino) ? this.#attrs.get(ino) : undefined;
+  }
+
+  /** Undefined: not known. Null: known to be absent. */
+  lookup(parent: number, name: Uint8Array): Attr | null | undefined {
+    return this.#usable(parent) ? this.#lookup(parent, name) : undefined;
+  }
+
+  #lookup(parent: number, name: Uint8Array): Attr | null | undefined {
+    // The attributes may be newer than the entries while the answer to a commit is on its way.
+    const attr = this.#attrs.peek(parent);
+    if (attr !== undefined && this.#directories.version(parent) !== attr.dataVersion) return undefined;
+    const entry = this.#directories.entry(parent, name);
+    return entry ? this.attr(entry.ino) : entry;
+  }
+
+  page(ino: number, after: Uint8Array, limit: number, withAttrs: boolean): DirectoryPage | undefined {
+    return this.#usable(ino) ? this.#page(ino, after, limit, withAttrs) : undefined;
+  }
+
+  #page(ino: number, after: Uint8Array, limit: number, withAttrs: boolean): DirectoryPage | undefined {
+    const attr = this.#attrs.get(ino);
+    if (attr === undefined || this.#directories.version(ino) !== attr.dataVersion) return undefined;
+    const list = this.#directories.list(ino, after, limit);
+    if (list === undefined) return undefined;
+    const entries: DirEntry[] = [];
+    for (const { name, entry } of list.entries) {
+      const entryAttr = withAttrs ? this.attr(entry.ino) : undefined;
+      if (withAttrs && entryAttr === undefined) return undefined;
+      entries.push({ name, ...entry, attr: entryAttr });
+    }
+    return { entries, end: list.end, attr };
+  }
+
+  /** Undefined: not known. Null: known to be absent. */
+  entry(parent: number, name: Uint8Array): CachedEntry | null | undefined {
+    const attr = this.attr(parent);
+    if (attr === undefined || this.#directories.version(parent) !== attr.dataVersion) return undefined;
+    return this.#directories.entry(parent, name);
+  }
+
+  chunk(ino: number, index: number): Chunk | null | undefined {
+    const layout = this.layout(ino, index, 1);
+    if (layout !== undefined) return layout.chunks[0] ?? null;
+    return this.attr(ino)?.size === 0 ? null : undefined;
+  }
+
+  /** Indexes of the existing chunks of a file. Undefined if not all are known. */
+  chunkIndexes(ino: number): readonly number[] | undefined {
+    const attr = this.attr(ino);
+    return attr && this.#chunks.indexes(ino, attr.dataVersion);
+  }
+
+  layout(ino: number, first: number, count: number): Layout | undefined {
+    const attr = this.attr(ino);
+    const chunks = attr && this.chunksOf(attr, first, count);
+    return chunks && { chunks, attr };
+  }
+
+  /** Needs no lease, because the content of a data version never changes. */
+  chunksOf({ ino, dataVersion }: Attr, first: number, count: number): readonly Chunk[] | undefined {
+    return this.#chunks.get(ino, dataVersion, first, count);
+  }
+
+  xattrs(ino: number): Xattrs | undefined {
+    const attr = this.attr(ino);
+    return attr && this.#xattrs.get(attr);
+  }
+
+  // Keeping replies -------------------------------------------------------------------------------
+
+  putAttr(token: CacheToken, reply: GetAttrReply): void {
+    if (reply.leased && reply.attr !== undefined) this.#putAttr(token, reply.attr);
+  }
+
+  putLookup(token: CacheToken, parent: number, name: Uint8Array, reply: LookupReply): void {
+    const { attr, parentAttr } = reply;
+    if (!reply.leased || parentAttr === undefined || !this.#accepts(token, parent)) return;
+    this.#putNewer(parentAttr);
+    const entry = reply.found && attr !== undefined ? { ino: attr.ino, type: fileType(attr) } : null;
+    this.#directories.putEntry(parent, parentAttr.dataVersion, name, entry);
+    if (reply.found && attr !== undefined) this.#putAttr(token, attr);
+  }
+
+  putPage(token: CacheToken, ino: number, after: Uint8Array, reply: ReadDirReply): void {
+    if (!reply.leased || reply.attr === undefined || !this.#accepts(token, ino)) return;
+    this.#putNewer(reply.attr);
+    this.#directories.putPage(ino, reply.attr.dataVersion, after, reply.entries, reply.end);
+    for (const entry of reply.entries) if (entry.attr !== undefined) this.#putAttr(token, entry.attr);
+  }
+
+  putLayout(token: CacheToken, first: number, count: number, reply: GetChunksReply): void {
+    if (!reply.leased) return;
+    this.#putChunks(token, reply.attr, first, count, reply.chunks);
+    for (const { attr, chunk } of reply.nextFiles) {
+      this.#putChunks(token, attr, 0, 1, chunk === undefined ? [] : [chunk]);
+    }
+  }
+
+  putXattrs(token: CacheToken, reply: ListXattrReply): void {
+    if (!reply.leased || reply.attr === undefined || !this.#accepts(token, reply.attr.ino)) return;
+    this.#putNewer(reply.attr);
+    this.#xattrs.put(reply.attr, Xattrs.of(reply));
+  }
+
+  #putChunks(
+    token: CacheToken,
+    attr: Attr | undefined,
+    first: number,
+    count: number,
+    chunks: readonly Chunk[],
+  ): void {
+    if (attr === undefined || !this.#accepts(token, attr.ino)) return;
+    this.#putNewer(attr);
+    this.#chunks.put(attr.ino, attr.dataVersion, first, count, chunks);
+  }
+
+  #putAttr(token: CacheToken, attr: Attr): void {
+    if (this.#accepts(token, attr.ino)) this.#putNewer(attr);
+  }
+
+  #putNewer(attr: Attr): void {
+    const cached = this.#attrs.peek(attr.ino);
+    if (cached === undefined || cached.version <= attr.version) this.#attrs.set(attr.ino, attr);
+  }
+
+  /**
+   * Whether a reply about `ino` is still current. It is not if the lease was lost or the inode
+   * recalled since the request was sent.
+   */
+  #accepts(token: CacheToken, ino: number): boolean {
+    if (token.epoch !== this.#epoch || !this.#leaseHeld()) return false;
+    if (token.recalls < this.#recallsForgotten) return false;
+    return (this.#recalledAt.peek(ino) ?? 0) <= token.recalls;
+  }
+
+  // Own changes -----------------------------------------------------------------------------------
+
+  /**
+   * Follows a change of this client. Cached inodes stay leased to it, and move to their new
+   * versions. What the change set does not tell is dropped.
+   *
+   * `since` decides about inodes that are not cached. With the token from the sending of a commit,
+   * they are added as for any reply. With `delegated`, the change was answered here, and they are
+   * always added.
+   */
+  apply({ inodes, edits }: AnsweredChangeSet, since: CacheToken | 'delegated' | undefined): void {
+    // All of them first, because new attributes may displace the old ones of another inode.
+    const cached = inodes.map(({ attr }) => this.#attrs.peek(attr.ino));
+    for (const [at, inode] of inodes.entries()) {
+      const { attr } = inode;
+      const { ino } = attr;
+      const isNext = (cached[at]?.version ?? inode.previousVersion) === inode.previousVersion;
+      assert(since !== 'delegated' || isCreated(inode) || isNext, 'a change is based on the cached version');
+      const mayAdd = since === 'delegated' || (since !== undefined && this.#accepts(since, ino));
+      if (mayAdd || this.has(ino)) {
+        this.#putNewer(attr);
+        if (attr.hasXattrs)
+          this.#xattrs.apply(
+            inode,
+            cached[at],
+            edits?.xattrs.filter((edit) => edit.ino === ino),
+          );
+      }
+      if (isDirectory(attr) && inode.removed) this.#directories.drop(ino);
+      else if (isDirectory(attr) && hasNewData(inode)) {
+        this.#directories.apply(
+          inode,
+          edits?.entries.filter(({ parent }) => parent === ino),
+          mayAdd,
+        );
+      } else if (isRegular(attr) && hasNewData(inode)) {
+        this.#chunks.apply(
+          inode,
+          edits?.content.filter((edit) => edit.ino === ino),
+          mayAdd,
+        );
+      }
+    }
+  }
+}

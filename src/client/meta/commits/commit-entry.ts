@@ -1,0 +1,113 @@
+import type { Backoff } from '../../../base/backoff.ts';
+import { FsError } from '../../../base/errno.ts';
+import type { Batch, CommitResult, Op, Precondition, Time } from '../../../gen/ringfs/v1/namespace.ts';
+import type { TimerHandle } from '../../../ports/clock.ts';
+import type { CacheToken } from '../cache/meta-cache.ts';
+import type { LeaderLink } from '../connection/leader-connection.ts';
+
+/** The content of a batch. CommitQueue adds the session and the sequence. */
+export type BatchBody = Pick<Batch, 'reliesOn' | 'changes' | 'giveBack' | 'giveBackAll'>;
+
+export interface CommitBody {
+  readonly ops: readonly Op[];
+  readonly preconditions: readonly Precondition[];
+  readonly uploadedAt?: number | undefined;
+  /** The commit fails if the session is lost before the commit was sent. */
+  readonly sameSession?: boolean;
+  /**
+   * Changes that this client has answered already, in place of `ops`. Batches are applied in the
+   * order in which they were submitted.
+   */
+  readonly batch?: BatchBody;
+  /** Uploads the missing blocks of `batch` again, and returns the batch to send in its place. */
+  readonly uploadAgain?: () => Promise<BatchBody>;
+  /** The commit is a step of a replay, and has the time of its change. It passes the cache by. */
+  readonly replayedAt?: Time;
+}
+
+/** The session has ended before a commit was answered. The commit cannot take effect later. */
+export class SessionEnded extends FsError {
+  readonly maybeApplied: boolean;
+  constructor(maybeApplied: boolean) {
+    super(
+      'EIO',
+      maybeApplied
+        ? 'the session was lost while the commit was in flight; its outcome is unknown'
+        : 'the session was lost before the commit was sent',
+    );
+    this.maybeApplied = maybeApplied;
+  }
+}
+
+/** A commit or a batch in the queue. */
+export class Entry {
+  body: CommitBody;
+  /** False while the batch is not known yet. The entries behind it wait too. */
+  ready = true;
+  readonly backoff: Backoff;
+  readonly resolve: (result: CommitResult) => void;
+  readonly reject: (error: Error) => void;
+  /** 0: no sequence number was assigned yet. */
+  sequence = 0;
+  session = 0;
+  /** The sequence number of the last batch before this entry. */
+  after = 0;
+  /** Undefined: not encoded yet, or its blocks are being uploaded again. */
+  command: Uint8Array | undefined;
+  sends = 0;
+  /**
+   * The number of sends after which a server may have put the commit into its log. If it is 0, the
+   * commit has not taken effect.
+   */
+  maybeLogged = 0;
+  /** Position of the last send among the sends of all entries. */
+  lastSend = 0;
+  link: LeaderLink | undefined;
+  token: CacheToken | undefined;
+  retry: TimerHandle | undefined;
+  /** The result of `onQueue`, and then that of `onSend`. */
+  onRelease: (() => void) | undefined;
+  /** Position among all entries that were ever queued. */
+  position = 0;
+  /** An empty commit is sent under its number. The answer tells which of the two was applied. */
+  withdrawn = false;
+  abandoned = false;
+  settled = false;
+
+  constructor(body: CommitBody, backoff: Backoff, settle: Pick<Entry, 'resolve' | 'reject'>) {
+    this.body = body;
+    this.backoff = backoff;
+    this.resolve = settle.resolve;
+    this.reject = settle.reject;
+  }
+
+  get isBatch(): boolean {
+    return this.body.uploadAgain !== undefined;
+  }
+
+  /** A commit of a program. It must not overtake changes that were answered before it. */
+  get isOrdinary(): boolean {
+    return !this.isBatch && this.body.replayedAt === undefined;
+  }
+
+  /** No send has taken effect, or ever will. The entry gets a new sequence number. */
+  reset(): void {
+    this.sequence = 0;
+    this.session = 0;
+    this.after = 0;
+    this.command = undefined;
+    this.sends = 0;
+    this.maybeLogged = 0;
+    this.link = undefined;
+    this.token = undefined;
+    this.retry?.cancel();
+    this.retry = undefined;
+    this.backoff.reset();
+    this.withdrawn = false;
+  }
+
+  release(): void {
+    this.onRelease?.();
+    this.onRelease = undefined;
+  }
+}

@@ -1,0 +1,89 @@
+import { ERRNO } from '../../../base/errno.ts';
+import type { ClientCounts, NotLeader, PingReply } from '../../../gen/ringfs/v1/meta.ts';
+import type { TimerHandle, Timers } from '../../../ports/clock.ts';
+import { LEADER_SILENCE_MS, SESSION_PING_INTERVAL_MS } from '../../limits.ts';
+import type { MetaConnection } from './leader-search.ts';
+
+export interface PingHooks {
+  onReply(reply: PingReply, sentMs: number, receivedMs: number): void;
+  onNotLeader(hint: NotLeader): void;
+  onSessionLost(): void;
+  onSilent(): void;
+  counts(): ClientCounts | undefined;
+}
+
+/**
+ * Sends pings, which keep the session alive. Detects a leader that died without closing its
+ * connection.
+ */
+export class Pinger {
+  readonly #timers: Timers;
+  readonly #connection: MetaConnection;
+  readonly #hooks: PingHooks;
+  /**
+   * Pings without an answer, in the order of sending. `heardMs` is the time of sending, or of the
+   * last progress.
+   */
+  readonly #unanswered = new Set<{ heardMs: number }>();
+  #timer: TimerHandle | undefined;
+  #lastTickMs: number;
+  #stopped = false;
+
+  constructor(timers: Timers, connection: MetaConnection, hooks: PingHooks) {
+    this.#timers = timers;
+    this.#connection = connection;
+    this.#hooks = hooks;
+    this.#lastTickMs = timers.nowMs();
+  }
+
+  start(): void {
+    this.#tick();
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+  }
+
+  #tick(): void {
+    if (this.#stopped) return;
+    const now = this.#timers.nowMs();
+    // After a stall of this process, answers may have arrived that are not read yet. So silence is
+    // judged at the next tick.
+    const stalled = now - this.#lastTickMs > 2 * SESSION_PING_INTERVAL_MS;
+    this.#lastTickMs = now;
+    const [oldest] = this.#unanswered;
+    if (!stalled && oldest !== undefined && now - oldest.heardMs >= LEADER_SILENCE_MS) {
+      this.stop();
+      this.#hooks.onSilent();
+      return;
+    }
+    this.#ping(now);
+    this.#timer = this.#timers.after(SESSION_PING_INTERVAL_MS, () => this.#tick());
+  }
+
+  #ping(sentMs: number): void {
+    const ping = { heardMs: sentMs };
+    const onProgress = (): void => {
+      ping.heardMs = this.#timers.nowMs();
+    };
+    this.#unanswered.add(ping);
+    this.#connection
+      .call(
+        { $case: 'ping', value: { counts: this.#hooks.counts() } },
+        { silenceMs: 2 * LEADER_SILENCE_MS, onProgress },
+      )
+      .then(
+        (reply) => {
+          this.#unanswered.delete(ping);
+          if (this.#stopped) return;
+          if (reply.$case === 'ping') this.#hooks.onReply(reply.value, sentMs, this.#timers.nowMs());
+          else if (reply.$case === 'notLeader') this.#hooks.onNotLeader(reply.value);
+          else if (reply.$case === 'error' && reply.value.errno === ERRNO.ESTALE) this.#hooks.onSessionLost();
+        },
+        () => {
+          // The connection reports its own end. `#tick` detects a late answer.
+        },
+      );
+  }
+}

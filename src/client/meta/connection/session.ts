@@ -1,0 +1,105 @@
+import type { Random } from '../../../base/random.ts';
+import { followed, relationOf } from '../../../core/namespace/identity.ts';
+import type { Hello, HelloReply } from '../../../gen/ringfs/v1/meta.ts';
+import type { KnownCluster } from '../../../gen/ringfs/v1/namespace.ts';
+
+const NONCE_BYTES = 16;
+
+/**
+ * The session under which the cluster remembers the commits of this client. It outlives connections
+ * and leaders. The cluster ends it if the client is silent for SESSION_TTL_MS.
+ */
+export class Session {
+  readonly #random: Random;
+  readonly #clientName: string;
+  readonly #worksAhead: boolean;
+  #clusterId: string;
+  /** Undefined until a leader has sent a stamp. Its index is that of the last hello. */
+  #known: KnownCluster | undefined;
+  #seenIndex = 0;
+  #id = 0;
+  #nonce: Uint8Array;
+
+  constructor(
+    random: Random,
+    options: {
+      readonly clientName: string;
+      readonly clusterId?: string | undefined;
+      readonly worksAhead?: boolean;
+    },
+  ) {
+    this.#random = random;
+    this.#clientName = options.clientName;
+    this.#worksAhead = options.worksAhead ?? false;
+    this.#clusterId = options.clusterId ?? '';
+    this.#nonce = random.bytes(NONCE_BYTES);
+  }
+
+  /** 0: no session is open. */
+  get id(): number {
+    return this.#id;
+  }
+
+  get clusterId(): string {
+    return this.#clusterId;
+  }
+
+  /** The highest log index of the present epoch that the cluster has told. */
+  get seenIndex(): number {
+    return this.#seenIndex;
+  }
+
+  sawIndex(index = 0): void {
+    this.#seenIndex = Math.max(this.#seenIndex, index);
+  }
+
+  /** The cluster as this client has last seen it. Undefined if its leaders have sent no stamp. */
+  get known(): KnownCluster | undefined {
+    return this.#known && { ...this.#known, index: this.#seenIndex };
+  }
+
+  /** A leader compares the stamps itself, unless it is of RingFS 0.1.0. */
+  accepts({ cluster }: HelloReply): boolean {
+    return cluster !== undefined || this.#known === undefined || relationOf(this.#known, cluster) === 'same';
+  }
+
+  /**
+   * The nonce stays the same until the session is open. So if a reply is lost, the retry finds the
+   * session that was opened. `relay`: a follower is asked to carry the stream to the leader.
+   */
+  hello(relay: boolean): Hello {
+    return {
+      session: this.#id,
+      nonce: this.#nonce,
+      client: this.#clientName,
+      clusterId: this.#clusterId,
+      observer: false,
+      relay,
+      worksAhead: this.#worksAhead,
+      known: this.known,
+    };
+  }
+
+  /**
+   * From now on, the client accepts only this cluster. A server of another cluster at the same
+   * address refuses it. Returns whether a recovery has ended the epoch since the last hello.
+   */
+  opened({ session, clusterId, cluster, appliedIndex }: HelloReply): boolean {
+    const recovered = this.#seenIndex > 0 && (cluster?.epoch ?? '') !== (this.#known?.epoch ?? '');
+    this.#id = session;
+    this.#clusterId = clusterId;
+    if (cluster !== undefined) this.#known = followed(this.#known, cluster);
+    // The log of a forced recovery may be shorter.
+    if (recovered) this.#seenIndex = 0;
+    this.sawIndex(appliedIndex);
+    return recovered;
+  }
+
+  /** The cluster does not know session `id` any more. Returns false if this was handled before. */
+  lost(id: number): boolean {
+    if (id === 0 || id !== this.#id) return false;
+    this.#id = 0;
+    this.#nonce = this.#random.bytes(NONCE_BYTES);
+    return true;
+  }
+}

@@ -1,0 +1,458 @@
+import { assert } from '../../../base/assert.ts';
+import { deferred, forEachLimited } from '../../../base/async.ts';
+import { count } from '../../../base/counts.ts';
+import { asFsError, errnoName, FsError } from '../../../base/errno.ts';
+import { CHANGES_PER_BATCH_MAX, COSTLY_OPS_PER_BATCH_MAX, OPS_PER_COMMIT_MAX } from '../../../base/limits.ts';
+import { coveringDirectory } from '../../../core/namespace/delegations.ts';
+import { extentsSentBy } from '../../../core/namespace/operations.ts';
+import { isCostly } from '../../../core/rules/commit.ts';
+import type { CommitResult, Delegation, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
+import type { TimerHandle, Timers } from '../../../ports/clock.ts';
+import type { Logger } from '../../../ports/logger.ts';
+import type { KeptBlocks } from '../../../ports/meta-service.ts';
+import {
+  BATCH_BYTES_MAX,
+  BATCH_DELAY_MS,
+  BATCHES_IN_FLIGHT_MAX,
+  KEPT_BLOCK_BYTES_MAX,
+  UPLOADS_AGAIN_MAX,
+} from '../../limits.ts';
+import { type BatchBody, SessionEnded } from '../commits/commit-entry.ts';
+import { patiently, type ReplayPort } from '../replay/cluster-access.ts';
+import type { ReplayReport } from '../replay/replay.ts';
+import type { AnsweredChange, Footprint } from '../replay/steps.ts';
+import { StrandedChanges } from '../replay/stranded-changes.ts';
+import { type Adoption, strandedBatches, toUnsent, type UnsentChanges } from '../replay/unsent.ts';
+import type { Packer } from './packer.ts';
+
+/** Room for the fields of an operation, and of an extent, that are not byte strings. */
+const OP_NUMBERS_BYTES = 100;
+const EXTENT_NUMBERS_BYTES = 70;
+
+/** A change that this client has answered and that the cluster does not have yet. */
+interface PendingChange {
+  readonly time: Time;
+  ops: readonly Op[];
+  uploadedAt: number | undefined;
+  readonly blocks: KeptBlocks | undefined;
+  readonly inos: readonly number[];
+  readonly directories: readonly number[];
+  /** Undefined for locks, which are never replayed. */
+  readonly footprint: Footprint | undefined;
+  readonly onLost: (() => void) | undefined;
+}
+
+type TreeChange = PendingChange & AnsweredChange;
+
+const isTreeChange = (change: PendingChange): change is TreeChange => change.footprint !== undefined;
+
+interface Stranded {
+  readonly number: number;
+  readonly changes: readonly PendingChange[];
+  readonly maybeApplied: boolean;
+}
+
+interface ChangeBatch {
+  readonly changes: PendingChange[];
+  readonly reliesOn: Map<number, Delegation>;
+  readonly giveBack: number[];
+  /** Files whose base one of the changes keeps. */
+  readonly based: Set<number>;
+  bytes: number;
+  ops: number;
+  costlyOps: number;
+}
+
+export interface ChangeLogHooks {
+  /**
+   * Sends a batch after all earlier ones. Rejects if the batch will never be applied, or if its
+   * outcome stays unknown. `uploadAgain` is called if blocks of the batch are missing. It returns
+   * the batch to send in its place.
+   */
+  send(batch: BatchBody | Promise<BatchBody>, uploadAgain: () => Promise<BatchBody>): Promise<CommitResult>;
+  readonly replay: ReplayPort;
+  /** A replay of changes of these inodes begins or ends. Their versions may differ afterwards. */
+  onReplay(inos: readonly number[]): void;
+  /** A stranded batch is not pending any more. */
+  onReplayed(): void;
+  /** Changes of these inodes were acknowledged to programs, and did not take effect as answered. */
+  onLost(inos: readonly number[], error: FsError): void;
+}
+
+const newBatch = (): ChangeBatch => ({
+  changes: [],
+  reliesOn: new Map(),
+  giveBack: [],
+  based: new Set(),
+  bytes: 0,
+  ops: 0,
+  costlyOps: 0,
+});
+
+/**
+ * The changes that this client has answered before the cluster has them, in order. They are sent in
+ * batches, each at the latest BATCH_DELAY_MS after its first change. fsync(2) waits for `flush`.
+ *
+ * A batch whose delegations or whose session have ended is stranded. It stays pending until it is
+ * replayed.
+ */
+export class ChangeLog {
+  readonly #timers: Timers;
+  readonly #logger: Logger;
+  readonly #hooks: ChangeLogHooks;
+  #open = newBatch();
+  #timer: TimerHandle | undefined;
+  /** Each resolves when its batch is applied or replayed, or has failed. */
+  readonly #inFlight = new Map<Promise<void>, ChangeBatch>();
+  /** The same batches, until the cluster has answered them or their session has ended. */
+  readonly #unanswered = new Set<Promise<unknown>>();
+  readonly #stranded: Stranded[] = [];
+  #replay: Promise<void> | undefined;
+  readonly replays: StrandedChanges;
+  /** Number of pending changes for each inode. */
+  readonly #pendingByIno = new Map<number, number>();
+  /** Number of pending changes of the entries of each directory. */
+  readonly #pendingEntries = new Map<number, number>();
+  #pending = 0;
+  /** Bytes of blocks that pending changes keep in memory. */
+  #keptBytes = 0;
+  #losses = 0;
+  #lastLoss: FsError | undefined;
+  #isAbandoned = false;
+  /** Undefined: all inline content travels in the batches. */
+  packer: Packer | undefined;
+  batches = 0;
+  changes = 0;
+
+  constructor(components: { readonly timers: Timers; readonly logger: Logger }, hooks: ChangeLogHooks) {
+    this.#timers = components.timers;
+    this.#logger = components.logger;
+    this.#hooks = hooks;
+    this.replays = new StrandedChanges(hooks.replay, components.logger);
+  }
+
+  /** Nothing may be answered or read ahead until `flush` resolves. */
+  get replaying(): boolean {
+    return this.#replay !== undefined;
+  }
+
+  /** Changes that the cluster does not have yet. */
+  get pending(): number {
+    return this.#pending;
+  }
+
+  get losses(): number {
+    return this.#losses;
+  }
+
+  /** Too many changes are pending. Wait for `progress` before the next change. */
+  get full(): boolean {
+    return this.#keptBytes >= KEPT_BLOCK_BYTES_MAX || this.#inFlight.size >= BATCHES_IN_FLIGHT_MAX;
+  }
+
+  /** The inodes of the pending changes. */
+  get inos(): Iterable<number> {
+    return this.#pendingByIno.keys();
+  }
+
+  touches(ino: number): boolean {
+    return this.#pendingByIno.has(ino);
+  }
+
+  touchesEntriesOf(directory: number): boolean {
+    return this.#pendingEntries.has(directory);
+  }
+
+  /**
+   * Adds a change of `inos` that was applied to the cache. It has changed the entries of
+   * `directories`. `reliesOn` are the delegations that cover it.
+   */
+  append(change: {
+    readonly time: Time;
+    readonly ops: readonly Op[];
+    readonly uploadedAt?: number | undefined;
+    readonly blocks?: KeptBlocks | undefined;
+    readonly inos: readonly number[];
+    readonly directories: readonly number[];
+    readonly reliesOn: readonly Delegation[];
+    readonly footprint?: Footprint;
+    /** For locks. Called if the cluster does not get them with their batch. */
+    readonly onLost?: (() => void) | undefined;
+  }): void {
+    const { time, ops, uploadedAt, blocks, inos, directories, reliesOn, footprint, onLost } = change;
+    if (footprint !== undefined) {
+      assert(reliesOn.length > 0, 'a delegation covers each change of the tree');
+      assert(!this.replaying, 'no change is answered during a replay');
+    }
+    const costlyOps = ops.filter(isCostly).length;
+    const bytes = bytesOf(ops);
+    if (!hasRoom(this.#open, { ops: ops.length, costlyOps, bytes })) this.#seal();
+    const batch = this.#open;
+    if (footprint !== undefined && footprint.bases.length > 0) {
+      footprint.bases = footprint.bases.filter(({ attr }) => !batch.based.has(attr.ino));
+      for (const { attr } of footprint.bases) batch.based.add(attr.ino);
+    }
+    batch.changes.push({ time, ops, uploadedAt, blocks, inos, directories, footprint, onLost });
+    this.#keptBytes += blocks?.bytes ?? 0;
+    for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
+    batch.bytes += bytes;
+    batch.ops += ops.length;
+    batch.costlyOps += costlyOps;
+    for (const ino of inos) count(this.#pendingByIno, ino, 1);
+    for (const ino of directories) count(this.#pendingEntries, ino, 1);
+    this.#pending++;
+    this.changes++;
+    if (this.#isFull(batch)) this.#seal();
+    else this.#arm();
+  }
+
+  /**
+   * Gives delegations back, after all changes made so far. Resolves when the cluster has answered,
+   * or when that has failed.
+   */
+  async giveBack(directories: readonly number[] | 'all'): Promise<void> {
+    if (directories === 'all') {
+      this.#seal();
+      void this.#send(newBatch(), true);
+    } else {
+      this.#open.giveBack.push(...directories);
+      this.#seal();
+    }
+    await Promise.all(this.#unanswered);
+  }
+
+  /** Resolves when no change made so far is pending. `check` reports the changes that were lost. */
+  async flush(): Promise<void> {
+    this.#seal();
+    await Promise.all(this.#inFlight.keys());
+  }
+
+  /** Resolves when one more batch is answered or has failed. Some change must be pending. */
+  async progress(): Promise<void> {
+    if (this.#inFlight.size === 0) this.#seal();
+    assert(this.#inFlight.size > 0, 'a full log has a batch under way');
+    await Promise.race(this.#inFlight.keys());
+  }
+
+  /** Sends the collected changes, so that a commit that is submitted next comes after them. */
+  seal(): void {
+    this.#seal();
+  }
+
+  /** Undefined if no change is pending, or if a replay has applied an unknown part of them. */
+  unsent(): UnsentChanges | undefined {
+    if (this.replaying) return undefined;
+    const batches = [...this.#inFlight.values(), this.#open]
+      .map(({ changes }) => changes.filter(isTreeChange).filter(({ ops }) => ops.length > 0))
+      .filter((changes) => changes.length > 0);
+    return batches.length === 0 ? undefined : toUnsent(batches, this.replays.places);
+  }
+
+  /** The pending changes are kept elsewhere. Their batches may fail without a loss. */
+  abandon(): void {
+    this.#isAbandoned = true;
+  }
+
+  /** Replays the changes of a client that has ended. This one has none of its own. Never rejects. */
+  async adopt(unsent: UnsentChanges, adoption: Adoption): Promise<ReplayReport> {
+    assert(this.changes === 0, 'a client adopts changes before it makes any');
+    const { replays } = this;
+    for (const place of unsent.places) replays.places.set(place.ino, place);
+    if (adoption.isOldEpoch) replays.epochEnded();
+    this.#pending++;
+    const report = await replays.replay(strandedBatches(unsent, adoption));
+    this.#pending--;
+    replays.idle();
+    return report;
+  }
+
+  /** Throws the error of the last loss if changes were lost since `losses` had this value. */
+  check(losses: number): void {
+    if (this.#losses !== losses && this.#lastLoss !== undefined) throw this.#lastLoss;
+  }
+
+  #isFull(batch: ChangeBatch): boolean {
+    return batch.changes.length >= CHANGES_PER_BATCH_MAX || batch.bytes >= BATCH_BYTES_MAX;
+  }
+
+  #arm(): void {
+    this.#timer ??= this.#timers.after(BATCH_DELAY_MS, () => {
+      this.#timer = undefined;
+      this.#seal();
+    });
+  }
+
+  #seal(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    const batch = this.#open;
+    if (batch.changes.length === 0 && batch.giveBack.length === 0) return;
+    this.#open = newBatch();
+    void this.#send(batch, false);
+  }
+
+  /** Never rejects. */
+  async #send(batch: ChangeBatch, giveBackAll: boolean): Promise<void> {
+    const done = deferred();
+    this.#inFlight.set(done.promise, batch);
+    const number = ++this.batches;
+    const body = (): BatchBody => ({
+      reliesOn: [...batch.reliesOn.values()],
+      changes: batch.changes.map(({ time, ops, uploadedAt }) => ({ time, ops: ops as Op[], uploadedAt })),
+      giveBack: batch.giveBack,
+      ...(giveBackAll && { giveBackAll }),
+    });
+    // After missing blocks, the batch carries the content of its pack itself.
+    const uploadAgain = async (): Promise<BatchBody> => {
+      await forEachLimited(batch.changes, UPLOADS_AGAIN_MAX, (change) => this.#uploadAgain(change));
+      return body();
+    };
+    const plain = body();
+    const packed = this.packer?.pack(plain.changes)?.then((changes) => ({ ...plain, changes }));
+    const answer = this.#hooks
+      .send(packed ?? plain, uploadAgain)
+      .then((result) => this.#answered(batch, result))
+      .catch((error: unknown) => this.#failed(batch, error))
+      .then((stranded) => {
+        this.#unanswered.delete(answer);
+        if (stranded === undefined) return false;
+        this.#stranded.push({ number, changes: batch.changes, ...stranded });
+        this.#replay ??= this.#replayStranded();
+        return true;
+      });
+    this.#unanswered.add(answer);
+    const isStranded = await answer;
+    if (isStranded) await this.#replay;
+    this.#inFlight.delete(done.promise);
+    this.#pending -= batch.changes.length;
+    assert(this.#pending >= this.#open.changes.length, 'each change is pending until its batch is done');
+    for (const { inos, directories, blocks } of batch.changes) {
+      for (const ino of inos) count(this.#pendingByIno, ino, -1);
+      for (const ino of directories) count(this.#pendingEntries, ino, -1);
+      this.#keptBytes -= blocks?.bytes ?? 0;
+    }
+    if (this.#pending === 0) {
+      const counted = this.#pendingByIno.size + this.#pendingEntries.size + this.#keptBytes;
+      assert(counted === 0, 'only pending changes are counted');
+      this.replays.idle();
+    }
+    if (isStranded) this.#hooks.onReplayed();
+    done.resolve();
+  }
+
+  /** Never rejects. */
+  async #replayStranded(): Promise<void> {
+    do {
+      // Later batches rely on the same delegations. Those in doubt are judged together.
+      this.#seal();
+      do await Promise.all(this.#unanswered);
+      while (this.#unanswered.size > 0);
+      const batches = this.#stranded.splice(0).sort((a, b) => a.number - b.number);
+      await this.#replayBatches(batches);
+      for (const { changes } of batches) for (const { onLost } of changes) onLost?.();
+    } while (this.#stranded.length > 0);
+    this.#replay = undefined;
+  }
+
+  async #replayBatches(stranded: readonly Stranded[]): Promise<void> {
+    const batches = stranded.map((batch) => ({ ...batch, changes: batch.changes.filter(isTreeChange) }));
+    const changes = batches.flatMap((batch) => batch.changes);
+    if (changes.length === 0) return;
+    const inos = [...new Set(changes.flatMap((change) => change.inos))];
+    this.#hooks.onReplay(inos);
+    const { conflicts, losses } = await this.replays.replay(batches);
+    this.#hooks.onReplay(inos);
+    const [error] = losses.values();
+    const lost = changes.filter((change) => losses.has(change));
+    if (error !== undefined) this.#lost(lost, error);
+    if (conflicts.length === 0) return;
+    const conflict = new FsError('EIO', `a change conflicts with another one: ${conflicts[0]?.path}`);
+    const conflicting = [...new Set(conflicts.flatMap((each) => each.inos))];
+    this.replays.refuseNext(conflicting, conflict);
+    this.#hooks.onLost(conflicting, conflict);
+  }
+
+  /**
+   * Waits for block nodes that are away. A change whose blocks they refuse is lost. The others of
+   * its batch are still applied.
+   */
+  async #uploadAgain(change: PendingChange): Promise<void> {
+    const { blocks } = change;
+    if (blocks === undefined || change.ops.length === 0) return;
+    try {
+      change.uploadedAt = await patiently(this.#hooks.replay, () => blocks.uploadAgain());
+    } catch (error) {
+      this.#lost([change], asFsError(error));
+      change.ops = [];
+    }
+  }
+
+  /** Returns undefined unless the batch is stranded. So does `#failed`. */
+  #answered(batch: ChangeBatch, { body }: CommitResult): Pick<Stranded, 'maybeApplied'> | undefined {
+    if (body?.$case !== 'batch') {
+      throw new FsError('EIO', `a batch was answered with ${body?.$case ?? 'nothing'}`);
+    }
+    const { lost, failures } = body.value;
+    if (lost) return { maybeApplied: false };
+    for (const { change, errno, detail } of failures) {
+      const failed = batch.changes[change];
+      if (failed !== undefined) this.#lost([failed], new FsError(errnoName(errno), detail));
+    }
+    return undefined;
+  }
+
+  #failed(batch: ChangeBatch, cause: unknown): Pick<Stranded, 'maybeApplied'> | undefined {
+    if (cause instanceof SessionEnded) return { maybeApplied: cause.maybeApplied };
+    const isKnown = cause instanceof FsError;
+    this.#lost(
+      batch.changes,
+      isKnown ? cause : new FsError('EIO', 'sending a batch of changes failed', { cause }),
+    );
+    return undefined;
+  }
+
+  #lost(changes: readonly PendingChange[], error: FsError): void {
+    if (changes.length === 0 || this.#isAbandoned) return;
+    this.#losses += changes.length;
+    this.#lastLoss = error;
+    const inos = [...new Set(changes.flatMap((change) => change.inos))];
+    this.#logger.error(
+      {
+        err: error,
+        changes: changes.length,
+        inos: inos.slice(0, 20),
+        ops: changes[0]?.ops.map(({ body }) => body?.$case),
+      },
+      'changes were lost after they had been acknowledged',
+    );
+    const read = changes.flatMap(({ footprint }) => footprint?.attrs ?? []);
+    this.replays.refuseNext(
+      read.flatMap((attr) => [attr.ino, coveringDirectory(attr)]),
+      error,
+    );
+    this.#hooks.onLost(inos, error);
+    for (const { onLost } of changes) onLost?.();
+  }
+}
+
+/** Whether `more` fits into a batch. A change that is larger than a batch travels alone. */
+function hasRoom(batch: ChangeBatch, more: { ops: number; costlyOps: number; bytes: number }): boolean {
+  return (
+    batch.ops + more.ops <= OPS_PER_COMMIT_MAX &&
+    batch.costlyOps + more.costlyOps <= COSTLY_OPS_PER_BATCH_MAX &&
+    (batch.bytes + more.bytes <= BATCH_BYTES_MAX || batch.changes.length === 0)
+  );
+}
+
+/** The encoded size of the operations, or a little more. Encoding them twice would cost more. */
+function bytesOf(ops: readonly Op[]): number {
+  let bytes = 0;
+  for (const op of ops) {
+    bytes += OP_NUMBERS_BYTES;
+    for (const { inline } of extentsSentBy(op)) bytes += EXTENT_NUMBERS_BYTES + inline.length;
+    // Names, targets of symbolic links, and values of extended attributes.
+    const fields: Record<string, unknown> = op.body?.value as never;
+    for (const field in fields) if (fields[field] instanceof Uint8Array) bytes += fields[field].length;
+  }
+  return bytes;
+}

@@ -1,0 +1,327 @@
+import { assert } from '../../../base/assert.ts';
+import { FsError } from '../../../base/errno.ts';
+import { LruMap } from '../../../base/lru-map.ts';
+import { F_UNLCK, F_WRLCK } from '../../../base/posix.ts';
+import { executeOps } from '../../../core/namespace/commit.ts';
+import { CommitContext } from '../../../core/namespace/context.ts';
+import { coveringDirectory } from '../../../core/namespace/delegations.ts';
+import { lockKey } from '../../../core/namespace/keys.ts';
+import { LOCK_END_MAX, rangeMessage } from '../../../core/namespace/locks/ranges.ts';
+import { hasSubject, nodeMadeBy } from '../../../core/namespace/operations.ts';
+import { conflictingLock, requestOf } from '../../../core/namespace/ops/lock.ts';
+import { LOCK } from '../../../core/namespace/rows.ts';
+import { type ChangeSet, RowNotLoaded } from '../../../core/namespace/types.ts';
+import { inodesOf } from '../../../core/rules/subtree.ts';
+import type { Attr, CommitOk, Delegation, Op, SetLock, Time } from '../../../gen/ringfs/v1/namespace.ts';
+import type { LockEntry } from '../../../gen/ringfs/v1/rows.ts';
+import type { TimerHandle, Timers } from '../../../ports/clock.ts';
+import type { Logger } from '../../../ports/logger.ts';
+import {
+  DELEGATED_LOCK_FILES_MAX,
+  DELEGATED_LOCKS_MAX,
+  LOCK_REPORT_MS,
+  LOCKS_SHARED_MS,
+} from '../../limits.ts';
+import { CachedRows } from './cached-rows.ts';
+import type { ChangeLog } from './change-log.ts';
+import type { HeldDelegations } from './held-delegations.ts';
+
+/** A file in which no other client has locks. */
+interface LockedFile {
+  /** The directory with all names of the file. */
+  readonly directory: number;
+  held: readonly LockEntry[];
+  /** The locks that the cluster has, or gets with the pending changes. */
+  reported: readonly LockEntry[];
+}
+
+export interface DelegatedLocksComponents {
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly delegations: HeldDelegations;
+  readonly log: ChangeLog;
+  /** The current attributes of an inode that a delegation covers. Undefined: not known. */
+  readonly ownAttr: (ino: number) => Attr | undefined;
+}
+
+export interface DelegatedLocksHooks {
+  now(): Time;
+  /** Reads the locks in an inode. Undefined if this client is not alone there. */
+  readLocks(wanted: SetLock): Promise<readonly SetLock[] | undefined>;
+  /** Programs had locks in this inode, which are lost. */
+  onLocksLost(ino: number): void;
+}
+
+/** Whether an operation is about locks, or a delegation may not cover a file after it. */
+const isLeaving = (op: Op): boolean =>
+  hasSubject(op.body, 'locks') || (hasSubject(op.body, 'names') && nodeMadeBy(op) === undefined);
+
+/**
+ * Decides about locks in files that are delegated to this client, with the rules of the cluster. No
+ * other client can lock such a file before the delegation is recalled. The cluster gets the locks
+ * with the last changes before that, and every LOCK_REPORT_MS.
+ *
+ * The cluster decides about a request that has to wait. So it sees all waits of all clients, and
+ * finds deadlocks.
+ */
+export class DelegatedLocks {
+  readonly #c: DelegatedLocksComponents;
+  readonly #hooks: DelegatedLocksHooks;
+  readonly #files = new Map<number, LockedFile>();
+  /** Reads of `readLocks` under way, by inode. */
+  readonly #reads = new Map<number, Promise<void>>();
+  /** Number of requests by inode that the cluster has to decide, and has not answered. */
+  readonly #asked = new Map<number, number>();
+  /** Inodes in which other clients had locks, and when this client looks again. */
+  readonly #shared = new LruMap<number, number>(DELEGATED_LOCK_FILES_MAX);
+  /** Inodes whose locks are among the pending changes. */
+  readonly #reporting = new Set<number>();
+  #timer: TimerHandle | undefined;
+  #losses = 0;
+  /** Requests that were decided here. */
+  decided = 0;
+
+  constructor(components: DelegatedLocksComponents, hooks: DelegatedLocksHooks) {
+    this.#c = components;
+    this.#hooks = hooks;
+  }
+
+  // Requests --------------------------------------------------------------------------------------
+
+  /**
+   * Must be called, and awaited, before `decide`. What was written under an exclusive lock is
+   * durable before the lock is given back. Never rejects.
+   */
+  prepare(wanted: SetLock): Promise<void> | undefined {
+    const { ino, type } = wanted;
+    const file = this.#files.get(ino);
+    if (file !== undefined) {
+      const { log } = this.#c;
+      return log.touches(ino) && weakens(file, wanted) ? log.flush() : undefined;
+    }
+    return this.#reads.get(ino) ?? (type === F_UNLCK ? undefined : this.#read(wanted));
+  }
+
+  /** Undefined: the cluster has to decide. `answered` must be called then. Throws FsError. */
+  decide(wanted: SetLock): CommitOk | undefined {
+    const { ino } = wanted;
+    const ok = this.#decide(wanted);
+    if (ok === undefined) this.#asked.set(ino, (this.#asked.get(ino) ?? 0) + 1);
+    else this.decided++;
+    return ok;
+  }
+
+  #decide(wanted: SetLock): CommitOk | undefined {
+    const file = this.#files.get(wanted.ino);
+    if (file === undefined) return undefined;
+    if (file.held.length >= DELEGATED_LOCKS_MAX && wanted.type !== F_UNLCK) return undefined;
+    const rows = new CachedRows({
+      attr: this.#c.ownAttr,
+      locks: () => ({ held: file.held as LockEntry[], waiting: [], version: 0 }),
+    });
+    try {
+      const op: Op = { body: { $case: 'setLock', value: wanted } };
+      const { ok } = executeOps(new CommitContext(rows, 0, this.#hooks.now(), 0), [op]);
+      const row = rows.read(lockKey(wanted.ino), LOCK);
+      assert((row?.waiting.length ?? 0) === 0, 'only the cluster lets a request wait');
+      file.held = row?.held ?? [];
+      if (isUnreported(file)) this.#arm();
+      return ok;
+    } catch (error) {
+      if (error instanceof RowNotLoaded) return undefined;
+      throw error;
+    }
+  }
+
+  /**
+   * The cluster has answered a request that `decide` has left to it. A request without an answer
+   * may take effect at any time, so the cluster decides about its inode until the session ends.
+   */
+  answered({ ino }: SetLock): void {
+    const left = (this.#asked.get(ino) ?? 0) - 1;
+    if (left > 0) this.#asked.set(ino, left);
+    else this.#asked.delete(ino);
+  }
+
+  /**
+   * A lock that conflicts with `wanted`. Null: there is none. Undefined: the cluster knows. Throws
+   * EINVAL.
+   */
+  conflicting(wanted: SetLock): SetLock | null | undefined {
+    const file = this.#files.get(wanted.ino);
+    if (file === undefined) return undefined;
+    const lock = conflictingLock(file.held, 0, wanted);
+    return lock === undefined ? null : requestOf(wanted.ino, lock);
+  }
+
+  /** Number of files about whose locks the cluster does not have the latest yet. */
+  get unreported(): number {
+    return [...this.#files.values()].filter(isUnreported).length;
+  }
+
+  /** Whether the cluster may lack locks of this client in the inode. */
+  isReporting(ino: number): boolean {
+    if (this.#c.log.pending === 0) this.#reporting.clear();
+    return this.#reporting.has(ino);
+  }
+
+  /**
+   * Waits until the cluster has the locks on which a commit may rely. Throws EIO if it has refused
+   * them.
+   */
+  async confirmed(ops: readonly Op[]): Promise<void> {
+    if (![...inodesOf(ops)].some((ino) => this.isReporting(ino))) return;
+    const losses = this.#losses;
+    await this.#c.log.flush();
+    if (this.#losses !== losses) {
+      throw new FsError('EIO', 'a lock was lost before the data that it protected was stored');
+    }
+  }
+
+  // What the cluster knows ------------------------------------------------------------------------
+
+  /** Reads the locks of a file, if this client may then decide about them. Never rejects. */
+  #read(wanted: SetLock): Promise<void> | undefined {
+    const { ino } = wanted;
+    const { timers, logger } = this.#c;
+    const before = this.#delegationOf(ino);
+    const mayAsk = !this.#asked.has(ino) && (this.#shared.peek(ino) ?? 0) <= timers.nowMs();
+    if (before === undefined || !mayAsk) return undefined;
+    const read = async (): Promise<void> => {
+      try {
+        if (this.isReporting(ino)) await this.#c.log.flush();
+        const locks = await this.#hooks.readLocks(wanted);
+        const attr = this.#c.ownAttr(ino);
+        const after = this.#delegationOf(ino);
+        if (locks === undefined || locks.length >= DELEGATED_LOCKS_MAX) {
+          this.#shared.set(ino, timers.nowMs() + LOCKS_SHARED_MS);
+        } else if (attr !== undefined && after?.ino === before.ino && after.epoch === before.epoch) {
+          this.#add(attr, locks.map(entryOf));
+        }
+      } catch (error) {
+        logger.debug({ err: error, ino }, 'the locks of a file could not be read');
+      } finally {
+        this.#reads.delete(ino);
+      }
+    };
+    const reading = read();
+    this.#reads.set(ino, reading);
+    return reading;
+  }
+
+  #delegationOf(ino: number): Delegation | undefined {
+    const attr = this.#c.ownAttr(ino);
+    return attr && this.#c.delegations.delegationOf(coveringDirectory(attr));
+  }
+
+  #add(attr: Attr, held: readonly LockEntry[]): void {
+    this.#files.set(attr.ino, { directory: coveringDirectory(attr), held, reported: held });
+    if (this.#files.size <= DELEGATED_LOCK_FILES_MAX) return;
+    for (const oldest of this.#files.keys()) {
+      this.#leave(oldest);
+      break;
+    }
+  }
+
+  /** The cluster decides about the files in these delegated directories, and below, from now on. */
+  giveBack(directories: readonly number[]): void {
+    const { delegations } = this.#c;
+    for (const [ino, { directory }] of this.#files) {
+      const delegation = delegations.delegationOf(directory);
+      if (delegation === undefined || directories.includes(delegation.ino)) this.#leave(ino);
+    }
+  }
+
+  /** Must be called before a change of these attributes is added to the log. */
+  moving({ inodes }: ChangeSet): void {
+    if (this.#files.size === 0) return;
+    for (const { attr } of inodes) {
+      const file = this.#files.get(attr.ino);
+      if (file !== undefined && coveringDirectory(attr) !== file.directory) this.#leave(attr.ino);
+    }
+  }
+
+  /** Must be called before the cluster is asked to apply `ops`. */
+  asking(ops: readonly Op[]): void {
+    if (this.#files.size === 0) return;
+    const named = inodesOf(ops.filter(isLeaving));
+    if (named.size === 0) return;
+    for (const [ino, { directory }] of this.#files) {
+      if (named.has(ino) || named.has(directory)) this.#leave(ino);
+    }
+  }
+
+  /** The session has ended, and with it all its locks. */
+  sessionLost(): void {
+    this.#files.clear();
+    this.#asked.clear();
+    this.#reporting.clear();
+  }
+
+  /** From now on, the cluster decides about the locks of this file. */
+  #leave(ino: number): void {
+    const file = this.#files.get(ino);
+    if (file === undefined) return;
+    this.#report(ino, file);
+    this.#files.delete(ino);
+  }
+
+  #arm(): void {
+    this.#timer ??= this.#c.timers.after(LOCK_REPORT_MS, () => {
+      this.#timer = undefined;
+      for (const [ino, file] of this.#files) this.#report(ino, file);
+    });
+  }
+
+  /** Brings the locks of this file into the change log. */
+  #report(ino: number, file: LockedFile): void {
+    if (!isUnreported(file)) return;
+    const owners = new Map(
+      [...file.reported, ...file.held].map((lock) => [`${lock.flock}/${lock.owner}`, lock]),
+    );
+    const releases = [...owners.values()].map((lock) => opOf({ ...requestOf(ino, lock), ...RELEASE }));
+    const delegation = this.#c.delegations.delegationOf(file.directory);
+    file.reported = file.held;
+    this.#reporting.add(ino);
+    this.#append(
+      ino,
+      [...releases, ...file.held.map((lock) => opOf(requestOf(ino, lock)))],
+      delegation === undefined ? [] : [delegation],
+      () => this.#lost(ino, releases),
+    );
+  }
+
+  /**
+   * The delegation had ended before the cluster got the locks, so other clients may have them. The
+   * cluster may still have earlier locks of the same owners, which are released.
+   */
+  #lost(ino: number, releases: readonly Op[]): void {
+    this.#losses++;
+    this.#files.delete(ino);
+    this.#append(ino, releases, []);
+    this.#hooks.onLocksLost(ino);
+  }
+
+  #append(ino: number, ops: readonly Op[], reliesOn: readonly Delegation[], onLost?: () => void): void {
+    this.#c.log.append({ time: this.#hooks.now(), ops, inos: [ino], directories: [], reliesOn, onLost });
+  }
+}
+
+const RELEASE = { range: rangeMessage(0n, LOCK_END_MAX), type: F_UNLCK, pid: 0 };
+
+const opOf = (value: SetLock): Op => ({ body: { $case: 'setLock', value } });
+
+function entryOf({ owner, flock, type, range, pid }: SetLock): LockEntry {
+  return { session: 0, owner, flock, exclusive: type === F_WRLCK, range, pid, ticket: 0 };
+}
+
+/** An unchanged lock stays the same object. */
+function isUnreported({ held, reported }: LockedFile): boolean {
+  return held.length !== reported.length || held.some((lock) => !reported.includes(lock));
+}
+
+/** Whether the owner may give up an exclusive lock. flock(2) always gives up the old lock first. */
+function weakens({ held }: LockedFile, { owner, flock, type }: SetLock): boolean {
+  if (type === F_WRLCK && !flock) return false;
+  return held.some((lock) => lock.exclusive && lock.owner === owner && lock.flock === flock);
+}

@@ -1,0 +1,141 @@
+import { assert, defined } from '../../../base/assert.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import { isCreated } from '../../../core/namespace/change-set.ts';
+import { executeOps } from '../../../core/namespace/commit.ts';
+import { CommitContext } from '../../../core/namespace/context.ts';
+import { coveringDirectory } from '../../../core/namespace/delegations.ts';
+import { splitAtChunks } from '../../../core/namespace/extents.ts';
+import { chunkKey, sessionGrantsKey } from '../../../core/namespace/keys.ts';
+import { nodeMadeBy } from '../../../core/namespace/operations.ts';
+import { CHUNK, SESSION_GRANTS } from '../../../core/namespace/rows.ts';
+import { type ChangeSet, RowNotLoaded, type Rows } from '../../../core/namespace/types.ts';
+import type { Attr, Chunk, Delegation, Dentry, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
+import type { CachedEntry } from '../cache/directory-cache.ts';
+import type { MetaCache } from '../cache/meta-cache.ts';
+import type { Xattrs } from '../cache/xattr-cache.ts';
+import { basesOf } from '../replay/footprints.ts';
+import type { Footprint } from '../replay/steps.ts';
+import { CachedRows } from './cached-rows.ts';
+import type { HeldDelegations } from './held-delegations.ts';
+
+/** The part of the tree that this client may change without the cluster. */
+export interface DelegatedTree {
+  readonly cache: MetaCache;
+  readonly delegations: HeldDelegations;
+  /** The current attributes of an inode that a delegation covers. Undefined: not known. */
+  readonly ownAttr: (ino: number) => Attr | undefined;
+}
+
+/** A commit that the state machine has applied to cached rows. The cache does not have it yet. */
+export interface LocalCommit {
+  /** With the numbers of the new inodes. */
+  readonly ops: readonly Op[];
+  readonly changes: ChangeSet;
+  /** The delegations of all inodes that were read. The result depends on each of them. */
+  readonly reliesOn: readonly Delegation[];
+  readonly footprint: Footprint;
+}
+
+/**
+ * Runs the state machine of the cluster on the cached rows, and uses up reserved inode numbers. The
+ * cluster gets the same result when it applies the operations later. Returns undefined if a row is
+ * not cached or not delegated. Throws the same FsError as the cluster would.
+ */
+export function commitLocally(
+  { cache, delegations, ownAttr }: DelegatedTree,
+  original: readonly Op[],
+  { time, underLock }: { readonly time: Time; readonly underLock: boolean },
+): LocalCommit | undefined {
+  const ops = numbered(original, delegations.nextIno);
+  if (ops === undefined) return undefined;
+  const reliesOn: Delegation[] = [];
+  const attrs: Attr[] = [];
+  const entries: Footprint['entries'][number][] = [];
+  let xattrs: Xattrs | undefined;
+  const rows = new CachedRows({
+    attr: (ino) => {
+      const attr = ownAttr(ino);
+      if (attr === undefined) return undefined;
+      reliesOn.push(defined(delegations.delegationOf(coveringDirectory(attr)), 'the delegation of an inode'));
+      attrs.push(attr);
+      return attr;
+    },
+    entry: (parent, name) => {
+      const entry = cache.entry(parent, name);
+      entries.push({ parent, name, ino: entry?.ino ?? 0 });
+      return dentryOf(entry);
+    },
+    chunk: (ino, index) => cache.chunk(ino, index),
+    chunks: (ino) => cache.chunkIndexes(ino),
+    xattrs: (ino) => {
+      xattrs = cache.xattrs(ino);
+      return xattrs;
+    },
+    grants: delegations.grants,
+  });
+  try {
+    const { ok, changes } = executeOps(new CommitContext(rows, 0, time, 0), ops);
+    for (const { attr } of changes.inodes) {
+      const isOwn =
+        attrs.some(({ ino }) => ino === attr.ino) || ops.some((op) => nodeMadeBy(op)?.ino === attr.ino);
+      assert(isOwn, 'a changed inode is delegated, or is new and has a reserved number');
+    }
+    if (ops.some(nodeMadeBy)) delegations.used(rows.read(sessionGrantsKey(0), SESSION_GRANTS)!);
+    const bases = basesOf(cache, original, ok, attrs);
+    const copied = copiedChunks(rows, changes);
+    return { ops, changes, reliesOn, footprint: { attrs, entries, xattrs, bases, copied, ok, underLock } };
+  } catch (error) {
+    if (error instanceof RowNotLoaded) return undefined;
+    throw error;
+  }
+}
+
+/** The directories whose entries the cluster does not know before it has the change. */
+export function directoriesOf({ inodes, edits }: ChangeSet): number[] {
+  const directories = edits.entries.map(({ parent }) => parent);
+  for (const inode of inodes)
+    if (isCreated(inode) && isDirectory(inode.attr)) directories.push(inode.attr.ino);
+  return directories;
+}
+
+/** Gives a reserved number to each new inode, from `first` on. Undefined if no numbers are left. */
+function numbered(ops: readonly Op[], first: number | undefined): readonly Op[] | undefined {
+  let next = first;
+  const out = ops.map(ownBytes);
+  for (const op of out) {
+    const made = nodeMadeBy(op);
+    if (made === undefined) continue;
+    if (next === undefined) return undefined;
+    made.ino = next++;
+  }
+  return out;
+}
+
+/**
+ * A copy of the operation, with its own names and values. A front end uses their memory again as
+ * soon as the change is answered. Content is not copied, because the file system never changes it.
+ */
+function ownBytes(op: Op): Op {
+  const { body } = op;
+  if (body === undefined) return op;
+  const value: Record<string, unknown> = { ...body.value };
+  for (const field in value) {
+    const part = value[field];
+    if (part instanceof Uint8Array && part.length > 0) value[field] = new Uint8Array(part);
+  }
+  return { body: { $case: body.$case, value } } as unknown as Op;
+}
+
+/** The rows with extents that a change has taken from a file. Undefined if there are none. */
+function copiedChunks(rows: Rows, { edits }: ChangeSet): Chunk[] | undefined {
+  const copies = edits.content.filter(({ sent, extents }) => sent === undefined && extents.length > 0);
+  if (copies.length === 0) return undefined;
+  const keys = copies.flatMap(({ ino, extents }) =>
+    splitAtChunks(extents).map(({ index }) => chunkKey(ino, index)),
+  );
+  return [...new Set(keys.flatMap((key) => rows.read(key, CHUNK) ?? []))];
+}
+
+function dentryOf(entry: CachedEntry | null | undefined): Dentry | null | undefined {
+  return entry && { ...entry, since: entry.since ?? 0 };
+}

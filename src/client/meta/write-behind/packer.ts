@@ -1,0 +1,108 @@
+import { assert } from '../../../base/assert.ts';
+import { raceAbort } from '../../../base/async.ts';
+import { concatBytes, EMPTY_BYTES, fromHex } from '../../../base/bytes.ts';
+import { INLINE_BYTES_MAX } from '../../../base/limits.ts';
+import { extentsSentBy } from '../../../core/namespace/operations.ts';
+import type { Change, Extent, Op } from '../../../gen/ringfs/v1/namespace.ts';
+import type { BlockService } from '../../../ports/block-service.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import type { Logger } from '../../../ports/logger.ts';
+import { PACK_PAUSE_MS, PACK_WAIT_MS } from '../../limits.ts';
+
+export interface PackerComponents {
+  readonly blocks: BlockService;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  /** See `MetaService.seenIndex`. */
+  readonly seenIndex: () => number;
+}
+
+/**
+ * Moves the content of the small files of a batch into one block. The batch is also valid as it is,
+ * with inline content. So a pack that cannot be stored loses nothing.
+ */
+export class Packer {
+  readonly #c: PackerComponents;
+  #pausedUntilMs = 0;
+
+  constructor(components: PackerComponents) {
+    this.#c = components;
+  }
+
+  /** False for a while after a pack could not be stored. */
+  get ready(): boolean {
+    return this.#c.timers.nowMs() >= this.#pausedUntilMs;
+  }
+
+  /** The changes to send in place of these. Undefined if no pack pays. Never rejects. */
+  pack(changes: Change[]): Promise<Change[]> | undefined {
+    const extents = changes.flatMap(({ ops }) => ops.flatMap(packableExtents));
+    const bytes = extents.reduce((sum, { length }) => sum + length, 0);
+    return bytes > INLINE_BYTES_MAX && this.ready ? this.#pack(changes, extents) : undefined;
+  }
+
+  async #pack(changes: Change[], extents: readonly Extent[]): Promise<Change[]> {
+    const { blocks, timers, logger, seenIndex } = this.#c;
+    const data = concatBytes(extents.map(({ inline }) => inline));
+    const uploadedAt = seenIndex();
+    const late = new AbortController();
+    const timer = timers.after(PACK_WAIT_MS, () =>
+      late.abort(new Error(`not stored within ${PACK_WAIT_MS} ms`)),
+    );
+    try {
+      const blockId = fromHex(await raceAbort(blocks.put(data, late.signal), late.signal));
+      return referringTo(changes, { blockId, blockLength: data.length, uploadedAt });
+    } catch (error) {
+      this.#pausedUntilMs = timers.nowMs() + PACK_PAUSE_MS;
+      logger.warn(
+        { err: error, bytes: data.length },
+        'a pack was not stored; its files go to the metadata servers',
+      );
+      return changes;
+    } finally {
+      timer.cancel();
+    }
+  }
+}
+
+const isWaiting = ({ packable, inline }: Extent): boolean => packable === true && inline.length > 0;
+
+const packableExtents = (op: Op): Extent[] => extentsSentBy(op).filter(isWaiting);
+
+/** The same changes with references to a pack, which has their packable extents in order. */
+function referringTo(
+  changes: readonly Change[],
+  pack: { readonly blockId: Uint8Array; readonly blockLength: number; readonly uploadedAt: number },
+): Change[] {
+  const { blockId, blockLength } = pack;
+  let end = 0;
+  const refer = (extent: Extent): Extent => {
+    if (!isWaiting(extent)) return extent;
+    const { offset, length } = extent;
+    end += length;
+    return {
+      offset,
+      length,
+      blockId,
+      blockOffset: end - length,
+      blockLength,
+      inline: EMPTY_BYTES,
+      packable: true,
+    };
+  };
+  const packed = changes.map((change) => {
+    const start = end;
+    const ops = change.ops.map((op): Op => {
+      const { body } = op;
+      if (body === undefined || !extentsSentBy(op).some(isWaiting)) return op;
+      assert('extents' in body.value, 'an operation carries its extents in the field `extents`');
+      return { body: { ...body, value: { ...body.value, extents: body.value.extents.map(refer) } } } as Op;
+    });
+    // Other blocks of the change were uploaded before the pack.
+    return end === start
+      ? change
+      : { time: change.time, ops, uploadedAt: change.uploadedAt ?? pack.uploadedAt };
+  });
+  assert(end === blockLength, 'the extents fill the pack');
+  return packed;
+}

@@ -1,0 +1,318 @@
+import { LruMap } from '../../../base/lru-map.ts';
+import { isDirectory, S_IFDIR } from '../../../base/posix.ts';
+import { type AnsweredChangeSet, isCreated } from '../../../core/namespace/change-set.ts';
+import { lockRequestedBy, moveBy, nodeMadeBy } from '../../../core/namespace/operations.ts';
+import type { ChangeSet } from '../../../core/namespace/types.ts';
+import type { Granted, RecallDelegations } from '../../../gen/ringfs/v1/meta.ts';
+import type { Attr, CommitOk, CommitResult, Op } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import type { Logger } from '../../../ports/logger.ts';
+import type { CommitOptions, MetaService } from '../../../ports/meta-service.ts';
+import type { Deadline } from '../../deadline.ts';
+import {
+  DELEGATIONS_GIVEN_BACK,
+  DELEGATIONS_HELD_MAX,
+  STAGING_DIRECTORIES_MAX,
+  STAGING_MS,
+} from '../../limits.ts';
+import type { MetaCache } from '../cache/meta-cache.ts';
+import { notePlaces } from '../replay/footprints.ts';
+import { ChangeLog, type ChangeLogHooks } from './change-log.ts';
+import { DelegatedLocks, type DelegatedLocksHooks } from './delegated-locks.ts';
+import { HeldDelegations } from './held-delegations.ts';
+import { commitLocally, type DelegatedTree, directoriesOf } from './local-commit.ts';
+import { missingXattrs, neededChunk } from './missing-rows.ts';
+
+export interface WriteBehindHooks extends DelegatedLocksHooks, ChangeLogHooks {
+  seenIndex(): number;
+  /** Resolves when the kernel keeps no names of directories that are being given back. */
+  namesEnd(): Promise<void>;
+  /** The next change of these inodes by another client may come without a recall. */
+  onForgotten(inos: readonly number[]): void;
+}
+
+/** How one commit reaches the cluster. */
+export interface CommitRoute {
+  readonly reads: Pick<MetaService, 'getChunks' | 'listxattr'>;
+  /** A new deadline, for one wait. */
+  deadline(): Deadline;
+  /** Queues the commit before it returns. */
+  submit(): Promise<CommitResult>;
+}
+
+/** Without the blocks in memory, a change whose blocks are missing would be lost. */
+const lacksBlocks = ({ uploadedAt, blocks }: CommitOptions): boolean =>
+  uploadedAt !== undefined && blocks === undefined;
+
+/**
+ * Answers changes before the cluster has them, in directories that are delegated to this client.
+ */
+export class WriteBehind {
+  readonly delegations = new HeldDelegations();
+  readonly log: ChangeLog;
+  readonly locks: DelegatedLocks;
+  readonly #cache: MetaCache;
+  readonly #tree: DelegatedTree;
+  readonly #timers: Timers;
+  readonly #hooks: WriteBehindHooks;
+  recalls = 0;
+  /** The session has had an earlier connection. */
+  #wasConnected = false;
+  /**
+   * Batches in flight that end all delegations. A grant that arrives now may end with them, so it
+   * is not used.
+   */
+  #givingAllBack = 0;
+  /**
+   * Directories whose delegation ended because a directory moved out of them. Installers do this
+   * for each package. A commit for each mkdir(2) is faster than the wait for the kernel's names.
+   * The value is the time at which the directory stops counting as one.
+   */
+  readonly #staging = new LruMap<number, number>(STAGING_DIRECTORIES_MAX);
+
+  constructor(
+    components: { readonly timers: Timers; readonly logger: Logger; readonly cache: MetaCache },
+    hooks: WriteBehindHooks,
+  ) {
+    this.#cache = components.cache;
+    this.#timers = components.timers;
+    this.#hooks = hooks;
+    this.log = new ChangeLog(components, hooks);
+    const { delegations, log } = this;
+    const ownAttr = (ino: number): Attr | undefined => {
+      const attr = components.cache.attr(ino);
+      return attr !== undefined && delegations.covers(attr) ? attr : undefined;
+    };
+    this.#tree = { cache: components.cache, delegations, ownAttr };
+    this.locks = new DelegatedLocks({ ...components, delegations, log, ownAttr }, hooks);
+  }
+
+  /**
+   * Answers a commit here if the delegations allow it. Otherwise the cluster decides, after all
+   * changes that were answered before. Throws FsError.
+   */
+  async commit(ops: readonly Op[], options: CommitOptions, route: CommitRoute): Promise<CommitResult> {
+    const { log, locks } = this;
+    const race = (work: Promise<void>): Promise<void> => route.deadline().race(work);
+    const [first] = ops;
+    const isLocal = first !== undefined && (options.preconditions ?? []).length === 0;
+    const chunk = isLocal && !lacksBlocks(options) ? neededChunk(this.#tree, first) : undefined;
+    if (chunk !== undefined) await route.reads.getChunks(chunk.ino, chunk.index, 1, options.signal);
+    const withXattrs = isLocal ? missingXattrs(this.#tree, first) : undefined;
+    if (withXattrs !== undefined) await route.reads.listxattr(withXattrs, options.signal);
+    while (log.full) await race(log.progress());
+    const refusal = log.replays.takeRefusal(ops);
+    if (refusal !== undefined) throw refusal;
+    const lock = ops.length === 1 ? lockRequestedBy(first!) : undefined;
+    const preparing = lock && locks.prepare(lock);
+    if (preparing !== undefined) await race(preparing);
+    const ok = lock === undefined ? isLocal && this.#answer(ops, options) : locks.decide(lock);
+    if (ok) return { index: this.#hooks.seenIndex(), body: { $case: 'ok', value: ok } };
+    await race(this.#prepare(ops));
+    if (lock === undefined && options.sameSession === true) await race(locks.confirmed(ops));
+    // The commit must come after every change that was answered, so nothing is awaited in between.
+    log.seal();
+    const result = await route.submit();
+    if (lock !== undefined) locks.answered(lock);
+    return result;
+  }
+
+  /** Applies `ops` here and adds them to the change log. Undefined if the cluster has to decide. */
+  #answer(ops: readonly Op[], options: CommitOptions): CommitOk | undefined {
+    const { delegations, log } = this;
+    if (lacksBlocks(options) || delegations.size === 0 || log.full || log.replaying) return undefined;
+    if (ops.some((op) => this.#leavesDelegation(op) || this.#isStaged(op))) return undefined;
+    const time = this.#hooks.now();
+    const local = commitLocally(this.#tree, ops, { time, underLock: options.sameSession === true });
+    if (local === undefined) return undefined;
+    const { changes, reliesOn, footprint } = local;
+    this.#followDirectories(changes);
+    this.#cache.apply(changes, 'delegated');
+    this.locks.moving(changes);
+    this.applied(ops, changes);
+    const { uploadedAt, blocks } = options;
+    const inos = changes.inodes.map(({ attr }) => attr.ino);
+    const directories = directoriesOf(changes);
+    log.append({ time, ops: local.ops, uploadedAt, blocks, inos, directories, reliesOn, footprint });
+    return footprint.ok;
+  }
+
+  #followDirectories({ inodes }: ChangeSet): void {
+    for (const inode of inodes) {
+      const { attr } = inode;
+      if (!isDirectory(attr)) continue;
+      if (isCreated(inode)) this.delegations.created(attr.ino, attr.parent);
+      else if (inode.removed) this.delegations.removed(attr.ino);
+    }
+  }
+
+  /** To be called before the cache is dropped. A replay may need the names of changed files. */
+  keepNames(): void {
+    const { log } = this;
+    if (log.pending > 0) notePlaces(this.#cache, log.inos, log.replays.places);
+  }
+
+  /** Must be called for each commit that took effect, here or in the cluster. */
+  applied(ops: readonly Op[], { inodes }: AnsweredChangeSet): void {
+    for (const op of ops) {
+      const move = moveBy(op);
+      if (move === undefined) continue;
+      const { parent } = move.from;
+      for (const { attr } of inodes) {
+        if (attr.ino === parent || attr.ino === move.to.parent) continue;
+        if (!isDirectory(attr)) this.delegations.moved(attr);
+        else if (this.#isStaging(parent)) this.#stage(parent);
+      }
+    }
+  }
+
+  /**
+   * Whether no other client can read this inode before a delegation is recalled from this client.
+   */
+  owns(attr: Attr): boolean {
+    return this.delegations.covers(attr);
+  }
+
+  /**
+   * Whether the cluster's answer may lack changes of this client that are not in the cache. The
+   * question is about the inode itself, or about the entries of a directory. For entries, pending
+   * changes of attributes do not matter, because those are in the cache.
+   */
+  isAheadOf(ino: number, question: 'inode' | 'entries'): boolean {
+    const { log } = this;
+    if (log.pending === 0) return false;
+    if (log.replaying) return true;
+    const cached = this.#cache.newestAttr(ino);
+    // A file has no entries, but the cluster must know it to say so.
+    if (question === 'inode' || (cached !== undefined && !isDirectory(cached))) return log.touches(ino);
+    if (log.touchesEntriesOf(ino)) return true;
+    for (const changed of log.inos) if (this.#cache.attr(changed) === undefined) return true;
+    return false;
+  }
+
+  /**
+   * Prepares for a commit that the cluster has to decide. If a rename may move a directory out of
+   * the delegation that covers it, the delegation is given back first.
+   */
+  async #prepare(ops: readonly Op[]): Promise<void> {
+    const directories: number[] = [];
+    for (const op of ops) {
+      const move = moveBy(op);
+      if (move === undefined || !this.#leavesDelegation(op)) continue;
+      this.#stage(move.from.parent);
+      directories.push(
+        ...this.delegations.rootsOf(move.from.parent),
+        ...this.delegations.rootsOf(move.to.parent),
+      );
+    }
+    if (directories.length > 0) await this.#giveBack(directories);
+    this.locks.asking(ops);
+  }
+
+  granted({ delegations, inos, lastInos }: Granted): void {
+    this.delegations.granted(this.#givingAllBack > 0 ? [] : delegations, lastInos ?? inos);
+    if (this.delegations.size >= DELEGATIONS_HELD_MAX) {
+      void this.#giveBack(this.delegations.leastUsed(DELEGATIONS_GIVEN_BACK));
+    }
+  }
+
+  /** Never rejects. */
+  async recalled({ inos }: RecallDelegations): Promise<void> {
+    this.recalls++;
+    await this.#giveBack(inos);
+  }
+
+  /**
+   * The connection to the leader is lost. The delegations may end without this client hearing of
+   * it.
+   */
+  disconnected(): void {
+    this.keepNames();
+    this.#end([...this.delegations.directories]);
+    this.log.seal();
+  }
+
+  /**
+   * After a reconnect, all delegations of the session are given back, including grants that never
+   * arrived here. The pending changes rely on the delegations, so they are sent first.
+   */
+  connected(): void {
+    if (this.#wasConnected) {
+      this.#givingAllBack++;
+      void this.#hooks
+        .namesEnd()
+        .then(() => this.log.giveBack('all'))
+        .then(() => this.#givingAllBack--);
+    }
+    this.#wasConnected = true;
+  }
+
+  sessionLost(): void {
+    this.keepNames();
+    this.log.seal();
+    this.locks.sessionLost();
+    this.delegations.clear();
+    this.#dropOutlived();
+    this.#wasConnected = false;
+  }
+
+  /**
+   * The session has ended, and the cluster is in another epoch now. Inode numbers and versions of
+   * the pending changes prove nothing there. Their files are kept as copies.
+   */
+  epochEnded(): void {
+    if (this.log.pending > 0) this.log.replays.epochEnded();
+  }
+
+  /** From now on, the cluster decides all changes in these directories. */
+  #end(directories: readonly number[]): void {
+    this.locks.giveBack(directories);
+    this.delegations.giveBack(directories);
+    this.#dropOutlived();
+  }
+
+  #dropOutlived(): void {
+    const dropped = this.#cache.dropOutlived();
+    if (dropped.size > 0) this.#hooks.onForgotten([...dropped]);
+  }
+
+  /** Never rejects. */
+  async #giveBack(directories: readonly number[]): Promise<void> {
+    this.#end(directories);
+    // The changes travel while the names in the kernel expire.
+    this.log.seal();
+    await this.#hooks.namesEnd();
+    await this.log.giveBack(directories);
+  }
+
+  /**
+   * Whether a rename may move a directory out of the delegation that covers it. Other clients could
+   * then reach the directory, and everything below it, without a recall.
+   */
+  #leavesDelegation(op: Op): boolean {
+    const move = moveBy(op);
+    if (move === undefined) return false;
+    const [parent, newParent] = [move.from.parent, move.to.parent];
+    const { delegations } = this;
+    if (`${delegations.rootsOf(parent)}` === `${delegations.rootsOf(newParent)}`) return false;
+    const ends = [this.#cache.entry(parent, move.from.name), this.#cache.entry(newParent, move.to.name)];
+    if (ends.includes(undefined)) return true;
+    const moved = ends.flatMap((entry) => (entry?.type === S_IFDIR ? [entry.ino] : []));
+    // A delegation moves with its directory. Only a cover depends on the path.
+    return moved.length > 0 && [...moved, parent, newParent].some((ino) => delegations.hasCover(ino));
+  }
+
+  /** Whether the operation makes a directory that will probably move away. It gets no cover. */
+  #isStaged(op: Op): boolean {
+    const made = nodeMadeBy(op);
+    return made !== undefined && isDirectory(made) && this.#isStaging(made.parent);
+  }
+
+  #stage(directory: number): void {
+    this.#staging.set(directory, this.#timers.nowMs() + STAGING_MS);
+  }
+
+  #isStaging(directory: number): boolean {
+    return this.#timers.nowMs() < (this.#staging.peek(directory) ?? 0);
+  }
+}
