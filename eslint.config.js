@@ -66,6 +66,28 @@ export default [
     },
   },
   {
+    // A rule of the VFS, such as the owner of new files, must hold for every protocol.
+    files: ['src/{gateway,redis,mcp,sync}/**/*.ts'],
+    rules: {
+      'no-restricted-imports': [
+        'error',
+        {
+          patterns: [
+            {
+              regex: '/(ports/(meta|block)-service|content/[\\w-]+|vfs/(?!listing).+)\\.ts$',
+              message: 'Front ends read through Tree.meta, and change files through Tree.files.',
+            },
+            {
+              regex: '/base/ids\\.ts$',
+              importNames: ['ROOT_INO'],
+              message: 'The key of a client may have a path. Use clientRoot.',
+            },
+          ],
+        },
+      ],
+    },
+  },
+  {
     files: COMMENT_WIDTH_FILES,
     plugins: { ringfs: { rules: { 'comment-width': commentWidth } } },
     rules: { 'ringfs/comment-width': 'error' },

@@ -228,9 +228,9 @@ export class GatewayProcess implements MetricsSource {
     while (!this.#stopping.signal.aborted) {
       try {
         this.#client = await TreeClient.connect(components, options, this.#stopping.signal);
-        const { meta, files, blocks } = this.#client;
+        const { meta, files } = this.#client;
         this.#gateway.serve({ meta, files });
-        this.#redis?.serve({ meta, files, blocks });
+        this.#redis?.serve({ meta, files });
         const { signal } = this.#stopping;
         this.#tidying = Promise.all([
           this.#gateway.removeAbandonedUploads(this.#timers, signal),
@@ -292,7 +292,7 @@ export class GatewayProcess implements MetricsSource {
       uploads: uploads.used,
       downloads: downloads.used,
       tree: client && {
-        dirtyBytes: client.vfs.stats().dirtyBytes,
+        dirtyBytes: client.files.stats().dirtyBytes,
         hasLeader: client.meta.stats().leader !== undefined,
       },
     });

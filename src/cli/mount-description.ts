@@ -19,7 +19,7 @@ export function describer(
   driver: string,
   { key, log }: { readonly key?: string | undefined; readonly log?: string | undefined },
 ): () => MountDescription {
-  const { meta, blocks, vfs } = client;
+  const { meta, blocks, files: vfs } = client;
   const files = { keyFile: key && path.resolve(key), logFile: log && path.resolve(log) };
   return () => ({
     version: VERSION,

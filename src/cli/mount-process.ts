@@ -145,7 +145,7 @@ async function serveMount(
   options: MountOptions & { readonly served: ServedRecord },
   { logger, timers }: { readonly logger: Logger; readonly timers: SystemTimers },
 ): Promise<RunningMount> {
-  const { meta, blocks, vfs } = client;
+  const { meta, blocks, files: vfs } = client;
   const { driver } = outcome;
   const readOnly = options.readOnly === true || client.rights?.readOnly === true;
   const profiler = new Profiler(timers);
@@ -179,7 +179,7 @@ async function stopping(
   { logger, timers }: { readonly logger: Logger; readonly timers: SystemTimers },
 ): Promise<Pick<RunningMount, 'unmounted' | 'stop'>> {
   const keeper = new DataKeeper(
-    client.vfs,
+    client.files,
     localKeeping(client, clientNameOf(frontEnd.directory), logger),
     timers,
   );

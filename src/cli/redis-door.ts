@@ -4,7 +4,6 @@ import { LuaEngine } from '../io/lua/lua-engine.ts';
 import { systemRandom } from '../io/os/system-random.ts';
 import { TcpServer } from '../io/tcp/tcp-server.ts';
 import type { UserGate } from '../io/tcp/user-gate.ts';
-import type { BlockService } from '../ports/block-service.ts';
 import type { Timers } from '../ports/clock.ts';
 import type { Logger } from '../ports/logger.ts';
 import type { MetricFamily } from '../ports/metrics.ts';
@@ -82,15 +81,14 @@ export class RedisDoor {
   }
 
   /** The cluster was found. */
-  serve(cluster: Tree & { readonly blocks: BlockService }): void {
+  serve(tree: Tree): void {
     const { logger, timers } = this.#c;
-    const { meta, blocks } = cluster;
-    const components = { meta, blocks, logger, random: systemRandom, authenticator: this.#authenticator };
+    const components = { tree, logger, random: systemRandom, authenticator: this.#authenticator };
     const service = new RedisService({ ...components, scripts: this.#scripts }, this.#options);
     const { queue, listings, store, eviction, counters } = service;
     this.#service = service;
     this.#sweep = new Sweep({
-      tree: cluster,
+      tree,
       timers,
       logger,
       queue,

@@ -4,6 +4,7 @@
  */
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { keptBlocks } from '../content/block-upload.ts';
 import { relationOf } from '../core/namespace/identity.ts';
 import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
 import type { Unsent } from '../gen/ringfs/v1/unsent.ts';
@@ -20,7 +21,6 @@ import {
 import type { TreeClient } from '../library/tree-client.ts';
 import type { BlockService } from '../ports/block-service.ts';
 import type { Logger } from '../ports/logger.ts';
-import { keptBlocks } from '../vfs/kept-blocks.ts';
 
 type Client = Pick<TreeClient, 'meta' | 'clusterId' | 'rights'>;
 type Courier = Client & { readonly blocks: BlockService; close(): Promise<void> };

@@ -11,11 +11,11 @@ import { ChangeSignal } from './change-signal.ts';
 import { failedAt } from './failed-at.ts';
 import { type FileInfo, infoOf, textOf, versionOf } from './file-info.ts';
 import { LIST_ENTRIES, REPLACE_TRIES_MAX, WATCHED_ENTRIES_MAX } from './limits.ts';
-import { makeDirectory, makeParents } from './make-directory.ts';
+import { type DirectoryOptions, makeDirectoryAt } from './make-directory.ts';
 import { OpenFile } from './open-file.ts';
 import { removeChecked } from './remove-file.ts';
 import { removeTree } from './remove-tree.ts';
-import { checkReplaceable, type NewContent, replaceFile } from './replace-file.ts';
+import { type NewContent, writeFileAt } from './replace-file.ts';
 import { attrAt, type Entry, type Place, resolve } from './resolve.ts';
 import type { Tree } from './tree.ts';
 import { type FilePath, pathText, rootedPath, treePath } from './tree-path.ts';
@@ -269,20 +269,17 @@ export class Files {
    * complete. Throws VersionMismatch, see `ifVersion`.
    */
   async write(path: FilePath, content: Content, options: WriteFileOptions = {}): Promise<FileInfo> {
-    const { signal, mode, ifVersion, parents, attributes } = options;
-    if (parents === true) await this.#makeParents(path, options);
-    const { entry, attr } = await this.#place(path, options.followLinks ?? true, signal);
+    const { signal, mode, ifVersion, parents, followLinks, attributes } = options;
     const check = ifVersion === undefined ? undefined : checkVersion.bind(undefined, path, ifVersion);
+    const prepare = async (file: OpenFile): Promise<void> => {
+      await options.prepare?.(file);
+      if (attributes !== undefined) await file.setAttributes(attributes);
+    };
     try {
-      checkReplaceable(attr);
-      check?.(attr);
-      const { caller } = this.#ctx();
-      const prepare = async (file: OpenFile): Promise<void> => {
-        await options.prepare?.(file);
-        if (attributes !== undefined) await file.setAttributes(attributes);
-      };
-      const source = { content: piecesOf(content), caller, mode, check, prepare, signal };
-      return infoOf((await replaceFile(this.#tree, entry, attr, source)).attr);
+      const source = { content: piecesOf(content), caller: this.#caller, mode, check, prepare, signal };
+      return infoOf(
+        (await writeFileAt(this.#tree, treePath(path), { ...source, parents, followLinks })).attr,
+      );
     } catch (thrown) {
       return failedAt(path, signal)(thrown);
     }
@@ -345,25 +342,9 @@ export class Files {
   }
 
   /** With `parents`, also creates missing parent directories, and accepts an existing directory. */
-  async mkdir(
-    path: FilePath,
-    options: CallOptions & { readonly mode?: number; readonly parents?: boolean } = {},
-  ): Promise<void> {
-    const { mode, signal, parents = false } = options;
-    if (parents) await this.#makeParents(path, options);
+  async mkdir(path: FilePath, options: CallOptions & DirectoryOptions = {}): Promise<void> {
     try {
-      const { entry, attr } = await resolve(this.#tree, treePath(path), { followLast: parents }, signal);
-      if (attr !== undefined && parents && isDirectory(attr)) return;
-      if (attr !== undefined || entry === undefined) throw new FsError('EEXIST');
-      await makeDirectory(this.#ctx(options), this.#tree, entry, mode);
-    } catch (thrown) {
-      failedAt(path, signal)(thrown);
-    }
-  }
-
-  async #makeParents(path: FilePath, options: CallOptions): Promise<void> {
-    try {
-      await makeParents(this.#ctx(options), this.#tree, treePath(path));
+      await makeDirectoryAt(this.#ctx(options), this.#tree, treePath(path), options);
     } catch (thrown) {
       failedAt(path, options.signal)(thrown);
     }

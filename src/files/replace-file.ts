@@ -4,9 +4,11 @@ import { isDirectory, isRegular } from '../base/posix.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { Caller, OpContext } from '../ports/file-system.ts';
 import { REPLACE_TRIES_MAX } from './limits.ts';
+import { makeParents } from './make-directory.ts';
 import { OpenFile } from './open-file.ts';
-import type { Entry } from './resolve.ts';
+import { type Entry, resolve } from './resolve.ts';
 import type { Tree } from './tree.ts';
+import type { TreePath } from './tree-path.ts';
 
 export interface NewContent {
   /** An error that it throws leaves the old file as it is. */
@@ -43,11 +45,21 @@ export interface Replaced {
 
 const NEW_FILE_MODE = 0o644;
 
-/** Throws EISDIR or EEXIST if new content cannot replace the file. */
-export function checkReplaceable(attr: Attr | undefined): void {
-  if (attr === undefined || isRegular(attr)) return;
-  if (isDirectory(attr)) throw new FsError('EISDIR');
-  throw new FsError('EEXIST', 'the name exists and is no regular file');
+/** `replaceFile` at a path. Throws EBUSY if that ends without a name, as the root does. */
+export async function writeFileAt(
+  tree: Tree,
+  path: TreePath,
+  options: NewContent & {
+    readonly parents?: boolean | undefined;
+    readonly followLinks?: boolean | undefined;
+  },
+): Promise<Replaced> {
+  const { caller, signal, parents = false, followLinks = true } = options;
+  if (parents) await makeParents({ caller, signal }, tree, path);
+  // Like open(2), this replaces the file at the end of a symbolic link, not the link.
+  const { entry, attr } = await resolve(tree, path, { followLast: followLinks }, signal);
+  if (entry === undefined) throw new FsError('EBUSY', 'the root cannot be changed');
+  return await replaceFile(tree, entry, attr, options);
 }
 
 /**
@@ -55,8 +67,8 @@ export function checkReplaceable(attr: Attr | undefined): void {
  * the name once it is complete and durable. Until then it is invisible. A failure leaves nothing
  * behind: an unnamed file disappears when it is closed, or with the session.
  *
- * `old` is the file that the name led to when it was looked up. Throws EAGAIN if other clients keep
- * changing the file.
+ * `old` is the file that the name led to when it was looked up. Throws EISDIR or EEXIST if that is
+ * no regular file, and EAGAIN if other clients keep changing the file.
  */
 export async function replaceFile(
   tree: Tree,
@@ -65,6 +77,11 @@ export async function replaceFile(
   options: NewContent,
 ): Promise<Replaced> {
   const { signal } = options;
+  if (old !== undefined && isDirectory(old)) throw new FsError('EISDIR');
+  if (old !== undefined && !isRegular(old))
+    throw new FsError('EEXIST', 'the name exists and is no regular file');
+  // This check saves the upload. It is made again at the end.
+  await options.check?.(old);
   // The new file has the owner and the mode of the old one, so that no other user can read it.
   const caller = old === undefined ? options.caller : { uid: old.uid, gid: old.gid, pid: 0 };
   const mode = old === undefined ? (options.mode ?? NEW_FILE_MODE) : old.mode & 0o777;

@@ -1,18 +1,14 @@
 import { FsError } from '../base/errno.ts';
-import { type Ino, ROOT_INO } from '../base/ids.ts';
+import type { Ino } from '../base/ids.ts';
 import { isDirectory, isSymlink } from '../base/posix.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
-import type { MetaService } from '../ports/meta-service.ts';
+import type { Entry } from '../ports/file-system.ts';
 import { failedAt } from './failed-at.ts';
 import { SYMLINKS_FOLLOWED_MAX } from './limits.ts';
-import type { Tree } from './tree.ts';
+import { clientRoot, type Tree, type TreeMeta } from './tree.ts';
 import { type FilePath, isDots, splitNames, type TreePath, treePath } from './tree-path.ts';
 
-/** A name in a directory. */
-export interface Entry {
-  readonly parent: Ino;
-  readonly name: Uint8Array;
-}
+export type { Entry };
 
 /** The end of a path. */
 export interface Place {
@@ -31,7 +27,7 @@ export interface ResolveOptions {
 
 /** The metadata of a tree, and the directory at which paths begin. */
 export interface TreeNames extends Pick<Tree, 'root' | 'followLinks'> {
-  readonly meta: Pick<MetaService, 'getattr' | 'lookup' | 'root'>;
+  readonly meta: Pick<TreeMeta, 'getattr' | 'lookup' | 'root'>;
 }
 
 /**
@@ -40,7 +36,7 @@ export interface TreeNames extends Pick<Tree, 'root' | 'followLinks'> {
  * leads out of it, even while other clients move directories. Throws ENOENT, ENOTDIR, ELOOP.
  */
 export async function resolve(
-  { meta, root = meta.root ?? ROOT_INO, followLinks = true }: TreeNames,
+  { meta, root = clientRoot(meta), followLinks = true }: TreeNames,
   path: TreePath,
   { followLast }: ResolveOptions,
   signal?: AbortSignal,
@@ -86,7 +82,7 @@ function ending(path: TreePath, entry: Entry, attr: Attr | undefined): Place {
  * the directory. Throws ENOENT or ENOTDIR if a name before the last one leads to no directory.
  */
 export async function resolveBelow(
-  meta: MetaService,
+  meta: TreeMeta,
   directory: Attr,
   names: readonly Uint8Array[],
   signal?: AbortSignal,

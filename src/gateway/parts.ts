@@ -1,8 +1,8 @@
-import { asFsError, FsError } from '../base/errno.ts';
+import { FsError } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../base/limits.ts';
 import { isDirectory, isRegular } from '../base/posix.ts';
-import { makeDirectory } from '../files/make-directory.ts';
+import { ensureDirectory } from '../files/make-directory.ts';
 import { OpenFile } from '../files/open-file.ts';
 import { removeTree } from '../files/remove-tree.ts';
 import type { Entry } from '../files/resolve.ts';
@@ -26,15 +26,7 @@ export interface Work {
 
 /** A directory that is created if it is missing. On a mount, only its owner can look into it. */
 export async function privateDirectory({ tree, ctx }: Work, parent: Ino, name: Uint8Array): Promise<Attr> {
-  const found = await tree.meta.lookup(parent, name, ctx.signal);
-  if (found !== undefined) return found;
-  try {
-    return await makeDirectory(ctx, tree, { parent, name }, 0o700);
-  } catch (thrown) {
-    const made = await tree.meta.lookup(parent, name, ctx.signal);
-    if (asFsError(thrown).code !== 'EEXIST' || made === undefined) throw thrown;
-    return made;
-  }
+  return (await ensureDirectory(ctx, tree, { parent, name }, 0o700)).attr;
 }
 
 /** The parts of an upload, in the byte order of their names. */

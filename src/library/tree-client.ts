@@ -1,4 +1,3 @@
-import type { Ino } from '../base/ids.ts';
 import { VERSION } from '../base/version.ts';
 import { addressesOf, livingOf } from '../client/blocks/block-addresses.ts';
 import { BlockClient } from '../client/blocks/block-client.ts';
@@ -18,8 +17,6 @@ import type { Logger } from '../ports/logger.ts';
 import type { ContentKey, TransportKeys } from '../ports/transport-keys.ts';
 import { Vfs } from '../vfs/vfs.ts';
 import { FirstContact } from './first-contact.ts';
-import { rooted } from './rooted.ts';
-import { squashed } from './squashed.ts';
 
 export interface TreeClientOptions {
   /** host:port of meta servers. */
@@ -69,8 +66,6 @@ function cipherFor(
 export class TreeClient {
   readonly meta: MetaClient;
   readonly blocks: BlockClient;
-  readonly vfs: Vfs;
-  /** `vfs` as programs use it, with the rights of this client. */
   readonly files: Vfs;
   /** Of a client with a key of its own. */
   readonly rights: ClientRights | undefined;
@@ -80,24 +75,21 @@ export class TreeClient {
 
   private constructor(
     { clusterId, rights }: Topology,
-    { meta, blocks, vfs, leafCache }: Pick<TreeClient, 'meta' | 'blocks' | 'vfs' | 'leafCache'>,
+    { meta, blocks, files, leafCache }: Pick<TreeClient, 'meta' | 'blocks' | 'files' | 'leafCache'>,
   ) {
     this.leafCache = leafCache;
     this.clusterId = clusterId;
-    const { squash, subtree } = rights ?? {};
-    const files = squash === undefined ? vfs : squashed(vfs, squash);
-    this.files = subtree === undefined ? files : rooted(files, subtree.ino as Ino);
+    this.files = files;
     this.rights = rights;
     this.meta = meta;
     this.blocks = blocks;
-    this.vfs = vfs;
     meta.counts = () => this.#counts();
   }
 
   #counts(): ClientCounts {
     const { gets, cacheHits, disk } = this.blocks.stats();
     const { changesLost, conflicts } = this.meta.stats();
-    const { writeBack, handles, dirtyBytes } = this.vfs.stats();
+    const { writeBack, handles, dirtyBytes } = this.files.stats();
     return {
       changesLost,
       bytesLost: writeBack.bytesLost,
@@ -160,13 +152,13 @@ export class TreeClient {
       },
       { clientName, clusterId, replicas, cacheBytes, operationTimeoutMs: timeoutMs },
     );
-    const vfs = new Vfs({ meta, blocks, timers, logger });
-    return new TreeClient(topology, { meta, blocks, vfs, leafCache });
+    const files = new Vfs({ meta, blocks, timers, logger }, { owner: topology.rights?.squash });
+    return new TreeClient(topology, { meta, blocks, files, leafCache });
   }
 
   /** Flushes written data, and closes. */
   async close(): Promise<void> {
-    await this.vfs.close();
+    await this.files.close();
     await this.blocks.close();
     await this.leafCache?.flush();
     await this.meta.close();

@@ -329,6 +329,12 @@ export interface FileSystem {
   close(): Promise<void>;
 }
 
+/** A name in a directory. */
+export interface Entry {
+  readonly parent: Ino;
+  readonly name: Uint8Array;
+}
+
 /** The file that a name led to when it was looked up. */
 export interface ExpectedFile {
   readonly ino: Ino;

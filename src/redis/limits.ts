@@ -39,12 +39,6 @@ export const COMMANDS_PER_RUN_MAX = 256;
 export const KEYS_PER_COMMIT_MAX = 250;
 /** Bytes of arguments in one commit, as long as more than one command is in it. */
 export const ARGUMENT_BYTES_PER_COMMIT_MAX = 384 * KIB;
-/** Bytes of values inside one commit. A command of the log has at most 1 MiB. */
-export const INLINE_BYTES_PER_COMMIT_MAX = 512 * KIB;
-/** Beyond that, only values up to this size stay inside the commit. */
-export const INLINE_VALUE_BYTES_MIN = 1 * KIB;
-/** Extents that a copied value may have. One with more is written anew. */
-export const COPIED_EXTENTS_MAX = 32;
 /** Bytes of values that one batch of commands reads, or its scripts make. All are in memory. */
 export const READ_BYTES_MAX = 4 * VALUE_BYTES_MAX;
 /** Commands that wait for a commit: all connections with a full run would wait for minutes. */

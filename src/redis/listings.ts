@@ -3,15 +3,14 @@ import { msOfInstant } from '../base/instant.ts';
 import { isRegular } from '../base/posix.ts';
 import type { Random } from '../base/random.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
-import { PreconditionFailed } from '../ports/meta-service.ts';
-import { rename } from '../vfs/op.ts';
+import { FileChanged } from '../ports/whole-files.ts';
 import { Census, type Keyspace } from './census.ts';
 import { Cursors } from './cursors.ts';
 import type { Matcher } from './glob.ts';
 import { keyOfName } from './key-name.ts';
 import { COMMIT_TRIES_MAX, DATABASES, INFO_KEYS_MAX, KEYS_REPLY_MAX, LIST_ENTRIES } from './limits.ts';
 import { ReplyError } from './resp/reply.ts';
-import { FLUSHED_PREFIX } from './store/databases.ts';
+import { DIRECTORY_MODE, FLUSHED_PREFIX } from './store/databases.ts';
 import { deadlineOf } from './store/expiry.ts';
 import type { ViewComponents } from './store/view.ts';
 
@@ -43,7 +42,8 @@ export class Listings {
 
   /** Up to `count` names after `after`, in byte order. Files that are no keys are left out. */
   async page(database: number, after: Uint8Array, count: number): Promise<Page> {
-    const { databases, meta } = this.#c;
+    const { databases } = this.#c;
+    const { meta } = this.#c.tree;
     const directory = await databases.find(database);
     if (directory === undefined) return { keys: [], next: undefined };
     const { entries, end } = await meta.readdir(directory.ino, after, count, true);
@@ -76,7 +76,7 @@ export class Listings {
   /** Exact for a small database. A large one is taken to be like its last count. */
   async keyspace(database: number): Promise<Keyspace> {
     const size = await this.size(database);
-    const nowMs = msOfInstant(this.#c.meta.now());
+    const nowMs = msOfInstant(this.#c.tree.meta.now());
     const last = this.counted.get(database);
     if (size > INFO_KEYS_MAX && last !== undefined && last.keys > INFO_KEYS_MAX)
       return last.keyspace(nowMs, size);
@@ -123,19 +123,24 @@ export class Listings {
    * then on, because they name it as a precondition. Its files are deleted later.
    */
   async flush(database: number): Promise<void> {
-    const { databases, meta } = this.#c;
+    const { databases, tree } = this.#c;
     for (let tries = 0; tries < COMMIT_TRIES_MAX; tries++) {
       const directory = await databases.find(database);
       if (directory === undefined || directory.size === 0) return;
       const { entry, ino } = directory;
       const newName = concatBytes([FLUSHED_PREFIX, new TextEncoder().encode(toHex(this.#random.bytes(16)))]);
-      const away = rename({ ...entry, newParent: entry.parent, newName, flags: 0 });
-      const preconditions = [{ body: { $case: 'dentry' as const, value: { ...entry, ino } } }];
       try {
-        await meta.commit([away, databases.newDirectory(entry)], { preconditions });
+        await tree.files.transact(
+          databases.ctx,
+          [{ ...entry, ino }],
+          [
+            { type: 'rename', entry, newName },
+            { type: 'mkdir', entry, mode: DIRECTORY_MODE },
+          ],
+        );
         return;
       } catch (thrown) {
-        if (!(thrown instanceof PreconditionFailed)) throw thrown;
+        if (!(thrown instanceof FileChanged)) throw thrown;
       }
     }
     throw new ReplyError('TRYAGAIN other clients keep flushing this database');

@@ -1,8 +1,7 @@
 import { msOfInstant } from '../base/instant.ts';
 import type { Random } from '../base/random.ts';
-import type { BlockService } from '../ports/block-service.ts';
+import type { Tree } from '../files/tree.ts';
 import type { Logger } from '../ports/logger.ts';
-import type { MetaService } from '../ports/meta-service.ts';
 import type { ScriptEngine } from '../ports/script-engine.ts';
 import type { ByteConnection } from '../ports/tcp.ts';
 import type { Authenticator } from './authenticator.ts';
@@ -26,7 +25,6 @@ import { ProtocolError, type Request, RequestParser } from './resp/request-parse
 import { ScriptCache } from './scripts/script-cache.ts';
 import { type Answer, Session, type SessionComponents } from './session.ts';
 import { CommandQueue } from './store/command-queue.ts';
-import { ContentStore } from './store/content.ts';
 import { Databases, type Owner } from './store/databases.ts';
 import { OwnChanges } from './store/own-changes.ts';
 import type { ViewComponents } from './store/view.ts';
@@ -41,8 +39,7 @@ export interface RedisServiceOptions {
 }
 
 export interface RedisServiceComponents {
-  readonly meta: MetaService;
-  readonly blocks: BlockService;
+  readonly tree: Tree;
   readonly random: Random;
   readonly logger: Logger;
   readonly authenticator: Authenticator;
@@ -68,20 +65,27 @@ export class RedisService {
   #warnedOfHttpMs = Number.NEGATIVE_INFINITY;
 
   constructor(components: RedisServiceComponents, options: RedisServiceOptions) {
-    const { meta, blocks, random } = components;
+    const { tree, random } = components;
     this.#c = components;
     this.#options = options;
-    const databases = new Databases(meta, options.root, options.owner);
-    const contents = new ContentStore(meta, blocks);
+    const databases = new Databases(tree, options.root, options.owner);
     const { memoryBytesMax } = options;
     if (memoryBytesMax !== undefined) this.eviction = new Eviction(memoryBytesMax);
     const own = new OwnChanges();
-    this.store = { meta, databases, contents, own, eviction: this.eviction };
+    this.store = { tree, databases, own, eviction: this.eviction };
     this.queue = new CommandQueue(this.store);
     this.listings = new Listings(this.store, random);
     const { queue, listings, counters } = this;
     const scripts = new ScriptCache(components.scripts);
-    this.#session = { queue, contents, own, listings, counters, scripts, server: this.#facts(scripts) };
+    this.#session = {
+      queue,
+      files: tree.files,
+      own,
+      listings,
+      counters,
+      scripts,
+      server: this.#facts(scripts),
+    };
   }
 
   stats(): RedisStats {
@@ -128,7 +132,7 @@ export class RedisService {
   }
 
   #warnOfHttp({ peer }: ByteConnection): void {
-    const nowMs = msOfInstant(this.#c.meta.now());
+    const nowMs = msOfInstant(this.#c.tree.meta.now());
     if (Math.abs(nowMs - this.#warnedOfHttpMs) < HTTP_WARNING_INTERVAL_MS) return;
     this.#warnedOfHttpMs = nowMs;
     this.#c.logger.warn(
@@ -145,9 +149,9 @@ export class RedisService {
   }
 
   #facts(scripts: ScriptCache): ServerFacts {
-    const { authenticator, meta } = this.#c;
+    const { authenticator, tree } = this.#c;
     const commands = commandInfo();
-    const nowMs = (): number => msOfInstant(meta.now());
+    const nowMs = (): number => msOfInstant(tree.meta.now());
     const startedMs = nowMs();
     const settings = {
       databases: String(DATABASES),

@@ -1,5 +1,6 @@
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { INLINE_BYTES_MAX } from '../base/limits.ts';
+import type { WholeFiles } from '../ports/whole-files.ts';
 import { wordOf } from './commands/arguments.ts';
 import { acceptsCount, type KeyCommand } from './commands/command.ts';
 import type { ConnectionState } from './commands/connection.ts';
@@ -9,12 +10,11 @@ import type { Listings } from './listings.ts';
 import { type Protocol, type Reply, ReplyError } from './resp/reply.ts';
 import type { Request } from './resp/request-parser.ts';
 import { replyOf, type Work } from './store/command-queue.ts';
-import type { ContentStore } from './store/content.ts';
 import { Transaction, type TransactionComponents } from './transaction.ts';
 import { commandWork } from './work.ts';
 
 export interface SessionComponents extends TransactionComponents {
-  readonly contents: ContentStore;
+  readonly files: WholeFiles;
   readonly listings: Listings;
 }
 
@@ -67,7 +67,7 @@ export class Session {
       const command = COMMANDS.get(wordOf(name));
       // All large values of the pipeline go to the block ring at the same time.
       if (command?.kind === 'keys') {
-        this.#c.contents.uploadAll(largeValues(command, args)).catch(() => undefined);
+        this.#storeAhead(command, args).catch(() => undefined);
       }
     }
     const answers: { reply: Promise<Reply>; protocol: Protocol }[] = [];
@@ -129,7 +129,7 @@ export class Session {
     if (command.writes) {
       // Reads that came before must not see this change.
       if (this.#reads.length > 0) await this.#runReads();
-      await this.#c.contents.uploadAll(largeValues(request, args));
+      await this.#storeAhead(request, args);
     }
     const divided = command.divisible === true && args.length > KEYS_PER_COMMIT_MAX;
     return { done: divided ? this.#divided(command, args) : this.#submit(command, args) };
@@ -172,6 +172,13 @@ export class Session {
     await Promise.all(this.#pending);
     this.#pending = [];
   }
+
+  /** Values that do not fit into a commit are stored before the command waits for its turn. */
+  async #storeAhead({ command }: KeyRequest, args: Request): Promise<void> {
+    const large =
+      command.storesArguments === true ? args.filter(({ length }) => length > INLINE_BYTES_MAX) : [];
+    await Promise.all(large.map((bytes) => this.#c.files.storeAhead(bytes)));
+  }
 }
 
 function unknownCommand(word: string): ReplyError {
@@ -180,7 +187,3 @@ function unknownCommand(word: string): ReplyError {
   if (/PUBLISH|SUBSCRIBE|PUBSUB/.test(word)) reason = 'RingFS has no publish/subscribe';
   return new ReplyError(`ERR unknown command '${word.slice(0, 128)}': ${reason}`);
 }
-
-/** Values that do not fit into a commit. They are stored before the command waits for its turn. */
-const largeValues = ({ command }: KeyRequest, args: Request): readonly Uint8Array[] =>
-  command.storesArguments === true ? args.filter(({ length }) => length > INLINE_BYTES_MAX) : [];

@@ -127,7 +127,7 @@ export class Sweep {
 
   async #removeFlushed(): Promise<void> {
     const { tree, databases } = this.#c;
-    const ctx = { caller: { ...databases.owner, pid: 0 }, signal: this.#stopping.signal };
+    const ctx = { ...databases.ctx, signal: this.#stopping.signal };
     for (const directory of await databases.flushed()) {
       await removeTree(ctx, tree, directory, Number.POSITIVE_INFINITY);
     }

@@ -1,15 +1,15 @@
 import { asFsError, FsError } from '../base/errno.ts';
 import { CHUNKS_PER_REPLY_MAX } from '../base/limits.ts';
+import { cutIntoBlocks } from '../content/block-cutter.ts';
+import { keptBlocks } from '../content/block-upload.ts';
 import { chunkOf } from '../core/namespace/extents.ts';
 import type { Op } from '../gen/ringfs/v1/namespace.ts';
 import { KeyRefused } from '../ports/key-refused.ts';
 import { type CommitOptions, PreconditionFailed } from '../ports/meta-service.ts';
 import type { Batch } from './batch.ts';
 import { batchExtents, batchOp, findAppended } from './batch-ops.ts';
-import { cutIntoBlocks } from './block-cutter.ts';
 import type { Committed, VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
-import { keptBlocks } from './kept-blocks.ts';
 import { VFS_APPEND_ATTEMPTS_MAX } from './limits.ts';
 
 export interface BatchCommit {
@@ -73,7 +73,9 @@ export async function commitBatches(
 }
 
 function uploads(core: VfsCore, group: readonly Batch[]): Pick<CommitOptions, 'uploadedAt' | 'blocks'> {
-  const starts = group.flatMap(({ storage }) => (storage.state === 'blocks' ? [storage.uploadedAt] : []));
+  const starts = group.flatMap(({ storage }) =>
+    storage.state === 'blocks' ? [storage.upload.uploadedAt] : [],
+  );
   if (starts.length === 0) return {};
   const stored = group.filter(({ storage }) => storage.state === 'blocks');
   const contents = (): Uint8Array[] =>

@@ -1,10 +1,10 @@
-import { assert, defined } from '../base/assert.ts';
-import { concatBytes, fromHex } from '../base/bytes.ts';
+import { assert } from '../base/assert.ts';
+import { concatBytes } from '../base/bytes.ts';
 import { INLINE_BYTES_MAX } from '../base/limits.ts';
+import { inlineExtent, type Piece } from '../content/extents.ts';
 import type { Extent, Op } from '../gen/ringfs/v1/namespace.ts';
 import type { Batch } from './batch.ts';
-import type { Piece } from './dirty-buffer.ts';
-import { appendExtents, blockExtent, inlineExtent, writeExtents } from './op.ts';
+import { appendExtents, writeExtents } from './op.ts';
 
 /** The extents of a stored batch. The offsets of an append are relative to its start. */
 export function batchExtents(batch: Batch): Extent[] {
@@ -12,14 +12,7 @@ export function batchExtents(batch: Batch): Extent[] {
   assert(storage.state !== 'waiting', 'the batch is not stored');
   if (storage.state === 'inline') return inlineExtents(batch);
   if (storage.state === 'packable') return packableExtents(batch);
-  const out: Extent[] = [];
-  storage.planned.forEach((block, i) => {
-    const id = fromHex(defined(storage.stored[i], 'a stored block'));
-    for (const { offset, length, blockOffset } of block.extents) {
-      out.push(blockExtent(offset, length, id, blockOffset, block.length));
-    }
-  });
-  return out;
+  return storage.upload.extents();
 }
 
 function inlineExtents(batch: Batch): Extent[] {

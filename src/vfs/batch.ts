@@ -1,7 +1,6 @@
 import type { FsError } from '../base/errno.ts';
-import type { BlockId } from '../base/ids.ts';
+import type { BlockUpload } from '../content/block-upload.ts';
 import type { Instant } from '../ports/clock.ts';
-import type { PlannedBlock } from './block-cutter.ts';
 import type { DirtyBuffer } from './dirty-buffer.ts';
 import type { Layer } from './overlay.ts';
 
@@ -42,15 +41,7 @@ export type BatchStorage =
   | { readonly state: 'packable' }
   | {
       readonly state: 'blocks';
-      /** The data of a block is released once it is stored. */
-      readonly planned: PlannedBlock[];
-      /**
-       * Identifiers of the durable blocks, by index of `planned`. They are kept when other blocks
-       * of the batch fail.
-       */
-      readonly stored: (BlockId | undefined)[];
-      /** The value of MetaService.seenIndex before the first of these blocks was put. */
-      uploadedAt: number;
+      readonly upload: BlockUpload;
       /** The upload in progress. It resolves to the first error, if any. */
       attempt: Promise<FsError | undefined> | undefined;
       done: boolean;

@@ -1,8 +1,8 @@
-import { EMPTY_BYTES } from '../base/bytes.ts';
 import { asFsError, type FsError } from '../base/errno.ts';
 import { PACKED_FILE_BYTES_MAX, PACKED_FILE_BYTES_MIN } from '../base/limits.ts';
+import { cutIntoBlocks } from '../content/block-cutter.ts';
+import { BlockUpload } from '../content/block-upload.ts';
 import type { Batch } from './batch.ts';
-import { cutIntoBlocks } from './block-cutter.ts';
 import type { VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
 
@@ -49,9 +49,8 @@ export class BlockUploads {
         batch.storage = { state: 'inline' };
         return;
       }
-      const planned = cutIntoBlocks(batch.buffer.runs(), options.blockSizeBytes, this.#core.blocks);
-      const uploadedAt = this.#core.meta.seenIndex();
-      batch.storage = { state: 'blocks', planned, stored: [], uploadedAt, attempt: undefined, done: false };
+      const upload = new BlockUpload(this.#core, cutIntoBlocks(batch.buffer.runs(), options.blockSizeBytes));
+      batch.storage = { state: 'blocks', upload, attempt: undefined, done: false };
     }
     const { storage } = batch;
     if (storage.state !== 'blocks' || storage.done || storage.attempt) return;
@@ -66,16 +65,11 @@ export class BlockUploads {
   ): Promise<FsError | undefined> {
     let failure: FsError | undefined;
     await Promise.all(
-      storage.planned.map(async (block, i) => {
-        if (storage.stored[i]) return;
-        const { data } = block;
+      storage.upload.missing.map(async (index) => {
         try {
-          storage.stored[i] = await state.putSlots.run(() => this.#core.blocks.put(data));
+          const bytes = await state.putSlots.run(() => storage.upload.put(index));
           this.#counters.blocksPut++;
-          this.#counters.bytesPut += data.length;
-          // The overlay has its own reference to the bytes. So a packed block would be in memory
-          // twice.
-          storage.planned[i] = { ...block, data: EMPTY_BYTES };
+          this.#counters.bytesPut += bytes;
         } catch (thrown) {
           failure ??= asFsError(thrown);
         }

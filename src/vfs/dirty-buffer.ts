@@ -1,4 +1,5 @@
 import { assert } from '../base/assert.ts';
+import type { Piece } from '../content/extents.ts';
 
 /**
  * A contiguous range of written bytes. `data` may be longer than `length`, so that an append needs
@@ -8,12 +9,6 @@ export interface Run {
   offset: number;
   length: number;
   data: Uint8Array;
-}
-
-/** Bytes of a file, as a view. They must not be changed. */
-export interface Piece {
-  readonly offset: number;
-  readonly data: Uint8Array;
 }
 
 interface Window {

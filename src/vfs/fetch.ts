@@ -1,46 +1,9 @@
-import { toHex } from '../base/bytes.ts';
-import type { BlockId } from '../base/ids.ts';
 import { CHUNKS_PER_REPLY_MAX } from '../base/limits.ts';
 import { chunkOf, chunkStart, extentsIn } from '../core/namespace/extents.ts';
 import type { Chunk, Extent } from '../gen/ringfs/v1/namespace.ts';
 import type { VfsCore } from './core.ts';
-import type { Piece } from './dirty-buffer.ts';
 import type { InodeState } from './inode-state.ts';
 import type { Range } from './overlay.ts';
-
-/** Undefined for inline content. */
-export const blockOf = ({ blockId }: Extent): BlockId | undefined =>
-  blockId.length === 0 ? undefined : (toHex(blockId) as BlockId);
-
-/** The bytes of the extents, as views into their blocks. The blocks are read in parallel. */
-export async function fetchExtents(
-  core: VfsCore,
-  extents: readonly Extent[],
-  signal?: AbortSignal,
-): Promise<Piece[]> {
-  // One read for each block, from the first needed byte to the last one.
-  const blocks = extents.map(blockOf);
-  const needed = new Map<BlockId, Range>();
-  extents.forEach(({ blockOffset, length }, at) => {
-    const block = blocks[at];
-    if (!block) return;
-    const { from, to } = needed.get(block) ?? { from: blockOffset, to: 0 };
-    needed.set(block, { from: Math.min(from, blockOffset), to: Math.max(to, blockOffset + length) });
-  });
-  const content = new Map<BlockId, { readonly from: number; readonly data: Uint8Array }>();
-  await Promise.all(
-    [...needed].map(async ([id, { from, to }]) => {
-      const data = await core.blocks.read(id, { offset: from, length: to - from }, signal);
-      content.set(id, { from, data });
-    }),
-  );
-  return extents.map(({ offset, length, blockOffset, inline }, at) => {
-    const block = blocks[at];
-    if (!block) return { offset, data: inline };
-    const { from, data } = content.get(block)!;
-    return { offset, data: data.subarray(blockOffset - from, blockOffset - from + length) };
-  });
-}
 
 /** The committed content of a range of a file, at one data version. It serves one operation. */
 export class Layout {

@@ -3,10 +3,11 @@ import type { FsError } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
 import { isBefore } from '../base/instant.ts';
 import { withoutSuidSgid } from '../base/posix.ts';
+import type { Piece } from '../content/extents.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { Instant } from '../ports/clock.ts';
 import type { Batch, OpenBatch } from './batch.ts';
-import { DirtyBuffer, type Piece } from './dirty-buffer.ts';
+import { DirtyBuffer } from './dirty-buffer.ts';
 import {
   VFS_DIRTY_RUNS_MAX,
   VFS_EXTENTS_PER_COMMIT_MAX,

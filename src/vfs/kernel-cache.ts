@@ -118,7 +118,8 @@ export class KernelCache {
     for (const { ino, dataChanged } of changes) {
       const data = dataChanged || isOpen(ino);
       if (data) this.#pages.delete(ino);
-      if (this.#lookups.has(ino) || ino === this.#root) invalidations.push({ ino, data });
+      if (ino === this.#root) invalidations.push({ ino: ROOT_INO, data });
+      else if (this.#lookups.has(ino)) invalidations.push({ ino, data });
     }
     if (invalidations.length > 0) this.#listener?.(invalidations);
   }
@@ -129,9 +130,9 @@ export class KernelCache {
    * since an earlier call, the kernel may have read pages of it again that `#pages` does not know.
    */
   changedAll(isUnchanged: (ino: Ino) => boolean): void {
-    const invalidations: CacheInvalidation[] = [{ ino: this.#root, data: false }];
+    const invalidations: CacheInvalidation[] = [{ ino: ROOT_INO, data: false }];
     for (const ino of this.#lookups.keys() as Iterable<Ino>) {
-      if (!isUnchanged(ino)) invalidations.push({ ino, data: true });
+      if (!isUnchanged(ino)) invalidations.push({ ino: ino === this.#root ? ROOT_INO : ino, data: true });
     }
     for (const ino of this.#pages.keys() as Iterable<Ino>) if (!isUnchanged(ino)) this.#pages.delete(ino);
     this.#listener?.(invalidations);

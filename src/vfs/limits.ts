@@ -100,3 +100,10 @@ export const VFS_CLOSE_TIMEOUT_MS = 30_000;
 
 /** fallocate(2) trusts the free space for so long. Asking for it waits for all pending changes. */
 export const VFS_FREE_SPACE_MS = 1_000;
+
+/** Bytes of inline content in one transaction. A command of the log has at most 1 MiB. */
+export const VFS_INLINE_BYTES_PER_TRANSACTION_MAX = 512 * 1024;
+/** Beyond that, only files up to this size stay inside the commit. */
+export const VFS_INLINE_FILE_BYTES_MIN = 1024;
+/** Extents of content that a transaction copies by reference. With more, it is written anew. */
+export const VFS_COPIED_EXTENTS_MAX = 32;

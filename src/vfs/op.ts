@@ -2,7 +2,6 @@ import type {
   AppendExtents,
   CancelLock,
   CopyRange,
-  Extent,
   Fallocate,
   MakeNode,
   Op,
@@ -35,27 +34,3 @@ export const removeXattr = (ino: number, name: Uint8Array): Op =>
   op({ $case: 'removeXattr', value: { ino, name } });
 export const setLock = (value: SetLock): Op => op({ $case: 'setLock', value });
 export const cancelLock = (value: CancelLock): Op => op({ $case: 'cancelLock', value });
-
-const NO_BYTES = new Uint8Array(0);
-
-export function inlineExtent(offset: number, inline: Uint8Array): Extent {
-  return {
-    offset,
-    length: inline.length,
-    blockId: NO_BYTES,
-    blockOffset: 0,
-    blockLength: 0,
-    inline,
-    packable: undefined,
-  };
-}
-
-export function blockExtent(
-  offset: number,
-  length: number,
-  blockId: Uint8Array,
-  blockOffset: number,
-  blockLength: number,
-): Extent {
-  return { offset, length, blockId, blockOffset, blockLength, inline: NO_BYTES, packable: undefined };
-}

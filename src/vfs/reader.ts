@@ -1,9 +1,9 @@
 import { asFsError, FsError } from '../base/errno.ts';
+import { blockOf, fetchExtents, type Piece } from '../content/extents.ts';
 import type { Extent } from '../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from './context.ts';
 import type { VfsCore } from './core.ts';
-import type { Piece } from './dirty-buffer.ts';
-import { blockOf, fetchExtents, type Layout, loadLayout } from './fetch.ts';
+import { type Layout, loadLayout } from './fetch.ts';
 import type { OpenFile } from './handle-table.ts';
 import { VFS_READ_ATTEMPTS_MAX } from './limits.ts';
 import type { Range } from './overlay.ts';

@@ -1,13 +1,13 @@
-import { concatBytes, fromHex } from '../base/bytes.ts';
+import { concatBytes } from '../base/bytes.ts';
 import type { Ino } from '../base/ids.ts';
+import { cutIntoBlocks } from '../content/block-cutter.ts';
+import { type Stored, storeBlocks } from '../content/block-upload.ts';
+import { fetchExtents, inlineExtent, type Piece } from '../content/extents.ts';
 import { chunkOf, extentsIn } from '../core/namespace/extents.ts';
 import type { Chunk, Extent } from '../gen/ringfs/v1/namespace.ts';
-import { cutIntoBlocks } from './block-cutter.ts';
 import type { VfsCore } from './core.ts';
-import type { Piece } from './dirty-buffer.ts';
-import { fetchExtents } from './fetch.ts';
 import { VFS_INLINE_EXTENTS_MAX } from './limits.ts';
-import { blockExtent, inlineExtent, writeExtents } from './op.ts';
+import { writeExtents } from './op.ts';
 
 /**
  * These functions keep the content and change only how it is stored. The commit takes effect only
@@ -35,12 +35,11 @@ export async function joinWindow(
   const max = small ? Math.min(extentsMax, VFS_INLINE_EXTENTS_MAX) : extentsMax;
   const extents = extentsIn(chunk.extents, from, to);
   if (extents.length <= max) return false;
-  const uploadedAt = core.meta.seenIndex();
   const spans = joinPieces(await fetchExtents(core, extents), max);
   const rewritten = small
-    ? spans.map(({ offset, data }) => inlineExtent(offset, data))
+    ? { extents: spans.map(({ offset, data }) => inlineExtent(offset, data)), uploadedAt: 0 }
     : await storedExtents(core, spans);
-  await rewrite(core, chunk, rewritten, uploadedAt);
+  await rewrite(core, chunk, rewritten);
   return true;
 }
 
@@ -59,32 +58,23 @@ export async function storeInline(
   if (!chunk || attr.size <= core.options.inlineBytesMax) return false;
   const inline = chunk.extents.filter((extent) => extent.blockId.length === 0);
   if (inline.reduce((sum, extent) => sum + extent.length, 0) <= bytesMax) return false;
-  const uploadedAt = core.meta.seenIndex();
   const pieces = inline.map((extent) => ({ offset: extent.offset, data: extent.inline }));
-  await rewrite(core, chunk, await storedExtents(core, pieces), uploadedAt);
+  await rewrite(core, chunk, await storedExtents(core, pieces));
   return true;
 }
 
 /** Moves the bytes of these extents of a chunk into new blocks. Holes stay as they are. */
 export async function copyExtents(core: VfsCore, chunk: Chunk, extents: readonly Extent[]): Promise<void> {
-  const uploadedAt = core.meta.seenIndex();
-  await rewrite(core, chunk, await storedExtents(core, await fetchExtents(core, extents)), uploadedAt);
+  await rewrite(core, chunk, await storedExtents(core, await fetchExtents(core, extents)));
 }
 
 /** Stores pieces of a file, packed into as few blocks as possible. */
-async function storedExtents(core: VfsCore, pieces: readonly Piece[]): Promise<Extent[]> {
+async function storedExtents(core: VfsCore, pieces: readonly Piece[]): Promise<Stored> {
   const runs = pieces.map(({ offset, data }) => ({ offset, data, length: data.length }));
-  const out: Extent[] = [];
-  for (const block of cutIntoBlocks(runs, core.options.blockSizeBytes, core.blocks)) {
-    const id = fromHex(await core.blocks.put(block.data));
-    for (const { offset, length, blockOffset } of block.extents) {
-      out.push(blockExtent(offset, length, id, blockOffset, block.length));
-    }
-  }
-  return out;
+  return await storeBlocks(core, cutIntoBlocks(runs, core.options.blockSizeBytes));
 }
 
-async function rewrite(core: VfsCore, chunk: Chunk, extents: Extent[], uploadedAt: number): Promise<void> {
+async function rewrite(core: VfsCore, chunk: Chunk, { extents, uploadedAt }: Stored): Promise<void> {
   const { ino, index, version } = chunk;
   const op = writeExtents({ ino, extents, clearSuidSgid: false, keepSize: true, keepTimes: true });
   await core.commit([op], {

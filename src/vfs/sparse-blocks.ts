@@ -1,7 +1,7 @@
 import type { BlockId } from '../base/ids.ts';
+import { blockOf } from '../content/extents.ts';
 import { chunkOf } from '../core/namespace/extents.ts';
 import type { Attr, Extent, Op } from '../gen/ringfs/v1/namespace.ts';
-import { blockOf } from './fetch.ts';
 
 /** A block is sparse if a chunk uses less than this part of it. */
 const USED_PART_MAX = 1 / 2;

@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.ts';
 import { asFsError, type ErrnoName, FsError } from '../base/errno.ts';
-import type { Ino } from '../base/ids.ts';
+import { type Ino, ROOT_INO } from '../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX, CHUNK_SIZE_BYTES, READDIR_ENTRIES_MAX } from '../base/limits.ts';
 import { checkName, isDirectory, isSymlink, S_IFDIR } from '../base/posix.ts';
 import { type RequestSnapshot, RequestStats } from '../base/request-stats.ts';
@@ -21,6 +21,7 @@ import type {
   StatFs,
   WriteOptions,
 } from '../ports/file-system.ts';
+import type { Expectation, FileChange, WholeContent, WholeFiles } from '../ports/whole-files.ts';
 import type { WriteBackCounters } from './block-uploads.ts';
 import { Compactor } from './compaction.ts';
 import type { VfsContext } from './context.ts';
@@ -37,6 +38,7 @@ import { seekData, seekHole } from './ops/seek.ts';
 import { setattr } from './ops/set-attr.ts';
 import { statfs } from './ops/statfs.ts';
 import { flush, fsync, letGo } from './ops/sync.ts';
+import { transact } from './ops/transact.ts';
 import { write } from './ops/write.ts';
 import { getxattr, lacksXattr, listxattr, removexattr, setxattr } from './ops/xattr.ts';
 import { DEFAULT_VFS_OPTIONS, type VfsOptions } from './options.ts';
@@ -44,6 +46,7 @@ import { DirectoryStream } from './readdir.ts';
 import { readFile } from './reader.ts';
 import { storeAll, untilNoProgress } from './store-all.ts';
 import { interruptible } from './wait.ts';
+import { WholeContents } from './whole-contents.ts';
 import { WriteBack } from './write-back.ts';
 
 export interface VfsStats {
@@ -55,6 +58,9 @@ export interface VfsStats {
   readonly knownInodes: number;
   readonly windowsCompacted: number;
 }
+
+/** `ino` is the number that the cluster knows. */
+type Operation<T> = (ctx: VfsContext, ino: Ino) => Promise<T>;
 
 /**
  * Errors that indicate a problem of the system, and not of the request. They are logged as
@@ -69,11 +75,12 @@ const SYSTEM_FAILURES: ReadonlySet<ErrnoName> = new Set(['EIO', 'ETIMEDOUT', 'EN
  * `close` flushes all data. It does not close the services in `components`, because it did not open
  * them.
  */
-export class Vfs implements ConditionalFileSystem {
+export class Vfs implements ConditionalFileSystem, WholeFiles {
   readonly #core: VfsCore;
   readonly #compactor: Compactor;
   readonly #writeBack: WriteBack;
   readonly #locks: Locks;
+  readonly #contents: WholeContents;
   readonly #stats = new RequestStats();
   #closing: Promise<void> | undefined;
   /** False: `syncfs` fails at once, so that an unmount does not wait for the servers again. */
@@ -90,20 +97,26 @@ export class Vfs implements ConditionalFileSystem {
     this.#compactor = new Compactor(this.#core);
     this.#writeBack = new WriteBack(this.#core, this.#compactor);
     this.#locks = new Locks(this.#core, this.#writeBack);
+    this.#contents = new WholeContents(this.#core);
     if (!encrypted) components.meta.packInto(components.blocks);
   }
 
+  /** The kernel calls every root directory 1, also that of a client whose key has a path. */
+  #real(ino: Ino): Ino {
+    return ino === ROOT_INO ? (this.#core.meta.root ?? ino) : ino;
+  }
+
   /** Runs an operation. Throws EIO once the VFS is closing. Handles can still be released then. */
-  #run<T>(ctx: OpContext, name: string, ino: Ino, work: (ctx: VfsContext) => Promise<T>): Promise<T> {
+  #run<T>(ctx: OpContext, name: string, ino: Ino, work: Operation<T>): Promise<T> {
     return this.#measure(name, ino, () => {
       if (this.#closing !== undefined) throw new FsError('EIO', 'closed');
       const { caller, signal } = ctx;
-      return work({ core: this.#core, writeBack: this.#writeBack, caller, signal });
+      return work({ core: this.#core, writeBack: this.#writeBack, caller, signal }, this.#real(ino));
     });
   }
 
   /** The same for an operation that finds an inode, so that the kernel knows it or has it open. */
-  #find<T>(ctx: OpContext, name: string, ino: Ino, work: (ctx: VfsContext) => Promise<T>): Promise<T> {
+  #find<T>(ctx: OpContext, name: string, ino: Ino, work: Operation<T>): Promise<T> {
     return this.#core.opening(() => this.#run(ctx, name, ino, work));
   }
 
@@ -141,31 +154,31 @@ export class Vfs implements ConditionalFileSystem {
   }
 
   lookup(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<Attr> {
-    return this.#find(ctx, 'lookup', parent, (ctx) => lookup(ctx, parent, name));
+    return this.#find(ctx, 'lookup', parent, (ctx, parent) => lookup(ctx, parent, name));
   }
 
   tryLookup(parent: Ino, name: Uint8Array): Attr | null | undefined {
-    const found = this.#closing === undefined ? tryLookup(this.#core, parent, name) : undefined;
+    const found = this.#closing === undefined ? tryLookup(this.#core, this.#real(parent), name) : undefined;
     if (found !== undefined) this.#stats.note('lookup', 0, found === null ? 'ENOENT' : 'ok');
     return found;
   }
 
   lookupInode(ctx: OpContext, ino: Ino): Promise<Attr> {
-    return this.#find(ctx, 'lookup', ino, (ctx) => lookupInode(ctx, ino));
+    return this.#find(ctx, 'lookup', ino, (ctx, ino) => lookupInode(ctx, ino));
   }
 
   forget(ino: Ino, count: number): void {
-    this.#core.kernel.forget(ino, count);
+    this.#core.kernel.forget(this.#real(ino), count);
   }
 
   getattr(ctx: OpContext, ino: Ino, _handle?: FileHandle): Promise<Attr> {
-    return this.#run(ctx, 'getattr', ino, async ({ core, signal }) =>
+    return this.#run(ctx, 'getattr', ino, async ({ core, signal }, ino) =>
       core.view(await core.meta.getattr(ino, signal), signal),
     );
   }
 
   setattr(ctx: OpContext, ino: Ino, request: SetAttrRequest, _handle?: FileHandle): Promise<Attr> {
-    return this.#run(ctx, 'setattr', ino, (ctx) => setattr(ctx, ino, request));
+    return this.#run(ctx, 'setattr', ino, (ctx, ino) => setattr(ctx, ino, request));
   }
 
   readlink(ctx: OpContext, ino: Ino): Promise<Uint8Array> {
@@ -177,35 +190,53 @@ export class Vfs implements ConditionalFileSystem {
   }
 
   mknod(ctx: OpContext, parent: Ino, name: Uint8Array, mode: number, rdev: number): Promise<Attr> {
-    return this.#run(ctx, 'mknod', parent, (ctx) => makeNode(ctx, { parent, name, mode, rdev }));
+    return this.#run(ctx, 'mknod', parent, (ctx, parent) => makeNode(ctx, { parent, name, mode, rdev }));
   }
 
   mkdir(ctx: OpContext, parent: Ino, name: Uint8Array, mode: number): Promise<Attr> {
-    const node = { parent, name, mode: S_IFDIR | (mode & 0o7777) };
-    return this.#run(ctx, 'mkdir', parent, (ctx) => makeNode(ctx, node));
+    const node = { name, mode: S_IFDIR | (mode & 0o7777) };
+    return this.#run(ctx, 'mkdir', parent, (ctx, parent) => makeNode(ctx, { ...node, parent }));
   }
 
   symlink(ctx: OpContext, parent: Ino, name: Uint8Array, target: Uint8Array): Promise<Attr> {
-    return this.#run(ctx, 'symlink', parent, (ctx) => symlink(ctx, parent, name, target));
+    return this.#run(ctx, 'symlink', parent, (ctx, parent) => symlink(ctx, parent, name, target));
   }
 
   link(ctx: OpContext, ino: Ino, parent: Ino, name: Uint8Array): Promise<Attr> {
-    return this.#run(ctx, 'link', ino, (ctx) => link(ctx, ino, parent, name));
+    return this.#run(ctx, 'link', ino, (ctx) => link(ctx, ino, this.#real(parent), name));
   }
 
   linkOver(ctx: OpContext, ino: Ino, parent: Ino, name: Uint8Array, expected?: ExpectedFile): Promise<Attr> {
-    return this.#run(ctx, 'link', ino, (ctx) => linkOver(ctx, ino, { parent, name }, expected));
+    return this.#run(ctx, 'link', ino, (ctx) =>
+      linkOver(ctx, ino, { parent: this.#real(parent), name }, expected),
+    );
   }
 
   unlink(ctx: OpContext, parent: Ino, name: Uint8Array, expected?: ExpectedFile): Promise<void> {
-    return this.#run(ctx, 'unlink', parent, async (ctx) => {
+    return this.#run(ctx, 'unlink', parent, async (ctx, parent) => {
       checkName(name);
-      await commitExpected(ctx, [op.unlink(parent, name)], { parent, name }, expected);
+      await commitExpected(ctx, [op.unlink(parent, name)], expected ? [{ parent, name, ...expected }] : []);
     });
   }
 
+  readWhole(content: WholeContent, layouts?: Parameters<WholeFiles['readWhole']>[1]): Promise<Uint8Array> {
+    return this.#contents.read(content, layouts);
+  }
+
+  storeAhead(bytes: Uint8Array): Promise<unknown> {
+    return this.#contents.upload(bytes);
+  }
+
+  transact(
+    ctx: OpContext,
+    expected: readonly Expectation[],
+    changes: readonly FileChange[],
+  ): Promise<ReadonlySet<FileChange>> {
+    return this.#run(ctx, 'transact', 0 as Ino, (ctx) => transact(ctx, this.#contents, expected, changes));
+  }
+
   rmdir(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<void> {
-    return this.#run(ctx, 'rmdir', parent, async ({ core, signal }) => {
+    return this.#run(ctx, 'rmdir', parent, async ({ core, signal }, parent) => {
       checkName(name);
       await core.commit([op.removeDir(parent, name)], { signal });
     });
@@ -219,13 +250,13 @@ export class Vfs implements ConditionalFileSystem {
     newName: Uint8Array,
     flags: number,
   ): Promise<void> {
-    return this.#run(ctx, 'rename', parent, (ctx) =>
-      rename(ctx, { parent, name }, { parent: newParent, name: newName }, flags),
+    return this.#run(ctx, 'rename', parent, (ctx, parent) =>
+      rename(ctx, { parent, name }, { parent: this.#real(newParent), name: newName }, flags),
     );
   }
 
   open(ctx: OpContext, ino: Ino, flags: number): Promise<OpenResult> {
-    return this.#find(ctx, 'open', ino, async (ctx) => {
+    return this.#find(ctx, 'open', ino, async (ctx, ino) => {
       const opened = await open(ctx, ino, flags);
       return this.#locks.wasLocked(ino) ? { ...opened, lockable: true } : opened;
     });
@@ -238,11 +269,11 @@ export class Vfs implements ConditionalFileSystem {
     mode: number,
     flags: number,
   ): Promise<OpenResult & { attr: Attr }> {
-    return this.#find(ctx, 'create', parent, (ctx) => create(ctx, parent, name, mode, flags));
+    return this.#find(ctx, 'create', parent, (ctx, parent) => create(ctx, parent, name, mode, flags));
   }
 
   tmpfile(ctx: OpContext, parent: Ino, mode: number, flags: number): Promise<OpenResult & { attr: Attr }> {
-    return this.#find(ctx, 'tmpfile', parent, (ctx) => tmpfile(ctx, parent, mode, flags));
+    return this.#find(ctx, 'tmpfile', parent, (ctx, parent) => tmpfile(ctx, parent, mode, flags));
   }
 
   read(
@@ -331,7 +362,7 @@ export class Vfs implements ConditionalFileSystem {
   }
 
   opendir(ctx: OpContext, ino: Ino): Promise<FileHandle> {
-    return this.#run(ctx, 'opendir', ino, async ({ core, signal }) => {
+    return this.#run(ctx, 'opendir', ino, async ({ core, signal }, ino) => {
       if (!isDirectory(await core.meta.getattr(ino, signal))) throw new FsError('ENOTDIR');
       const view = (attr: Attr): Attr => core.viewNow(attr);
       const source = { meta: core.meta, changeCount: () => core.changeCount, view };
@@ -365,12 +396,12 @@ export class Vfs implements ConditionalFileSystem {
     return this.#measure('releasedir', ino, async () => {
       const { stream, positions } = this.#core.handles.removeDirectory(handle);
       stream.close();
-      this.#core.positions.close(ino, positions);
+      this.#core.positions.close(this.#real(ino), positions);
     });
   }
 
   fsyncdir(ctx: OpContext, ino: Ino, handle: FileHandle): Promise<void> {
-    return this.#run(ctx, 'fsyncdir', ino, async ({ core, signal }) => {
+    return this.#run(ctx, 'fsyncdir', ino, async ({ core, signal }, ino) => {
       core.handles.directory(handle);
       await core.durable(ino, signal);
     });
@@ -392,17 +423,17 @@ export class Vfs implements ConditionalFileSystem {
   }
 
   getxattr(ctx: OpContext, ino: Ino, name: Uint8Array): Promise<Uint8Array> {
-    return this.#run(ctx, 'getxattr', ino, (ctx) => getxattr(ctx, ino, name));
+    return this.#run(ctx, 'getxattr', ino, (ctx, ino) => getxattr(ctx, ino, name));
   }
 
   lacksXattr(ino: Ino, name: Uint8Array): boolean {
-    const lacks = this.#closing === undefined && lacksXattr(this.#core, ino, name);
+    const lacks = this.#closing === undefined && lacksXattr(this.#core, this.#real(ino), name);
     if (lacks) this.#stats.note('getxattr', 0, 'ENODATA');
     return lacks;
   }
 
   listxattr(ctx: OpContext, ino: Ino): Promise<readonly Uint8Array[]> {
-    return this.#run(ctx, 'listxattr', ino, (ctx) => listxattr(ctx, ino));
+    return this.#run(ctx, 'listxattr', ino, (ctx, ino) => listxattr(ctx, ino));
   }
 
   setxattr(
@@ -412,15 +443,15 @@ export class Vfs implements ConditionalFileSystem {
     value: Uint8Array,
     options: SetXattrOptions,
   ): Promise<void> {
-    return this.#run(ctx, 'setxattr', ino, (ctx) => setxattr(ctx, ino, name, value, options));
+    return this.#run(ctx, 'setxattr', ino, (ctx, ino) => setxattr(ctx, ino, name, value, options));
   }
 
   removexattr(ctx: OpContext, ino: Ino, name: Uint8Array): Promise<void> {
-    return this.#run(ctx, 'removexattr', ino, (ctx) => removexattr(ctx, ino, name));
+    return this.#run(ctx, 'removexattr', ino, (ctx, ino) => removexattr(ctx, ino, name));
   }
 
   mayKeepNames(directory: Ino): boolean {
-    return this.#core.meta.mayKeepNames(directory);
+    return this.#core.meta.mayKeepNames(this.#real(directory));
   }
 
   onNamesEnd(listener: () => Promise<void>): void {

@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import {
   appendFileSync,
   chownSync,
@@ -19,10 +21,18 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { createClient } from '@redis/client';
 import { defined } from '../../src/base/assert.ts';
 import { metaConnector } from '../../src/io/grpc/connectors.ts';
 import { connect } from '../../src/library/index.ts';
-import { ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
+import {
+  environment,
+  freePorts,
+  RINGFS_MAIN,
+  ringfs,
+  TestCluster,
+  until,
+} from '../support/processes/test-cluster.ts';
 
 const withCode = (code: string) => (error: unknown) => (error as NodeJS.ErrnoException).code === code;
 
@@ -102,6 +112,40 @@ describe('a cluster with keys', () => {
     renameSync(cluster.path('projects'), cluster.path('elsewhere'));
     writeFileSync(at('a/new'), 'text');
     assert.equal(readFileSync(cluster.path('elsewhere/a/new'), 'utf8'), 'text');
+  });
+
+  it('keeps uploads in parts and Redis keys of a gateway within the rights of its key', async () => {
+    mkdirSync(cluster.path('served'));
+    const rights = ['--path', '/served', '--squash', '1234:1235'];
+    const key = path.join(root, 'gateway.key');
+    writeFileSync(key, ringfs('client', 'add', 'gateway', ...rights, '--data', cluster.data).stdout, {
+      mode: 0o600,
+    });
+    const port = await freePorts(2);
+    const [http, redis] = [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`];
+    const server = ['server', '--id', 'g', '--roles', 'gateway', '--servers', cluster.addresses.join(',')];
+    const args = [RINGFS_MAIN, ...server, '--key', key, '--http-listen', http, '--redis-listen', redis];
+    const gateway = spawn(process.execPath, args, {
+      stdio: ['ignore', 'pipe', 'ignore'],
+      env: environment(),
+    });
+    try {
+      await once(gateway.stdout, 'data');
+      const put = async (target: string, body = ''): Promise<number> =>
+        (await fetch(`http://${http}/v1/${target}`, { method: 'PUT', body })).status;
+      const id = 'a'.repeat(32);
+      assert.equal(await put(`uploads/${id}/0`, 'hello'), 204);
+      assert.equal(await put(`files/joined?upload=${id}&size=5`), 201);
+      const client = await createClient({ url: `redis://${redis}` }).connect();
+      await client.set('key', 'hello').finally(() => client.close());
+      for (const name of ['joined', '.redis/0/key']) {
+        const file = cluster.path('served', name);
+        assert.deepEqual([readFileSync(file, 'utf8'), statSync(file).uid], ['hello', 1234]);
+      }
+    } finally {
+      gateway.kill('SIGTERM');
+      await once(gateway, 'exit');
+    }
   });
 
   it('stops a client that is revoked while it writes', async () => {

@@ -3,7 +3,7 @@ import { concatBytes } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { isDirectory, RENAME_NOREPLACE } from '../../base/posix.ts';
-import { makeDirectory as createDirectory, makeParents } from '../../files/make-directory.ts';
+import { makeDirectoryAt } from '../../files/make-directory.ts';
 import { removeChecked } from '../../files/remove-file.ts';
 import { removeTree } from '../../files/remove-tree.ts';
 import { type Entry, find, type Place, resolve } from '../../files/resolve.ts';
@@ -25,13 +25,8 @@ export async function makeDirectory(context: GatewayContext, request: HttpReques
   const path = parsePath(request.rest);
   const parents = flagOf(request.query['parents'], 'parents');
   const { tree, caller } = context;
-  const ctx = { caller, signal };
-  if (parents) await makeParents(ctx, tree, path);
-  const place = await resolve(tree, path, { followLast: parents }, signal);
-  const { entry } = place;
-  if (place.attr !== undefined && parents && isDirectory(place.attr)) return described(200, path, place.attr);
-  if (place.attr !== undefined || entry === undefined) throw new FsError('EEXIST');
-  return described(201, path, await createDirectory(ctx, tree, entry));
+  const { attr, created } = await makeDirectoryAt({ caller, signal }, tree, path, { parents });
+  return described(created ? 201 : 200, path, attr);
 }
 
 const described = (status: number, { names }: TreePath, attr: Attr): HttpReply =>

@@ -1,9 +1,7 @@
 import { FsError } from '../../base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../base/limits.ts';
-import { makeParents } from '../../files/make-directory.ts';
 import type { OpenFile } from '../../files/open-file.ts';
-import { checkReplaceable, replaceFile } from '../../files/replace-file.ts';
-import { resolve } from '../../files/resolve.ts';
+import { writeFileAt } from '../../files/replace-file.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply, HttpRequest } from '../../ports/http.ts';
 import { type Conditions, checkChange, conditionsOf, etagOf, isConditional, stateOf } from '../conditions.ts';
@@ -32,21 +30,15 @@ export async function putFile(context: GatewayContext, request: HttpRequest): Pr
   const prepare = preparationOf(context, request);
   const release = context.uploads.take();
   try {
-    if (flagOf(query['parents'], 'parents')) {
-      await makeParents({ caller: context.caller, signal }, context.tree, path);
-    }
-    // Like open(2), this follows a symbolic link and replaces the file at its end, not the link.
-    const { entry, attr } = await resolve(context.tree, path, { followLast: true }, signal);
-    if (entry === undefined) throw new FsError('EISDIR');
-    checkReplaceable(attr);
-    // This check saves the upload. The conditions are checked again at its end.
-    checkFile(conditions, attr);
-    const uploaded = await replaceFile(context.tree, entry, attr, {
+    const uploaded = await writeFileAt(context.tree, path, {
+      parents: flagOf(query['parents'], 'parents'),
       content: checkedBody(request, digest),
       caller: context.caller,
       check: isConditional(conditions) ? (old) => checkFile(conditions, old) : undefined,
       prepare,
       signal,
+    }).catch((thrown: unknown) => {
+      throw thrown instanceof FsError && thrown.code === 'EBUSY' ? new FsError('EISDIR') : thrown;
     });
     // The file is complete. If its parts cannot be removed now, they are removed after a week.
     if (query['upload'] !== undefined) await dropUpload(context, query['upload']).catch(() => undefined);

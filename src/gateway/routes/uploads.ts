@@ -1,11 +1,12 @@
 import { asFsError } from '../../base/errno.ts';
-import { type Ino, ROOT_INO } from '../../base/ids.ts';
+import type { Ino } from '../../base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../base/limits.ts';
 import { isDirectory } from '../../base/posix.ts';
 import { textOf } from '../../files/file-info.ts';
 import type { OpenFile } from '../../files/open-file.ts';
 import { replaceFile } from '../../files/replace-file.ts';
 import type { Entry } from '../../files/resolve.ts';
+import { clientRoot } from '../../files/tree.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Caller } from '../../ports/file-system.ts';
 import type { HttpReply, HttpRequest } from '../../ports/http.ts';
@@ -25,7 +26,7 @@ import { empty, json } from '../replies.ts';
 import { checkedBody } from '../upload.ts';
 
 /** Has the directories of all uploads in parts. Only root can look into it on a mount. */
-const UPLOADS: Entry = { parent: ROOT_INO, name: new TextEncoder().encode('.uploads') };
+const UPLOADS = new TextEncoder().encode('.uploads');
 const ROOT: Caller = { uid: 0, gid: 0, pid: 0 };
 /** Digits of an offset in the name of a part, so that names sort like numbers. */
 const OFFSET_DIGITS = String(FILE_SIZE_BYTES_MAX).length;
@@ -70,7 +71,7 @@ async function findUpload(
   { tree, ctx }: Work,
   id: string,
 ): Promise<{ readonly entry: Entry; readonly ino: Ino } | undefined> {
-  const all = await tree.meta.lookup(UPLOADS.parent, UPLOADS.name, ctx.signal);
+  const all = await tree.meta.lookup(clientRoot(tree.meta), UPLOADS, ctx.signal);
   if (all === undefined) return undefined;
   const entry = { parent: all.ino as Ino, name: Buffer.from(id) };
   const found = await tree.meta.lookup(entry.parent, entry.name, ctx.signal);
@@ -98,7 +99,7 @@ export async function putPart(context: GatewayContext, request: HttpRequest): Pr
   const name = Buffer.from(offset.padStart(OFFSET_DIGITS, '0'));
   const place = async (): Promise<Entry> => {
     const asRoot = { ...work, ctx: { ...work.ctx, caller: ROOT } };
-    const all = await privateDirectory(asRoot, UPLOADS.parent, UPLOADS.name);
+    const all = await privateDirectory(asRoot, clientRoot(work.tree.meta), UPLOADS);
     return { parent: (await privateDirectory(work, all.ino as Ino, Buffer.from(id))).ino as Ino, name };
   };
   const release = context.uploads.take();
@@ -140,7 +141,7 @@ export async function dropUpload(context: GatewayContext, id: string): Promise<v
 /** The directory of all uploads exists only while there are some. */
 async function removeEmptyDirectory({ tree, ctx }: Work): Promise<void> {
   try {
-    await tree.files.rmdir(ctx, UPLOADS.parent, UPLOADS.name);
+    await tree.files.rmdir(ctx, clientRoot(tree.meta), UPLOADS);
   } catch (thrown) {
     const { code } = asFsError(thrown);
     if (code !== 'ENOTEMPTY' && code !== 'ENOENT') throw thrown;
@@ -150,7 +151,7 @@ async function removeEmptyDirectory({ tree, ctx }: Work): Promise<void> {
 /** Removes uploads that have had no new part for a week. Returns their number. */
 export async function removeIdle(context: GatewayContext, signal: AbortSignal): Promise<number> {
   const work = workOf(context, signal);
-  const all = await work.tree.meta.lookup(UPLOADS.parent, UPLOADS.name, signal);
+  const all = await work.tree.meta.lookup(clientRoot(work.tree.meta), UPLOADS, signal);
   if (all === undefined) return 0;
   const removed = await removeIdleUploads(work, all.ino as Ino);
   await removeEmptyDirectory(work);

@@ -1,5 +1,6 @@
-import { concatBytes, EMPTY_BYTES, fromHex, toHex } from '../../base/bytes.ts';
+import { concatBytes, EMPTY_BYTES, toHex } from '../../base/bytes.ts';
 import { FILES_PER_PACK_MAX } from '../../base/limits.ts';
+import { storePack } from '../../content/block-upload.ts';
 import { filesOfPack, listSparsePacks } from '../../core/namespace/read-reclaim.ts';
 import type { Extent, MovedFile } from '../../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../../ports/block-service.ts';
@@ -115,11 +116,13 @@ export class Repacker {
 
   async #store({ parts, files, length }: NewPack): Promise<void> {
     const { replica, blocks, logger, signal } = this.#c;
-    const uploadedAt = replica.appliedIndex();
-    const block = await blocks.put(concatBytes(parts), signal);
+    const meta = { seenIndex: () => replica.appliedIndex() };
+    const value = { ...(await storePack({ meta, blocks }, concatBytes(parts), signal)), files };
     signal.throwIfAborted();
-    const value = { blockId: fromHex(block), blockLength: length, uploadedAt, files };
     const { outcome } = await proposeCommand(replica, { $case: 'repack', value });
-    logger.debug({ block, bytes: length, files: outcome.value }, 'moved files to a new pack');
+    logger.debug(
+      { block: toHex(value.blockId), bytes: length, files: outcome.value },
+      'moved files to a new pack',
+    );
   }
 }

@@ -1,7 +1,6 @@
 import type { Counters } from '../info.ts';
 import { type Reply, ReplyError } from '../resp/reply.ts';
 import type { ScriptCache } from '../scripts/script-cache.ts';
-import { contentOf } from '../store/content.ts';
 import type { Value, View } from '../store/view.ts';
 
 /** The keys of one database, for one command. */
@@ -61,7 +60,7 @@ export class Scope {
   }
 
   async set(key: Uint8Array, bytes: Uint8Array, deadlineMs?: number): Promise<void> {
-    await this.put(key, { content: contentOf(bytes), deadlineMs });
+    await this.put(key, { content: { size: bytes.length, bytes }, deadlineMs });
   }
 
   /** Undefined removes the key. */

@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { asFsError, type ErrnoName, FsError } from '../../base/errno.ts';
-import { BlocksMissing, PreconditionFailed } from '../../ports/meta-service.ts';
+import { clientRoot } from '../../files/tree.ts';
+import { FileChanged } from '../../ports/whole-files.ts';
 import {
   ARGUMENT_BYTES_PER_COMMIT_MAX,
   COMMIT_TRIES_MAX,
@@ -9,7 +10,6 @@ import {
   WAITING_COMMANDS_MAX,
 } from '../limits.ts';
 import { type Reply, ReplyError } from '../resp/reply.ts';
-import { StaleView } from './content.ts';
 import { PastReads } from './past-reads.ts';
 import { View, type ViewComponents } from './view.ts';
 import { writeView } from './write-view.ts';
@@ -20,7 +20,7 @@ export interface Work {
   /** Bytes of all arguments. */
   readonly bytes: number;
   /**
-   * May be called several times, each time with a new view. Throws ReplyError, StaleView, FsError.
+   * May be called several times, each time with a new view. Throws ReplyError, FileChanged, FsError.
    */
   run(view: View): Promise<Reply>;
 }
@@ -97,7 +97,7 @@ export class CommandQueue {
         const replies = await runAll(view, works);
         if (await view.isSnapshot()) return replies;
       } catch (thrown) {
-        if (!(thrown instanceof StaleView)) return works.map(() => replyOf(thrown));
+        if (!(thrown instanceof FileChanged)) return works.map(() => replyOf(thrown));
       }
     }
     return await Promise.all(works.map((work) => this.submit(work)));
@@ -113,15 +113,16 @@ export class CommandQueue {
 
   /** Undefined if a command needs something that was not cached, or fails. */
   async #readPast(works: readonly Work[]): Promise<Reply[] | undefined> {
-    const past = this.#c.meta.past();
+    const { meta } = this.#c.tree;
+    const past = meta.past();
     if (past === undefined) return undefined;
     try {
-      const replies = await runAll(new View(this.#c, new PastReads(past)), works);
+      const replies = await runAll(new View(this.#c, new PastReads(past, clientRoot(meta))), works);
       if (replies.some((reply) => reply instanceof ReplyError)) return undefined;
       this.#staleReads += works.length;
       return replies;
     } catch (thrown) {
-      if (thrown instanceof StaleView) return undefined;
+      if (thrown instanceof FileChanged) return undefined;
       throw thrown;
     }
   }
@@ -162,7 +163,7 @@ export class CommandQueue {
         for (const [i, { resolve }] of batch.entries()) resolve(replies[i] as Reply);
         return;
       } catch (thrown) {
-        if (!mayTryAgain(thrown)) return await this.#failed(batch, thrown);
+        if (!(thrown instanceof FileChanged)) return await this.#failed(batch, thrown);
         this.#retries++;
       }
     }
@@ -185,10 +186,7 @@ export class CommandQueue {
   }
 }
 
-const mayTryAgain = (thrown: unknown): boolean =>
-  thrown instanceof PreconditionFailed || thrown instanceof StaleView || thrown instanceof BlocksMissing;
-
-/** Executes the commands in order. One that fails leaves no changes. Throws StaleView. */
+/** Executes the commands in order. One that fails leaves no changes. Throws FileChanged. */
 async function runAll(view: View, works: readonly Work[]): Promise<Reply[]> {
   for (const { keys } of works) for (const { database, key } of keys) view.prefetch(database, key);
   const replies: Reply[] = [];
@@ -198,13 +196,13 @@ async function runAll(view: View, works: readonly Work[]): Promise<Reply[]> {
   return replies;
 }
 
-/** Runs one command. An error becomes its reply, and undoes its changes. Throws StaleView. */
+/** Runs one command. An error becomes its reply, and undoes its changes. Throws FileChanged. */
 export async function attempt(view: View, command: () => Promise<Reply>): Promise<Reply> {
   const mark = view.mark();
   try {
     return await command();
   } catch (thrown) {
-    if (thrown instanceof StaleView) throw thrown;
+    if (thrown instanceof FileChanged) throw thrown;
     view.undo(mark);
     return replyOf(thrown);
   }

@@ -1,18 +1,18 @@
-import { assert } from '../../base/assert.ts';
-import { EMPTY_BYTES, toBinary } from '../../base/bytes.ts';
+import { toBinary } from '../../base/bytes.ts';
 import { asFsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { isDirectory, S_IFDIR } from '../../base/posix.ts';
+import { makeParents } from '../../files/make-directory.ts';
 import { type Entry, type Place, resolve } from '../../files/resolve.ts';
+import type { Tree } from '../../files/tree.ts';
 import { treePath } from '../../files/tree-path.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
-import type { MetaService } from '../../ports/meta-service.ts';
-import { makeNode } from '../../vfs/op.ts';
+import type { OpContext } from '../../ports/file-system.ts';
 import { ReplyError } from '../resp/reply.ts';
-import type { TreeReads } from './content.ts';
+import type { TreeReads } from './past-reads.ts';
 
 /** Only the owner sees the keys through a mount, until an administrator changes the mode. */
-const DIRECTORY_MODE = S_IFDIR | 0o700;
+export const DIRECTORY_MODE = 0o700;
 
 /** The directory of a database at one moment. */
 export interface Directory {
@@ -37,18 +37,19 @@ export interface Owner {
 
 /** Finds and creates the directories of the databases: `/.redis/0` and so on. */
 export class Databases {
-  readonly #meta: MetaService;
+  readonly #tree: Tree;
   readonly #root: string;
-  readonly owner: Owner;
+  /** Has the owner of new files. */
+  readonly ctx: OpContext;
 
-  constructor(meta: MetaService, root: string, owner: Owner) {
-    this.#meta = meta;
+  constructor(tree: Tree, root: string, owner: Owner) {
+    this.#tree = tree;
     this.#root = root;
-    this.owner = owner;
+    this.ctx = { caller: { ...owner, pid: 0 } };
   }
 
   /** Undefined if the database never had a key. */
-  async find(database: number, reads: TreeReads = this.#meta): Promise<Directory | undefined> {
+  async find(database: number, reads: TreeReads = this.#tree.meta): Promise<Directory | undefined> {
     const path = treePath(this.#path(database));
     const { entry, attr } = await resolve({ meta: reads }, path, { followLast: false }).catch(absent);
     if (attr === undefined || entry === undefined) return undefined;
@@ -60,44 +61,18 @@ export class Databases {
 
   /** Creates the directory of a database, and its parents. */
   async create(database: number): Promise<void> {
-    const { names } = treePath(this.#path(database));
-    for (let length = 1; length <= names.length; length++) {
-      const path = { names: names.slice(0, length), directory: false };
-      const { entry, attr } = await resolve({ meta: this.#meta }, path, { followLast: true });
-      if (attr !== undefined) continue;
-      assert(entry !== undefined, 'a path that does not exist ends with a name');
-      try {
-        await this.#meta.commit([this.newDirectory(entry)]);
-      } catch (thrown) {
-        // Another gateway has created it.
-        if (asFsError(thrown).code !== 'EEXIST') throw thrown;
-      }
-    }
+    await makeParents(this.ctx, this.#tree, treePath(`${this.#path(database)}/key`), DIRECTORY_MODE);
   }
 
   /** Directories of flushed databases whose files are not deleted yet. */
   async flushed(): Promise<readonly (Entry & { readonly ino: Ino })[]> {
-    const { attr } = await resolve({ meta: this.#meta }, treePath(this.#root), { followLast: true }).catch(
-      absent,
-    );
+    const { attr } = await resolve(this.#tree, treePath(this.#root), { followLast: true }).catch(absent);
     if (attr === undefined || !isDirectory(attr)) return [];
     const parent = attr.ino as Ino;
-    const { entries } = await this.#meta.readdir(parent, FLUSHED_PREFIX, FLUSHED_MAX, false);
+    const { entries } = await this.#tree.meta.readdir(parent, FLUSHED_PREFIX, FLUSHED_MAX, false);
     return entries
       .filter(({ name, type }) => type === S_IFDIR && toBinary(name).startsWith(toBinary(FLUSHED_PREFIX)))
       .map(({ name, ino }) => ({ parent, name, ino: ino as Ino }));
-  }
-
-  newDirectory({ parent, name }: Entry): ReturnType<typeof makeNode> {
-    return makeNode({
-      parent,
-      name,
-      mode: DIRECTORY_MODE,
-      ...this.owner,
-      rdev: 0,
-      symlinkTarget: EMPTY_BYTES,
-      umask: 0,
-    });
   }
 
   #path(database: number): string {

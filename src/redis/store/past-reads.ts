@@ -1,13 +1,19 @@
 import type { Ino } from '../../base/ids.ts';
+import type { TreeMeta } from '../../files/tree.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
-import type { KnownPast } from '../../ports/meta-service.ts';
-import { StaleView, type TreeReads } from './content.ts';
+import { FileChanged } from '../../ports/whole-files.ts';
 
-/** Reads keys as the gateway knew them. Throws StaleView for everything that it does not know. */
+/** The requests that answer a command which changes nothing. */
+export type TreeReads = Pick<TreeMeta, 'getattr' | 'lookup' | 'getChunks' | 'root'>;
+type KnownPast = NonNullable<ReturnType<TreeMeta['past']>>;
+
+/** Reads keys as the gateway knew them. Throws FileChanged for everything that it does not know. */
 export class PastReads implements TreeReads {
   readonly #past: KnownPast;
+  readonly root: Ino;
 
-  constructor(past: KnownPast) {
+  constructor(past: KnownPast, root: Ino) {
+    this.root = root;
     this.#past = past;
   }
 
@@ -27,6 +33,6 @@ export class PastReads implements TreeReads {
 }
 
 function known<T>(row: T | undefined): T {
-  if (row === undefined) throw new StaleView();
+  if (row === undefined) throw new FileChanged();
   return row;
 }

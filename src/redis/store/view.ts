@@ -1,19 +1,20 @@
 import type { Ino } from '../../base/ids.ts';
 import { msOfInstant } from '../../base/instant.ts';
 import { isRegular } from '../../base/posix.ts';
+import type { Tree } from '../../files/tree.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
-import type { MetaService } from '../../ports/meta-service.ts';
+import type { WholeContent } from '../../ports/whole-files.ts';
 import type { Eviction } from '../eviction.ts';
 import { nameOfKey } from '../key-name.ts';
 import { READ_BYTES_MAX, VALUE_BYTES_MAX } from '../limits.ts';
 import { ReplyError } from '../resp/reply.ts';
-import type { Content, ContentStore, TreeReads } from './content.ts';
 import type { Databases, Directory } from './databases.ts';
 import { deadlineOf } from './expiry.ts';
 import type { OwnChanges } from './own-changes.ts';
+import type { TreeReads } from './past-reads.ts';
 
 export interface Value {
-  readonly content: Content;
+  readonly content: WholeContent;
   /** In the cluster's time, in milliseconds. Undefined: the key does not expire. */
   readonly deadlineMs: number | undefined;
 }
@@ -37,9 +38,8 @@ export interface KeyState {
 }
 
 export interface ViewComponents {
-  readonly meta: MetaService;
+  readonly tree: Tree;
   readonly databases: Databases;
-  readonly contents: ContentStore;
   readonly own: OwnChanges;
   /** Undefined: no key is ever evicted. */
   readonly eviction?: Pick<Eviction, 'used'> | undefined;
@@ -66,10 +66,10 @@ export class View {
   /** All commands of a view run at this moment of the cluster's time. */
   readonly nowMs: number;
 
-  constructor(components: ViewComponents, reads: TreeReads = components.meta) {
+  constructor(components: ViewComponents, reads: TreeReads = components.tree.meta) {
     this.#c = components;
     this.#reads = reads;
-    this.nowMs = msOfInstant(components.meta.now());
+    this.nowMs = msOfInstant(components.tree.meta.now());
   }
 
   /** All keys that were touched. */
@@ -131,7 +131,7 @@ export class View {
   /** Throws ReplyError if the commands of this view read too much. */
   async read({ content }: Value): Promise<Uint8Array> {
     if (content.bytes === undefined) this.hold(content.size);
-    return await this.#c.contents.read(content, this.#reads);
+    return await this.#c.tree.files.readWhole(content, this.#reads);
   }
 
   /** Counts bytes that stay in memory until the commit. Throws ReplyError if they are too many. */
@@ -185,7 +185,7 @@ export class View {
     const same = await Promise.all(
       this.#states.map(async ({ directory, name, file }) => {
         if (directory === undefined) return true;
-        const now = await this.#c.meta.lookup(directory.ino, name);
+        const now = await this.#c.tree.meta.lookup(directory.ino, name);
         return now?.ino === file?.ino && now?.version === file?.version;
       }),
     );
@@ -217,11 +217,6 @@ export function valueIn(file: Attr): Value {
       `ERR the file of this key has more than ${VALUE_BYTES_MAX} bytes; read it as a file`,
     );
   }
-  const content = {
-    size: file.size,
-    bytes: undefined,
-    extents: undefined,
-    file: { ino: file.ino as Ino, version: file.version },
-  };
+  const content = { size: file.size, file: { ino: file.ino as Ino, version: file.version } };
   return { content, deadlineMs: deadlineOf(file) };
 }

@@ -5,14 +5,14 @@ import type { Ino } from '../../base/ids.ts';
 import { SYMLINK_TARGET_BYTES_MAX } from '../../base/limits.ts';
 import { checkName, S_IFLNK } from '../../base/posix.ts';
 import type { Attr, Op, Precondition, Unnamed } from '../../gen/ringfs/v1/namespace.ts';
-import type { ExpectedFile } from '../../ports/file-system.ts';
-import { PreconditionFailed } from '../../ports/meta-service.ts';
+import type { Entry, ExpectedFile } from '../../ports/file-system.ts';
+import { type CommitOptions, PreconditionFailed } from '../../ports/meta-service.ts';
+import { type Expectation, FileChanged } from '../../ports/whole-files.ts';
 import type { VfsContext } from '../context.ts';
 import type { Committed } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
-import type { Entry } from './rename.ts';
 import { letGo } from './sync.ts';
 
 export interface NewNode {
@@ -26,14 +26,15 @@ export interface NewNode {
   readonly unnamed?: Unnamed;
 }
 
-/** Makes an inode and its name in one commit. */
-export async function makeNode(
-  { core, caller, signal }: VfsContext,
+/** The operation that makes an inode. Every new inode of a client gets its owner here. */
+export function nodeOp(
+  { core, caller }: VfsContext,
   { parent, name, mode, rdev = 0, symlinkTarget = EMPTY_BYTES, unnamed }: NewNode,
-): Promise<Attr> {
+): Op {
   if (!unnamed) checkName(name);
-  const { uid, gid, umask = 0 } = caller;
-  const node = op.makeNode({
+  const { uid, gid } = core.options.owner ?? caller;
+  const { umask = 0 } = caller;
+  return op.makeNode({
     parent,
     name,
     mode,
@@ -44,7 +45,12 @@ export async function makeNode(
     symlinkTarget,
     ...(unnamed && { unnamed }),
   });
-  const ok = await core.commit([node], { signal });
+}
+
+/** Makes an inode and its name in one commit. */
+export async function makeNode(ctx: VfsContext, node: NewNode): Promise<Attr> {
+  const { core, signal } = ctx;
+  const ok = await core.commit([nodeOp(ctx, node)], { signal });
   const attr = touchedAttr(ok, defined(ok.results[0], 'the result of MakeNode').ino);
   core.kernel.lookedUp(attr.ino);
   return attr;
@@ -85,7 +91,7 @@ export async function linkOver(
   if (!state?.unnamed) throw new FsError('EINVAL', 'not an unnamed file');
   const ops = [op.unlink(parent, name), op.link(ino, parent, name)];
   return await withHandle(ctx, state, async () =>
-    linked(ctx, ino, await commitExpected(ctx, ops, entry, expected)),
+    linked(ctx, ino, await commitExpected(ctx, ops, expected ? [{ ...entry, ...expected }] : [])),
   );
 }
 
@@ -111,24 +117,22 @@ async function linked({ core, signal }: VfsContext, ino: Ino, ok: Committed): Pr
   return attr;
 }
 
-/** Commits `ops` only if the name leads to `expected`, unchanged. Throws EAGAIN otherwise. */
+/** Commits `ops` only if all names are as expected. Throws FileChanged otherwise. */
 export async function commitExpected(
   { core, signal }: VfsContext,
   ops: readonly Op[],
-  { parent, name }: Entry,
-  expected: ExpectedFile | undefined,
+  expected: readonly Expectation[],
+  uploads: Pick<CommitOptions, 'uploadedAt'> = {},
 ): Promise<Committed> {
-  if (expected === undefined) return await core.commit(ops, { signal });
-  const { ino, version } = expected;
-  const preconditions: readonly Precondition[] = [
-    { body: { $case: 'dentry', value: { parent, name, ino } } },
-    { body: { $case: 'inode', value: { ino, version } } },
-  ];
+  const preconditions: Precondition[] = [];
+  for (const { parent, name, ino, version } of expected) {
+    preconditions.push({ body: { $case: 'dentry', value: { parent, name, ino } } });
+    if (version !== undefined) preconditions.push({ body: { $case: 'inode', value: { ino, version } } });
+  }
   try {
-    return await core.commit(ops, { preconditions, signal });
+    return await core.commit(ops, { preconditions, ...uploads, signal });
   } catch (thrown) {
-    if (!(thrown instanceof PreconditionFailed)) throw thrown;
-    throw new FsError('EAGAIN', 'the file is not the expected one', { cause: thrown });
+    throw thrown instanceof PreconditionFailed ? new FileChanged({ cause: thrown }) : thrown;
   }
 }
 

@@ -1,19 +1,14 @@
 import { FsError } from '../../base/errno.ts';
-import type { Ino } from '../../base/ids.ts';
 import { checkName, RENAME_EXCHANGE, RENAME_NOREPLACE, RENAME_WHITEOUT, S_IFCHR } from '../../base/posix.ts';
-import type { Caller } from '../../ports/file-system.ts';
+import type { Op } from '../../gen/ringfs/v1/namespace.ts';
+import type { Entry } from '../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
 import * as op from '../op.ts';
-
-/** A name in a directory. */
-export interface Entry {
-  readonly parent: Ino;
-  readonly name: Uint8Array;
-}
+import { nodeOp } from './make.ts';
 
 /** renameat2(2), in one commit. */
 export async function rename(ctx: VfsContext, from: Entry, to: Entry, flags: number): Promise<void> {
-  const { core, caller, signal } = ctx;
+  const { core, signal } = ctx;
   checkName(from.name);
   checkName(to.name);
   const move = op.rename({
@@ -30,7 +25,7 @@ export async function rename(ctx: VfsContext, from: Entry, to: Entry, flags: num
     throw new FsError('EINVAL', 'RENAME_EXCHANGE and RENAME_WHITEOUT exclude each other');
   }
   try {
-    await core.commit([move, whiteout(caller, from)], { signal });
+    await core.commit([move, whiteout(ctx, from)], { signal });
   } catch (error) {
     // EEXIST means that the old name still exists after the rename. That is so only if both names
     // are links to one file. Then rename(2) does nothing.
@@ -43,7 +38,4 @@ export async function rename(ctx: VfsContext, from: Entry, to: Entry, flags: num
  * A whiteout is a character device 0:0 without permissions. An overlay file system leaves it in its
  * upper layer to hide a name of a lower layer.
  */
-function whiteout({ uid, gid }: Caller, { parent, name }: Entry): ReturnType<typeof op.makeNode> {
-  const symlinkTarget = new Uint8Array(0);
-  return op.makeNode({ parent, name, mode: S_IFCHR, uid, gid, rdev: 0, umask: 0, symlinkTarget });
-}
+const whiteout = (ctx: VfsContext, entry: Entry): Op => nodeOp(ctx, { ...entry, mode: S_IFCHR });

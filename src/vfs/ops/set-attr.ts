@@ -21,6 +21,10 @@ export async function setattr(
   request: SetAttrRequest,
 ): Promise<Attr> {
   const { size } = request;
+  const { owner } = core.options;
+  if (owner && ((request.uid ?? owner.uid) !== owner.uid || (request.gid ?? owner.gid) !== owner.gid)) {
+    throw new FsError('EPERM', `the files of this client belong to ${owner.uid}:${owner.gid}`);
+  }
   if (size !== undefined) checkSize(size);
   const change = setAttrOf(core, ino, request);
   const state = core.inodes.get(ino);

@@ -5,6 +5,7 @@ import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { LuaEngine } from '../../../src/io/lua/lua-engine.ts';
 import { NO_AUTHENTICATION } from '../../../src/redis/authenticator.ts';
 import { RedisService } from '../../../src/redis/redis-service.ts';
+import { Vfs } from '../../../src/vfs/vfs.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { TestClient } from '../../support/redis/redis-fixture.ts';
@@ -50,8 +51,9 @@ class Simulation {
 
   gateway(name: string): Gateway {
     const meta = this.cluster.client(name, { operationTimeoutMs: 60_000, staleMsMax: STALE_MS_MAX });
-    const { logger } = this.cluster;
-    const components = { meta, blocks: new MemoryBlockService(new Map()), random: this.random, logger };
+    const { logger, timers } = this.cluster;
+    const files = new Vfs({ meta, blocks: new MemoryBlockService(new Map()), timers, logger });
+    const components = { tree: { meta, files }, random: this.random, logger };
     const service = new RedisService(
       { ...components, authenticator: NO_AUTHENTICATION, scripts: new LuaEngine(this.cluster.timers) },
       { root: '/.redis', owner: { uid: 0, gid: 0 }, version: '0.0.0' },

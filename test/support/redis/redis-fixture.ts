@@ -60,11 +60,10 @@ export class RedisFixture {
   ) {
     this.cluster = cluster;
     this.own = cluster.mount();
-    const { meta, blocks } = this.own;
+    const tree = { meta: this.own.meta, files: this.own.vfs };
     this.service = new RedisService(
       {
-        meta,
-        blocks,
+        tree,
         random: systemRandom,
         logger: this.logger,
         authenticator,

@@ -40,6 +40,18 @@ describe('files by path', () => {
     return found;
   };
 
+  it('makes one directory for two clients, and lets only one of them make it exclusively', async () => {
+    const both = (path: string, options = {}): Promise<string[]> =>
+      Promise.all([files, other].map((each) => codeOf(each.mkdir(path, options))));
+    assert.deepEqual(await both('/a/b/c', { parents: true }), ['done', 'done']);
+    assert.deepEqual(await both('/a/d', { mayExist: true }), ['done', 'done']);
+    assert.deepEqual((await both('/a/e')).sort(), ['EEXIST', 'done']);
+    await files.symlink('a', '/link');
+    await files.symlink('nothing', '/dangling');
+    assert.deepEqual(await both('/link', { mayExist: true }), ['done', 'done']);
+    assert.deepEqual(await both('/dangling', { mayExist: true }), ['EEXIST', 'EEXIST']);
+  });
+
   it('writes a file that other clients read, with its version', async () => {
     const written = await files.write('/a/b/file', 'content', { parents: true, mode: 0o600 });
     assert.equal(await content('a//b/./file'), 'content');

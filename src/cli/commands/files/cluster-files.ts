@@ -46,16 +46,6 @@ export async function isDirectory(files: Files, target: FilePath): Promise<boole
   return (await infoOrNothing(files, target, true))?.type === 'directory';
 }
 
-/** Accepts an existing directory. */
-export async function makeDirectoryAt(files: Files, target: FilePath): Promise<void> {
-  try {
-    await files.mkdir(target);
-  } catch (thrown) {
-    const exists = asFsError(thrown).code === 'EEXIST';
-    if (!exists || !(await isDirectory(files, target))) throw thrown;
-  }
-}
-
 /** Makes a symbolic link, or lets the one that exists lead to `content`. */
 export async function replaceLink(files: Files, content: FilePath, target: FilePath): Promise<void> {
   const wanted = typeof content === 'string' ? content : textOf(content);

@@ -5,14 +5,7 @@ import type { CopyEnds } from '../../../files/copy-tree.ts';
 import type { Files } from '../../../files/files.ts';
 import { CliError } from '../../cli-error.ts';
 import { printable } from '../../terminal-text.ts';
-import {
-  infoOrNothing,
-  isDirectory,
-  makeDirectoryAt,
-  replaceLink,
-  type TreeFile,
-  treeFiles,
-} from './cluster-files.ts';
+import { infoOrNothing, isDirectory, replaceLink, type TreeFile, treeFiles } from './cluster-files.ts';
 import { type Errand, errandsOf, joinPath } from './paths.ts';
 import { atPath, type Session, withFiles } from './session.ts';
 import { Transfer, type TransferFlags } from './transfer.ts';
@@ -80,7 +73,7 @@ class ClusterCopy implements CopyEnds<TreeFile> {
   }
 
   async makeDirectory({ path: below }: TreeFile): Promise<void> {
-    await makeDirectoryAt(this.#files, joinPath(this.#to, below));
+    await this.#files.mkdir(joinPath(this.#to, below), { mayExist: true });
   }
 
   async finishDirectory({ path: below, mode, modified }: TreeFile): Promise<void> {

@@ -8,7 +8,7 @@ import type { Files } from '../../../files/files.ts';
 import type { Instant } from '../../../ports/clock.ts';
 import { CliError } from '../../cli-error.ts';
 import { printable } from '../../terminal-text.ts';
-import { infoOrNothing, instantOf, isDirectory, makeDirectoryAt, replaceLink } from './cluster-files.ts';
+import { infoOrNothing, instantOf, isDirectory, replaceLink } from './cluster-files.ts';
 import { errandsOf, joinPath } from './paths.ts';
 import { atPath, reasonOf, withFiles } from './session.ts';
 import { counted, sameTime, Transfer, type TransferFlags } from './transfer.ts';
@@ -78,7 +78,7 @@ class Upload implements CopyEnds<LocalEntry> {
   }
 
   async makeDirectory({ path: below }: LocalEntry): Promise<void> {
-    await makeDirectoryAt(this.#files, joinPath(this.#to, below));
+    await this.#files.mkdir(joinPath(this.#to, below), { mayExist: true });
   }
 
   async finishDirectory({ path: below, mode, mtime }: LocalEntry): Promise<void> {

@@ -2,8 +2,8 @@ import { compareBytes, concatBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { NAME_BYTES_MAX, READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
+import type { TreeMeta } from '../../../files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { MetaService } from '../../../ports/meta-service.ts';
 import { withAttributes } from '../../../vfs/listing.ts';
 
 export const SLASH = 0x2f;
@@ -27,7 +27,7 @@ export const startsWith = (bytes: Uint8Array, prefix: Uint8Array): boolean =>
  * are through. All of those begin with its own name.
  */
 export async function* directoryKeys(
-  meta: Pick<MetaService, 'getattr' | 'lookup' | 'readdir'>,
+  meta: Pick<TreeMeta, 'getattr' | 'lookup' | 'readdir'>,
   ino: Ino,
   from: Uint8Array,
   pageEntries: number,
@@ -49,7 +49,7 @@ export async function* directoryKeys(
 
 /** In the byte order of the names. */
 async function* entriesFrom(
-  meta: Pick<MetaService, 'getattr' | 'lookup' | 'readdir'>,
+  meta: Pick<TreeMeta, 'getattr' | 'lookup' | 'readdir'>,
   ino: Ino,
   from: Uint8Array,
   pageEntries: number,

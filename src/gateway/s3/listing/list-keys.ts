@@ -4,9 +4,9 @@ import type { Ino } from '../../../base/ids.ts';
 import { NAME_BYTES_MAX } from '../../../base/limits.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { resolveBelow } from '../../../files/resolve.ts';
+import type { TreeMeta } from '../../../files/tree.ts';
 import { isDots, splitNames } from '../../../files/tree-path.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { MetaService } from '../../../ports/meta-service.ts';
 import { isFolderObject } from '../objects/directories.ts';
 import { directoryKeys, type KeyPart, SLASH, startsWith } from './directory-keys.ts';
 
@@ -61,7 +61,7 @@ const groupsDirectories = ({ delimiter }: KeyQuery): boolean =>
  * page, and in them only entries from its start on.
  */
 export async function listKeys(
-  meta: MetaService,
+  meta: TreeMeta,
   bucket: Attr,
   query: KeyQuery,
   signal?: AbortSignal,
@@ -100,7 +100,7 @@ export async function listKeys(
  * Otherwise it is a key only if it is empty, or was uploaded as an object.
  */
 async function* keysFrom(
-  meta: MetaService,
+  meta: TreeMeta,
   bucket: Attr,
   query: KeyQuery,
   from: Uint8Array,
@@ -137,7 +137,7 @@ async function* keysFrom(
 
 /** The directory whose keys begin with `base`, which is empty or ends with a slash. */
 async function directoryAt(
-  meta: MetaService,
+  meta: TreeMeta,
   bucket: Attr,
   base: Uint8Array,
   signal: AbortSignal | undefined,

@@ -4,8 +4,8 @@ import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { textOf } from '../../../files/file-info.ts';
 import type { OpenFile } from '../../../files/open-file.ts';
+import type { TreeMeta } from '../../../files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { MetaService } from '../../../ports/meta-service.ts';
 import { etagOf } from '../../conditions.ts';
 import { jsonIn, readXattr, type TextXattrs } from './text-xattrs.ts';
 
@@ -45,7 +45,7 @@ function contentIn(value: string | undefined, attr: Attr): StoredContent {
 }
 
 export async function storedContent(
-  meta: MetaService,
+  meta: TreeMeta,
   attr: Attr,
   signal?: AbortSignal,
 ): Promise<StoredContent> {
@@ -54,7 +54,7 @@ export async function storedContent(
 
 /** The same for a page of files, in their order. They take one request. */
 export async function storedContents(
-  meta: MetaService,
+  meta: TreeMeta,
   attrs: readonly Attr[],
   signal?: AbortSignal,
 ): Promise<StoredContent[]> {
@@ -74,7 +74,7 @@ export const etagFrom = (attr: Attr, { etag }: StoredContent): string => {
   return etag === undefined ? etagOf(attr) : `"${etag}"`;
 };
 
-export const objectEtag = async (meta: MetaService, attr: Attr, signal?: AbortSignal): Promise<string> =>
+export const objectEtag = async (meta: TreeMeta, attr: Attr, signal?: AbortSignal): Promise<string> =>
   etagFrom(attr, await storedContent(meta, attr, signal));
 
 /** Stores what S3 knows of a new file, after its content and before it gets its name. */

@@ -1,7 +1,7 @@
 import { XATTR_NAME_BYTES_MAX } from '../../../base/limits.ts';
+import type { TreeMeta } from '../../../files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpRequest } from '../../../ports/http.ts';
-import type { MetaService } from '../../../ports/meta-service.ts';
 import { S3Error } from '../errors.ts';
 import { S3_METADATA_BYTES_MAX } from '../limits.ts';
 import { TAGS, tagsIn, tagsOfHeader } from './tags.ts';
@@ -65,7 +65,7 @@ export const isDescription = (name: string): boolean =>
   name.startsWith(METADATA) || name === TAGS || Object.values(STORED_HEADERS).includes(name);
 
 /** The description of a file, a directory or an upload. */
-export const readDescribed = (meta: MetaService, attr: Attr, signal?: AbortSignal): Promise<TextXattrs> =>
+export const readDescribed = (meta: TreeMeta, attr: Attr, signal?: AbortSignal): Promise<TextXattrs> =>
   readXattrs(meta, attr, isDescription, signal);
 
 /** Whether HTTP can carry this name and value. */

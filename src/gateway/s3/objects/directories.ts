@@ -2,10 +2,10 @@ import { asFsError, FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { REPLACE_TRIES_MAX } from '../../../files/limits.ts';
-import { makeDirectory } from '../../../files/make-directory.ts';
+import { ensureDirectory } from '../../../files/make-directory.ts';
 import type { Entry } from '../../../files/resolve.ts';
+import type { TreeMeta } from '../../../files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { MetaService } from '../../../ports/meta-service.ts';
 import type { Work } from '../../parts.ts';
 import { isDescription } from './description.ts';
 import { removeXattrs, type TextXattrs, writeXattrs, xattrNames } from './text-xattrs.ts';
@@ -19,7 +19,7 @@ const IMPLICIT = 'user.s3.implicit';
 const FOLDER = 'user.s3.folder';
 
 /** Whether a listing shows the directory as the object `dir/`. */
-export async function isFolderObject(meta: MetaService, attr: Attr, signal?: AbortSignal): Promise<boolean> {
+export async function isFolderObject(meta: TreeMeta, attr: Attr, signal?: AbortSignal): Promise<boolean> {
   if (attr.size === 0) return true;
   try {
     const names = await xattrNames(meta, attr, signal);
@@ -66,30 +66,16 @@ export async function existingPath(
 
 /** The directory of a path. Creates what is missing. Throws ENOTDIR, and ENOENT or ESTALE. */
 export async function makeImplicit(work: Work, bucket: Attr, names: readonly Uint8Array[]): Promise<Attr> {
+  // Without a signal: a directory that does not get its mark would stay.
+  const [tree, ctx] = [work.tree, { caller: work.ctx.caller }];
   let directory = bucket;
   for (const name of names) {
-    const entry = { parent: directory.ino as Ino, name };
-    directory =
-      (await work.tree.meta.lookup(entry.parent, name, work.ctx.signal)) ?? (await make(work, entry));
-    if (!isDirectory(directory)) throw new FsError('ENOTDIR');
+    const { attr, created } = await ensureDirectory(ctx, tree, { parent: directory.ino as Ino, name });
+    if (created) await writeXattrs({ tree, ctx }, attr, { [IMPLICIT]: '' });
+    if (!isDirectory(attr)) throw new FsError('ENOTDIR');
+    directory = attr;
   }
   return directory;
-}
-
-async function make({ tree, ctx: { caller } }: Work, entry: Entry): Promise<Attr> {
-  // Without a signal: a directory that does not get its mark would stay.
-  const ctx = { caller };
-  try {
-    const attr = await makeDirectory(ctx, tree, entry);
-    await writeXattrs({ tree, ctx }, attr, { [IMPLICIT]: '' });
-    return attr;
-  } catch (thrown) {
-    // Another client has created it.
-    if (asFsError(thrown).code !== 'EEXIST') throw thrown;
-    const found = await tree.meta.lookup(entry.parent, entry.name);
-    if (found === undefined) throw new FsError('ENOENT');
-    return found;
-  }
 }
 
 /** Makes a directory the object `dir/` with this description. It stays without entries, too. */

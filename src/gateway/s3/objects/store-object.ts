@@ -1,12 +1,7 @@
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
-import {
-  checkReplaceable,
-  type NewContent,
-  type Replaced,
-  replaceFile,
-} from '../../../files/replace-file.ts';
+import { type NewContent, type Replaced, replaceFile } from '../../../files/replace-file.ts';
 import type { Entry } from '../../../files/resolve.ts';
 import type { TreePath } from '../../../files/tree-path.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
@@ -44,9 +39,6 @@ export async function storeObject(
   const nearest = found.slice(0, parents.length).at(-1)?.attr ?? bucket;
   if (!isDirectory(nearest)) throw new FsError('ENOTDIR');
   const old = found[parents.length]?.attr;
-  checkReplaceable(old);
-  const check = changeCheck(call);
-  await check?.(old);
   // The directory goes with its last object, so it may have to be made again.
   const place = async (): Promise<Entry> => {
     const directory = await repeatingRemoved(() => makeImplicit(call, bucket, parents));
@@ -56,7 +48,7 @@ export async function storeObject(
     replaceFile(tree, { parent: nearest.ino as Ino, name }, old, {
       ...content,
       caller: ctx.caller,
-      check,
+      check: changeCheck(call),
       place,
       placeLate: found.length < parents.length,
       signal: ctx.signal,

@@ -1,20 +1,20 @@
 import { asFsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { textOf } from '../../../files/file-info.ts';
+import type { TreeMeta } from '../../../files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { MetaService } from '../../../ports/meta-service.ts';
 import type { Work } from '../../parts.ts';
 
 /** Extended attributes by name. As in headers, each character of a value is one byte. */
 export type TextXattrs = Readonly<Record<string, string>>;
 
-export async function xattrNames(meta: MetaService, attr: Attr, signal?: AbortSignal): Promise<string[]> {
+export async function xattrNames(meta: TreeMeta, attr: Attr, signal?: AbortSignal): Promise<string[]> {
   return attr.hasXattrs ? (await meta.listxattr(attr.ino as Ino, signal)).map(textOf) : [];
 }
 
 /** Undefined if the attribute or its inode does not exist. */
 export async function readXattr(
-  meta: MetaService,
+  meta: TreeMeta,
   attr: Attr,
   name: string,
   signal?: AbortSignal,
@@ -31,7 +31,7 @@ export async function readXattr(
 
 /** The attributes whose names are `wanted`. */
 export async function readXattrs(
-  meta: MetaService,
+  meta: TreeMeta,
   attr: Attr,
   wanted: (name: string) => boolean,
   signal?: AbortSignal,

@@ -1,5 +1,7 @@
-import type { BlockService } from '../ports/block-service.ts';
-import type { Run } from './dirty-buffer.ts';
+import type { Piece } from './extents.ts';
+
+/** `data` may be longer than `length`. */
+type Run = Piece & { readonly length: number };
 
 /** A range of file bytes and its place in a block that will be stored. */
 export interface PlannedExtent {
@@ -10,25 +12,24 @@ export interface PlannedExtent {
 
 export interface PlannedBlock {
   readonly data: Uint8Array;
-  /** Of the stored block, which can be longer than `data`. */
-  readonly length: number;
   readonly extents: readonly PlannedExtent[];
 }
+
+export const wholeBlock = (data: Uint8Array, offset = 0): PlannedBlock => ({
+  data,
+  extents: [{ offset, length: data.length, blockOffset: 0 }],
+});
 
 /**
  * Packs ranges into blocks, in order of offset and without splitting a range. So the scattered
  * small writes of one flush need only one block. A range that has a block to itself is not copied.
  */
-export function cutIntoBlocks(
-  runs: Iterable<Run>,
-  blockSizeBytes: number,
-  blocksOf: Pick<BlockService, 'encryptedLength'> = {},
-): PlannedBlock[] {
+export function cutIntoBlocks(runs: Iterable<Run>, blockSizeBytes: number): PlannedBlock[] {
   const blocks: PlannedBlock[] = [];
   let pack: Run[] = [];
   let packed = 0;
   const close = (): void => {
-    if (pack.length > 0) blocks.push(packBlock(pack, packed, blocksOf));
+    if (pack.length > 0) blocks.push(packBlock(pack, packed));
     pack = [];
     packed = 0;
   };
@@ -41,11 +42,7 @@ export function cutIntoBlocks(
   return blocks;
 }
 
-function packBlock(
-  runs: readonly Run[],
-  length: number,
-  { encryptedLength }: Pick<BlockService, 'encryptedLength'>,
-): PlannedBlock {
+function packBlock(runs: readonly Run[], length: number): PlannedBlock {
   const only = runs.length === 1 ? runs[0]! : undefined;
   const data = only ? only.data.subarray(0, only.length) : new Uint8Array(length);
   const extents: { offset: number; length: number; blockOffset: number }[] = [];
@@ -57,5 +54,5 @@ function packBlock(
     else extents.push({ offset: run.offset, length: run.length, blockOffset: at });
     at += run.length;
   }
-  return { data, length: encryptedLength?.(data.length) ?? data.length, extents };
+  return { data, extents };
 }

@@ -1,0 +1,57 @@
+import { EMPTY_BYTES, toHex } from '../base/bytes.ts';
+import type { BlockId } from '../base/ids.ts';
+import type { Extent } from '../gen/ringfs/v1/namespace.ts';
+import type { BlockService } from '../ports/block-service.ts';
+
+/** Bytes of a file, as a view. They must not be changed. */
+export interface Piece {
+  readonly offset: number;
+  readonly data: Uint8Array;
+}
+
+export function inlineExtent(offset: number, inline: Uint8Array): Extent {
+  const { length } = inline;
+  return {
+    offset,
+    length,
+    blockId: EMPTY_BYTES,
+    blockOffset: 0,
+    blockLength: 0,
+    inline,
+    packable: undefined,
+  };
+}
+
+/** Undefined for inline content. */
+export const blockOf = ({ blockId }: Extent): BlockId | undefined =>
+  blockId.length === 0 ? undefined : (toHex(blockId) as BlockId);
+
+/** The bytes of the extents, as views into their blocks. The blocks are read in parallel. */
+export async function fetchExtents(
+  core: { readonly blocks: BlockService },
+  extents: readonly Extent[],
+  signal?: AbortSignal,
+): Promise<Piece[]> {
+  // One read for each block, from the first needed byte to the last one.
+  const blocks = extents.map(blockOf);
+  const needed = new Map<BlockId, { readonly from: number; readonly to: number }>();
+  extents.forEach(({ blockOffset, length }, at) => {
+    const block = blocks[at];
+    if (!block) return;
+    const { from, to } = needed.get(block) ?? { from: blockOffset, to: 0 };
+    needed.set(block, { from: Math.min(from, blockOffset), to: Math.max(to, blockOffset + length) });
+  });
+  const content = new Map<BlockId, { readonly from: number; readonly data: Uint8Array }>();
+  await Promise.all(
+    [...needed].map(async ([id, { from, to }]) => {
+      const data = await core.blocks.read(id, { offset: from, length: to - from }, signal);
+      content.set(id, { from, data });
+    }),
+  );
+  return extents.map(({ offset, length, blockOffset, inline }, at) => {
+    const block = blocks[at];
+    if (!block) return { offset, data: inline };
+    const { from, data } = content.get(block)!;
+    return { offset, data: data.subarray(blockOffset - from, blockOffset - from + length) };
+  });
+}
