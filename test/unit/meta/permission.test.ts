@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { fromHex, toHex } from '../../../src/base/bytes.ts';
 import { ERRNO, FsError } from '../../../src/base/errno.ts';
 import { MetaReply } from '../../../src/gen/ringfs/v1/meta.ts';
-import { Command, type CommitResult, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { Command, CommitResult, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { SESSIONS_PER_CLIENT_MAX } from '../../../src/meta/limits.ts';
 import { leaderFixture } from '../../support/meta/meta-server-fixture.ts';
 import { inoOf, type StubMetaClient } from '../../support/meta/stub-meta-client.ts';
@@ -69,7 +69,9 @@ describe('a client with a path', () => {
     const part = (at: number) => [{ ...packed(0, 6, '', at, 12), blockId }];
     await admin.commit([write(secret, part(0)), write(file, part(6))]);
     const copy = inoOf(await alice.commit([mkfile(dir, 'copy')]));
-    await alice.commit([copyRange(file, 0, copy, 0, 6)]);
+    const copied = await alice.commit([copyRange(file, 0, copy, 0, 6)]);
+    assert.equal(copied.edits?.content[0]?.leftOut, true);
+    assert.ok(!Buffer.from(CommitResult.encode(copied).finish()).includes(Buffer.from(blockId)));
     const answer = async (): Promise<Buffer> => {
       const body = await alice.call({
         $case: 'getChunks',
@@ -121,6 +123,19 @@ describe('a client with a path', () => {
       'readDir',
     );
     assert.equal(await errnoOf(alice, entries[0]?.ino ?? 0), ERRNO.ESTALE);
+  });
+
+  it('does not get a directory back when the commit that moved it inside is sent again', async () => {
+    const { admin, alice, dir } = await setUp();
+    const moved = inoOf(await admin.commit([mkdir(ROOT, 'moved')]));
+    const inside = [rename(ROOT, 'moved', dir, 'moved')];
+    const first = await admin.commit(inside);
+    const { sequence } = admin;
+    assert.equal(await errnoOf(alice, moved), 0);
+    await admin.commit([rename(dir, 'moved', ROOT, 'moved')], { ackedBelow: sequence });
+    const again = await admin.commit(inside, { sequence, ackedBelow: sequence });
+    assert.deepEqual([again.index, again.edits], [first.index, undefined]);
+    assert.equal(await errnoOf(alice, moved), ERRNO.ESTALE);
   });
 
   it('may name an inode that only its session can make, before that exists', async () => {
