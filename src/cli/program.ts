@@ -3,7 +3,7 @@ import { MountError } from '../../mount/mount-point.ts';
 import { KeyError } from '../io/tls/key-error.ts';
 import { CliError } from './cli-error.ts';
 import { OutputClosedError } from './output.ts';
-import { readManifest } from './package-manifest.ts';
+import { packageFolder, readManifest } from './package-manifest.ts';
 import { reportToParent } from './ringfs-child.ts';
 import { guardTerminal, printableLines } from './terminal-text.ts';
 import { addCluster, addNode, addStatus } from './usage/administration.ts';
@@ -89,10 +89,20 @@ export async function main(args: readonly string[]): Promise<number> {
   }
 }
 
+/** A CliError for each failure that the user can correct. */
+function explained(thrown: unknown): unknown {
+  if (thrown instanceof MountError || thrown instanceof KeyError) return new CliError(thrown.message);
+  if (!(thrown instanceof Error) || !thrown.message.includes('locate rocksdb-js native binding'))
+    return thrown;
+  return new CliError(
+    'the binary of RocksDB is missing: npm skips it on Node.js 20, and with --omit=optional',
+    `run: sh ${packageFolder()}/scripts/rocksdb-binary.sh`,
+  );
+}
+
 function report(thrown: unknown): number {
   if (thrown instanceof OutputClosedError) return OUTPUT_CLOSED;
-  const error =
-    thrown instanceof MountError || thrown instanceof KeyError ? new CliError(thrown.message) : thrown;
+  const error = explained(thrown);
   if (error instanceof CliError) {
     const hint = error.hint === undefined ? '' : `\n  ${error.hint}`;
     process.stderr.write(`ringfs: ${printableLines(error.message + hint)}\n`);
