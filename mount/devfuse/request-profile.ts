@@ -20,9 +20,10 @@ export class RequestProfile {
   begin(header: RequestHeader): void {
     if (!this.#profiler.watched) return;
     const { opcode, unique, nodeId: ino, pid, uid } = header;
-    // The kernel sends RELEASE and written pages in its own name, with zeros. A process of another
+    // The kernel sends some requests with the user 0, whoever has caused them. A process of another
     // namespace has only its user.
-    const whose = { thread: pid === 0 ? undefined : pid, uid: pid === 0 && uid === 0 ? undefined : uid };
+    const hasUser = uid !== 0 || (pid !== 0 && opcode !== OPCODE.RELEASE && opcode !== OPCODE.RELEASEDIR);
+    const whose = { thread: pid === 0 ? undefined : pid, uid: hasUser ? uid : undefined };
     const end = this.#profiler.begin({ operation: opcodeName(opcode).toLowerCase(), ino, ...whose });
     this.#begun.set(unique, (reply) => end(outcomeOf(opcode, reply)));
   }

@@ -5,11 +5,13 @@ import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { FrontEnd, MountFlags, StopOptions } from '../front-end.ts';
 import { checkMountPoint, findMount, MountError, umountHelperOptions, umountPath } from '../mount-point.ts';
+import type { Profiler } from '../profile/profiler.ts';
 import { setMountFlags } from '../shared-mount.ts';
 import { correctedFuse } from './binding.ts';
 import { nativeCallbacks } from './callbacks.ts';
 import { loadFuseNative } from './load-fuse-native.ts';
 import { PathOperations } from './operations.ts';
+import { profiled } from './profiled.ts';
 
 /**
  * Interval of looks at the mount table, because libfuse does not report an unmount by another
@@ -21,6 +23,7 @@ export interface FuseNativeComponents {
   readonly fileSystem: FileSystem;
   readonly logger: Logger;
   readonly timers: Timers;
+  readonly profiler?: Profiler;
 }
 
 export interface FuseNativeOptions extends MountFlags {
@@ -76,7 +79,8 @@ export class FuseNativeFrontEnd implements FrontEnd {
     const isRoot = process.getuid?.() === 0;
     const hasHelper = umountHelperOptions().length > 0;
     const Fuse = correctedFuse(Base, operations, errnoOf);
-    const fuse = new Fuse(directory, nativeCallbacks(operations, errnoOf), {
+    const callbacks = profiled(nativeCallbacks(operations, errnoOf), this.#components.profiler);
+    const fuse = new Fuse(directory, callbacks, {
       // By default, the package fails a request after 15 s. The file system has its own time
       // limits.
       timeout: false,

@@ -6,6 +6,8 @@ import { ifReadable } from '../../src/io/os/ringfs-processes.ts';
 export interface CallingProcess {
   readonly pid: number;
   readonly program: string;
+  /** The user for accesses to files. */
+  readonly uid: number;
 }
 
 /** Undefined if the thread is gone, or hidden. */
@@ -20,8 +22,10 @@ const TRUSTED_MS_MAX = 1_000;
  */
 export const processOfThread: FindProcess = (thread) =>
   ifReadable(() => {
-    const pid = Number(/^Tgid:\s+(\d+)/m.exec(readFileSync(`/proc/${thread}/status`, 'latin1'))?.[1]);
-    return { pid, program: readFileSync(`/proc/${pid}/comm`, 'utf8').replace(/\n$/, '') };
+    const status = readFileSync(`/proc/${thread}/status`, 'latin1');
+    const pid = Number(/^Tgid:\s+(\d+)/m.exec(status)?.[1]);
+    const uid = Number(/^Uid:.*\s(\d+)$/m.exec(status)?.[1]);
+    return { pid, uid, program: readFileSync(`/proc/${pid}/comm`, 'utf8').replace(/\n$/, '') };
   });
 
 interface Known {

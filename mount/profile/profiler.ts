@@ -15,6 +15,7 @@ export interface ProfiledRequest {
   readonly ino?: number;
   /** Absent if the kernel itself has sent the request. */
   readonly thread?: number | undefined;
+  /** Default: the user of the thread. */
   readonly uid?: number | undefined;
 }
 
@@ -59,7 +60,7 @@ export class Profiler {
       ino: ino ?? null,
       pid: process?.pid ?? thread ?? null,
       program: process?.program ?? null,
-      uid: uid ?? null,
+      uid: uid ?? process?.uid ?? null,
     };
     const startMs = this.#clock.nowMs();
     this.#waiting.set(started, startMs);

@@ -146,7 +146,7 @@ describe('an unsuitable data directory or mount point', () => {
     refuses(
       ringfs('up', '--data', cluster.data, '--mount', cluster.mount, '--nodes', '5'),
       1,
-      /holds a cluster of 1 servers/,
+      /holds a cluster of 1 server,/,
     );
     const address = `127.0.0.1:${cluster.basePort}`;
     const server = (...extra: string[]): Finished =>

@@ -81,6 +81,12 @@ describe('commands for a running cluster', () => {
     );
   });
 
+  it('speak of one server in the singular', () => {
+    const text = `${cluster.readyLine}\n${inMount('status')}`;
+    assert.match(text, /of 1 server .* 1 replica,.*1 of 1 server healthy/s);
+    assert.doesNotMatch(text, /\b1 [a-z]+s\b/);
+  });
+
   it('are all in a bug report, without the key of the mount', () => {
     const out = path.join(local, 'bundle.zip');
     const { files, problems } = JSON.parse(inMount('debug', '--out', out, '--json')) as Record<

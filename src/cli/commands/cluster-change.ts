@@ -54,7 +54,10 @@ export async function runClusterAdd({ id, address }: Peer, flags: ClusterFlags):
 
 function progress(flags: ClusterFlags, id: string, member: Member | undefined): void {
   if (flags.json === true) return;
-  const state = member?.answers === true ? `${member.behind ?? '?'} entries behind` : 'does not answer yet';
+  const state =
+    member?.answers === true
+      ? `${member.behind ?? '?'} ${member.behind === 1 ? 'entry' : 'entries'} behind`
+      : 'does not answer yet';
   process.stderr.write(`${id}: ${state}; it becomes a voter once it has caught up\n`);
 }
 
@@ -118,7 +121,7 @@ async function removeBlockNode(
     const left = reportsOf(after).filter(({ mode }) => mode === 'active').length;
     if (left >= after.replicas) return;
     process.stderr.write(
-      `ringfs: warning: ${numbered(left, 'block node')} left for ${after.replicas} copies of each block\n`,
+      `ringfs: warning: ${numbered(left, 'block node')} left for ${numbered(after.replicas, 'copy', 'copies')} of each block\n`,
     );
   } catch (error) {
     if (!(error instanceof CliError)) throw error;

@@ -2,6 +2,7 @@ import path from 'node:path';
 import { servesOnlyOthers } from '../../../mount/shared-mount.ts';
 import { CliError } from '../cli-error.ts';
 import { clusterRefusal } from '../migrate/refusals.ts';
+import { numbered } from '../output.ts';
 import { maySignal, signalAll, waitForExit } from '../processes.ts';
 import { type RunFile, readCluster, readRun, removeRun, runningProcesses } from '../run-state.ts';
 import { processesOfUp } from '../up-processes.ts';
@@ -62,7 +63,9 @@ export async function runDown(flags: { data: string; force?: boolean; json?: boo
   removeRun(data);
   await mounts.finish();
   const isIdle = run === undefined && stopped.length === 0;
-  const text = isIdle ? `nothing is running in ${data}` : `stopped ${stopped.length} processes of ${data}`;
+  const text = isIdle
+    ? `nothing is running in ${data}`
+    : `stopped ${numbered(stopped.length, 'process', 'processes')} of ${data}`;
   process.stdout.write(`${flags.json === true ? JSON.stringify({ data, stopped }) : text}\n`);
   noteOldFormat(data);
 }

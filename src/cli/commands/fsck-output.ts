@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { DamagedFile, DamagedRange } from '../../fsck/damage.ts';
 import type { FsckProgress, FsckResult } from '../../fsck/fsck.ts';
-import { formatBytes } from '../output.ts';
+import { formatBytes, numbered } from '../output.ts';
 import { ProgressBar } from '../progress-bar.ts';
 import { jsonText, shown } from '../terminal-text.ts';
 
@@ -35,7 +35,11 @@ export class FsckOutput {
 
   progress({ phase, done, total, bytes: read }: FsckProgress): void {
     const size = read > 0 ? `, ${formatBytes(read)}` : '';
-    this.#bar.show(done, total, total > 0 ? `${phase}: ${done} of ${total} blocks${size}` : phase);
+    this.#bar.show(
+      done,
+      total,
+      total > 0 ? `${phase}: ${done} of ${numbered(total, 'block')}${size}` : phase,
+    );
   }
 
   endProgress(): void {
@@ -105,7 +109,7 @@ async function reportText(report: FsckReport, files: AsyncIterable<DamagedFile>)
   }
   if (tooSmall(report)) {
     await out(
-      `the ring has ${result.ownersMax} nodes, too few for ${report.replicas} copies of each block\n`,
+      `the ring has ${numbered(result.ownersMax, 'node')}, too few for ${report.replicas} copies of each block\n`,
     );
   }
   for (const [address, sums] of result.nodes) {
@@ -118,7 +122,7 @@ async function reportText(report: FsckReport, files: AsyncIterable<DamagedFile>)
   }
   const { blocks, bytes: size, good, repaired, degraded, unavailable, lost } = result.sums;
   await out(
-    `as of index ${index}: ${result.namespace.inodes} inodes, ${blocks} blocks (${formatBytes(size)}) ${verify ? 'read and hashed' : 'asked for'}: ` +
+    `as of index ${index}: ${numbered(result.namespace.inodes, 'inode')}, ${numbered(blocks, 'block')} (${formatBytes(size)}) ${verify ? 'read and hashed' : 'asked for'}: ` +
       `${good} good, ${repaired} repaired, ${degraded} with too few good copies, ${unavailable} unavailable, ${lost} lost\n`,
   );
 }
@@ -147,18 +151,29 @@ export function outcomeOf(
   const left = degraded + unavailable + lost;
   if (findingCount > 0) {
     const hint = 'do not repair metadata by hand: restore a dump, or copy the data of a good server';
-    return { message: `${findingCount} contradictions in the metadata`, hint, status: FSCK_STATUS.damaged };
+    return {
+      message: `${numbered(findingCount, 'contradiction')} in the metadata`,
+      hint,
+      status: FSCK_STATUS.damaged,
+    };
   }
   if (left > 0) {
     const hint = hintOf(report);
-    return { message: `${left} damaged blocks are left`, hint, status: FSCK_STATUS.damaged };
+    return {
+      message: `${numbered(left, 'damaged block is', 'damaged blocks are')} left`,
+      hint,
+      status: FSCK_STATUS.damaged,
+    };
   }
   if (tooSmall(report)) {
     const hint = 'start the servers that are down, or more servers';
     return { message: 'the ring has fewer nodes than copies', hint, status: FSCK_STATUS.damaged };
   }
   if (repaired === 0) return undefined;
-  return { message: `${repaired} blocks were damaged; all are repaired`, status: FSCK_STATUS.repaired };
+  return {
+    message: `${numbered(repaired, 'block was', 'blocks were')} damaged; all are repaired`,
+    status: FSCK_STATUS.repaired,
+  };
 }
 
 function hintOf({ repair, result }: FsckReport): string {

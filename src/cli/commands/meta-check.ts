@@ -8,7 +8,7 @@ import { checkLog, type LogSummary } from '../../meta/maintenance/check-log.ts';
 import { copyRows, readDumpHeader } from '../../meta/maintenance/load-dump.ts';
 import { StateStore } from '../../meta/raft/state-store.ts';
 import { CliError, usageError } from '../cli-error.ts';
-import { printJson } from '../output.ts';
+import { numbered, printJson } from '../output.ts';
 import { readDumpFile } from './dump-file.ts';
 import { openStoppedServer, withAdvice } from './meta-data.ts';
 import { withKv, withScratch } from './scratch.ts';
@@ -50,7 +50,7 @@ export async function runMetaCheck(flags: CheckFlags): Promise<void> {
   print(report, told, count, flags.json === true);
   if (count > 0) {
     throw new CliError(
-      `${count} findings in ${report.what}`,
+      `${numbered(count, 'finding')} in ${report.what}`,
       'do not repair metadata by hand: restore a dump, or copy the data of a good server',
     );
   }
@@ -138,8 +138,8 @@ function print(
   if (namespace !== undefined) {
     const { inodes, directories, entries, orphans, blocks, sessions, unknownTables } = namespace;
     process.stdout.write(
-      `${what} as of index ${index}: ${inodes} inodes, ${directories} of them directories, ${entries} entries, ` +
-        `${orphans} orphans, ${blocks} blocks, ${sessions} sessions\n`,
+      `${what} as of index ${index}: ${numbered(inodes, 'inode')}, ${directories} of them directories, ${numbered(entries, 'entry', 'entries')}, ` +
+        `${numbered(orphans, 'orphan')}, ${numbered(blocks, 'block')}, ${numbered(sessions, 'session')}\n`,
     );
     if (unknownTables.length > 0) {
       const names = unknownTables.map((table) => table.toString(16)).join(', ');

@@ -6,7 +6,7 @@ import { syncDirectory } from '../../io/os/sync-directory.ts';
 import { openMetaStorage } from '../../io/rocksdb/meta-storage.ts';
 import { type LoadedDump, loadDump } from '../../meta/maintenance/load-dump.ts';
 import { CliError, usageError } from '../cli-error.ts';
-import { printJson } from '../output.ts';
+import { numbered, printJson } from '../output.ts';
 import { claimDataDirectory, recordInitialMembers, storedIdentity } from '../server/identity.ts';
 import { formatPeers, type Peer } from '../values.ts';
 import { readDumpFile } from './dump-file.ts';
@@ -120,7 +120,7 @@ function report(
   }
   process.stdout.write(
     `loaded ${rows} rows of cluster ${header.clusterId} as of index ${of} into ${data}; the new log starts at ${index}\n` +
-      `left out ${dropped} rows of sessions and locks: every mount starts a new session\n` +
+      `left out ${numbered(dropped, 'row')} of sessions and locks: every mount starts a new session\n` +
       told.map((line) => `${line}\n`).join('') +
       `load the dump for every server of --peers, with the same flags, then start them:\n` +
       `  ringfs server --id ${flags.id} --data ${data} --peers ${formatPeers(flags.peers)} ...\n`,

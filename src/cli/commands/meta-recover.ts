@@ -4,7 +4,7 @@ import { systemRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { forceSingleMember, type Survivor, surveySurvivor } from '../../meta/maintenance/force-single.ts';
 import { CliError } from '../cli-error.ts';
-import { printJson } from '../output.ts';
+import { numbered, printJson } from '../output.ts';
 import { openStoppedServer, withAdvice } from './meta-data.ts';
 import { recoveredClientsLines } from './recovered-clients.ts';
 
@@ -51,7 +51,7 @@ function describe(survivor: Survivor, forced: boolean, keepsClients: boolean): s
     `  applied    ${applied.index} (term ${applied.term})`,
     `  committed  ${commit}, as far as this server knows`,
     `  last entry ${last.index} (term ${last.term}); current term ${term}`,
-    `This recovery keeps the whole log, with the ${last.index - commit} entries that may not be committed.`,
+    `This recovery keeps the whole log, with the ${numbered(last.index - commit, 'entry', 'entries')} that may not be committed.`,
     `It loses acknowledged changes after index ${last.index}, if only other members have them.`,
     'If another member is still readable, run this command there, too, without --force-new-cluster.',
     'Recover the one whose last entry has the higher term, or with equal terms the higher index.',

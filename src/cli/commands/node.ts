@@ -144,7 +144,11 @@ function leftOf({ left }: NodeReport): string {
 export async function runNodeList(flags: NodeFlags): Promise<void> {
   const nodes = await new NodeClient(clientOf(flags)).list();
   const taking = reportsOf(nodes).filter((node) => node.mode === 'active' && node.alive);
-  print(flags, nodes, `${taking.length} nodes take new blocks; each block has ${nodes.replicas} copies`);
+  print(
+    flags,
+    nodes,
+    `${numbered(taking.length, 'node takes', 'nodes take')} new blocks; each block has ${numbered(nodes.replicas, 'copy', 'copies')}`,
+  );
 }
 
 export async function runNodeDrain(id: string, flags: NodeFlags): Promise<void> {
@@ -202,12 +206,12 @@ export function warnOfCost(id: string, cost: RemovalCost | undefined): void {
   const { lostBlocks, lostBytes, thinBlocks, thinBytes } = cost;
   if (lostBlocks > 0) {
     process.stderr.write(
-      `ringfs: warning: only ${id} had ${lostBlocks} blocks (${formatBytes(lostBytes)}) of existing files; they are lost\n`,
+      `ringfs: warning: only ${id} had ${numbered(lostBlocks, 'block')} (${formatBytes(lostBytes)}) of existing files; they are lost\n`,
     );
   }
   if (thinBlocks > 0) {
     process.stderr.write(
-      `ringfs: ${thinBlocks} blocks (${formatBytes(thinBytes)}) have too few copies until the nodes have repaired them\n`,
+      `ringfs: ${numbered(thinBlocks, 'block')} (${formatBytes(thinBytes)}) ${thinBlocks === 1 ? 'has' : 'have'} too few copies until the nodes have repaired them\n`,
     );
   }
 }

@@ -22,8 +22,9 @@ const PROCESS_NAME = /^([^:]*):(\d+):(.*)$/s;
 export async function runSessions(id: number | undefined, flags: SessionsFlags): Promise<void> {
   const request = { session: id, withItems: id !== undefined || flags.long === true };
   const found = await askForSessions(clientOf(flags), request, async (leader) => {
-    warn('the leader is of version 0.1: all its metadata is read, and only locks and delegations are known');
-    return await sessionsOfDump(leader, request);
+    const ofDump = await sessionsOfDump(leader, request);
+    warn('the leader is of version 0.1, and tells only of locks and delegations');
+    return ofDump;
   });
   if (id !== undefined && found.sessions.length === 0) {
     throw new CliError(`there is no session ${id}`, 'see: ringfs sessions');
@@ -52,6 +53,7 @@ export function askForSessions(
   });
 }
 
+/** Reads all metadata: a leader of version 0.1 has no other way to show its sessions. */
 async function sessionsOfDump(address: string, request: SessionsRequest): Promise<Sessions> {
   const holdings = new SessionHoldings(request);
   try {

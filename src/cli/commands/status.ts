@@ -3,7 +3,7 @@ import type { ClusterChoice } from '../cluster-choice.ts';
 import { type ClusterReport, clusterReport, type ServerReport } from '../cluster-report.ts';
 import { findServers } from '../find-servers.ts';
 import { allDownError, isRejection } from '../no-servers.ts';
-import { formatBytes, printJson, table } from '../output.ts';
+import { formatBytes, numbered, printJson, table } from '../output.ts';
 import { drainFinding, silentClientFindings } from '../watch/cluster-findings.ts';
 import { lineOf } from '../watch/finding.ts';
 import { noticesOf } from '../watch/notices.ts';
@@ -20,7 +20,7 @@ export async function runStatus(addresses: readonly string[] | undefined, flags:
   if (flags.json === true) {
     printJson(report);
   } else if (!refusesAll(servers)) {
-    const summary = `${health}: ${healthy} of ${servers.length} servers healthy, leader ${leader ?? 'none'}`;
+    const summary = `${health}: ${healthy} of ${numbered(servers.length, 'server')} healthy, leader ${leader ?? 'none'}`;
     const risks = report.risks.map((risk) => `risk: ${lineOf(risk)}`);
     process.stdout.write(`${[serverTable(servers), ...notesOn(report), ...risks, summary].join('\n')}\n`);
   }
@@ -51,7 +51,7 @@ function contentNotes(servers: readonly ServerReport[]): string[] {
   const once = blockBytes === undefined ? '' : `, ${formatBytes(blockBytes)} in different blocks`;
   const copies = servers.reduce((sum, { ring }) => sum + (ring?.storedBytes ?? 0), 0);
   return [
-    `${inodes} files and directories: ${formatBytes(fileBytes)}${once}, ${formatBytes(copies)} in all copies`,
+    `${numbered(inodes, 'directory', 'files and directories')}: ${formatBytes(fileBytes)}${once}, ${formatBytes(copies)} in all copies`,
   ];
 }
 
@@ -62,17 +62,17 @@ export function clientNotes({ clients }: Pick<ServerReport, 'clients'>): string[
   const notes: string[] = [];
   if (blockReads > 0) {
     notes.push(
-      `clients have read blocks ${blockReads} times; cache hits: ${memoryHits} in memory, ${diskHits} on disk`,
+      `clients have read blocks ${numbered(blockReads, 'time')}; cache hits: ${memoryHits} in memory, ${diskHits} on disk`,
     );
   }
   if (changesLost + bytesLost > 0) {
     notes.push(
-      `clients have lost ${changesLost} changes and ${formatBytes(bytesLost)} that were not synced; the log of the leader names them`,
+      `clients have lost ${numbered(changesLost, 'change')} and ${formatBytes(bytesLost)} that were not synced; the log of the leader names them`,
     );
   }
   if (conflicts > 0) {
     notes.push(
-      `clients have met ${conflicts} conflicts after a pause; their files are kept as "NAME (conflict of HOST, ...)"; the log of the leader names the clients`,
+      `clients have met ${numbered(conflicts, 'conflict')} after a pause; their files are kept as "NAME (conflict of HOST, ...)"; the log of the leader names the clients`,
     );
   }
   return notes;

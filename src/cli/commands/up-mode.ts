@@ -1,5 +1,6 @@
 import { REPLICAS_DEFAULT } from '../../base/limits.ts';
 import { CliError, usageError } from '../cli-error.ts';
+import { numbered } from '../output.ts';
 import type { ClusterFile, LocalServer } from '../run-state.ts';
 import { oneOf } from '../values.ts';
 
@@ -67,7 +68,7 @@ export function grown(
   }
   if (cluster.replicas < REPLICAS_DEFAULT) {
     throw new CliError(
-      `${data} holds a cluster for ${cluster.replicas} copies of each block, and this number cannot change`,
+      `${data} holds a cluster for ${numbered(cluster.replicas, 'copy', 'copies')} of each block, and this number cannot change`,
       `start another one with: ringfs up --mode ${mode} --data DIR, and copy the files from mount to mount`,
     );
   }

@@ -4,6 +4,7 @@ import type { LogLevel } from '../../io/log/pino-logger.ts';
 import { CliError, usageError } from '../cli-error.ts';
 import type { LocalUsers } from '../local-users.ts';
 import { clusterRefusal } from '../migrate/refusals.ts';
+import { numbered } from '../output.ts';
 import { type ClusterFile, readCluster, writeCluster } from '../run-state.ts';
 import type { DriverChoice } from '../values.ts';
 import { hasContentKey } from './key.ts';
@@ -144,7 +145,9 @@ function newCluster(flags: UpFlags, clusterId: string): ClusterFile {
   const nodes = mode === undefined ? (flags.nodes ?? NODES_DEFAULT) : serversFor(mode, flags.nodes);
   const { replicas = mode === undefined ? Math.min(REPLICAS_DEFAULT, nodes) : REPLICAS_DEFAULT } = flags;
   if (flags.replicas !== undefined && replicas > nodes) {
-    throw usageError(`--replicas ${replicas} needs at least as many nodes; there are ${nodes}`);
+    throw usageError(
+      `--replicas ${replicas} needs at least as many nodes; there ${nodes === 1 ? 'is' : 'are'} ${nodes}`,
+    );
   }
   const cluster: ClusterFile = { format: 1, clusterId, replicas, servers: serversFrom(basePort, nodes) };
   return mode === undefined ? cluster : inMode(cluster, mode);
@@ -187,13 +190,13 @@ function sameCluster(flags: UpFlags, existing: ClusterFile, data: string): Clust
   const nodes = existing.servers.length;
   if (flags.nodes !== undefined && flags.nodes !== nodes) {
     throw new CliError(
-      `${data} holds a cluster of ${nodes} servers, not ${flags.nodes}`,
+      `${data} holds a cluster of ${numbered(nodes, 'server')}, not ${flags.nodes}`,
       'leave --nodes out, or use another --data directory',
     );
   }
   if (flags.replicas !== undefined && flags.replicas !== existing.replicas) {
     throw new CliError(
-      `${data} holds a cluster with ${existing.replicas} replicas, not ${flags.replicas}`,
+      `${data} holds a cluster with ${numbered(existing.replicas, 'replica')}, not ${flags.replicas}`,
       'leave --replicas out, or use another --data directory',
     );
   }

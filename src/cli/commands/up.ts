@@ -12,6 +12,7 @@ import { administratorName, keyFileInUse, useKeys } from '../keys.ts';
 import { chooseDriver } from '../mount-driver.ts';
 import { driverText } from '../mount-limits.ts';
 import { linkToMount, notStored } from '../mount-link.ts';
+import { numbered } from '../output.ts';
 import { isPortFree } from '../processes.ts';
 import { reportToParent } from '../ringfs-child.ts';
 import { type LocalServer, readRun, removeRun, runningProcesses, writeRun } from '../run-state.ts';
@@ -188,7 +189,7 @@ class LocalCluster {
       redis && `, redis://${redis}`,
     ];
     const copies = Math.min(cluster.replicas, cluster.servers.length);
-    return `ready: ${mount} is a RingFS of ${cluster.servers.length} servers (${addresses}), ${copies} replicas, ${driverText(this.#driver, limits)}${doors.join('')}`;
+    return `ready: ${mount} is a RingFS of ${numbered(cluster.servers.length, 'server')} (${addresses}), ${numbered(copies, 'replica')}, ${driverText(this.#driver, limits)}${doors.join('')}`;
   }
 }
 

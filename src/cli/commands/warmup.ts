@@ -12,7 +12,7 @@ import { NoServersError, TreeClient } from '../../library/tree-client.ts';
 import { CliError } from '../cli-error.ts';
 import { administratorName, useKeys } from '../keys.ts';
 import { contactAdvice } from '../no-servers.ts';
-import { formatBytes } from '../output.ts';
+import { formatBytes, numbered } from '../output.ts';
 import { ProgressBar } from '../progress-bar.ts';
 
 export interface WarmupFlags {
@@ -74,7 +74,7 @@ export async function runWarmup(paths: readonly string[], flags: WarmupFlags): P
     throw new CliError(`${cache.directory} could not be written`, 'check its disk and its owner');
   }
   process.stdout.write(
-    `${files.length} files with ${formatBytes(total)} were read into ${cache.directory}\n`,
+    `${numbered(files.length, 'file')} with ${formatBytes(total)} ${files.length === 1 ? 'was' : 'were'} read into ${cache.directory}\n`,
   );
   if (total > cache.bytesMax) {
     process.stderr.write(`ringfs: the cache holds only ${formatBytes(cache.bytesMax)}: see -o cache-size\n`);

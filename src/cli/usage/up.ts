@@ -5,6 +5,7 @@ import type { UpFlags } from '../commands/up-options.ts';
 import { detach } from '../detach.ts';
 import { parseLocalPath } from '../local-path.ts';
 import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../local-users.ts';
+import { warn } from '../terminal-text.ts';
 import { integer, parseDriver, parseLogLevel, parsePort, REPLICAS_MAX } from '../values.ts';
 import { commands, data, json, mountOptions, stopSignal } from './common.ts';
 
@@ -87,8 +88,10 @@ export function addUp(root: Command): void {
 async function runDown(flags: { readonly data: string }, command: Command): Promise<void> {
   const [module, { dataOfMountHere }] = await Promise.all([commands.down(), import('../chosen-cluster.ts')]);
   const ofMount = command.getOptionValueSource('data') === 'default' ? dataOfMountHere() : undefined;
-  // This process must not keep the mount busy.
-  if (ofMount !== undefined) process.chdir('/');
+  if (ofMount !== undefined) {
+    warn('a shell in the mount keeps it busy, which can delay this by half a minute');
+    process.chdir('/');
+  }
   await module.runDown({ ...flags, data: ofMount ?? flags.data });
 }
 

@@ -1,7 +1,7 @@
 import { SESSION_TTL_MS } from '../../base/limits.ts';
 import type { ClusterReport, ServerReport } from '../cluster-report.ts';
 import { allDownError } from '../no-servers.ts';
-import { formatBytes } from '../output.ts';
+import { formatBytes, numbered } from '../output.ts';
 import { printable } from '../terminal-text.ts';
 import { type Finding, failure, ok, warning } from './finding.ts';
 import { noticesOf } from './notices.ts';
@@ -66,7 +66,9 @@ function versionFinding(servers: readonly ServerReport[], own: string): Finding 
 
 function damageFindings(servers: readonly ServerReport[]): readonly Finding[] {
   const bad = servers.reduce((sum, { ring }) => sum + (ring?.badCopies ?? 0), 0);
-  return bad === 0 ? [] : [failure(`${bad} copies are damaged`, 'run: ringfs fsck --repair')];
+  return bad === 0
+    ? []
+    : [failure(`${numbered(bad, 'copy is', 'copies are')} damaged`, 'run: ringfs fsck --repair')];
 }
 
 export function spaceFinding({ id, ring }: ServerReport): readonly Finding[] {
@@ -85,6 +87,7 @@ export function drainFinding({ id, ring }: ServerReport): readonly Finding[] {
   }
   if (ring?.mode !== 'draining') return [];
   const { drain } = ring;
-  const left = drain === null ? '' : `: ${drain.blocksLeft} blocks (${formatBytes(drain.bytesLeft)}) left`;
+  const left =
+    drain === null ? '' : `: ${numbered(drain.blocksLeft, 'block')} (${formatBytes(drain.bytesLeft)}) left`;
   return [ok(`${id} is handing over its blocks${left}`)];
 }

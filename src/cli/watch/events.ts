@@ -1,4 +1,5 @@
 import type { ClusterReport, ServerReport } from '../cluster-report.ts';
+import { numbered } from '../output.ts';
 import { drainFinding, NO_LEADER, serverFinding, spaceFinding } from './cluster-findings.ts';
 import { type Finding, ok, warning } from './finding.ts';
 
@@ -41,7 +42,7 @@ function blockEvents(before: ServerReport, now: ServerReport): readonly Finding[
   }
   if (underReplicated > 0 && before.ring.underReplicated === 0) {
     const advice = 'repair makes it; start block nodes that are down';
-    events.push(warning(`${id}: ${underReplicated} blocks lack a copy`, advice));
+    events.push(warning(`${id}: ${numbered(underReplicated, 'block lacks', 'blocks lack')} a copy`, advice));
   }
   if (underReplicated === 0 && before.ring.underReplicated > 0) {
     events.push(ok(`${id}: all blocks have their copies`));

@@ -1,4 +1,5 @@
 import type { RaftPeerProgress, RaftStatus } from '../../gen/ringfs/v1/admin.ts';
+import { numbered } from '../output.ts';
 
 /** The members of the metadata cluster, judged by the status of their leader. */
 
@@ -14,7 +15,9 @@ export function followerProblem(leader: RaftStatus, peer: RaftPeerProgress): str
     peer.lagMs === undefined ? !peer.recentlyActive || behind > LAG_ENTRIES_MAX : peer.lagMs > LAG_MS_MAX;
   if (peer.state === 'snapshot') return 'is receiving a snapshot';
   if (!late) return undefined;
-  return peer.recentlyActive ? `is ${behind} entries behind` : 'does not answer the leader';
+  return peer.recentlyActive
+    ? `is ${numbered(behind, 'entry', 'entries')} behind`
+    : 'does not answer the leader';
 }
 
 /** How many more voters may fail before writes stop. `works` can rule out further ones. */

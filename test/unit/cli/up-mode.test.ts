@@ -50,6 +50,6 @@ describe('ringfs up --mode', () => {
     assert.throws(() => options('--mode', 'basic', '--nodes', '2'), cliError(/has one server, not 2/, 2));
     assert.throws(() => options('--mode', 'raft', '--nodes', '1'), cliError(/needs more than one/, 2));
     assert.equal(start('--nodes', '1'), 'basic: s1');
-    assert.throws(() => options('--mode', 'raft'), cliError(/1 copies of each block.*copy the files/s));
+    assert.throws(() => options('--mode', 'raft'), cliError(/1 copy of each block.*copy the files/s));
   });
 });

@@ -31,7 +31,7 @@ function rig() {
   };
   const profiler = new Profiler(clock, (thread) => {
     world.looks++;
-    return { pid: thread - 1, program: world.program };
+    return { pid: thread - 1, program: world.program, uid: 9 };
   });
   const run = (operation: string, thread: number, ms: number, uid = 5): void => {
     const end = profiler.begin({ operation, thread, uid, ino: 7 });
@@ -54,9 +54,9 @@ function mounted(profiler: Profiler) {
     { init: { ...init, remoteLocks: false }, attrTimeoutMs: 0 },
   );
   let unique = 0;
-  const send = async (opcode: number, body?: Uint8Array, pid = 11): Promise<void> => {
+  const send = async (opcode: number, body?: Uint8Array, pid = 11, uid = 5): Promise<void> => {
     unique += 2;
-    dispatcher.receive(fuseRequest(opcode, body, { unique, nodeId: 1, pid, uid: 5 }), () => {});
+    dispatcher.receive(fuseRequest(opcode, body, { unique, nodeId: 1, pid, uid }), () => {});
     await settle();
   };
   return { send, slow };
@@ -96,6 +96,21 @@ describe('the profile of a mount', () => {
     assert.deepEqual([second.ms, second.slowest, second.waiting], [200, [{ ...statfs, ms: 500 }], []]);
   });
 
+  it('does not count the close of a file for root', async () => {
+    const { profiler } = rig();
+    const { send } = mounted(profiler);
+    await send(OPCODE.INIT, initBody());
+    const watch = profiler.watch();
+    for (const pid of [11, 0]) await send(OPCODE.RELEASE, new Uint8Array(24), pid, 0);
+    assert.deepEqual(
+      watch.take().rows.map(({ pid, uid }) => [pid, uid]),
+      [
+        [10, 9],
+        [null, null],
+      ],
+    );
+  });
+
   it('gives each watcher its own filter, and notices a new program', () => {
     const { world, profiler, run } = rig();
     const [all, ofPid, ofUser] = [profiler.watch(), profiler.watch({ pid: 20 }), profiler.watch({ uid: 6 })];
@@ -108,7 +123,8 @@ describe('the profile of a mount', () => {
       watch.take().rows.map((row) => `${row.program} ${row.pid}`),
     );
     assert.deepEqual(seen, [['sh 10', 'cat 10', 'cat 20', 'cat 30'], ['cat 20'], ['cat 30']]);
-    assert.equal(processOfThread(process.pid)?.pid, process.pid);
+    const own = processOfThread(process.pid);
+    assert.deepEqual([own?.pid, own?.uid], [process.pid, process.geteuid?.()]);
   });
 
   it('stays small and keeps its sums, however many programs come', () => {

@@ -3,7 +3,7 @@ import type { Files } from '../../../files/files.ts';
 import { DIRECTORIES_AHEAD } from '../../../files/limits.ts';
 import { rootedPath } from '../../../files/tree-path.ts';
 import type { WalkedFile } from '../../../files/walk-tree.ts';
-import { JsonList, write } from '../../output.ts';
+import { JsonList, numbered, write } from '../../output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../progress-bar.ts';
 import { nameBytes, shortBytes } from './file-format.ts';
 import { treePathText } from './paths.ts';
@@ -108,7 +108,7 @@ async function measure(
   let seen = 0;
   const watched = async function* (): AsyncGenerator<WalkedFile, void> {
     for await (const file of walk) {
-      bar.show(0, 0, `${++seen} entries`);
+      bar.show(0, 0, `${numbered(++seen, 'entry', 'entries')}`);
       yield file;
     }
   };

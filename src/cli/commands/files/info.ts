@@ -7,7 +7,7 @@ import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import { createLogger } from '../../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import type { TreeClient } from '../../../library/tree-client.ts';
-import { formatBytes, JsonList, table, write } from '../../output.ts';
+import { formatBytes, JsonList, numbered, table, write } from '../../output.ts';
 import { type OpenCensus, openCensus } from '../open-census.ts';
 import { fileJson } from './file-format.ts';
 import { treePathText } from './paths.ts';
@@ -128,11 +128,13 @@ export function infoText(
   const complete = [...blocks.values()].filter(
     (copies) => copies.filter(({ state }) => state === 'good').length >= replicas,
   ).length;
-  lines.push(`content   ${extents.length} extents in ${blocks.size} blocks`);
+  lines.push(`content   ${numbered(extents.length, 'extent')} in ${numbered(blocks.size, 'block')}`);
   const unchecked = extents.some(({ copies }) => copies.some(({ state }) => state === 'unchecked'));
   if (unchecked) lines.push('copies    not checked; that needs the key of the cluster');
   else if (blocks.size > 0) {
-    lines.push(`copies    ${complete} of ${blocks.size} blocks have ${replicas} copies`);
+    lines.push(
+      `copies    ${complete} of ${numbered(blocks.size, 'block has', 'blocks have')} ${numbered(replicas, 'copy', 'copies')}`,
+    );
   }
   const shown = all ? extents : extents.slice(0, EXTENTS_SHOWN);
   const rows = shown.map(({ offset, length, block, copies }) => [
@@ -145,7 +147,7 @@ export function infoText(
     lines.push(table(['offset', 'length', 'block', unchecked ? 'owners' : 'copies on'], rows));
   }
   if (shown.length < extents.length) {
-    lines.push(`${extents.length - shown.length} more extents: ringfs info --all`);
+    lines.push(`${numbered(extents.length - shown.length, 'more extent')}: ringfs info --all`);
   }
   return `${lines.join('\n')}\n`;
 }

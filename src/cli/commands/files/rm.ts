@@ -1,4 +1,5 @@
 import { asFsError } from '../../../base/errno.ts';
+import { numbered } from '../../output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../progress-bar.ts';
 import { type FileFlags, forEachPath, withFiles } from './session.ts';
 
@@ -12,7 +13,8 @@ export async function runRm(paths: readonly string[], flags: RmFlags): Promise<v
   const bar = new ProgressBar({ quiet: false, lines: false, delayMs: PROGRESS_DELAY_MS });
   await withFiles(flags, async ({ files }) => {
     await forEachPath(paths, async (path) => {
-      const onProgress = (removed: number): void => bar.show(0, 0, `${path}: ${removed} entries removed`);
+      const onProgress = (removed: number): void =>
+        bar.show(0, 0, `${path}: ${numbered(removed, 'entry', 'entries')} removed`);
       try {
         await files.remove(path, { recursive, onProgress });
       } catch (thrown) {

@@ -11,6 +11,7 @@ import { CliError } from '../../cli-error.ts';
 import type { ClusterChoice } from '../../cluster-choice.ts';
 import { findServers } from '../../find-servers.ts';
 import { contactAdvice, noServersError, refusedKeyError } from '../../no-servers.ts';
+import { numbered } from '../../output.ts';
 import { askServers, leaderAmong, membersKnownTo } from '../../server-statuses.ts';
 import { printable } from '../../terminal-text.ts';
 
@@ -88,7 +89,7 @@ async function withoutMajority(addresses: readonly string[]): Promise<CliError> 
     );
   }
   return new CliError(
-    `there is no leader: ${all.statuses.length} of ${members.length} metadata servers answer, and more than half are needed`,
+    `there is no leader: ${all.statuses.length} of ${numbered(members.length, 'metadata server answers', 'metadata servers answer')}, and more than half are needed`,
     'start the others; ringfs status shows them',
   );
 }

@@ -12,7 +12,10 @@ export interface StatFlags extends FileFlags {
 /** The lines that `ringfs stat` and `ringfs info` have in common. */
 export function statLines(path: string, file: FileInfo): string[] {
   const { type, size, allocatedBytes, uid, gid, links, ino, modified, changed, version, target } = file;
-  const content = type === 'directory' ? `${size} entries` : `${size} bytes (${formatBytes(size)})`;
+  const content =
+    type === 'directory'
+      ? numbered(size, 'entry', 'entries')
+      : `${numbered(size, 'byte')} (${formatBytes(size)})`;
   return [
     shown(`path      ${treePathText(path)}${target === undefined ? '' : ` -> ${target}`}`),
     `type      ${type}`,

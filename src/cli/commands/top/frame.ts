@@ -1,6 +1,6 @@
 import { styleText } from 'node:util';
 import type { ClusterReport } from '../../cluster-report.ts';
-import { formatBytes, plainTable } from '../../output.ts';
+import { formatBytes, numbered, plainTable } from '../../output.ts';
 import { entriesBehind, type Load, loadBetween, type Sample } from '../../watch/load.ts';
 import type { Rate } from '../../watch/rates.ts';
 
@@ -29,7 +29,7 @@ export function frame(
   const { health, leader, servers } = now.report;
   const healthy = servers.filter((server) => server.health === 'ok').length;
   const color = health === 'ok' ? 'green' : health === 'degraded' ? 'yellow' : 'red';
-  const title = `${health}: ${healthy} of ${servers.length} servers healthy, leader ${leader ?? 'none'}`;
+  const title = `${health}: ${healthy} of ${numbered(servers.length, 'server')} healthy, leader ${leader ?? 'none'}`;
   const load = loadBetween(before, now);
   const sections = [metadataTable(now.report, load), blockTable(now.report, load)];
   const body = sections.flatMap((lines) =>
@@ -77,7 +77,7 @@ function blockTable({ servers, registry, lackingCopies }: ClusterReport, loads: 
     }
     const { gets, puts } = loads.get(id) ?? {};
     const { fileBytes, availableBytes, underReplicated, mode, drain } = ring;
-    const state = drain === null ? mode : `${mode}, ${drain.blocksLeft} blocks left`;
+    const state = drain === null ? mode : `${mode}, ${numbered(drain.blocksLeft, 'block')} left`;
     return [
       [
         id,
