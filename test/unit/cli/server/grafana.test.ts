@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { it } from 'node:test';
 
-const DOCS = path.resolve(import.meta.dirname, '../../../../../docs');
-const text = (file: string): string => readFileSync(path.join(DOCS, file), 'utf8');
+const ROOT = path.resolve(import.meta.dirname, '../../../../..');
+const text = (file: string): string => readFileSync(path.join(ROOT, file), 'utf8');
 
 interface Panel {
   readonly title: string;
@@ -14,9 +14,9 @@ interface Panel {
 /** The integration test of the metrics compares docs/metrics.md with what processes serve. */
 it('the Grafana dashboard uses only metrics that exist', () => {
   const documented = new Set(
-    [...text('metrics.md').matchAll(/^\| `(ringfs_\w+)` /gm)].map(([, name]) => name),
+    [...text('docs/metrics.md').matchAll(/^\| `(ringfs_\w+)` /gm)].map(([, name]) => name),
   );
-  const { panels } = JSON.parse(text('grafana.json')) as { panels: readonly Panel[] };
+  const { panels } = JSON.parse(text('docs/grafana.json')) as { panels: readonly Panel[] };
   const used = panels.flatMap(({ title, targets = [] }) =>
     targets.flatMap(({ expr }) => (expr.match(/ringfs_\w+/g) ?? []).map((name) => ({ title, name }))),
   );
