@@ -63,7 +63,11 @@ export interface DirectoryOptions {
   readonly mode?: number | undefined;
   /** Creates missing parents too. */
   readonly parents?: boolean | undefined;
-  /** Accepts a directory, or a link to one. Default: as `parents`. */
+  /**
+   * Accepts a directory, or a link to one. Default: as `parents`.
+   *
+   * @internal
+   */
   readonly mayExist?: boolean;
 }
 

@@ -78,8 +78,9 @@ export async function replaceFile(
 ): Promise<Replaced> {
   const { signal } = options;
   if (old !== undefined && isDirectory(old)) throw new FsError('EISDIR');
-  if (old !== undefined && !isRegular(old))
+  if (old !== undefined && !isRegular(old)) {
     throw new FsError('EEXIST', 'the name exists and is no regular file');
+  }
   // This check saves the upload. It is made again at the end.
   await options.check?.(old);
   // The new file has the owner and the mode of the old one, so that no other user can read it.

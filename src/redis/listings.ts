@@ -78,8 +78,9 @@ export class Listings {
     const size = await this.size(database);
     const nowMs = msOfInstant(this.#c.tree.meta.now());
     const last = this.counted.get(database);
-    if (size > INFO_KEYS_MAX && last !== undefined && last.keys > INFO_KEYS_MAX)
+    if (size > INFO_KEYS_MAX && last !== undefined && last.keys > INFO_KEYS_MAX) {
       return last.keyspace(nowMs, size);
+    }
     const census = new Census();
     let after: Uint8Array | undefined = size === 0 ? undefined : EMPTY_BYTES;
     for (let listed = 0; after !== undefined && listed < INFO_KEYS_MAX; listed += LIST_ENTRIES) {

@@ -12,7 +12,7 @@ import {
 
 /** Tuning of a mount. Tests set small sizes, so that every boundary is reached. */
 export interface VfsOptions {
-  /** All new files belong to this user. The leader would refuse others, so this protects nothing. */
+  /** Owner of all new files. This only saves programs an error: the leader refuses others. */
   readonly owner?: { readonly uid: number; readonly gid: number } | undefined;
   /** Largest block. Also the width of the windows that compaction rewrites. */
   readonly blockSizeBytes: number;

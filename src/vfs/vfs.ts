@@ -470,7 +470,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return storeAll({ core: this.#core, writeBack: this.#writeBack }, signal);
   }
 
-  /** Whether a file with a name has writes that are not committed, not even ahead of the cluster. */
+  /** Whether a named file has writes that are not committed, not even ahead of the cluster. */
   get hasDirtyFiles(): boolean {
     return this.#core.inodes.dirty().some((state) => !state.unnamed);
   }

@@ -58,8 +58,9 @@ export class ScriptRun {
 
   /** An error that the script may handle is returned. All others are thrown. */
   async #execute([name, ...args]: readonly Uint8Array[]): Promise<Reply> {
-    if (name === undefined)
+    if (name === undefined) {
       return new ReplyError('ERR Please specify at least one argument for this redis lib call');
+    }
     const word = wordOf(name);
     const command = ON_KEYS.get(word);
     const arity = command?.arity ?? WITHOUT_KEYS.get(word);
@@ -71,8 +72,9 @@ export class ScriptRun {
     if (command.writes && !this.#writes) {
       return new ReplyError('ERR Write commands are not allowed from read-only scripts.');
     }
-    for (const key of keysAmong(args, command.keys))
+    for (const key of keysAmong(args, command.keys)) {
       this.#keys.add(`${this.#scope.database}/${toBinary(key)}`);
+    }
     if (this.#keys.size > KEYS_PER_COMMIT_MAX) {
       throw new ReplyError(
         `ERR a script can use at most ${KEYS_PER_COMMIT_MAX} keys; this one has changed nothing`,

@@ -20,7 +20,7 @@ export interface Work {
   /** Bytes of all arguments. */
   readonly bytes: number;
   /**
-   * May be called several times, each time with a new view. Throws ReplyError, FileChanged, FsError.
+   * May be called several times, each with a new view. Throws ReplyError, FileChanged, FsError.
    */
   run(view: View): Promise<Reply>;
 }

@@ -1,5 +1,3 @@
-import type { KeyState } from './view.ts';
-
 /** Names that were added to the directory of a database, and removed from it. */
 export interface NameCounts {
   readonly added: number;
@@ -41,7 +39,10 @@ export class OwnChanges {
   }
 
   /** A batch with this key has taken effect. */
-  committed({ id, database, written }: KeyState, { added, removed }: NameCounts): void {
+  committed(
+    { id, database, written }: { readonly id: string; readonly database: number; readonly written: boolean },
+    { added, removed }: NameCounts,
+  ): void {
     const followed = written ? this.#followed.get(id) : undefined;
     if (followed !== undefined) followed.writes++;
     if (added + removed === 0) return;

@@ -61,7 +61,8 @@ function changeOf({ directory, name, file: old, found, value, changed }: KeyStat
   const { content, deadlineMs } = value;
   const oldMarks =
     old === undefined || deadlineMs === deadlineOf(old) ? undefined : marksOf(old.mode, deadlineMs);
-  if (old !== undefined && content === found?.content)
+  if (old !== undefined && content === found?.content) {
     return oldMarks && { type: 'mark', entry, old, marks: oldMarks };
+  }
   return { type: 'write', entry, old, content, oldMarks, newMarks: marksOf(FILE_MODE, deadlineMs) };
 }

@@ -45,8 +45,9 @@ function addOps(ctx: VfsContext, ops: Op[], change: FileChange, extents: Extent[
   if (change.type === 'remove') ops.push(op.unlink(parent, name));
   if (change.type === 'mkdir') ops.push(nodeOp(ctx, { parent, name, mode: S_IFDIR | change.mode }));
   if (change.type === 'mark') ops.push(markOp(change.old.ino, change.marks));
-  if (change.type === 'rename')
+  if (change.type === 'rename') {
     ops.push(op.rename({ parent, name, newParent: parent, newName: change.newName, flags: 0 }));
+  }
   if (change.type !== 'write') return false;
   const { old, content, oldMarks, newMarks } = change;
   const inPlace = old !== undefined && fitsInPlace(old, content.size, extents);

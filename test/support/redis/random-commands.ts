@@ -83,8 +83,9 @@ const MAKERS: readonly Maker[] = [
 export function recorded(reply: unknown, lengthMax = 100): unknown {
   if (reply instanceof Error) return `-${reply.message}`;
   if (Array.isArray(reply)) return reply.map((item) => recorded(item, lengthMax));
-  if (typeof reply === 'string' && reply.length > lengthMax)
+  if (typeof reply === 'string' && reply.length > lengthMax) {
     return `${reply.slice(0, 8)}... (${reply.length})`;
+  }
   return typeof reply === 'number' && !Number.isSafeInteger(reply) ? 'large' : reply;
 }
 

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { Ino } from '../../../src/base/ids.ts';
+import { ContentCipher } from '../../../src/client/blocks/content-cipher.ts';
 import type { Instant } from '../../../src/ports/clock.ts';
 import { sharedMemoryMeta } from '../../support/meta/memory-meta-service.ts';
 import { Cluster, createFile, ROOT, readPath } from '../../support/mount/vfs-fixture.ts';
@@ -176,5 +178,25 @@ describe('a limit of memory', () => {
     await fixture.client().ask(['SET', 'a', 'x'.repeat(10_000)]);
     await fixture.sweep().pass();
     assert.equal(await fixture.client().ask('DBSIZE'), 1);
+  });
+});
+
+describe('values in an encrypted cluster', () => {
+  it('are never inside the metadata', async () => {
+    const fixture = new RedisFixture(
+      undefined,
+      new Cluster(undefined, new ContentCipher(new Uint8Array(32))),
+    );
+    const replies = await fixture.client().pipeline('SET a secret', 'APPEND a s', 'COPY a b');
+    assert.deepEqual(replies, ['OK', 7, 1]);
+    assert.deepEqual(await fixture.client().ask('MGET a b'), ['secrets', 'secrets']);
+    const { keys } = await fixture.service.listings.page(0, new Uint8Array(0), 10);
+    const layouts = await Promise.all(
+      keys.map(({ file }) => fixture.own.meta.getChunks(file.ino as Ino, 0, 1)),
+    );
+    assert.deepEqual(
+      layouts.map(({ chunks }) => chunks[0]?.extents.map(({ inline }) => inline.length)),
+      [[0], [0]],
+    );
   });
 });

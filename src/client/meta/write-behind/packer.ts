@@ -1,7 +1,8 @@
 import { assert } from '../../../base/assert.ts';
 import { raceAbort } from '../../../base/async.ts';
-import { concatBytes, EMPTY_BYTES, fromHex } from '../../../base/bytes.ts';
+import { concatBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
 import { INLINE_BYTES_MAX } from '../../../base/limits.ts';
+import { storePack } from '../../../content/block-upload.ts';
 import { extentsSentBy } from '../../../core/namespace/operations.ts';
 import type { Change, Extent, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../../../ports/block-service.ts';
@@ -44,14 +45,13 @@ export class Packer {
   async #pack(changes: Change[], extents: readonly Extent[]): Promise<Change[]> {
     const { blocks, timers, logger, seenIndex } = this.#c;
     const data = concatBytes(extents.map(({ inline }) => inline));
-    const uploadedAt = seenIndex();
     const late = new AbortController();
     const timer = timers.after(PACK_WAIT_MS, () =>
       late.abort(new Error(`not stored within ${PACK_WAIT_MS} ms`)),
     );
     try {
-      const blockId = fromHex(await raceAbort(blocks.put(data, late.signal), late.signal));
-      return referringTo(changes, { blockId, blockLength: data.length, uploadedAt });
+      const stored = storePack({ meta: { seenIndex }, blocks }, data, late.signal);
+      return referringTo(changes, await raceAbort(stored, late.signal));
     } catch (error) {
       this.#pausedUntilMs = timers.nowMs() + PACK_PAUSE_MS;
       logger.warn(
