@@ -1,6 +1,8 @@
+import { unreachable } from '../base/assert.ts';
 import type { BlockId } from '../base/ids.ts';
 import { blockOf } from '../content/extents.ts';
 import { chunkOf } from '../core/namespace/extents.ts';
+import { extentsSentBy, hasSubject } from '../core/namespace/operations.ts';
 import type { Attr, Extent, Op } from '../gen/ringfs/v1/namespace.ts';
 
 /** A block is sparse if a chunk uses less than this part of it. */
@@ -52,20 +54,31 @@ export interface Cut {
 export function cutOf(ops: readonly Op[], before: Attr | undefined, after: Attr): Cut | undefined {
   let written = 0;
   const edges: number[] = [];
-  for (const { body } of ops) {
-    if (body === undefined || !('ino' in body.value) || body.value.ino !== after.ino) continue;
-    if (body.$case === 'writeExtents' || body.$case === 'appendExtents') {
-      const replaces = body.$case === 'writeExtents' && !body.value.keepTimes && before !== undefined;
-      for (const { offset, length } of body.value.extents) {
-        written += length;
-        if (replaces) edges.push(offset, offset + length);
-      }
-    } else if (body.$case === 'copyRange' || (body.$case === 'fallocate' && body.value.punch)) {
-      const { offset, length } = body.value;
-      if (body.$case === 'copyRange') written += Math.min(length, Math.max(0, after.size - offset));
-      edges.push(offset, offset + length);
-    } else if (body.$case === 'setAttr' && body.value.size !== undefined) {
-      edges.push(body.value.size);
+  for (const op of ops) {
+    const { body } = op;
+    if (!hasSubject(body, 'inode') || body.value.ino !== after.ino) continue;
+    for (const { length } of extentsSentBy(op)) written += length;
+    switch (body.$case) {
+      case 'writeExtents':
+        if (body.value.keepTimes || before === undefined) break;
+        for (const { offset, length } of body.value.extents) edges.push(offset, offset + length);
+        break;
+      case 'copyRange':
+        written += Math.min(body.value.length, Math.max(0, after.size - body.value.offset));
+        edges.push(body.value.offset, body.value.offset + body.value.length);
+        break;
+      case 'fallocate':
+        if (body.value.punch) edges.push(body.value.offset, body.value.offset + body.value.length);
+        break;
+      case 'setAttr':
+        if (body.value.size !== undefined) edges.push(body.value.size);
+        break;
+      case 'appendExtents':
+      case 'setXattr':
+      case 'removeXattr':
+        break;
+      default:
+        unreachable(body);
     }
   }
   const bytes = (before?.allocatedBytes ?? Number.POSITIVE_INFINITY) + written - after.allocatedBytes;

@@ -45,7 +45,6 @@ export class ClientState {
   readonly writeBehind: WriteBehind | undefined;
   readonly listeners: Listeners;
   root: Ino = ROOT_INO;
-  counts: () => ClientCounts | undefined = () => undefined;
   /** No call may begin any more. */
   closing = false;
   readonly #c: MetaClientComponents;
@@ -54,7 +53,11 @@ export class ClientState {
   /** When the last request was sent whose answer has confirmed the session, by `#clock`. */
   #confirmedMs = 0;
 
-  constructor(components: MetaClientComponents, options: MetaClientOptions) {
+  constructor(
+    components: MetaClientComponents,
+    options: MetaClientOptions,
+    counts: () => ClientCounts | undefined,
+  ) {
     const { timers, random, logger } = components;
     const { addresses, followers = true } = options;
     this.#c = components;
@@ -95,7 +98,7 @@ export class ClientState {
         },
         onPush: (connection, body) => this.#pushed(connection, this.numbers.toLocal(body)),
         onSessionLost: (id) => this.#sessionLost(id),
-        counts: () => this.counts(),
+        counts,
         unansweredBytes: () => this.commits.bytesInFlight,
       },
       { addresses, relays: followers },

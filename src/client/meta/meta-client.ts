@@ -51,11 +51,10 @@ export class MetaClient extends MetaReads implements MetaService {
   #closed: Promise<void> | undefined;
 
   constructor(components: MetaClientComponents, options: MetaClientOptions) {
-    const state = new ClientState(components, options);
+    const state = new ClientState(components, options, () => this.counts?.());
     super(state);
     this.#c = components;
     this.#state = state;
-    state.counts = () => this.counts?.();
     state.leader.start();
   }
 
@@ -69,22 +68,18 @@ export class MetaClient extends MetaReads implements MetaService {
     wanted: SetLock,
     signal?: AbortSignal,
   ): Promise<{ readonly held: SetLock; readonly ownSession: boolean } | undefined> {
+    const { writeBehind, requests } = this.#state;
     const deadline = this.#state.deadline('getlk', signal);
-    const locks = this.#state.writeBehind?.locks;
-    const own = locks?.conflicting(wanted);
+    const own = writeBehind?.locks.conflicting(wanted);
     if (own !== undefined) return own === null ? undefined : { held: own, ownSession: true };
-    if (locks?.isReporting(wanted.ino) === true) await deadline.race(this.#state.writeBehind!.log.flush());
-    const { value } = await this.#state.requests.ask('getLock', { wanted }, deadline);
+    if (writeBehind?.locks.isReporting(wanted.ino) === true) await deadline.race(writeBehind.log.flush());
+    const { value } = await requests.ask('getLock', { wanted }, deadline);
     return value.held === undefined ? undefined : { held: value.held, ownSession: value.ownSession };
   }
 
   async lockWaits(ino: Ino, ticket: number, signal?: AbortSignal): Promise<boolean> {
-    const reply = await this.#state.requests.ask(
-      'lockWait',
-      { ino, ticket },
-      this.#state.deadline('lock wait', signal),
-    );
-    return reply.value.waiting;
+    const deadline = this.#state.deadline('lock wait', signal);
+    return (await this.#state.requests.ask('lockWait', { ino, ticket }, deadline)).value.waiting;
   }
 
   /** Why no server could be reached. Undefined if one was, or if it is not known. */
@@ -169,12 +164,8 @@ export class MetaClient extends MetaReads implements MetaService {
   }
 
   packInto(blocks: BlockService): void {
-    if (this.#state.writeBehind === undefined) return;
-    this.#state.writeBehind.log.packer = new Packer({
-      ...this.#c,
-      blocks,
-      seenIndex: () => this.#state.session.seenIndex,
-    });
+    const log = this.#state.writeBehind?.log;
+    if (log !== undefined) log.packer = new Packer({ ...this.#c, blocks, seenIndex: () => this.seenIndex() });
   }
 
   packs(attr: Attr): boolean {

@@ -3,6 +3,7 @@ import { type Deferred, deferred } from '../../base/async.ts';
 import { count } from '../../base/counts.ts';
 import { DELEGATIONS_PER_SESSION_MAX, RESERVED_INO_RANGES_MAX } from '../../base/limits.ts';
 import { LruMap } from '../../base/lru-map.ts';
+import { SetMap } from '../../base/set-map.ts';
 import { RESERVED_INOS_MIN } from '../../core/namespace/limits.ts';
 import type { SessionGrants } from '../../core/namespace/read.ts';
 import type { Granted } from '../../core/namespace/types.ts';
@@ -44,15 +45,6 @@ interface PendingRecall {
 }
 
 /**
- * Sets a value. If the map has more than DELEGATION_MEMORY_MAX entries then, the oldest one is
- * removed and its value returned.
- */
-function remember<V>(map: LruMap<number, V>, key: number, value: V): V | undefined {
-  map.set(key, value);
-  return map.size > DELEGATION_MEMORY_MAX ? map.takeOldest() : undefined;
-}
-
-/**
  * The delegations of all sessions, and their recalls. The rows are in the state machine, so a new
  * leader reads the grants of former leaders and can recall them. `core/namespace/delegations.ts`
  * defines what a delegation covers. GrantPolicy chooses the directories.
@@ -72,9 +64,9 @@ export class DelegationTable {
   /**
    * Reserved inode numbers by session. An inode that the cluster does not have yet may have one.
    */
-  readonly #reserved = new LruMap<number, readonly InoRange[]>();
+  readonly #reserved = new LruMap<number, readonly InoRange[]>(DELEGATION_MEMORY_MAX);
   /** The lowest number that the next new inode of each session can have. */
-  readonly #nextInos = new LruMap<number, number>();
+  readonly #nextInos = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
   /** That number at the grant of each delegation. Unknown for the grants of former leaders. */
   readonly #firstInos = new Map<number, number>();
   /** Recalls under way, by directory. */
@@ -140,13 +132,8 @@ export class DelegationTable {
   }
 
   /** The elements of `directories` that are delegated to another session. */
-  heldByOthers(session: number, directories: Iterable<number>): number[] {
-    const out: number[] = [];
-    for (const directory of directories) {
-      const holder = this.#holders.get(directory);
-      if (holder !== undefined && holder !== session) out.push(directory);
-    }
-    return out;
+  heldByOthers(session: number, directories: readonly number[]): number[] {
+    return directories.filter((directory) => (this.#holders.get(directory) ?? session) !== session);
   }
 
   /**
@@ -192,23 +179,18 @@ export class DelegationTable {
    * changes of their holders then.
    */
   async recall(directories: readonly number[]): Promise<void> {
-    const bySession = new Map<number, number[]>();
+    const bySession = new SetMap<number, number>();
     const waits: Promise<void>[] = [];
     for (const directory of directories) {
       const session = this.#holders.get(directory);
       if (session === undefined) continue;
-      const pending = this.#recalls.get(directory);
-      if (pending !== undefined) {
-        assert(pending.session === session, 'a recall ends with its delegation');
-        waits.push(pending.done.promise);
-        continue;
-      }
-      waits.push(this.#begin(directory, session).done.promise);
-      const inos = bySession.get(session);
-      if (inos === undefined) bySession.set(session, [directory]);
-      else inos.push(directory);
+      if (!this.#recalls.has(directory)) bySession.add(session, directory);
+      const pending = this.#recalls.get(directory) ?? this.#begin(directory, session);
+      assert(pending.session === session, 'a recall ends with its delegation');
+      waits.push(pending.done.promise);
     }
-    for (const [session, inos] of bySession) this.#c.sessions.get(session)?.link?.recallDelegations({ inos });
+    for (const [session, inos] of bySession)
+      this.#c.sessions.get(session)?.link?.recallDelegations({ inos: [...inos] });
     await Promise.all(waits);
   }
 
@@ -230,7 +212,7 @@ export class DelegationTable {
 
   /** A batch of the session has made the inode `ino`. Reserves more numbers if few are left. */
   made(session: number, ino: number): void {
-    remember(this.#nextInos, session, ino + 1);
+    this.#nextInos.set(session, ino + 1);
     const last = this.#reserved.peek(session)?.at(-1);
     if (last !== undefined && last.end - ino <= RESERVED_INOS_MIN) void this.propose(session, []);
   }
@@ -284,7 +266,8 @@ export class DelegationTable {
   ended(directories: readonly number[]): void {
     for (const directory of directories) {
       if (!this.#release(directory) && this.#isLoaded) continue;
-      this.#endsForgotten = remember(this.#endedAt, directory, ++this.#ends) ?? this.#endsForgotten;
+      this.#endedAt.set(directory, ++this.#ends);
+      if (this.#endedAt.size > DELEGATION_MEMORY_MAX) this.#endsForgotten = this.#endedAt.takeOldest()!;
       const pending = this.#recalls.get(directory);
       this.#recalls.delete(directory);
       pending?.timer?.cancel();
@@ -327,7 +310,7 @@ export class DelegationTable {
 
   #reserve(session: number, range: InoRange): void {
     const ranges = [...(this.#reserved.peek(session) ?? []), range].sort((a, b) => a.next - b.next);
-    remember(this.#reserved, session, ranges.slice(-RESERVED_INO_RANGES_MAX));
+    this.#reserved.set(session, ranges.slice(-RESERVED_INO_RANGES_MAX));
   }
 
   #begin(directory: number, session: number): PendingRecall {

@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { type Deferred, deferred } from '../../base/async.ts';
 import { LruMap } from '../../base/lru-map.ts';
+import { SetMap } from '../../base/set-map.ts';
 import { recallOf } from '../../core/namespace/change-set.ts';
 import type { ChangedInode } from '../../core/namespace/types.ts';
 import type { RecalledInode } from '../../gen/ringfs/v1/meta.ts';
@@ -68,7 +69,7 @@ export class LeaseTable {
   readonly #holders = new Set<Holder>();
   readonly #bySession = new Map<number, Holder>();
   readonly #byIno = new Map<number, Holder[]>();
-  readonly #pendingByIno = new Map<number, Set<PendingRecall>>();
+  readonly #pendingByIno = new SetMap<number, PendingRecall>();
   readonly #reads: ReadsInProgress;
   readonly #files = new LeasedFiles();
   #nextRecallId = 1;
@@ -201,36 +202,36 @@ export class LeaseTable {
     const changed = changedInodes(batch);
     if (changed.size === 0) return;
     this.#changes++;
-    const recalls = new Map<Holder, Set<RecalledInode>>();
+    const recalls = new SetMap<Holder, RecalledInode>();
     // In log order: if several sessions changed an inode, only the last one keeps its lease.
     for (const { session, inodes } of batch) {
       const committer = this.#bySession.get(session);
-      for (const { attr } of inodes) this.#changeOne(changed.get(attr.ino)!, session, committer, recalls);
+      for (const { attr } of inodes) {
+        this.#take(changed.get(attr.ino)!, session, recalls);
+        if (committer === undefined) continue;
+        if (this.#usable(committer)) this.#list(attr.ino, committer);
+        else if (this.#overfull(committer)) this.#dropClient(committer);
+      }
       this.noteDirectories(inodes.map(({ attr }) => attr));
       if (committer !== undefined && committer.inos.size > this.#leasesPerSessionMax) this.#evict(committer);
     }
     for (const [holder, inodes] of recalls) this.#recall(holder, [...inodes]);
   }
 
-  #changeOne(
+  /** Ends the leases of all other sessions for an inode, and notes the recalls that this needs. */
+  #take(
     recalled: RecalledInode,
-    session: number,
-    committer: Holder | undefined,
-    recalls: Map<Holder, Set<RecalledInode>>,
+    exceptSession: number | undefined,
+    recalls: SetMap<Holder, RecalledInode>,
   ): void {
     const { ino } = recalled;
     this.#reads.invalidate(ino);
     for (const holder of [...(this.#byIno.get(ino) ?? [])]) {
-      if (holder.session === session) continue;
+      if (holder.session === exceptSession) continue;
       this.#release(ino, holder);
-      const inodes = recalls.get(holder);
-      if (inodes === undefined) recalls.set(holder, new Set([recalled]));
-      else inodes.add(recalled);
+      recalls.add(holder, recalled);
     }
-    assert(!this.isUsedByOthers(ino, session), 'a change ends the leases of all other sessions');
-    if (committer === undefined) return;
-    if (this.#usable(committer)) this.#list(ino, committer);
-    else if (this.#overfull(committer)) this.#dropClient(committer);
+    assert(!this.isUsedByOthers(ino, exceptSession ?? 0), 'no other session keeps its lease');
   }
 
   /** Records the directories of leased files, for `recallDirectories`. */
@@ -255,19 +256,9 @@ export class LeaseTable {
 
   /** Makes clients drop inodes whose versions have not changed. */
   recallUnchanged(inos: readonly number[], exceptSession?: number): void {
-    const recalls = new Map<Holder, RecalledInode[]>();
-    for (const ino of inos) {
-      this.#reads.invalidate(ino);
-      for (const holder of [...(this.#byIno.get(ino) ?? [])]) {
-        if (holder.session === exceptSession) continue;
-        this.#release(ino, holder);
-        const recalled = { ino, version: 0, dataChanged: false, removed: false };
-        const inodes = recalls.get(holder);
-        if (inodes === undefined) recalls.set(holder, [recalled]);
-        else inodes.push(recalled);
-      }
-    }
-    for (const [holder, inodes] of recalls) this.#recall(holder, inodes);
+    const recalls = new SetMap<Holder, RecalledInode>();
+    for (const ino of inos) this.#take(unchanged(ino), exceptSession, recalls);
+    for (const [holder, inodes] of recalls) this.#recall(holder, [...inodes]);
   }
 
   /**
@@ -381,14 +372,14 @@ export class LeaseTable {
     this.#stats.leases--;
   }
 
-  /** Recalls the oldest leases. Version 0 tells the client that the inode has not changed. */
+  /** Recalls the oldest leases. */
   #evict(holder: Holder): void {
     if (holder.pending.size > 0) return; // one recall at a time, so that a slow client can follow
     const inodes: RecalledInode[] = [];
     const count = Math.min(LEASE_EVICTION_BATCH, Math.ceil(this.#leasesPerSessionMax / 2));
     for (const ino of holder.inos.keys()) {
       if (inodes.length >= count) break;
-      inodes.push({ ino, version: 0, dataChanged: false, removed: false });
+      inodes.push(unchanged(ino));
       this.#release(ino, holder);
       this.#reads.invalidate(ino, holder);
     }
@@ -409,11 +400,7 @@ export class LeaseTable {
       });
       holder.pending.set(id, pending);
       this.#stats.recallsPending++;
-      for (const ino of inos) {
-        const set = this.#pendingByIno.get(ino);
-        if (set === undefined) this.#pendingByIno.set(ino, new Set([pending]));
-        else set.add(pending);
-      }
+      for (const ino of inos) this.#pendingByIno.add(ino, pending);
     }
     // Sent even if the lease time is over, because the next ping may extend it.
     if (holder.stream !== undefined) {
@@ -426,14 +413,13 @@ export class LeaseTable {
     if (!pending.holder.pending.delete(pending.id)) return;
     pending.timer?.cancel();
     this.#stats.recallsPending--;
-    for (const ino of pending.inos) {
-      const set = this.#pendingByIno.get(ino);
-      set?.delete(pending);
-      if (set?.size === 0) this.#pendingByIno.delete(ino);
-    }
+    for (const ino of pending.inos) this.#pendingByIno.remove(ino, pending);
     pending.done.resolve();
   }
 }
+
+/** Version 0 tells the client that the inode has not changed. */
+const unchanged = (ino: number): RecalledInode => ({ ino, version: 0, dataChanged: false, removed: false });
 
 function own(holder: LeaseHolder): Holder {
   assert('pending' in holder, 'a lease holder is made by the table');

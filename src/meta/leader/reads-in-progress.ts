@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { SetMap } from '../../base/set-map.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { LeaseHolder } from './lease-holder.ts';
 
@@ -36,7 +37,7 @@ export class ReadTicket {
  */
 export class ReadsInProgress {
   readonly #timers: Timers;
-  readonly #byIno = new Map<number, Set<ReadTicket>>();
+  readonly #byIno = new SetMap<number, ReadTicket>();
   #lingering: ReadTicket[] = [];
   #timer: TimerHandle | undefined;
   #closed = false;
@@ -50,11 +51,8 @@ export class ReadsInProgress {
     assert(ticket.reply === undefined, 'a read names its inodes before its reply');
     const before = ticket.inos.size;
     for (const ino of inos) {
-      if (ticket.inos.has(ino)) continue;
       ticket.inos.add(ino);
-      const reads = this.#byIno.get(ino);
-      if (reads === undefined) this.#byIno.set(ino, new Set([ticket]));
-      else reads.add(ticket);
+      this.#byIno.add(ino, ticket);
     }
     return ticket.inos.size > before;
   }
@@ -84,13 +82,7 @@ export class ReadsInProgress {
   #forgetLingering(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    for (const ticket of this.#lingering) {
-      for (const ino of ticket.inos) {
-        const reads = this.#byIno.get(ino);
-        reads?.delete(ticket);
-        if (reads?.size === 0) this.#byIno.delete(ino);
-      }
-    }
+    for (const ticket of this.#lingering) for (const ino of ticket.inos) this.#byIno.remove(ino, ticket);
     this.#lingering = [];
   }
 }

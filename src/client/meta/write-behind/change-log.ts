@@ -33,13 +33,15 @@ const EXTENT_NUMBERS_BYTES = 70;
 interface PendingChange {
   readonly time: Time;
   ops: readonly Op[];
-  uploadedAt: number | undefined;
-  readonly blocks: KeptBlocks | undefined;
+  uploadedAt?: number | undefined;
+  readonly blocks?: KeptBlocks | undefined;
   readonly inos: readonly number[];
+  /** Directories whose entries it has changed. */
   readonly directories: readonly number[];
-  /** Undefined for locks, which are never replayed. */
-  readonly footprint: Footprint | undefined;
-  readonly onLost: (() => void) | undefined;
+  /** Absent for locks, which are never replayed. */
+  readonly footprint?: Footprint;
+  /** For locks. Called if the cluster does not get them with their batch. */
+  readonly onLost?: (() => void) | undefined;
 }
 
 type TreeChange = PendingChange & AnsweredChange;
@@ -163,36 +165,22 @@ export class ChangeLog {
     return this.#pendingEntries.has(directory);
   }
 
-  /**
-   * Adds a change of `inos` that was applied to the cache. It has changed the entries of
-   * `directories`. `reliesOn` are the delegations that cover it.
-   */
-  append(change: {
-    readonly time: Time;
-    readonly ops: readonly Op[];
-    readonly uploadedAt?: number | undefined;
-    readonly blocks?: KeptBlocks | undefined;
-    readonly inos: readonly number[];
-    readonly directories: readonly number[];
-    readonly reliesOn: readonly Delegation[];
-    readonly footprint?: Footprint;
-    /** For locks. Called if the cluster does not get them with their batch. */
-    readonly onLost?: (() => void) | undefined;
-  }): void {
-    const { time, ops, uploadedAt, blocks, inos, directories, reliesOn, footprint, onLost } = change;
+  /** Adds a change that was applied to the cache. `reliesOn` are the delegations that cover it. */
+  append(change: PendingChange, reliesOn: readonly Delegation[]): void {
+    const { ops, blocks, inos, directories, footprint } = change;
     if (footprint !== undefined) {
       assert(reliesOn.length > 0, 'a delegation covers each change of the tree');
       assert(!this.replaying, 'no change is answered during a replay');
     }
     const costlyOps = ops.filter(isCostly).length;
     const bytes = bytesOf(ops);
-    if (!hasRoom(this.#open, { ops: ops.length, costlyOps, bytes })) this.#seal();
+    if (!hasRoom(this.#open, { ops: ops.length, costlyOps, bytes })) this.seal();
     const batch = this.#open;
     if (footprint !== undefined && footprint.bases.length > 0) {
       footprint.bases = footprint.bases.filter(({ attr }) => !batch.based.has(attr.ino));
       for (const { attr } of footprint.bases) batch.based.add(attr.ino);
     }
-    batch.changes.push({ time, ops, uploadedAt, blocks, inos, directories, footprint, onLost });
+    batch.changes.push(change);
     this.#keptBytes += blocks?.bytes ?? 0;
     for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
     batch.bytes += bytes;
@@ -202,7 +190,7 @@ export class ChangeLog {
     for (const ino of directories) count(this.#pendingEntries, ino, 1);
     this.#pending++;
     this.changes++;
-    if (this.#isFull(batch)) this.#seal();
+    if (batch.changes.length >= CHANGES_PER_BATCH_MAX || batch.bytes >= BATCH_BYTES_MAX) this.seal();
     else this.#arm();
   }
 
@@ -212,31 +200,26 @@ export class ChangeLog {
    */
   async giveBack(directories: readonly number[] | 'all'): Promise<void> {
     if (directories === 'all') {
-      this.#seal();
+      this.seal();
       void this.#send(newBatch(), true);
     } else {
       this.#open.giveBack.push(...directories);
-      this.#seal();
+      this.seal();
     }
     await Promise.all(this.#unanswered);
   }
 
   /** Resolves when no change made so far is pending. `check` reports the changes that were lost. */
   async flush(): Promise<void> {
-    this.#seal();
+    this.seal();
     await Promise.all(this.#inFlight.keys());
   }
 
   /** Resolves when one more batch is answered or has failed. Some change must be pending. */
   async progress(): Promise<void> {
-    if (this.#inFlight.size === 0) this.#seal();
+    if (this.#inFlight.size === 0) this.seal();
     assert(this.#inFlight.size > 0, 'a full log has a batch under way');
     await Promise.race(this.#inFlight.keys());
-  }
-
-  /** Sends the collected changes, so that a commit that is submitted next comes after them. */
-  seal(): void {
-    this.#seal();
   }
 
   /** Undefined if no change is pending, or if a replay has applied an unknown part of them. */
@@ -271,18 +254,15 @@ export class ChangeLog {
     if (this.#losses !== losses && this.#lastLoss !== undefined) throw this.#lastLoss;
   }
 
-  #isFull(batch: ChangeBatch): boolean {
-    return batch.changes.length >= CHANGES_PER_BATCH_MAX || batch.bytes >= BATCH_BYTES_MAX;
-  }
-
   #arm(): void {
     this.#timer ??= this.#timers.after(BATCH_DELAY_MS, () => {
       this.#timer = undefined;
-      this.#seal();
+      this.seal();
     });
   }
 
-  #seal(): void {
+  /** Sends the collected changes, so that a commit that is submitted next comes after them. */
+  seal(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
     const batch = this.#open;
@@ -344,7 +324,7 @@ export class ChangeLog {
   async #replayStranded(): Promise<void> {
     do {
       // Later batches rely on the same delegations. Those in doubt are judged together.
-      this.#seal();
+      this.seal();
       do await Promise.all(this.#unanswered);
       while (this.#unanswered.size > 0);
       const batches = this.#stranded.splice(0).sort((a, b) => a.number - b.number);

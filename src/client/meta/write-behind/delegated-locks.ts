@@ -217,10 +217,8 @@ export class DelegatedLocks {
   #add(attr: Attr, held: readonly LockEntry[]): void {
     this.#files.set(attr.ino, { directory: coveringDirectory(attr), held, reported: held });
     if (this.#files.size <= DELEGATED_LOCK_FILES_MAX) return;
-    for (const oldest of this.#files.keys()) {
-      this.#leave(oldest);
-      break;
-    }
+    const [oldest] = this.#files.keys();
+    this.#leave(oldest!);
   }
 
   /** The cluster decides about the files in these delegated directories, and below, from now on. */
@@ -303,7 +301,7 @@ export class DelegatedLocks {
   }
 
   #append(ino: number, ops: readonly Op[], reliesOn: readonly Delegation[], onLost?: () => void): void {
-    this.#c.log.append({ time: this.#hooks.now(), ops, inos: [ino], directories: [], reliesOn, onLost });
+    this.#c.log.append({ time: this.#hooks.now(), ops, inos: [ino], directories: [], onLost }, reliesOn);
   }
 }
 

@@ -133,7 +133,7 @@ export class WriteBehind {
     const { uploadedAt, blocks } = options;
     const inos = changes.inodes.map(({ attr }) => attr.ino);
     const directories = directoriesOf(changes);
-    log.append({ time, ops: local.ops, uploadedAt, blocks, inos, directories, reliesOn, footprint });
+    log.append({ time, ops: local.ops, uploadedAt, blocks, inos, directories, footprint }, reliesOn);
     return footprint.ok;
   }
 
