@@ -69,7 +69,7 @@ export interface RegisteredNode {
   readonly mode: NodeMode;
   /** False once the leader has not heard from it for some seconds. */
   readonly alive: boolean;
-  /** Its places on the ring. A report has none for a node that answers, and so tells them itself. */
+  /** Its places on the ring. Empty in a report if the node answers, since it then has its own. */
   readonly absentPositions: readonly string[];
 }
 

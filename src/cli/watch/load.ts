@@ -38,8 +38,8 @@ export function loadBetween(before: Sample | undefined, now: Sample): ReadonlyMa
 
 /**
  * Log entries of the leader that are not on the server's disk yet. A new leader knows nothing of a
- * server that has been silent since the election. Then `lastIndexSeen` counts, which that server has
- * reported earlier. Undefined without it.
+ * server that has been silent since the election. Then `lastIndexSeen` counts, which that server
+ * has reported earlier. Undefined without it.
  */
 export function entriesBehind(
   { servers, leader }: ClusterReport,

@@ -60,7 +60,7 @@ export function typeOf(name: Uint8Array): string {
   return (extension !== undefined && contentType(extension)) || 'application/octet-stream';
 }
 
-/** GET /v1/list/PATH: a page of entries, in the byte order of their names unless `sort` is given. */
+/** GET /v1/list/PATH: a page of entries, in the byte order of their names or by `sort`. */
 export async function listDirectory(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
   const { query, signal } = request;
   const { meta } = context.tree;

@@ -79,7 +79,7 @@ export async function sortedPage(
   return { entries: first.slice(0, limit), next, total };
 }
 
-/** Different names can be equal for the collator. Their bytes decide then, so that no page repeats one. */
+/** Two names can be equal for the collator. Their bytes decide then, so that pages lose none. */
 const comparison =
   (sign: number) =>
   (a: Rank, b: Rank): number =>

@@ -6,7 +6,7 @@ import { it } from 'node:test';
 const ROOT = path.resolve(import.meta.dirname, '../../../..');
 const FOLDERS = ['docker', 'docs', 'examples', 'mount', 'packaging', 'proto', 'scripts', 'src', 'test'];
 
-/** Paths from the root. Fixtures are the data of earlier releases, and name the pages of their time. */
+/** Paths from the root. Fixtures come from earlier releases, and name the pages of their time. */
 const FILES = [ROOT, ...FOLDERS.map((folder) => path.join(ROOT, folder))]
   .flatMap((folder) => readdirSync(folder, { recursive: folder !== ROOT, withFileTypes: true }))
   .filter((entry) => entry.isFile())

@@ -51,8 +51,9 @@ function metadataTable(report: ClusterReport, loads: Loads): readonly string[] {
     .filter(({ raft, health }) => raft !== null || health === 'down')
     .map((server) => {
       const { id, raft, health, detail, rssBytes = 0 } = server;
-      if (raft === null)
+      if (raft === null) {
         return [id, 'down', '-', entriesBehind(report, id) ?? '-', '-', '-', '-', '-', '-', detail];
+      }
       const { commits, reads } = loads.get(id) ?? {};
       const load = [perSecond(commits), meanMs(commits), perSecond(reads), meanMs(reads)];
       return [
