@@ -12,8 +12,8 @@ export interface Reading extends Work {
 }
 
 /**
- * Reads [start, end) of a file for its checksum. That counts as a download. Undefined if the content
- * is no longer that of `attr`. Throws BUSY.
+ * Reads [start, end) of a file for its checksum. That counts as a download. Undefined if the
+ * content is no longer that of `attr`. Throws BUSY.
  */
 export async function readChecksum(
   { tree, ctx, context }: Reading,

@@ -57,7 +57,8 @@ export class BodyReader {
 
   /** Throws BAD_REQUEST if the stream has not ended. */
   async end(): Promise<void> {
-    if (!(await this.hasEnded()))
+    if (!(await this.hasEnded())) {
       throw new GatewayError('BAD_REQUEST', 'the body goes on after its last chunk');
+    }
   }
 }

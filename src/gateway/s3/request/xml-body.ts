@@ -45,7 +45,8 @@ const parser = new XMLParser({
 });
 
 /**
- * Reads and checks the body of a request. Throws MalformedXML, EntityTooLarge, and what ObjectBody throws.
+ * Reads and checks the body of a request. Throws MalformedXML, EntityTooLarge, and what ObjectBody
+ * throws.
  */
 export async function readXml<T>(
   request: HttpRequest,

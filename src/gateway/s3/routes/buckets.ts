@@ -97,7 +97,8 @@ export async function deleteBucket(call: S3Call): Promise<HttpReply> {
   await call.bucket();
   const { entry } = await findBucket(tree, context.root, bucketName, ctx.signal);
   if (entry !== undefined) await tree.files.rmdir(ctx, entry.parent, entry.name);
-  for (const upload of await bucketUploads(call))
+  for (const upload of await bucketUploads(call)) {
     await removeUpload(call, upload.entry, upload.attr.ino as Ino);
+  }
   return { status: 204 };
 }

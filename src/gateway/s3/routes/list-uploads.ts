@@ -57,11 +57,13 @@ export async function listUploads(call: S3Call): Promise<HttpReply> {
   for (const upload of uploads) {
     const common = commonPrefix(upload.key, asked);
     const order = compareBytes(common ?? upload.key, keyMarker);
-    if (order < 0 || (order === 0 && (common !== undefined || idMarker === '' || upload.id <= idMarker)))
-      continue;
-    if (common === undefined) items.push({ key: upload.key, upload });
-    else if (compareBytes(common, items.at(-1)?.key ?? EMPTY_BYTES) !== 0)
+    const isNextOfKey = common === undefined && idMarker !== '' && upload.id > idMarker;
+    if (order < 0 || (order === 0 && !isNextOfKey)) continue;
+    if (common === undefined) {
+      items.push({ key: upload.key, upload });
+    } else if (compareBytes(common, items.at(-1)?.key ?? EMPTY_BYTES) !== 0) {
       items.push({ key: common, upload: undefined });
+    }
   }
   const page = items.slice(0, itemsMax);
   const last = page.at(-1);
