@@ -16,8 +16,9 @@ export function passwordsIn(file: string): readonly string[] {
   const decoded = firstLineOf(file, bytes);
   const password = decoded ?? undecoded;
   if (password === '') throw new CliError(`${file} has no password in its first line`, 'write one there');
-  if (password.trim() !== password)
+  if (password.trim() !== password) {
     warn(`the password in ${file} begins or ends with a blank, which is part of it`);
+  }
   // Read as UTF-8, a line of UTF-16 may end at a half of a character, and be easy to guess.
   return [...new Set([password, ...(undecoded.length > password.length ? [undecoded] : [])])];
 }

@@ -19,8 +19,8 @@ export type Values<S extends Settings> = {
 
 export type ReadValues<S extends Settings> = Values<S> & {
   /**
-   * Values of the config file that differ if they are read as numbers: `1` for `01`. Earlier releases
-   * read them so, and stored the result.
+   * Values of the config file that differ if they are read as numbers: `1` for `01`. Earlier
+   * releases read them so, and stored the result.
    */
   readonly asNumbers?: Partial<Values<S>>;
 };

@@ -26,7 +26,7 @@ const PASTED: readonly (readonly [sign: RegExp, cause: string])[] = [
   [/^(?:[ -]*[\w-]+:| *-?)\u00a0/m, 'it has a no-break space; type a plain space instead'],
 ];
 
-/** Throws TextFileError. Its message has the line and nothing of the content, which may be secret. */
+/** Throws TextFileError. Its message has the line number and no content, which may be secret. */
 export function parseYamlFile(bytes: Uint8Array): YamlContent {
   const lineCounter = new LineCounter();
   const refusal = (offset: number, cause: string): TextFileError =>

@@ -32,7 +32,7 @@ export function expandHomeInKeyVariable(): void {
   if (file !== undefined) process.env[KEY_VARIABLE] = parseLocalPath(file);
 }
 
-/** `args` with `--log-level` for `--log_level`. Values of options stay, and so does all after `--`. */
+/** `args` with `--log-level` for `--log_level`. Values stay, and so does all after `--`. */
 export function withDashes(root: Command, args: readonly string[]): string[] {
   const result: string[] = [];
   let command = root;

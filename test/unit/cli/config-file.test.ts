@@ -68,10 +68,12 @@ describe('a config file', () => {
   });
 
   it('takes the usual words for yes and no, and words in any case', () => {
-    for (const word of ['yes', 'Yes', 'true', 'TRUE', 'on', '1'])
+    for (const word of ['yes', 'Yes', 'true', 'TRUE', 'on', '1']) {
       assert.equal(read(`insecure: ${word}`).insecure, true);
-    for (const word of ['no', 'false', 'False', 'off', '0'])
+    }
+    for (const word of ['no', 'false', 'False', 'off', '0']) {
       assert.equal(read(`insecure: ${word}`).insecure, false);
+    }
     assert.equal(read('log-level: WARN').logLevel, 'warn');
   });
 
