@@ -14,7 +14,7 @@ export type TreeMeta = Pick<
   | 'getxattr'
   | 'getxattrs'
   | 'listxattr'
-  | 'past'
+  | 'stale'
   | 'now'
   | 'onChange'
   | 'watches'

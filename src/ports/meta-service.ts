@@ -41,7 +41,7 @@ export interface CachedTree {
 }
 
 /** The part of the tree that a client knew at one moment. */
-export interface KnownPast extends CachedTree {
+export interface StaleTree extends CachedTree {
   layout(
     ino: number,
     first: number,
@@ -111,7 +111,7 @@ export interface MetaService {
    * call. Undefined while this client can answer better, because the leader has leased its cache,
    * and if it knows nothing that is recent enough.
    */
-  past(): KnownPast | undefined;
+  stale(): StaleTree | undefined;
 
   /**
    * Applies `ops` atomically. Throws FsError with the errno of the op that failed, or

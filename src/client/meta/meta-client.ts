@@ -16,10 +16,10 @@ import {
   BlocksMissing,
   type ChangeListener,
   type CommitOptions,
-  type KnownPast,
   type LockEvent,
   type MetaService,
   PreconditionFailed,
+  type StaleTree,
 } from '../../ports/meta-service.ts';
 import type { MetaClientStats } from '../client-stats.ts';
 import type { Deadline } from '../deadline.ts';
@@ -60,7 +60,7 @@ export class MetaClient extends MetaReads implements MetaService {
 
   // Reads beside those of MetaReads ---------------------------------------------------------------
 
-  past(): KnownPast | undefined {
+  stale(): StaleTree | undefined {
     return this.#state.lease.held ? undefined : this.#state.stale?.read();
   }
 

@@ -33,7 +33,7 @@ export interface MetaClientOptions {
    */
   readonly worksAhead?: boolean;
   /**
-   * After the lease has ended, `past` answers from the cache for so long. Default 0: never. Not for
+   * After the lease has ended, `stale` answers from the cache for so long. Default 0: never. Not for
    * clients that work ahead.
    */
   readonly staleMsMax?: number;

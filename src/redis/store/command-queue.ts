@@ -105,7 +105,7 @@ export class CommandQueue {
 
   /**
    * Like `read`, for clients that accept an older state. While the leader does not answer, the
-   * gateway answers from what it had cached. Each key is then at most as old as `past` promises.
+   * gateway answers from what it had cached. Each key is then at most as old as `stale` promises.
    */
   async readStale(works: readonly Work[]): Promise<Reply[]> {
     return (await this.#readPast(works)) ?? (await this.read(works));
@@ -114,7 +114,7 @@ export class CommandQueue {
   /** Undefined if a command needs something that was not cached, or fails. */
   async #readPast(works: readonly Work[]): Promise<Reply[] | undefined> {
     const { meta } = this.#c.tree;
-    const past = meta.past();
+    const past = meta.stale();
     if (past === undefined) return undefined;
     try {
       const replies = await runAll(new View(this.#c, new PastReads(past, clientRoot(meta))), works);

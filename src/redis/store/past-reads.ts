@@ -5,14 +5,14 @@ import { FileChanged } from '../../ports/whole-files.ts';
 
 /** The requests that answer a command which changes nothing. */
 export type TreeReads = Pick<TreeMeta, 'getattr' | 'lookup' | 'getChunks' | 'root'>;
-type KnownPast = NonNullable<ReturnType<TreeMeta['past']>>;
+type StaleTree = NonNullable<ReturnType<TreeMeta['stale']>>;
 
 /** Reads keys as the gateway knew them. Throws FileChanged for everything that it does not know. */
 export class PastReads implements TreeReads {
-  readonly #past: KnownPast;
+  readonly #past: StaleTree;
   readonly root: Ino;
 
-  constructor(past: KnownPast, root: Ino) {
+  constructor(past: StaleTree, root: Ino) {
     this.root = root;
     this.#past = past;
   }

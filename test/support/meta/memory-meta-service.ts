@@ -278,7 +278,7 @@ export class MemoryMetaService implements MetaService {
   }
 
   /** Every answer of this service is current. */
-  past(): undefined {
+  stale(): undefined {
     return undefined;
   }
 

@@ -25,18 +25,18 @@ const cutOff = (cluster: MetaCluster): void =>
 describe('the cache of a client that has lost its lease', () => {
   it('answers for the configured time, and not while there is a lease', async () => {
     const { cluster, client, ino } = await prepared();
-    assert.equal(client.past(), undefined);
+    assert.equal(client.stale(), undefined);
     cutOff(cluster);
     await cluster.timers.until(() => !client.stats().leaseHeld, 2_000, 'the lease has ended');
-    assert.equal(client.past()?.lookup(ROOT_INO, bytes('f'))?.ino, ino);
-    assert.equal(client.past()?.attr(4711), undefined);
+    assert.equal(client.stale()?.lookup(ROOT_INO, bytes('f'))?.ino, ino);
+    assert.equal(client.stale()?.attr(4711), undefined);
     await cluster.timers.advance(STALE_MS_MAX - 1);
-    assert.equal(client.past()?.attr(ino)?.ino, ino);
+    assert.equal(client.stale()?.attr(ino)?.ino, ino);
     await cluster.timers.advance(2);
-    assert.equal(client.past(), undefined);
+    assert.equal(client.stale(), undefined);
     cluster.network.heal();
     await cluster.timers.until(() => client.stats().leaseHeld, 10_000, 'lease');
-    assert.equal(client.past(), undefined);
+    assert.equal(client.stale(), undefined);
     await cluster.timers.resolve(client.close());
   });
 
@@ -48,9 +48,9 @@ describe('the cache of a client that has lost its lease', () => {
     cutOff(cluster);
     await cluster.timers.until(() => !client.stats().leaseHeld, 2_000, 'the lease has ended');
     // Other clients have seen the new mode since the commit was applied.
-    assert.equal((client.past()?.attr(ino)?.mode ?? 0) & 0o777, 0o644);
+    assert.equal((client.stale()?.attr(ino)?.mode ?? 0) & 0o777, 0o644);
     await cluster.timers.advance(STALE_MS_MAX - 300);
-    assert.equal(client.past(), undefined);
+    assert.equal(client.stale(), undefined);
     cluster.network.onDeliver = undefined;
     cluster.network.heal();
     await cluster.timers.resolve(change);
@@ -62,10 +62,10 @@ describe('the cache of a client that has lost its lease', () => {
     for (const { replica } of cluster.members) replica.leaseOk = false;
     cluster.network.breakStreams('a');
     await cluster.timers.until(() => !client.stats().leaseHeld, 2_000, 'the lease has ended');
-    assert.notEqual(client.past()?.attr(ino), undefined);
+    assert.notEqual(client.stale()?.attr(ino), undefined);
     await cluster.timers.resolve(client.commit([setAttr(ino, { mode: 0o600 })]));
-    assert.notEqual(client.past(), undefined);
-    assert.equal(client.past()?.attr(ino), undefined);
+    assert.notEqual(client.stale(), undefined);
+    assert.equal(client.stale()?.attr(ino), undefined);
     await cluster.timers.resolve(client.close());
   });
 });

@@ -1,4 +1,4 @@
-import type { KnownPast } from '../../../ports/meta-service.ts';
+import type { StaleTree } from '../../../ports/meta-service.ts';
 import type { SleepClock } from '../connection/sleep-clock.ts';
 import type { MetaCache } from './meta-cache.ts';
 
@@ -44,7 +44,7 @@ export class StaleCache {
     this.#kept = undefined;
   }
 
-  read(): KnownPast | undefined {
+  read(): StaleTree | undefined {
     const kept = this.#kept;
     if (kept === undefined) return undefined;
     if (this.#clock.nowMs() - kept.asOfMs <= this.#staleMsMax) return kept.cache;
