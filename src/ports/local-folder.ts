@@ -1,3 +1,14 @@
+/** The index, the trash and incomplete files are in directories of this name. */
+export const STATE_DIRECTORY = '.ringfs-sync';
+
+/** Another file system that is mounted inside a local folder. */
+export interface InnerDisk {
+  /** The mount point. */
+  readonly path: string;
+  /** Tells it from another disk at the same place. A restart of the machine keeps it. */
+  readonly id: string;
+}
+
 /** What is known of a file, directory or link in a local folder. */
 export interface LocalEntry {
   readonly type: 'file' | 'directory' | 'symlink';
@@ -18,6 +29,8 @@ export interface LocalEntry {
   readonly settled: boolean;
   /** Of a symbolic link. */
   readonly target?: string;
+  /** Absent on the disk of the folder itself. A mount point is on the disk that it shows. */
+  readonly disk?: InnerDisk;
 }
 
 /** A name that cannot be synced, and why. */
@@ -26,11 +39,16 @@ export interface SkippedName {
   readonly reason: string;
 }
 
-export interface FolderScan {
-  /** By path, such as `a/b`. Without the folder itself. */
-  readonly entries: ReadonlyMap<string, LocalEntry>;
-  readonly skipped: readonly SkippedName[];
+/** A directory entry of a kind that cannot be synced, or that cannot be examined. */
+export interface Unsyncable {
+  readonly type: 'unsyncable';
+  readonly reason: string;
+  /** Whether patterns for directories may apply. */
+  readonly directory: boolean;
 }
+
+/** The entries of one directory, by name. Invalid UTF-8 in a name becomes U+FFFD. */
+export type Listing<E> = ReadonlyMap<string, E | Unsyncable>;
 
 export interface EntryAttributes {
   readonly mode: number;
@@ -50,32 +68,52 @@ export class LocalChanged extends Error {
   }
 }
 
+/** The entry that a new file or link replaces. */
+export interface Replaced {
+  readonly stamp: string;
+  /** The new file has all its content, so the trash need not keep it. */
+  readonly contained?: boolean;
+}
+
 /**
- * A folder of this machine. Paths are relative to it and use `/`.
+ * A folder of this machine. Paths are relative to it and use `/`. The folder itself is ''.
  *
- * `expected` is the stamp of the entry that the caller has seen, or undefined if there was none. If
- * the entry is in another state, the call throws LocalChanged and changes nothing. All other errors
- * are those of the operating system.
+ * `expected` is the stamp of the entry that the caller has seen. If the entry is in another state,
+ * the call throws LocalChanged and changes nothing. So does a path with a symbolic link among its
+ * parents. All other errors are those of the operating system.
+ *
+ * Files and links that are removed or replaced go to a trash.
  */
 export interface LocalFolder {
-  /** Does not enter a directory for which `ignored` is true. */
-  scan(ignored: (path: string, directory: boolean) => boolean): Promise<FolderScan>;
-  /** Undefined if the file does not exist. For small files. */
-  readText(path: string): Promise<string | undefined>;
-  /** The content of a file. Throws LocalChanged if it changes before the end. */
+  list(directory: string): Promise<Listing<LocalEntry>>;
+  /**
+   * Undefined if there is no regular file. Only this call follows a link at the end of the path.
+   * Throws EFBIG above `bytesMax`.
+   */
+  readSmall(path: string, bytesMax: number): Promise<Uint8Array | undefined>;
+  /**
+   * The content of a file. It is durable when the last part has been read. Throws LocalChanged if
+   * it changes before that.
+   */
   read(path: string, expected: string): AsyncIterable<Uint8Array>;
-  /** Stores a complete file that has no name in the folder yet. */
-  stage(content: AsyncIterable<Uint8Array>, attributes: EntryAttributes): Promise<StagedFile>;
+  /** Stores a complete file for `path`, without a name in the folder yet. */
+  stage(
+    path: string,
+    content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+    attributes: EntryAttributes,
+  ): Promise<StagedFile>;
   /** Gives a staged file its name. A reader sees the old file or the new one. */
-  place(file: StagedFile, path: string, expected: string | undefined): Promise<LocalEntry>;
+  place(file: StagedFile, path: string, old: Replaced | undefined): Promise<LocalEntry>;
   discard(file: StagedFile): Promise<void>;
   /** Throws LocalChanged if the name exists. */
   makeDirectory(path: string, mode: number): Promise<LocalEntry>;
-  symlink(target: string, path: string, expected: string | undefined): Promise<LocalEntry>;
+  symlink(target: string, path: string, old: Replaced | undefined): Promise<LocalEntry>;
   /** Removes a file, a link or an empty directory. The stamp of a directory is not compared. */
   remove(path: string, expected: string): Promise<void>;
-  /** Throws LocalChanged if `to` exists, or `from` does not. */
+  /** Throws LocalChanged if `to` exists. Both are on one disk. */
   rename(from: string, to: string): Promise<void>;
   /** Of a file or directory. Throws LocalChanged for a symbolic link. */
   setAttributes(path: string, attributes: Partial<EntryAttributes>): Promise<void>;
+  /** Makes the names in a directory survive a power failure. A directory that is gone has none. */
+  persist(directory: string): Promise<void>;
 }

@@ -4,6 +4,8 @@ export interface PersistentMap<V> {
   /** A crash may lose the last changes, but no earlier one than a change that it keeps. */
   set(key: string, value: V): void;
   delete(key: string): void;
+  /** Deletes all keys. Durable when it resolves. */
+  clear(): Promise<void>;
   /** Resolves when all changes are on disk. */
   flush(): Promise<void>;
 }

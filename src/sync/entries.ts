@@ -1,4 +1,4 @@
-import type { LocalEntry } from '../ports/local-folder.ts';
+import type { InnerDisk, LocalEntry } from '../ports/local-folder.ts';
 
 /** An entry of the cluster's directory, as a scan has found it. */
 export interface RemoteEntry {
@@ -28,6 +28,8 @@ export interface SyncedEntry {
     readonly mtimeMs: number;
     /** Empty if the content must be hashed to know whether it has changed. */
     readonly stamp: string;
+    /** RingFS 0.1.0 neither writes nor reads it. */
+    readonly disk?: InnerDisk;
   };
   readonly remote: { readonly mode: number; readonly mtimeMs: number; readonly version: string };
 }
@@ -56,7 +58,23 @@ export function remoteUnchanged(remote: RemoteEntry, synced: SyncedEntry | undef
   return remote.type === 'directory' || remote.version === synced.remote.version;
 }
 
-export const parentOf = (path: string): string | undefined => {
-  const slash = path.lastIndexOf('/');
-  return slash < 0 ? undefined : path.slice(0, slash);
-};
+export const sameDisk = (a: InnerDisk | undefined, b: InnerDisk | undefined): boolean =>
+  a?.path === b?.path && a?.id === b?.id;
+
+/** '' at the top of the folder. */
+export const parentOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')));
+
+export const childOf = (directory: string, name: string): string =>
+  directory === '' ? name : `${directory}/${name}`;
+
+/** The path and the directories above it, from the bottom up. Without the folder itself. */
+export function* upFrom(path: string): Generator<string, void> {
+  for (let at = path; at !== ''; at = parentOf(at)) yield at;
+}
+
+/** Whether the path is one of `roots`, or below one. */
+export function isWithin(path: string, roots: ReadonlySet<string>): boolean {
+  if (roots.size === 0) return false;
+  for (const at of upFrom(path)) if (roots.has(at)) return true;
+  return false;
+}

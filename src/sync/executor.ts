@@ -1,34 +1,39 @@
+import { createHash } from 'node:crypto';
 import { unreachable } from '../base/assert.ts';
-import { conflictName } from '../base/conflict-name.ts';
 import { FsError } from '../base/errno.ts';
 import { instantOfMs } from '../base/instant.ts';
 import { type FileInfo, versionOf } from '../files/file-info.ts';
 import type { Files } from '../files/files.ts';
 import type { OpenFile } from '../files/open-file.ts';
 import type { Clock } from '../ports/clock.ts';
-import { LocalChanged, type LocalEntry, type LocalFolder, type StagedFile } from '../ports/local-folder.ts';
-import type { PersistentMap } from '../ports/persistent-map.ts';
+import {
+  LocalChanged,
+  type LocalEntry,
+  type LocalFolder,
+  type Replaced,
+  type StagedFile,
+} from '../ports/local-folder.ts';
 import type { ExaminedEntry, RemoteEntry, SyncedEntry } from './entries.ts';
+import { copyName } from './git.ts';
 import { CONFLICT_NAMES_MAX } from './limits.ts';
-import { type ContentDigest, Digester } from './pieces.ts';
-import type { Step } from './plan.ts';
-import { hashOf } from './scan.ts';
+import type { Rows } from './pending-rows.ts';
+import { type ContentDigest, Digester, hashOf } from './pieces.ts';
+import { modeToFill, type Step } from './plan.ts';
 import { PieceSender } from './sender.ts';
 
-export interface SyncComponents {
+export interface ExecutorComponents {
+  /** The directory of the cluster, as a tree that follows no link. */
   readonly files: Files;
   readonly local: LocalFolder;
-  readonly index: PersistentMap<SyncedEntry>;
+  readonly index: Rows;
   readonly clock: Pick<Clock, 'wallTime'>;
 }
 
 export interface ExecutorOptions {
-  /** Directory of the cluster. */
-  readonly root: string;
   /** Name of this machine, for conflict names. */
   readonly host: string;
   readonly onConflict: (path: string, copy: string) => void;
-  readonly onBytes: (count: number) => void;
+  readonly repositories: ReadonlySet<string>;
 }
 
 type StepOf<A extends Step['action']> = Extract<Step, { action: A }>;
@@ -40,16 +45,14 @@ type StepOf<A extends Step['action']> = Extract<Step, { action: A }>;
 export class Executor {
   /** Bytes of files that the cluster did not have. */
   sentBytes = 0;
-  readonly #c: SyncComponents;
+  readonly #c: ExecutorComponents;
   readonly #options: ExecutorOptions;
   #sender: PieceSender | undefined;
 
-  constructor(components: SyncComponents, options: ExecutorOptions) {
+  constructor(components: ExecutorComponents, options: ExecutorOptions) {
     this.#c = components;
     this.#options = options;
   }
-
-  readonly #remote = (path: string): string => `${this.#options.root}/${path}`;
 
   /**
    * Throws errors for which `isOvertaken` is true if a side is in another state than `step` says.
@@ -75,14 +78,14 @@ export class Executor {
         const { type, version } = step.remote;
         // The version of a directory changes with its entries. A file may have taken its place.
         const expected = type === 'directory' ? { directory: true } : { ifVersion: version };
-        await files.remove(this.#remote(step.path), expected);
+        await files.remove(step.path, expected);
         return index.delete(step.path);
       }
       case 'move-local':
         await local.rename(step.path, step.to);
         return this.#moved(step);
       case 'move-remote':
-        await files.rename(this.#remote(step.path), this.#remote(step.to), { noReplace: true });
+        await files.rename(step.path, step.to, { noReplace: true });
         return this.#moved(step);
       case 'forget':
         return index.delete(step.path);
@@ -91,10 +94,13 @@ export class Executor {
     }
   }
 
-  #moved({ path, to }: StepOf<'move-local' | 'move-remote'>): void {
+  #moved({ path, to, disk }: StepOf<'move-local' | 'move-remote'>): void {
     const { index } = this.#c;
     const entry = index.entries.get(path);
-    if (entry !== undefined) index.set(to, { ...entry, local: { ...entry.local, stamp: '' } });
+    if (entry !== undefined) {
+      const { mode, mtimeMs } = entry.local;
+      index.set(to, { ...entry, local: { mode, mtimeMs, stamp: '', ...(disk && { disk }) } });
+    }
     index.delete(path);
   }
 
@@ -103,35 +109,27 @@ export class Executor {
   async #upload({ path, local, remote }: StepOf<'upload'>): Promise<void> {
     const { files, index } = this.#c;
     if (local.type === 'file') return await this.#uploadFile(path, local, remote);
-    const there = this.#remote(path);
-    if (local.type === 'directory') await files.mkdir(there, { mode: local.mode });
+    if (local.type === 'directory') await files.mkdir(path, { mode: local.mode });
     else {
-      if (remote !== undefined) await files.remove(there, { ifVersion: remote.version });
-      await files.symlink(local.target ?? '', there);
+      if (remote !== undefined) await files.remove(path, { ifVersion: remote.version });
+      await files.symlink(local.target ?? '', path);
     }
-    index.set(path, syncedEntry(local, remoteState(await files.stat(there, { followLinks: false }))));
+    index.set(path, syncedEntry(local, remoteState(await files.stat(path, { followLinks: false }))));
   }
 
   async #uploadFile(path: string, local: ExaminedEntry, remote: RemoteEntry | undefined): Promise<void> {
     const { files, index } = this.#c;
     const digester = new Digester(local.size);
-    this.#sender ??= new PieceSender(files, index.entries, this.#remote);
+    this.#sender ??= new PieceSender(files, index.entries);
     const sender = this.#sender;
     const prepare = async (file: OpenFile): Promise<void> => {
-      const content = this.#counted(this.#c.local.read(path, local.stamp));
+      const content = this.#c.local.read(path, local.stamp);
       this.sentBytes += await sender.send(file, content, digester);
       await file.setAttributes({ mode: local.mode, mtime: instantOfMs(local.mtimeMs) });
     };
     const options = { ifVersion: remote?.version ?? null, followLinks: false, mode: local.mode, prepare };
-    const info = await files.write(this.#remote(path), [], options);
+    const info = await files.write(path, [], options);
     index.set(path, syncedEntry(local, remoteState(info), digester.result()));
-  }
-
-  async *#counted(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
-    for await (const data of content) {
-      yield data;
-      this.#options.onBytes(data.length);
-    }
   }
 
   // From the cluster ------------------------------------------------------------------------------
@@ -139,35 +137,49 @@ export class Executor {
   async #download({ path, local: here, remote }: StepOf<'download'>): Promise<void> {
     const { local, index } = this.#c;
     if (remote.type === 'file') {
-      const { staged, content } = await this.#receive(path, remote);
-      const placed = await this.#place(staged, path, here?.stamp);
+      const { staged, content, startHash } = await this.#receive(path, remote, here?.size);
+      // A log that grows would fill the trash with its own beginnings.
+      const contained = startHash === index.entries.get(path)?.hash;
+      const placed = await this.#place(staged, path, here && { stamp: here.stamp, contained });
       return index.set(path, syncedEntry(placed, remote, content));
     }
     if (remote.type === 'symlink') {
-      const link = await local.symlink(remote.target ?? '', path, here?.stamp);
+      const link = await local.symlink(remote.target ?? '', path, here && { stamp: here.stamp });
       return index.set(path, syncedEntry(link, remote));
     }
-    // The entries come next, so the directory must be writable until then.
-    const mode = remote.mode | 0o700;
+    const mode = modeToFill(remote.mode);
     const made = await local.makeDirectory(path, mode);
     index.set(path, syncedEntry(made, { ...remote, mode }));
   }
 
-  /** Stores the file beside the folder's files. Throws if it changes meanwhile. */
+  /**
+   * Stores the file beside the folder's files. Throws if it changes meanwhile. `startHash` is the
+   * hash of its first `startBytes`.
+   */
   async #receive(
     path: string,
     remote: RemoteEntry,
-  ): Promise<{ readonly staged: StagedFile; readonly content: ContentDigest }> {
+    startBytes = 0,
+  ): Promise<{ readonly staged: StagedFile; readonly content: ContentDigest; readonly startHash: string }> {
     const { local, files } = this.#c;
     const digester = new Digester(remote.size);
-    await using file = await files.open(this.#remote(path));
+    await using file = await files.open(path);
     const check = async (): Promise<void> => {
       if (versionOf(await file.attributes()) !== remote.version) {
         throw new FsError('EAGAIN', `${path} has changed`);
       }
     };
     await check();
-    const staged = await local.stage(digester.through(this.#counted(file.stream(0, remote.size))), remote);
+    const start = createHash('sha256');
+    const content = async function* (): AsyncGenerator<Uint8Array, void> {
+      let left = startBytes;
+      for await (const data of digester.through(file.stream(0, remote.size))) {
+        start.update(data.subarray(0, left));
+        left = Math.max(0, left - data.length);
+        yield data;
+      }
+    };
+    const staged = await local.stage(path, content(), remote);
     try {
       // Programs may write to the file in place. Then the bytes that were read belong to no
       // version.
@@ -176,13 +188,13 @@ export class Executor {
       await local.discard(staged);
       throw thrown;
     }
-    return { staged, content: digester.result() };
+    return { staged, content: digester.result(), startHash: start.digest('hex') };
   }
 
-  async #place(staged: StagedFile, path: string, expected: string | undefined): Promise<LocalEntry> {
+  async #place(staged: StagedFile, path: string, old: Replaced | undefined): Promise<LocalEntry> {
     const { local } = this.#c;
     try {
-      return await local.place(staged, path, expected);
+      return await local.place(staged, path, old);
     } catch (thrown) {
       await local.discard(staged);
       throw thrown;
@@ -217,9 +229,10 @@ export class Executor {
 
   /** Renames a local entry to a free conflict name. The next comparison uploads it from there. */
   async #stepAside(path: string): Promise<void> {
-    const { sec } = this.#c.clock.wallTime();
+    const when = new Date(this.#c.clock.wallTime().sec * 1000);
+    const { host, repositories } = this.#options;
     for (let count = 1; count <= CONFLICT_NAMES_MAX; count++) {
-      const copy = conflictName(path, this.#options.host, new Date(sec * 1000), count);
+      const copy = copyName(path, repositories, { host, when, count });
       try {
         await this.#c.local.rename(path, copy);
         return this.#options.onConflict(path, copy);
@@ -241,7 +254,7 @@ export class Executor {
         ...(mode === undefined ? {} : { mode }),
         ...(mtimeMs === undefined ? {} : { mtime: instantOfMs(mtimeMs) }),
       };
-      await files.setAttributes(this.#remote(path), request, { followLinks: false });
+      await files.setAttributes(path, request, { followLinks: false });
     }
     const after = { ...here, ...setLocal, settled: here.settled && !changesLocal };
     index.set(path, syncedEntry(after, { ...remote, ...setRemote }, known));
@@ -255,7 +268,7 @@ const remoteState = ({ mode, modified, version }: FileInfo): SyncedEntry['remote
 });
 
 function syncedEntry(
-  { type, size, target, mode, mtimeMs, stamp, settled }: LocalEntry,
+  { type, size, target, mode, mtimeMs, stamp, settled, disk }: LocalEntry,
   remote: SyncedEntry['remote'],
   content: Partial<ContentDigest> = {},
 ): SyncedEntry {
@@ -265,7 +278,7 @@ function syncedEntry(
     ...(target === undefined ? {} : { target }),
     ...(content.hash === undefined ? {} : { hash: content.hash }),
     ...(content.pieces === undefined ? {} : { pieces: content.pieces }),
-    local: { mode, mtimeMs, stamp: settled ? stamp : '' },
+    local: { mode, mtimeMs, stamp: settled ? stamp : '', ...(disk && { disk }) },
     remote: { mode: remote.mode, mtimeMs: remote.mtimeMs, version: remote.version },
   };
 }

@@ -19,3 +19,17 @@ export const ROUNDS_MAX = 8;
 export const CONFLICT_NAMES_MAX = 100;
 /** Fewer deletions than this are not refused, unless no file is left. */
 export const DELETIONS_REFUSED_MIN = 5;
+/** Directories that are listed at the same time, so that a far cluster does not slow the scan. */
+export const LISTINGS_MAX = 8;
+/** Size of an ignore file. It is read into memory in each round. */
+export const IGNORE_FILE_BYTES_MAX = 4 * MIB;
+/** Size of the `packed-refs` of a git repository: some 800,000 refs. */
+export const PACKED_REFS_BYTES_MAX = 64 * MIB;
+/**
+ * Rows wait for the index until there are so many, or for so long. They share the syncs of their
+ * directories. A crash loses them, and their files are compared again.
+ */
+export const PENDING_ROWS_MAX = 256;
+export const PENDING_SECONDS_MAX = 1;
+/** Days for which the trash keeps a file: long enough to notice a loss after a holiday. */
+export const TRASH_DAYS = 30;

@@ -4,6 +4,8 @@ import {
   type RemoteTree,
   type SyncedEntry,
   type SyncedTree,
+  sameDisk,
+  upFrom,
 } from './entries.ts';
 
 /** A file that has another name on one side. The other side renames it too. */
@@ -64,5 +66,14 @@ export function findMoves(local: LocalTree, remote: RemoteTree, synced: SyncedTr
     goneLocally.delete(entry.hash ?? '');
     moves.push({ side: 'remote', from, to });
   }
-  return moves;
+  return moves.filter((move) => isPossible(move, local, remote));
+}
+
+/** A move that is not possible becomes a removal and a transfer. */
+function isPossible({ side, from, to }: Move, local: LocalTree, remote: RemoteTree): boolean {
+  const tree = side === 'local' ? local : remote;
+  // A file or a link may still have the name of a directory above the target.
+  const nearest = [...upFrom(to)].find((path) => tree.has(path));
+  if (nearest !== undefined && tree.get(nearest)?.type !== 'directory') return false;
+  return side === 'remote' || sameDisk(local.get(from)?.disk, local.get(nearest ?? '')?.disk);
 }

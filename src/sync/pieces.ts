@@ -140,3 +140,10 @@ export function decodePieces(text: string): Piece[] {
   }
   return pieces;
 }
+
+/** The hash that the index has of a content. */
+export async function hashOf(content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<string> {
+  const hash = createHash('sha256');
+  for await (const data of content) hash.update(data);
+  return hash.digest('hex');
+}

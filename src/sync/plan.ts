@@ -1,5 +1,4 @@
-import { unreachable } from '../base/assert.ts';
-import type { EntryAttributes } from '../ports/local-folder.ts';
+import type { EntryAttributes, InnerDisk, SkippedName } from '../ports/local-folder.ts';
 import {
   type ExaminedEntry,
   type LocalTree,
@@ -10,6 +9,7 @@ import {
   remoteUnchanged,
   type SyncedEntry,
   type SyncedTree,
+  sameDisk,
 } from './entries.ts';
 import { findMoves } from './moves.ts';
 
@@ -17,6 +17,11 @@ export interface Trees {
   readonly local: LocalTree;
   readonly remote: RemoteTree;
   readonly synced: SyncedTree;
+  /**
+   * Directories that cannot be removed on a side. They have entries below them that are ignored or
+   * cannot be synced, or they are mount points.
+   */
+  readonly occupied: { readonly local: ReadonlySet<string>; readonly remote: ReadonlySet<string> };
 }
 
 /**
@@ -47,7 +52,13 @@ export type Step =
   | { readonly action: 'step-aside'; readonly path: string; readonly local: ExaminedEntry }
   | { readonly action: 'remove-local'; readonly path: string; readonly local: ExaminedEntry }
   | { readonly action: 'remove-remote'; readonly path: string; readonly remote: RemoteEntry }
-  | { readonly action: 'move-local' | 'move-remote'; readonly path: string; readonly to: string }
+  | {
+      readonly action: 'move-local' | 'move-remote';
+      readonly path: string;
+      readonly to: string;
+      /** The local file is on this disk afterwards. */
+      readonly disk: InnerDisk | undefined;
+    }
   /** The content is equal. `setLocal` and `setRemote` have the attributes that must change. */
   | {
       readonly action: 'record';
@@ -61,8 +72,10 @@ export type Step =
   | { readonly action: 'forget'; readonly path: string };
 
 export interface Plan {
-  /** Steps of one group do not depend on each other. The groups run one after another. */
-  readonly groups: readonly (readonly Step[])[];
+  /** At most one for each path. See `inOrder`. */
+  readonly steps: readonly Step[];
+  /** Differences that no step can resolve. */
+  readonly problems: readonly SkippedName[];
   /** The trees must be compared again after these steps. */
   readonly again: boolean;
 }
@@ -78,11 +91,12 @@ export interface Plan {
 export function plan(trees: Trees): Plan {
   const planner = new Planner(trees);
   planner.run();
-  return { groups: inOrder(planner.steps.values()), again: planner.again };
+  return { steps: [...planner.steps.values()], problems: planner.problems, again: planner.again };
 }
 
 class Planner {
   readonly steps = new Map<string, Step>();
+  readonly problems: SkippedName[] = [];
   again = false;
   readonly #trees: Trees;
   /** Directories that one side needs because it keeps something in them. */
@@ -98,7 +112,8 @@ class Planner {
     const moved = new Set<string>();
     for (const { side, from, to } of findMoves(local, remote, synced)) {
       moved.add(from).add(to);
-      this.#add({ action: side === 'local' ? 'move-local' : 'move-remote', path: from, to });
+      const disk = local.get(side === 'local' ? from : to)?.disk;
+      this.#add({ action: `move-${side}`, path: from, to, disk });
       need(side === 'local' ? this.#neededLocally : this.#neededRemotely, to);
       this.again = true;
     }
@@ -115,22 +130,24 @@ class Planner {
     const local = this.#trees.local.get(path);
     const remote = this.#trees.remote.get(path);
     const synced = this.#trees.synced.get(path);
+    const { occupied } = this.#trees;
     if (local !== undefined && remote !== undefined) {
       if (local.type === remote.type) this.#both(path, local, remote, synced);
       else this.#typesDiffer(path, local, remote, synced);
     } else if (local !== undefined) {
       if (localUnchanged(local, synced) && !this.#neededRemotely.has(path)) {
-        this.#add({ action: 'remove-local', path, local });
+        if (!occupied.local.has(path)) this.#add({ action: 'remove-local', path, local });
       } else {
         this.#add({ action: 'upload', path, local, remote });
         need(this.#neededRemotely, path);
       }
     } else if (remote !== undefined) {
       if (remoteUnchanged(remote, synced) && !this.#neededLocally.has(path)) {
-        this.#add({ action: 'remove-remote', path, remote });
+        if (!occupied.remote.has(path)) this.#add({ action: 'remove-remote', path, remote });
       } else {
         this.#add({ action: 'download', path, local, remote });
         need(this.#neededLocally, path);
+        this.again ||= remote.type === 'directory' && remote.mode !== modeToFill(remote.mode);
       }
     } else this.#add({ action: 'forget', path });
   }
@@ -175,10 +192,20 @@ class Planner {
     synced: SyncedEntry | undefined,
   ): void {
     const keepLocal = !localUnchanged(local, synced) || this.#neededRemotely.has(path);
-    const keepRemote = !remoteUnchanged(remote, synced) || this.#neededLocally.has(path);
+    const { occupied } = this.#trees;
+    const keepRemote =
+      !remoteUnchanged(remote, synced) ||
+      this.#neededLocally.has(path) ||
+      (remote.type === 'directory' && occupied.remote.has(path));
     for (const [below, { action }] of this.steps) {
       const creates = action === 'upload' || action === 'download';
       if (creates && below.startsWith(`${path}/`)) this.steps.delete(below);
+    }
+    if (local.type === 'directory' && occupied.local.has(path)) {
+      // Under another name, its ignored entries might not be ignored any more.
+      const reason = `the cluster has a ${remote.type} of this name, but the directory here has entries that are not synced; move them away`;
+      this.problems.push({ path, reason });
+      return;
     }
     if (keepLocal && keepRemote) this.#add({ action: 'step-aside', path, local });
     else if (keepLocal) this.#add({ action: 'remove-remote', path, remote });
@@ -188,60 +215,18 @@ class Planner {
 }
 
 function need(directories: Set<string>, path: string): void {
-  const parent = parentOf(path);
-  if (parent !== undefined) directories.add(parent);
+  directories.add(parentOf(path));
 }
+
+/** A new local directory has this mode until its entries are in it. The next round sets its own. */
+export const modeToFill = (mode: number): number => mode | 0o700;
 
 /** Whether the stored state would make a later comparison wrong or slow. */
 function isStale({ local, remote }: SyncedEntry, here: ExaminedEntry, there: RemoteEntry): boolean {
+  if (!sameDisk(local.disk, here.disk)) return true;
   if (here.type === 'symlink') return false;
   if (local.mode !== here.mode || remote.mode !== there.mode) return true;
   if (here.type === 'directory') return false;
   if (local.mtimeMs !== here.mtimeMs || remote.mtimeMs !== there.mtimeMs) return true;
   return here.settled && local.stamp !== here.stamp;
-}
-
-/**
- * Directories are made from the top down, before anything moves into them. They are removed from
- * the bottom up, after everything has left them.
- */
-function inOrder(steps: Iterable<Step>): Step[][] {
-  const groups = new Map<number, Step[]>();
-  for (const step of steps) {
-    const rank = rankOf(step);
-    const group = groups.get(rank);
-    if (group === undefined) groups.set(rank, [step]);
-    else group.push(step);
-  }
-  return [...groups].sort(([a], [b]) => a - b).map(([, group]) => group);
-}
-
-/** More than any path has: names have at least one byte and a slash. */
-const DEPTH_MAX = 10_000;
-
-function rankOf(step: Step): number {
-  const depth = Math.min(step.path.split('/').length, DEPTH_MAX);
-  switch (step.action) {
-    case 'upload':
-      return step.local.type === 'directory' ? depth : 5 * DEPTH_MAX;
-    case 'download':
-      return step.remote.type === 'directory' ? depth : 5 * DEPTH_MAX;
-    case 'move-local':
-    case 'move-remote':
-      return 2 * DEPTH_MAX;
-    case 'remove-local':
-      return step.local.type === 'directory' ? 4 * DEPTH_MAX - depth : 2 * DEPTH_MAX + 1;
-    case 'remove-remote':
-      return step.remote.type === 'directory' ? 4 * DEPTH_MAX - depth : 2 * DEPTH_MAX + 1;
-    case 'step-aside':
-      return 4 * DEPTH_MAX + 1;
-    case 'reconcile':
-    case 'forget':
-      return 5 * DEPTH_MAX;
-    case 'record':
-      // A directory may become read-only, so its entries come first.
-      return step.local.type === 'directory' ? 6 * DEPTH_MAX : 5 * DEPTH_MAX;
-    default:
-      return unreachable(step);
-  }
 }

@@ -30,12 +30,10 @@ interface CopyRun {
  */
 export class PieceSender {
   readonly #files: Files;
-  readonly #remotePath: (path: string) => string;
   readonly #known = new Map<string, KnownPiece>();
 
-  constructor(files: Files, synced: SyncedTree, remotePath: (path: string) => string) {
+  constructor(files: Files, synced: SyncedTree) {
     this.#files = files;
-    this.#remotePath = remotePath;
     for (const [path, { pieces, remote }] of synced) {
       if (pieces === undefined) continue;
       const source = { path, version: remote.version };
@@ -64,7 +62,7 @@ export class PieceSender {
   async #open({ path, version }: Source): Promise<OpenFile | undefined> {
     let file: OpenFile | undefined;
     try {
-      file = await this.#files.open(this.#remotePath(path));
+      file = await this.#files.open(path);
       if (versionOf(await file.attributes()) === version) return file;
     } catch (thrown) {
       // The file has gone. Its pieces are sent instead.

@@ -1,45 +1,67 @@
-import { forEachLimited } from '../base/async.ts';
-import { asFsError } from '../base/errno.ts';
-import type { SkippedName } from '../ports/local-folder.ts';
-import { Executor, type ExecutorOptions, type SyncComponents } from './executor.ts';
-import { ignoredBy } from './ignore-file.ts';
-import { DELETIONS_REFUSED_MIN, ROUNDS_MAX, TRANSFERS_MAX } from './limits.ts';
+import { FsError } from '../base/errno.ts';
+import type { Files } from '../files/files.ts';
+import type { Clock } from '../ports/clock.ts';
+import type { LocalFolder, SkippedName } from '../ports/local-folder.ts';
+import type { PersistentMap } from '../ports/persistent-map.ts';
+import type { SyncedEntry, SyncedTree } from './entries.ts';
+import { SyncRefused } from './failures.ts';
+import { isGitObject, repositoryOf } from './git.ts';
+import { DELETIONS_REFUSED_MIN, ROUNDS_MAX } from './limits.ts';
+import { inOrder } from './order.ts';
 import { type Plan, plan, type Step } from './plan.ts';
-import { isOvertaken, type Scan, scan } from './scan.ts';
+import { type Conflict, Round, type RoundOptions } from './round.ts';
+import { scan } from './scan.ts';
+import type { Scan, ScanSources } from './scan-types.ts';
 
-export interface SyncOptions extends Pick<ExecutorOptions, 'root' | 'host'> {
+/** The history of the cluster that the index describes. A restore begins another one. */
+export interface SyncHistory {
+  /** Whether the cluster, as it last answered, has all that the index says both sides had. */
+  continues(): boolean;
+  /** Notes that the index describes the cluster as it last answered. */
+  record(): void;
+}
+
+export interface SyncComponents {
+  readonly files: Files;
+  readonly local: LocalFolder;
+  readonly index: PersistentMap<SyncedEntry>;
+  readonly history: SyncHistory;
+  readonly clock: Pick<Clock, 'wallTime'>;
+}
+
+export interface SyncOptions extends RoundOptions {
+  /** Directory of the cluster. */
+  readonly root: string;
   /** Accept that most files are deleted on one side. */
   readonly deleteMany?: boolean;
-  readonly onProgress?: (done: number, total: number, what: string) => void;
-  readonly signal?: AbortSignal;
-  /** Called after each comparison. If it throws, the steps are not taken. */
-  readonly beforeSteps?: () => void;
+  /** Accept that inner disks are gone. Their directories are merged as in a first sync. */
+  readonly forgetDisks?: boolean;
+  /** The cluster was restored, so this sync deletes and replaces nothing. */
+  readonly onRecovery?: () => void;
+  /** Called with each scan. If it throws, the steps are not taken. */
+  readonly onScan?: (scan: Scan) => void;
 }
 
 export interface SyncResult {
   readonly steps: readonly Step[];
-  readonly conflicts: readonly { readonly path: string; readonly copy: string }[];
+  readonly conflicts: readonly Conflict[];
   /** What is different on the two sides still, and why. */
   readonly problems: readonly SkippedName[];
   /** Bytes of files that the cluster did not have. */
   readonly sentBytes: number;
 }
 
-/** Most files are gone on one side. They may be on a disk that is not mounted. */
-export class TooManyDeletions extends Error {
+/** Most files are gone on one side. That may be a mistake. */
+export class TooManyDeletions extends SyncRefused {
   override readonly name = 'TooManyDeletions';
-  readonly side: 'local' | 'remote';
-  readonly count: number;
-  readonly total: number;
   constructor(side: 'local' | 'remote', count: number, total: number) {
     super(
       `${count} of ${total} files would be deleted ${side === 'local' ? 'in this folder' : 'in the cluster'}`,
     );
-    this.side = side;
-    this.count = count;
-    this.total = total;
   }
 }
+
+const UNFINISHED: SkippedName = { path: '.', reason: 'files keep changing; sync again' };
 
 /** Keeps a local folder and a directory of the cluster in step. */
 export class FolderSync {
@@ -51,93 +73,96 @@ export class FolderSync {
     this.#options = options;
   }
 
-  /** What `run` would do now. */
-  async compare(): Promise<{ readonly scan: Scan; readonly plan: Plan }> {
-    const { files, local, index } = this.#c;
-    const ignored = await ignoredBy(local);
-    const trees = await scan(local, { files, root: this.#options.root }, index.entries, ignored);
-    return { scan: trees, plan: plan(trees) };
+  /** What the first round of `run` would do now. Changes nothing. */
+  async compare(): Promise<Pick<SyncResult, 'steps' | 'problems'>> {
+    const remote = await this.#remote().catch((thrown: unknown) => {
+      if (thrown instanceof FsError && thrown.code === 'ENOENT') return undefined;
+      throw thrown;
+    });
+    const trees = await this.#scan(remote, this.#c.history.continues() ? this.#c.index.entries : new Map());
+    const { steps, problems } = plan(trees);
+    return { steps: inOrder(steps, trees.repositories).flat(), problems: [...trees.skipped, ...problems] };
+  }
+
+  async #remote(): Promise<NonNullable<ScanSources['remote']>> {
+    const followingLinks = await this.#c.files.below(this.#options.root);
+    return { followingLinks, strict: await followingLinks.below('/', { followLinks: false }) };
+  }
+
+  async #scan(remote: ScanSources['remote'], synced: SyncedTree): Promise<Scan> {
+    return await scan({
+      local: this.#c.local,
+      remote,
+      synced,
+      forgetDisks: this.#options.forgetDisks === true,
+    });
   }
 
   /**
    * Brings both sides together. Changes that are made meanwhile are included, or left for the next
-   * call. Throws TooManyDeletions, and FsError if the cluster does not answer.
+   * call. Throws SyncRefused, and FsError if the cluster does not answer.
    */
   async run(): Promise<SyncResult> {
-    const steps: Step[] = [];
-    const conflicts: { path: string; copy: string }[] = [];
+    const rounds: Round[] = [];
     let problems: SkippedName[] = [];
-    let sentBytes = 0;
-    for (let round = 0; round < ROUNDS_MAX; round++) {
-      const { scan: trees, plan: next } = await this.compare();
-      this.#options.beforeSteps?.();
-      if (this.#options.deleteMany !== true) refuseManyDeletions(trees, next);
-      const executor = new Executor(this.#c, {
-        ...this.#options,
-        onConflict: (path, copy) => conflicts.push({ path, copy }),
-        onBytes: () => undefined,
-      });
-      const outcome = await this.#execute(executor, next);
-      sentBytes += executor.sentBytes;
-      steps.push(...outcome.done);
-      problems = [...trees.skipped, ...outcome.failed, ...outcome.overtaken];
-      const again = next.again || outcome.overtaken.length > 0;
-      if (!again || outcome.done.length === 0 || this.#options.signal?.aborted === true) break;
+    let again = true;
+    let idle = 0;
+    for (let count = 0; again && count < ROUNDS_MAX && this.#options.signal?.aborted !== true; count++) {
+      const prepared = await this.#prepare();
+      if (prepared === undefined) continue;
+      const { trees, next, round } = prepared;
+      await round.run(next.steps);
+      rounds.push(round);
+      problems = [...trees.skipped, ...next.problems, ...round.problems];
+      const overtaken = trees.overtaken || round.overtaken;
+      // A file that changes all the time gets one more try, and then waits for the next run.
+      if (round.done.length === 0) again = overtaken && ++idle === 1;
+      else again = overtaken || next.again || trees.patternsDiffer || round.conflicts.length > 0;
     }
     await this.#c.index.flush();
-    return { steps, conflicts, problems, sentBytes };
+    return {
+      steps: rounds.flatMap(({ done }) => done),
+      conflicts: rounds.flatMap(({ conflicts }) => conflicts),
+      problems: again && problems.length === 0 ? [UNFINISHED] : problems,
+      sentBytes: rounds.reduce((sum, { sentBytes }) => sum + sentBytes, 0),
+    };
   }
 
-  async #execute(
-    executor: Executor,
-    { groups }: Plan,
-  ): Promise<{ done: Step[]; failed: SkippedName[]; overtaken: SkippedName[] }> {
-    const done: Step[] = [];
-    const failed: SkippedName[] = [];
-    const overtaken: SkippedName[] = [];
-    const total = groups.reduce((sum, group) => sum + group.length, 0);
-    const { onProgress, signal } = this.#options;
-    for (const group of groups) {
-      await forEachLimited(group, TRANSFERS_MAX, async (step) => {
-        if (signal?.aborted === true) return;
-        onProgress?.(done.length, total, step.path);
-        try {
-          await executor.run(step);
-          done.push(step);
-        } catch (thrown) {
-          const problem = { path: step.path, reason: (thrown as Error).message };
-          if (isOvertaken(thrown)) overtaken.push(problem);
-          else if (isLocalTo(thrown)) failed.push(problem);
-          else throw thrown;
-        }
-      });
+  /** Undefined if the cluster was restored during the scan. */
+  async #prepare(): Promise<{ trees: Scan; next: Plan; round: Round } | undefined> {
+    const { index, history } = this.#c;
+    const remote = await this.#remote();
+    if (!history.continues()) {
+      // Without an index, a sync keeps both sides. After a crash here, the restore is found again.
+      await index.clear();
+      history.record();
+      this.#options.onRecovery?.();
     }
-    return { done, failed, overtaken };
+    const trees = await this.#scan(remote, index.entries);
+    this.#options.onScan?.(trees);
+    if (!history.continues()) return undefined;
+    // These rows go before the steps replace the patterns that show them to be void.
+    for (const path of trees.voidRows) index.delete(path);
+    if (trees.voidRows.length > 0) await index.flush();
+    const next = plan(trees);
+    if (this.#options.deleteMany !== true) refuseManyDeletions(trees, next);
+    return { trees, next, round: new Round({ ...this.#c, files: remote.strict }, trees, this.#options) };
   }
 }
 
-/** Errors that concern one file. The others of the folder can still be synced. */
-const OF_ONE_FILE: ReadonlySet<string> = new Set([
-  'EACCES',
-  'EPERM',
-  'ENAMETOOLONG',
-  'EILSEQ',
-  'EINVAL',
-  'EFBIG',
-  'ELOOP',
-  'EBUSY',
-  'ETXTBSY',
-  'EMLINK',
-]);
-
-const isLocalTo = (thrown: unknown): boolean =>
-  OF_ONE_FILE.has((thrown as { code?: string }).code ?? asFsError(thrown).code);
-
-function refuseManyDeletions({ synced }: Scan, { groups }: Plan): void {
+/** `git gc` replaces many objects by one pack. Such objects are not counted. */
+function refuseManyDeletions({ synced, repositories }: Scan, { steps }: Plan): void {
+  const packs = new Set<string | undefined>();
+  for (const { action, path } of steps) {
+    const arrives = action === 'upload' || action === 'download';
+    if (arrives && path.endsWith('.pack')) packs.add(repositoryOf(path, repositories));
+  }
+  const counts = (path: string): boolean =>
+    !isGitObject(path, repositories) || !packs.has(repositoryOf(path, repositories));
   let total = 0;
-  for (const { type } of synced.values()) if (type !== 'directory') total++;
+  for (const [path, { type }] of synced) if (type !== 'directory' && counts(path)) total++;
   const count = { local: 0, remote: 0 };
-  for (const step of groups.flat()) {
+  for (const step of steps.filter(({ path }) => counts(path))) {
     if (step.action === 'remove-local' && step.local.type !== 'directory') count.local++;
     if (step.action === 'remove-remote' && step.remote.type !== 'directory') count.remote++;
   }

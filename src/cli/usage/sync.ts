@@ -1,5 +1,7 @@
 import type { Command } from 'commander';
+import { TRASH_DAYS } from '../../sync/limits.ts';
 import type { SyncFlags } from '../commands/sync.ts';
+import { integer } from '../values.ts';
 import { commands, json, lazily, ofCluster, servers, stopSignal } from './common.ts';
 
 const SYNC_HELP = `
@@ -10,7 +12,8 @@ If a file was changed on both sides, the cluster's version keeps the name. The l
 stays beside it as "notes (conflict of laptop, 2026-12-23 14.05).txt". If a file was changed
 on one side and deleted on the other, the change wins.
 
-Patterns in LOCAL/.ringfsignore say what is not synced, as in .gitignore.
+What the sync deletes or replaces in LOCAL is kept in LOCAL/.ringfs-sync/trash.
+Patterns in .ringfsignore files say what is not synced, as in .gitignore.
 Exit status: 0 both sides are equal, 1 something could not be synced, 2 wrong usage.`;
 
 export function addSync(root: Command): void {
@@ -21,6 +24,13 @@ export function addSync(root: Command): void {
     .option('--watch', 'go on after each change on either side, until Ctrl-C')
     .option('--dry-run', 'only show what would be done')
     .option('--delete-many', 'accept that most files were deleted on one side')
+    .option('--forget-disks', 'accept that a disk inside the folder is gone; its files are fetched again')
+    .option(
+      '--trash-days <days>',
+      'days for which deleted and replaced local files are kept; 0: not at all',
+      integer(0, 36_500),
+      TRASH_DAYS,
+    )
     .option('--verbose', 'show each change')
     .addOption(json())
     .addHelpText('after', SYNC_HELP)

@@ -1,8 +1,11 @@
+import { isUtf8 } from 'node:buffer';
 import {
   type BigIntStats,
   chmodSync,
   constants,
+  type Dirent,
   lstatSync,
+  lutimesSync,
   mkdirSync,
   readlinkSync,
   renameSync,
@@ -10,122 +13,131 @@ import {
   rmSync,
   symlinkSync,
   unlinkSync,
-  utimesSync,
 } from 'node:fs';
-import { open, readdir, readFile } from 'node:fs/promises';
+import { open, readdir } from 'node:fs/promises';
 import path from 'node:path';
-import { utimesSeconds } from '../../base/instant.ts';
+import { msOfInstant, utimesSeconds } from '../../base/instant.ts';
 import type { Clock } from '../../ports/clock.ts';
 import {
   type EntryAttributes,
-  type FolderScan,
+  type Listing,
   LocalChanged,
   type LocalEntry,
   type LocalFolder,
-  type SkippedName,
+  type Replaced,
+  STATE_DIRECTORY,
   type StagedFile,
+  type Unsyncable,
 } from '../../ports/local-folder.ts';
 import { FOLDER_READ_BYTES, MTIME_GRANULARITY_MS } from '../limits.ts';
+import { syncDirectory } from '../os/sync-directory.ts';
+import { FolderPaths, lstatOf, type Reached, sameInode, whileWritable } from './folder-paths.ts';
+import { makePrivateDirectory, type Trash, type TrashedFile } from './trash.ts';
+
+export interface DiskFolderComponents {
+  readonly clock: Pick<Clock, 'wallTime'>;
+  readonly trash: Trash;
+  /** The absolute paths of the mounts of this machine. */
+  readonly mountPoints: readonly string[];
+}
+
+/** A pipe may have taken the place of a file. Opening it must not wait for a writer. */
+const READ = constants.O_RDONLY | constants.O_NONBLOCK;
 
 /**
- * A folder on a disk of this machine. Each check of an entry and the change after it are system
+ * A folder on the disks of this machine. Each check of an entry and the change after it are system
  * calls in direct succession, without a return to the event loop. Another program can come between
  * them, but only for some microseconds.
  */
 export class DiskFolder implements LocalFolder {
-  readonly #root: string;
-  /** Incomplete files, on the same disk as the folder. */
-  readonly #incoming: string;
-  readonly #clock: Pick<Clock, 'wallTime'>;
+  readonly #paths: FolderPaths;
+  readonly #c: DiskFolderComponents;
+  /** The state directories that listings have shown. */
+  readonly #states = new Set<string>();
+  /** The directories for incomplete files that this object has emptied. */
+  readonly #incoming = new Set<string>();
   #staged = 0;
 
-  constructor(root: string, incoming: string, clock: Pick<Clock, 'wallTime'>) {
-    this.#root = root;
-    this.#incoming = incoming;
-    this.#clock = clock;
+  constructor(root: string, components: DiskFolderComponents) {
+    this.#paths = new FolderPaths(root, components.mountPoints);
+    this.#c = components;
   }
 
-  #newId(): string {
-    if (this.#staged === 0) {
-      // Deletes what an earlier process has left.
-      rmSync(this.#incoming, { recursive: true, force: true });
-      mkdirSync(this.#incoming);
+  /** Deletes what has had its time in the trash of each disk that was listed. */
+  async purgeTrash(): Promise<void> {
+    for (const state of this.#states) await this.#c.trash.purge(state);
+  }
+
+  async list(relative: string): Promise<Listing<LocalEntry>> {
+    const directory = this.#paths.directory(relative);
+    const names = await readdir(directory.absolute, { encoding: 'buffer', withFileTypes: true });
+    const entries = new Map<string, LocalEntry | Unsyncable>();
+    for (const dirent of names) {
+      const name = dirent.name.toString();
+      const entry = this.#examine(directory, dirent);
+      // A name that is not valid UTF-8 may look like a valid one. Then neither is synced.
+      if (entry !== undefined && entries.get(name)?.type !== 'unsyncable') entries.set(name, entry);
     }
-    return path.join(this.#incoming, String(++this.#staged));
+    // The names of another directory, or of a bare mount point, would look like deletions.
+    if (!sameInode(directory.stats, this.#paths.directory(relative).stats)) throw new LocalChanged(relative);
+    if (entries.get(STATE_DIRECTORY)?.type === 'directory')
+      this.#states.add(path.join(directory.absolute, STATE_DIRECTORY));
+    return entries;
   }
 
-  #path(relative: string): string {
-    return path.join(this.#root, relative);
-  }
-
-  async scan(ignored: (path: string, directory: boolean) => boolean): Promise<FolderScan> {
-    const entries = new Map<string, LocalEntry>();
-    const skipped: SkippedName[] = [];
-    const todo = [''];
-    for (let directory = todo.pop(); directory !== undefined; directory = todo.pop()) {
-      for (const name of await this.#names(directory, skipped)) {
-        const text = name.toString();
-        const relative = directory === '' ? text : `${directory}/${text}`;
-        if (!Buffer.from(text).equals(name)) {
-          skipped.push({ path: relative, reason: 'the name is not valid UTF-8' });
-          continue;
-        }
-        const stats = lstatSync(this.#path(relative), { bigint: true, throwIfNoEntry: false });
-        if (stats === undefined || ignored(relative, stats.isDirectory())) continue;
-        const entry = this.#entry(relative, stats);
-        if (entry === undefined) {
-          skipped.push({ path: relative, reason: 'devices, pipes and sockets cannot be synced' });
-          continue;
-        }
-        entries.set(relative, entry);
-        if (entry.type === 'directory') todo.push(relative);
-      }
-    }
-    return { entries, skipped };
-  }
-
-  /** Only the folder itself must be readable. */
-  async #names(directory: string, skipped: SkippedName[]): Promise<readonly Buffer[]> {
+  /** Undefined if the entry has gone. */
+  #examine(parent: Reached, dirent: Dirent<Buffer>): LocalEntry | Unsyncable | undefined {
+    const refused = (reason: string): Unsyncable => ({
+      type: 'unsyncable',
+      reason,
+      directory: dirent.isDirectory(),
+    });
+    if (!isUtf8(dirent.name)) return refused('the name is not valid UTF-8');
+    const absolute = path.join(parent.absolute, dirent.name.toString());
     try {
-      return await readdir(this.#path(directory), { encoding: 'buffer' });
+      const stats = lstatSync(absolute, { bigint: true });
+      if (stats.isSymbolicLink() && !isUtf8(readlinkSync(absolute, 'buffer'))) {
+        return refused('the target of the link is not valid UTF-8');
+      }
+      return this.#entry(parent, absolute, stats) ?? refused('devices, pipes and sockets cannot be synced');
     } catch (thrown) {
-      if (directory === '') throw thrown;
-      if (codeOf(thrown) !== 'ENOENT') skipped.push({ path: directory, reason: (thrown as Error).message });
-      return [];
+      return codeOf(thrown) === 'ENOENT' ? undefined : refused((thrown as Error).message);
     }
   }
 
-  #entry(relative: string, stats: BigIntStats): LocalEntry | undefined {
-    const mtimeMs = Number(stats.mtimeNs / 1_000_000n);
+  #entry(parent: Reached, absolute: string, stats: BigIntStats): LocalEntry | undefined {
+    // Division rounds towards zero, which is upwards before 1970.
+    const mtimeMs = Number(stats.mtimeNs / 1_000_000n) - (stats.mtimeNs % 1_000_000n < 0n ? 1 : 0);
+    const disk = this.#paths.diskOf(parent, absolute, stats);
     const common = {
       size: Number(stats.size),
       mode: Number(stats.mode) & 0o777,
       mtimeMs,
       stamp: stampOf(stats),
-      settled: Math.abs(this.#nowMs() - mtimeMs) > MTIME_GRANULARITY_MS,
+      settled: Math.abs(msOfInstant(this.#c.clock.wallTime()) - mtimeMs) > MTIME_GRANULARITY_MS,
+      ...(disk && { disk }),
     };
     if (stats.isFile()) return { type: 'file', ...common };
     if (stats.isDirectory()) return { type: 'directory', ...common };
     if (!stats.isSymbolicLink()) return undefined;
-    return { type: 'symlink', ...common, target: readlinkSync(this.#path(relative)) };
+    return { type: 'symlink', ...common, target: readlinkSync(absolute) };
   }
 
-  #nowMs(): number {
-    const { sec, nsec } = this.#clock.wallTime();
-    return sec * 1000 + nsec / 1e6;
-  }
-
-  async readText(relative: string): Promise<string | undefined> {
+  async readSmall(relative: string, bytesMax: number): Promise<Uint8Array | undefined> {
+    const file = await open(this.#paths.entry(relative).absolute, READ).catch(unless('ENOENT'));
+    if (file === undefined) return undefined;
     try {
-      return await readFile(this.#path(relative), 'utf8');
-    } catch (thrown) {
-      if (codeOf(thrown) === 'ENOENT') return undefined;
-      throw thrown;
+      const stats = await file.stat();
+      if (!stats.isFile()) return undefined;
+      if (stats.size > bytesMax) throw Object.assign(new Error('it is too large'), { code: 'EFBIG' });
+      return await file.readFile();
+    } finally {
+      await file.close();
     }
   }
 
   async *read(relative: string, expected: string): AsyncGenerator<Uint8Array, void> {
-    const file = await open(this.#path(relative), constants.O_RDONLY | constants.O_NOFOLLOW);
+    const file = await open(this.#check(relative, expected).absolute, READ | constants.O_NOFOLLOW);
     try {
       const check = async (): Promise<void> => {
         if (stampOf(await file.stat({ bigint: true })) !== expected) throw new LocalChanged(relative);
@@ -137,13 +149,39 @@ export class DiskFolder implements LocalFolder {
         yield buffer.subarray(0, bytesRead);
       }
       await check();
+      // After a power failure, an emptied file would look like a change, and replace the good copy.
+      await file.datasync().catch(unless(...CANNOT_SYNC));
     } finally {
       await file.close();
     }
   }
 
-  async stage(content: AsyncIterable<Uint8Array>, attributes: EntryAttributes): Promise<StagedFile> {
-    const id = this.#newId();
+  /** The state directory for the entries of `parent`. That of the folder itself exists. */
+  #state(parent: Reached): string {
+    const state = this.#paths.stateFor(parent);
+    if (parent.disk !== undefined) makePrivateDirectory(state);
+    return state;
+  }
+
+  #newId(relative: string): string {
+    const { parent } = this.#paths.entry(relative);
+    const name = parent.disk === undefined ? 'incoming' : `incoming-${this.#paths.id}`;
+    const incoming = path.join(this.#state(parent), name);
+    if (!this.#incoming.has(incoming)) {
+      // Deletes what an earlier run has left.
+      rmSync(incoming, { recursive: true, force: true });
+      makePrivateDirectory(incoming);
+      this.#incoming.add(incoming);
+    }
+    return path.join(incoming, String(++this.#staged));
+  }
+
+  async stage(
+    relative: string,
+    content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+    attributes: EntryAttributes,
+  ): Promise<StagedFile> {
+    const id = this.#newId(relative);
     const file = await open(id, 'wx', 0o600);
     try {
       for await (const data of content) await file.writeFile(data);
@@ -165,62 +203,103 @@ export class DiskFolder implements LocalFolder {
     rmSync(id, { force: true });
   }
 
-  async place({ id }: StagedFile, relative: string, expected: string | undefined): Promise<LocalEntry> {
-    this.#check(relative, expected);
-    renameSync(id, this.#path(relative));
+  async place({ id }: StagedFile, relative: string, old: Replaced | undefined): Promise<LocalEntry> {
+    const trashed =
+      old === undefined || old.contained === true ? undefined : this.#reserve(relative, old.stamp);
+    const { parent, absolute, stats } = this.#check(relative, old?.stamp);
+    whileWritable([parent], () => {
+      if (trashed !== undefined) this.#c.trash.keep(absolute, trashed, { stay: stats?.isFile() === true });
+      renameSync(id, absolute);
+    });
     return this.#stat(relative);
   }
 
-  #check(relative: string, expected: string | undefined): void {
-    const stats = lstatSync(this.#path(relative), { bigint: true, throwIfNoEntry: false });
+  /** Undefined if there is no trash. */
+  #reserve(relative: string, expected: string): TrashedFile | undefined {
+    if (!this.#c.trash.enabled) return undefined;
+    const state = this.#state(this.#check(relative, expected).parent);
+    return { path: relative, keptAt: this.#c.trash.reserve(state, relative) };
+  }
+
+  #check(
+    relative: string,
+    expected: string | undefined,
+  ): { parent: Reached; absolute: string; stats: BigIntStats | undefined } {
+    const { parent, absolute } = this.#paths.entry(relative);
+    const stats = lstatOf(absolute);
     if ((stats && stampOf(stats)) !== expected) throw new LocalChanged(relative);
+    return { parent, absolute, stats };
   }
 
   #stat(relative: string): LocalEntry {
-    const entry = this.#entry(relative, lstatSync(this.#path(relative), { bigint: true }));
+    const { parent, absolute } = this.#paths.entry(relative);
+    const entry = this.#entry(parent, absolute, lstatSync(absolute, { bigint: true }));
     if (entry === undefined) throw new LocalChanged(relative);
     return entry;
   }
 
   async makeDirectory(relative: string, mode: number): Promise<LocalEntry> {
-    this.#check(relative, undefined);
-    mkdirSync(this.#path(relative));
-    chmodSync(this.#path(relative), mode);
+    const { parent, absolute } = this.#check(relative, undefined);
+    whileWritable([parent], () => mkdirSync(absolute, mode));
+    chmodSync(absolute, mode);
     return this.#stat(relative);
   }
 
-  async symlink(target: string, relative: string, expected: string | undefined): Promise<LocalEntry> {
-    const id = this.#newId();
+  async symlink(target: string, relative: string, old: Replaced | undefined): Promise<LocalEntry> {
+    const id = this.#newId(relative);
     symlinkSync(target, id);
     try {
-      return await this.place({ id }, relative, expected);
+      return await this.place({ id }, relative, old);
     } catch (thrown) {
-      rmSync(id, { force: true });
+      unlinkSync(id);
       throw thrown;
     }
   }
 
   async remove(relative: string, expected: string): Promise<void> {
-    const target = this.#path(relative);
-    if (lstatSync(target, { throwIfNoEntry: false })?.isDirectory() === true) return rmdirSync(target);
+    const { parent, absolute } = this.#paths.entry(relative);
+    if (lstatOf(absolute)?.isDirectory() === true) return whileWritable([parent], () => rmdirSync(absolute));
+    const trashed = this.#reserve(relative, expected);
     this.#check(relative, expected);
-    unlinkSync(target);
+    whileWritable([parent], () => {
+      if (trashed === undefined) unlinkSync(absolute);
+      else this.#c.trash.keep(absolute, trashed, { stay: false });
+    });
   }
 
   async rename(from: string, to: string): Promise<void> {
-    this.#check(to, undefined);
-    renameSync(this.#path(from), this.#path(to));
+    const source = this.#paths.entry(from);
+    const target = this.#check(to, undefined);
+    whileWritable([source.parent, target.parent], () => renameSync(source.absolute, target.absolute));
   }
 
   async setAttributes(relative: string, { mode, mtimeMs }: Partial<EntryAttributes>): Promise<void> {
-    const target = this.#path(relative);
-    if (lstatSync(target).isSymbolicLink()) throw new LocalChanged(relative);
-    if (mode !== undefined) chmodSync(target, mode);
-    if (mtimeMs !== undefined) utimesSync(target, utimesSeconds(mtimeMs), utimesSeconds(mtimeMs));
+    const { absolute } = this.#paths.entry(relative);
+    if (lstatSync(absolute).isSymbolicLink()) throw new LocalChanged(relative);
+    if (mode !== undefined) chmodSync(absolute, mode);
+    if (mtimeMs !== undefined) lutimesSync(absolute, utimesSeconds(mtimeMs), utimesSeconds(mtimeMs));
+  }
+
+  async persist(relative: string): Promise<void> {
+    try {
+      await syncDirectory(this.#paths.directory(relative).absolute).catch(unless('ENOENT', ...CANNOT_SYNC));
+    } catch (thrown) {
+      if (!(thrown instanceof LocalChanged)) throw thrown;
+    }
   }
 }
 
+/** Answers of file systems that have nothing to sync, or no way to do it. */
+const CANNOT_SYNC = ['EINVAL', 'EROFS', 'ENOSYS', 'ENOTSUP'];
+
 const codeOf = (thrown: unknown): string | undefined => (thrown as NodeJS.ErrnoException).code;
+
+/** Handler for `catch` that accepts these errors. */
+const unless =
+  (...codes: readonly string[]) =>
+  (thrown: unknown): undefined => {
+    if (!codes.includes(codeOf(thrown) ?? '')) throw thrown;
+  };
 
 const stampOf = ({ ino, size, mtimeNs, ctimeNs }: BigIntStats): string =>
   `${ino}-${size}-${mtimeNs}-${ctimeNs}`;

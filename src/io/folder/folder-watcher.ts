@@ -11,10 +11,22 @@ export class FolderWatcher {
    */
   constructor(
     folder: string,
-    ignored: (path: string) => boolean,
+    ignored: (path: string, directory: boolean) => boolean,
     { onChange, onError }: { readonly onChange: () => void; readonly onError: (error: Error) => void },
   ) {
-    this.#watcher = watch(folder, { ignored, ignoreInitial: true, followSymlinks: false });
+    this.#watcher = watch(folder, {
+      // The library asks once before it knows the type.
+      ignored: (path, stats) =>
+        stats === undefined
+          ? ignored(path, false) && ignored(path, true)
+          : ignored(path, stats.isDirectory()),
+      ignoreInitial: true,
+      followSymlinks: false,
+      // The scan names what cannot be read.
+      ignorePermissionErrors: true,
+      // Otherwise, names such as `notes~` cause no event.
+      atomic: false,
+    });
     this.#watcher.on('all', onChange);
     this.#watcher.on('error', (error) => onError(error as Error));
     this.#ready = new Promise((resolve) => this.#watcher.once('ready', resolve));

@@ -25,8 +25,12 @@ export function lockFile(file: string): () => void {
     if ((thrown as NodeJS.ErrnoException).code !== 'EEXIST') throw thrown;
     throw new LockHeld(holderOf(file) ?? 0);
   }
-  return () => rmSync(file, { force: true });
+  return () => {
+    if (holdsLock(file)) rmSync(file, { force: true });
+  };
 }
+
+export const holdsLock = (file: string): boolean => holderOf(file) === process.pid;
 
 /** The living process that holds the lock. */
 function holderOf(file: string): number | undefined {

@@ -4,14 +4,21 @@ import { Files } from '../../../src/files/files.ts';
 import type { LocalFolder } from '../../../src/ports/local-folder.ts';
 import type { PersistentMap } from '../../../src/ports/persistent-map.ts';
 import type { SyncedEntry } from '../../../src/sync/entries.ts';
+import { BadIgnoreFile } from '../../../src/sync/ignore-file.ts';
 import { FolderSync, type SyncResult } from '../../../src/sync/sync.ts';
-import type { Cluster, Mount } from '../../support/mount/vfs-fixture.ts';
+import type { Cluster } from '../../support/mount/vfs-fixture.ts';
 import { MemoryFolder } from '../../support/sync/memory-folder.ts';
+import { carelessFiles, carelessFolder, type Mistake } from './mistakes.ts';
 
 export const ROOT_PATH = '/shared';
 
-/** Changes to the product that the checks must find. */
-export type Mistake = 'forgets-versions' | 'overwrites-local' | 'removes-changed';
+/** The cluster as it is now. A restore replaces it, and begins another epoch. */
+export interface Servers {
+  cluster: Cluster;
+  epoch: number;
+  /** The process behind each client. */
+  readonly processes: Map<unknown, Process>;
+}
 
 export interface RunOptions {
   /** The process dies at this call. */
@@ -25,45 +32,51 @@ export interface RunOptions {
 export class Machine {
   readonly folder = new MemoryFolder();
   readonly name: string;
-  readonly #cluster: Cluster;
-  readonly #processes: Map<unknown, Process>;
+  index = new Map<string, SyncedEntry>();
+  readonly #servers: Servers;
   readonly #random: Random;
-  #index = new Map<string, SyncedEntry>();
+  /** The epoch that the index describes. */
+  #epoch = 0;
 
-  constructor(name: string, cluster: Cluster, processes: Map<unknown, Process>, random: Random) {
+  constructor(name: string, servers: Servers, random: Random) {
     this.name = name;
-    this.#cluster = cluster;
-    this.#processes = processes;
+    this.#servers = servers;
     this.#random = random;
   }
 
-  /** Undefined if the process has crashed. */
-  async sync(options: RunOptions): Promise<SyncResult | undefined> {
-    const mount = this.#cluster.mount();
+  async sync(options: RunOptions): Promise<SyncResult | 'crashed' | 'refused'> {
+    const { cluster, epoch, processes } = this.#servers;
+    const { meta, vfs, timers } = cluster.mount();
     const process = new Process(options);
-    this.#processes.set(mount.meta, process);
-    const index = new CrashingMap(this.#index, process);
-    const sync = new FolderSync(
-      {
-        files: filesOf(mount, options.mistake),
-        local: process.guard(this.folder),
-        index,
-        clock: mount.timers,
+    processes.set(meta, process);
+    const index = new CrashingMap(this.index, process);
+    const history = {
+      continues: () => this.#epoch === epoch || options.mistake === 'misses-restores',
+      record: () => {
+        process.check();
+        this.#epoch = epoch;
       },
+    };
+    const files = carelessFiles(new Files({ meta, files: vfs }, { uid: 0, gid: 0 }), options.mistake);
+    const sync = new FolderSync(
+      { files, local: process.guard(this.folder), index, history, clock: timers },
       { root: ROOT_PATH, host: this.name, deleteMany: true },
     );
     try {
       return await sync.run();
     } catch (thrown) {
-      if (!process.dead) throw thrown;
-      return undefined;
+      if (process.dead) return 'crashed';
+      if (thrown instanceof BadIgnoreFile) return 'refused';
+      throw thrown;
     } finally {
       if (process.dead) {
         await settle();
-        this.#index = index.afterCrash(this.#random);
-      } else await mount.vfs.close();
-      await mount.meta.close();
-      this.#processes.delete(mount.meta);
+        this.index = index.afterCrash(this.#random);
+      } else await vfs.close();
+      // Without a crash, the kernel writes all names in time.
+      this.folder.powerFailure(() => process.dead && this.#random.below(2) === 0);
+      await meta.close();
+      processes.delete(meta);
     }
   }
 }
@@ -96,7 +109,7 @@ export class Process {
 
   /** The folder as this process sees it. */
   guard(folder: MemoryFolder): LocalFolder {
-    const careless = withMistake(folder, this.#options.mistake);
+    const careless = carelessFolder(folder, this.#options.mistake);
     const before = async (): Promise<void> => await this.step();
     return new Proxy<LocalFolder>(folder, {
       get: (_, name: keyof LocalFolder) => {
@@ -120,7 +133,7 @@ export class Process {
 /** Loses some of its last changes in a crash. */
 class CrashingMap implements PersistentMap<SyncedEntry> {
   readonly entries: Map<string, SyncedEntry>;
-  readonly #before: ReadonlyMap<string, SyncedEntry>;
+  #before: ReadonlyMap<string, SyncedEntry>;
   readonly #process: Process;
   readonly #changes: [key: string, value: SyncedEntry | undefined][] = [];
 
@@ -142,8 +155,20 @@ class CrashingMap implements PersistentMap<SyncedEntry> {
     this.entries.delete(key);
   }
 
+  async clear(): Promise<void> {
+    await this.#process.step();
+    this.entries.clear();
+    this.#durable();
+  }
+
+  #durable(): void {
+    this.#before = new Map(this.entries);
+    this.#changes.length = 0;
+  }
+
   async flush(): Promise<void> {
     await this.#process.step();
+    this.#durable();
   }
 
   afterCrash(random: Random): Map<string, SyncedEntry> {
@@ -154,25 +179,4 @@ class CrashingMap implements PersistentMap<SyncedEntry> {
     }
     return kept;
   }
-}
-
-function filesOf({ meta, vfs }: Mount, mistake: Mistake | undefined): Files {
-  const files = new Files({ meta, files: vfs }, { uid: 0, gid: 0 });
-  if (mistake !== 'forgets-versions') return files;
-  const write = files.write.bind(files);
-  files.write = async (path, content, options = {}) =>
-    await write(path, content, { ...options, ifVersion: undefined });
-  return files;
-}
-
-function withMistake(folder: MemoryFolder, mistake: Mistake | undefined): Partial<LocalFolder> {
-  const stampOf = async (path: string): Promise<string | undefined> =>
-    (await folder.scan(() => false)).entries.get(path)?.stamp;
-  if (mistake === 'overwrites-local') {
-    return { place: async (file, path) => await folder.place(file, path, await stampOf(path)) };
-  }
-  if (mistake === 'removes-changed') {
-    return { remove: async (path) => await folder.remove(path, (await stampOf(path)) ?? '') };
-  }
-  return {};
 }

@@ -7,6 +7,14 @@ export const DEFAULTS = {
   crashes: 0.3,
   /** Probability of a change by a user before each step of a run. */
   meanwhile: 0.05,
+  /** Probability at each event that the cluster is dumped, or restored from its last dump. */
+  restores: 0.08,
+  /** The same for a change of ignore patterns, or of files that they hide. */
+  patterns: 0.15,
+  /** The same for unmounting or mounting the inner disk of the first machine. */
+  disks: 0.08,
+  /** The same for a file or directory that begins or ceases to fail. */
+  errors: 0.1,
 };
 
 export type SyncSimOptions = Readonly<typeof DEFAULTS>;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { addCounts, type Counts } from '../harness/simulator.ts';
-import type { Mistake } from './machine.ts';
+import { MISTAKES, type Mistake } from './mistakes.ts';
 import { DEFAULTS } from './options.ts';
 import { runSync } from './simulation.ts';
 
@@ -15,7 +15,7 @@ describe('folders that are synced with a simulated cluster', () => {
       assert.equal(violation, undefined, `seed ${seed}: ${violation?.message}`);
       addCounts(total, counts);
     }
-    for (const name of ['crashes', 'conflicts', 'changes']) {
+    for (const name of ['crashes', 'conflicts', 'changes', 'restores', 'patterns', 'unmounts', 'errors']) {
       assert.ok((total[name] ?? 0) > SEEDS / 2, `${name}: ${total[name]}`);
     }
   });
@@ -27,12 +27,13 @@ describe('folders that are synced with a simulated cluster', () => {
     assert.notEqual(digests[0], digests[2]);
   });
 
-  for (const mistake of ['forgets-versions', 'overwrites-local', 'removes-changed'] satisfies Mistake[]) {
+  for (const mistake of Object.keys(MISTAKES) as Mistake[]) {
     it(`is checked so that ${mistake} is noticed`, async (t) => {
-      const options = { ...DEFAULTS, meanwhile: 0.1 };
-      for (let seed = 1; seed <= 200; seed++) {
+      const [check, likely, firstSeed] = MISTAKES[mistake];
+      const options = { ...DEFAULTS, ...likely };
+      for (let seed = firstSeed; seed <= 200; seed++) {
         const { violation } = await runSync(seed, options, { mistake });
-        if (violation?.check !== 'lost') continue;
+        if (violation?.check !== check) continue;
         t.diagnostic(`seed ${seed}: ${violation.message}`);
         assert.equal((await runSync(seed, options)).violation, undefined);
         return;

@@ -6,7 +6,7 @@ export const SYNC: Simulator = {
   description: 'folders that are synced with a cluster',
   defaults: DEFAULTS,
   profiles: { sync: {} },
-  faults: ['crashes', 'meanwhile'],
+  faults: ['crashes', 'meanwhile', 'restores', 'patterns', 'disks', 'errors'],
   sizes: [
     ['machines', [1, 2]],
     ['events', [2, 4, 6, 8, 12, 16, 20]],
@@ -14,6 +14,10 @@ export const SYNC: Simulator = {
   totals: [
     ['runs of the sync', 'syncs'],
     ['crashes', 'crashes'],
+    ['restores', 'restores'],
+    ['changes of patterns', 'patterns'],
+    ['unmounts', 'unmounts'],
+    ['failing paths', 'errors'],
     ['steps', 'steps'],
     ['conflicts', 'conflicts'],
     ['changes by users', 'changes'],

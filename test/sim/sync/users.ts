@@ -4,6 +4,17 @@ import { type Files, VersionMismatch } from '../../../src/files/files.ts';
 import type { MemoryFolder } from '../../support/sync/memory-folder.ts';
 
 const NAMES = ['a', 'b', 'a.txt'] as const;
+/** The first machine has another disk here. */
+export const DISK = 'disk';
+/** A directory of the cluster beside the synced one. Links lead there, and it must stay empty. */
+export const OUTSIDE = '/outside';
+/** Every version of the top ignore file hides this name. */
+export const SECRET = 'secret';
+const LINKED_DIRECTORIES = [OUTSIDE, 'a', '.'] as const;
+
+/** Only the events of their own kind change these. */
+const isOrdinary = (path: string): boolean =>
+  path !== DISK && !path.startsWith('.ringfsignore') && !path.endsWith(SECRET);
 
 /**
  * People who change folders and the cluster. Each content is written once. So the contents that
@@ -14,6 +25,7 @@ export class Users {
   /** Contents that a person has replaced or deleted. These may be gone. */
   readonly seen = new Set<string>();
   readonly #random: Random;
+  #renamed = 0;
 
   constructor(random: Random) {
     this.#random = random;
@@ -21,21 +33,28 @@ export class Users {
 
   #path(): string {
     const depth = 1 + this.#random.below(3);
-    return Array.from({ length: depth }, () => NAMES[this.#random.below(NAMES.length)]).join('/');
+    const path = Array.from({ length: depth }, () => NAMES[this.#random.below(NAMES.length)]).join('/');
+    return this.#random.below(5) === 0 ? `${DISK}/${path}` : path;
   }
 
   #content(): string {
-    const content = `content ${this.written.size + 1}`;
+    const content = `content ${this.written.size + 1}.`;
     this.written.add(content);
     return content;
   }
 
+  #linkTarget(): string {
+    return LINKED_DIRECTORIES[this.#random.below(LINKED_DIRECTORIES.length)]!;
+  }
+
   /** One change in a local folder. Returns a description. */
-  changeFolder(folder: MemoryFolder): string {
-    const paths = [...folder.nodes.keys()];
+  changeFolder(folder: MemoryFolder, diskAway: boolean): string {
+    const paths = [...folder.nodes.keys()].filter(isOrdinary);
     const old = paths[this.#random.below(Math.max(1, paths.length))];
     const fresh = this.#path();
-    const kind = this.#random.below(10);
+    // What is written to a bare mount point disappears below the disk.
+    if (diskAway && fresh.startsWith(DISK)) return 'nothing';
+    const kind = this.#random.below(12);
     if (old === undefined || kind < 4) {
       return this.#write(folder, kind < 2 && old !== undefined ? old : fresh);
     }
@@ -52,17 +71,29 @@ export class Users {
       folder.chmod(old, [0o700, 0o744, 0o755][this.#random.below(3)]!);
       return `chmod ${old}`;
     }
-    if (!isFree(folder, fresh) || `${fresh}/`.startsWith(`${old}/`)) return 'nothing';
+    if (kind === 8) {
+      this.#deleteIn(folder, old);
+      folder.link(this.#linkTarget(), old);
+      return `replace ${old} by a link to a directory`;
+    }
+    if (folder.nodes.has(fresh) || `${fresh}/`.startsWith(`${old}/`)) return 'nothing';
+    this.#makeWay(folder, fresh);
     folder.move(old, fresh);
     return `move ${old} to ${fresh}`;
   }
 
-  #write(folder: MemoryFolder, path: string): string {
+  /** Deletes files and links that have the names of the directories above `path`. */
+  #makeWay(folder: MemoryFolder, path: string): void {
     for (const parent of parentsOf(path)) {
       if (folder.nodes.has(parent) && folder.nodes.get(parent)!.type !== 'directory') {
         this.#deleteIn(folder, parent);
       }
     }
+  }
+
+  #write(folder: MemoryFolder, path: string): string {
+    if (path.includes('.ringfsignore')) return 'nothing';
+    this.#makeWay(folder, path);
     this.#deleteIn(folder, path);
     const content = this.#content();
     if (this.#random.below(8) === 0) folder.link(content, path);
@@ -77,14 +108,15 @@ export class Users {
     folder.delete(path);
   }
 
-  /** One change in the cluster, by a program on a mount that has read the file before. */
-  async changeCluster(files: Files, root: string): Promise<string> {
+  /** One change in the cluster, by a program that has read the file before. It follows no link. */
+  async changeCluster(files: Files): Promise<string> {
     const found: { path: string; type: string; version: string }[] = [];
-    for await (const { path, type, version } of files.walk(root)) {
-      found.push({ path: Buffer.from(path).toString(), type, version });
+    for await (const { path, type, version } of files.walk('/')) {
+      const name = Buffer.from(path).toString().slice(1);
+      if (isOrdinary(name) || name === DISK) found.push({ path: name, type, version });
     }
     const old = found[this.#random.below(Math.max(1, found.length))];
-    const fresh = `${root}/${this.#path()}`;
+    const fresh = this.#path();
     const kind = this.#random.below(4);
     const content = old === undefined || kind === 0 || kind === 2 ? this.#content() : '';
     try {
@@ -95,6 +127,11 @@ export class Users {
       if (kind === 1) {
         await files.rename(old.path, fresh, { noReplace: true });
         return `cluster: move ${old.path} to ${fresh}`;
+      }
+      if (old.type === 'directory' && old.path !== DISK && kind === 3) {
+        await files.rename(old.path, `${old.path}.${++this.#renamed}`, { noReplace: true });
+        await files.symlink(this.#linkTarget(), old.path);
+        return `cluster: rename ${old.path}, and put a link to a directory there`;
       }
       if (old.type !== 'file') throw new FsError('EINVAL', 'only files are changed in place');
       const before = Buffer.from(await files.readFile(old.path)).toString();

@@ -1,11 +1,14 @@
 import {
   type EntryAttributes,
-  type FolderScan,
+  type InnerDisk,
+  type Listing,
   LocalChanged,
   type LocalEntry,
   type LocalFolder,
+  type Replaced,
   type StagedFile,
 } from '../../../src/ports/local-folder.ts';
+import { isWithin, parentOf, upFrom } from '../../../src/sync/entries.ts';
 
 interface Node {
   type: LocalEntry['type'];
@@ -22,6 +25,13 @@ const encoder = new TextEncoder();
 export class MemoryFolder implements LocalFolder {
   readonly nodes = new Map<string, Node>();
   readonly #staged = new Map<string, { content: string; attributes: EntryAttributes }>();
+  /** Paths at which the disk fails: nothing can be read, listed or changed there. */
+  readonly broken = new Set<string>();
+  /** The contents that were removed or replaced. */
+  readonly trash: string[] = [];
+  /** Names that a sync has made and not persisted, with what they led to before. */
+  readonly #volatile = new Map<string, { readonly made: Node; readonly before: Node | undefined }>();
+  #disk: InnerDisk | undefined;
   #changes = 0;
 
   // What a user does ------------------------------------------------------------------------------
@@ -63,6 +73,34 @@ export class MemoryFolder implements LocalFolder {
     this.#touch(to);
   }
 
+  /** Mounts a disk on a directory. It has what `unmount` returned, or nothing. */
+  mount(disk: InnerDisk, content: ReadonlyMap<string, Node> = new Map()): void {
+    this.delete(disk.path);
+    this.mkdir(disk.path);
+    for (const [path, node] of content) this.nodes.set(path, node);
+    this.#disk = disk;
+  }
+
+  /** Leaves the bare mount point. Returns what the disk has. */
+  unmount(): ReadonlyMap<string, Node> {
+    const { path } = this.#disk!;
+    const content = new Map([...this.nodes].filter(([key]) => isWithin(key, new Set([path]))));
+    this.delete(path);
+    this.mkdir(path);
+    this.#disk = undefined;
+    return content;
+  }
+
+  /** Undoes those new names for which `lost` is true, unless they were persisted. */
+  powerFailure(lost: () => boolean): void {
+    for (const [path, { made, before }] of [...this.#volatile].reverse()) {
+      if (this.nodes.get(path) !== made || this.#hasEntries(path) || !lost()) continue;
+      if (before === undefined) this.nodes.delete(path);
+      else this.nodes.set(path, before);
+    }
+    this.#volatile.clear();
+  }
+
   /** Everything in the folder, for comparisons. */
   tree(): Record<string, string> {
     return Object.fromEntries(
@@ -94,30 +132,58 @@ export class MemoryFolder implements LocalFolder {
 
   // LocalFolder -----------------------------------------------------------------------------------
 
-  async scan(ignored: (path: string, directory: boolean) => boolean): Promise<FolderScan> {
-    const entries = new Map<string, LocalEntry>();
-    for (const path of this.nodes.keys()) {
-      const entry = this.#entry(path)!;
-      if (!ignored(path, entry.type === 'directory')) entries.set(path, entry);
-    }
-    return { entries, skipped: [] };
+  async list(directory: string): Promise<Listing<LocalEntry>> {
+    this.#reach(directory);
+    if (directory !== '' && this.nodes.get(directory)?.type !== 'directory')
+      throw new LocalChanged(directory);
+    const paths = [...this.nodes.keys()].filter((path) => parentOf(path) === directory);
+    return new Map(paths.map((path) => [path.slice(path.lastIndexOf('/') + 1), this.entry(path)!]));
   }
 
-  #entry(path: string): LocalEntry | undefined {
+  entry(path: string): LocalEntry | undefined {
     const node = this.nodes.get(path);
     if (node === undefined) return undefined;
     const { type, content, mode, mtimeMs, change } = node;
     const link = type === 'symlink' ? { target: content } : {};
     const size = encoder.encode(content).length;
-    return { type, size, mode, mtimeMs, stamp: String(change), settled: true, ...link };
+    const disk = this.#diskOf(path);
+    return {
+      type,
+      size,
+      mode,
+      mtimeMs,
+      stamp: String(change),
+      settled: true,
+      ...link,
+      ...(disk && { disk }),
+    };
+  }
+
+  #diskOf(path: string): InnerDisk | undefined {
+    return this.#disk !== undefined && isWithin(path, new Set([this.#disk.path])) ? this.#disk : undefined;
+  }
+
+  #hasEntries(directory: string): boolean {
+    return [...this.nodes.keys()].some((key) => key.startsWith(`${directory}/`));
+  }
+
+  #reach(path: string): void {
+    for (const parent of upFrom(parentOf(path))) {
+      if (this.nodes.get(parent)?.type !== 'directory') throw new LocalChanged(path);
+    }
+    if (isWithin(path, this.broken)) throw systemError('EIO', path);
   }
 
   #check(path: string, expected: string | undefined): void {
-    if (this.#entry(path)?.stamp !== expected) throw new LocalChanged(path);
+    this.#reach(path);
+    if (this.entry(path)?.stamp !== expected) throw new LocalChanged(path);
   }
 
-  async readText(path: string): Promise<string | undefined> {
-    return this.nodes.get(path)?.content;
+  async readSmall(path: string): Promise<Uint8Array | undefined> {
+    this.#reach(path);
+    const found = this.nodes.get(path);
+    const node = found?.type === 'symlink' ? this.nodes.get(found.content) : found;
+    return node && encoder.encode(node.content);
   }
 
   async *read(path: string, expected: string): AsyncGenerator<Uint8Array, void> {
@@ -126,7 +192,11 @@ export class MemoryFolder implements LocalFolder {
     this.#check(path, expected);
   }
 
-  async stage(content: AsyncIterable<Uint8Array>, attributes: EntryAttributes): Promise<StagedFile> {
+  async stage(
+    _path: string,
+    content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+    attributes: EntryAttributes,
+  ): Promise<StagedFile> {
     const parts: Uint8Array[] = [];
     for await (const part of content) parts.push(part.slice());
     const id = String(++this.#changes);
@@ -134,20 +204,23 @@ export class MemoryFolder implements LocalFolder {
     return { id };
   }
 
-  async place({ id }: StagedFile, path: string, expected: string | undefined): Promise<LocalEntry> {
-    this.#check(path, expected);
-    this.#checkParent(path);
+  async place({ id }: StagedFile, path: string, old: Replaced | undefined): Promise<LocalEntry> {
     const { content, attributes } = this.#staged.get(id)!;
-    this.#staged.delete(id);
-    this.#put(path, { type: 'file', content, mode: attributes.mode, mtimeMs: attributes.mtimeMs });
-    return this.#entry(path)!;
+    return this.#make(path, old, {
+      type: 'file',
+      content,
+      mode: attributes.mode,
+      mtimeMs: attributes.mtimeMs,
+    });
   }
 
-  #checkParent(path: string): void {
-    const slash = path.lastIndexOf('/');
-    if (slash >= 0 && this.nodes.get(path.slice(0, slash))?.type !== 'directory') {
-      throw new LocalChanged(path);
-    }
+  #make(path: string, old: Replaced | undefined, node: Omit<Node, 'change'>): LocalEntry {
+    this.#check(path, old?.stamp);
+    const before = this.nodes.get(path);
+    if (before !== undefined && old?.contained !== true) this.trash.push(before.content);
+    this.#put(path, node);
+    this.#volatile.set(path, { made: this.nodes.get(path)!, before });
+    return this.entry(path)!;
   }
 
   async discard({ id }: StagedFile): Promise<void> {
@@ -155,37 +228,44 @@ export class MemoryFolder implements LocalFolder {
   }
 
   async makeDirectory(path: string, mode: number): Promise<LocalEntry> {
-    this.#check(path, undefined);
-    this.#checkParent(path);
-    this.#put(path, { type: 'directory', content: '', mode, mtimeMs: 0 });
-    return this.#entry(path)!;
+    return this.#make(path, undefined, { type: 'directory', content: '', mode, mtimeMs: 0 });
   }
 
-  async symlink(target: string, path: string, expected: string | undefined): Promise<LocalEntry> {
-    this.#check(path, expected);
-    this.#checkParent(path);
-    this.#put(path, { type: 'symlink', content: target, mode: 0o777, mtimeMs: 0 });
-    return this.#entry(path)!;
+  async symlink(target: string, path: string, old: Replaced | undefined): Promise<LocalEntry> {
+    return this.#make(path, old, { type: 'symlink', content: target, mode: 0o777, mtimeMs: 0 });
   }
 
   async remove(path: string, expected: string): Promise<void> {
+    this.#reach(path);
     const node = this.nodes.get(path);
-    if (node?.type === 'directory') {
-      if ([...this.nodes.keys()].some((key) => key.startsWith(`${path}/`))) throw new LocalChanged(path);
-    } else this.#check(path, expected);
+    if (node?.type !== 'directory') {
+      this.#check(path, expected);
+      this.trash.push(node!.content);
+    } else if (this.#disk?.path === path) throw systemError('EBUSY', path);
+    else if (this.#hasEntries(path)) throw systemError('ENOTEMPTY', path);
     this.nodes.delete(path);
   }
 
   async rename(from: string, to: string): Promise<void> {
-    if (!this.nodes.has(from) || this.nodes.has(to)) throw new LocalChanged(from);
-    this.#checkParent(to);
+    this.#reach(from);
+    this.#check(to, undefined);
+    if (!this.nodes.has(from)) throw systemError('ENOENT', from);
+    if (this.#diskOf(from) !== this.#diskOf(to)) throw systemError('EXDEV', from);
     this.move(from, to);
   }
 
   async setAttributes(path: string, attributes: Partial<EntryAttributes>): Promise<void> {
+    this.#reach(path);
     const node = this.nodes.get(path);
     if (node === undefined || node.type === 'symlink') throw new LocalChanged(path);
     Object.assign(node, attributes);
     this.#touch(path);
   }
+
+  async persist(directory: string): Promise<void> {
+    for (const path of this.#volatile.keys()) if (parentOf(path) === directory) this.#volatile.delete(path);
+  }
 }
+
+const systemError = (code: string, path: string): Error =>
+  Object.assign(new Error(`${code}: ${path}`), { code });

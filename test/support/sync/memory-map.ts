@@ -11,5 +11,9 @@ export class MemoryMap<V> implements PersistentMap<V> {
     this.entries.delete(key);
   }
 
+  async clear(): Promise<void> {
+    this.entries.clear();
+  }
+
   async flush(): Promise<void> {}
 }

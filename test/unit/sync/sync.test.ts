@@ -1,47 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { seededRandom } from '../../../src/base/random.ts';
-import { Files } from '../../../src/files/files.ts';
-import type { SyncedEntry } from '../../../src/sync/entries.ts';
-import { FolderSync, type SyncOptions, TooManyDeletions } from '../../../src/sync/sync.ts';
-import { Cluster, type Mount } from '../../support/mount/vfs-fixture.ts';
-import { MemoryFolder } from '../../support/sync/memory-folder.ts';
-import { MemoryMap } from '../../support/sync/memory-map.ts';
-
-class Laptop {
-  readonly folder = new MemoryFolder();
-  readonly index = new MemoryMap<SyncedEntry>();
-  readonly mount: Mount;
-  readonly files: Files;
-
-  constructor(cluster: Cluster) {
-    this.mount = cluster.mount();
-    this.files = new Files({ meta: this.mount.meta, files: this.mount.vfs }, { uid: 0, gid: 0 });
-  }
-
-  sync(options: Partial<SyncOptions> = {}): FolderSync {
-    const { files, folder: local, index } = this;
-    return new FolderSync(
-      { files, local, index, clock: this.mount.timers },
-      { root: '/shared', host: 'laptop', ...options },
-    );
-  }
-
-  /** Runs the sync. Returns its steps as text, without those that change only the index. */
-  async run(): Promise<string[]> {
-    const { steps, problems } = await this.sync().run();
-    assert.deepEqual(problems, []);
-    const changes = steps.filter(({ action }) => action !== 'record' && action !== 'forget');
-    return changes.map((step) => `${step.action} ${step.path}${'to' in step ? ` ${step.to}` : ''}`).sort();
-  }
-}
-
-async function laptops(): Promise<[Laptop, Laptop]> {
-  const cluster = new Cluster();
-  const first = new Laptop(cluster);
-  await first.files.mkdir('/shared');
-  return [first, new Laptop(cluster)];
-}
+import { TooManyDeletions } from '../../../src/sync/sync.ts';
+import { laptops } from '../../support/sync/laptop.ts';
 
 /** Text, because the folder in memory stores text. */
 const largeText = (seed: number, megabytes: number): string =>
@@ -89,15 +50,13 @@ describe('a synced folder', () => {
     await a.run();
     await b.run();
     b.folder.delete('d');
-    const remove = b.files.remove.bind(b.files);
-    b.files.remove = async (...args) => {
-      b.files.remove = remove;
+    const { vfs } = b.mount;
+    const rmdir = vfs.rmdir.bind(vfs);
+    vfs.rmdir = async (...args) => {
       await a.files.remove('/shared/d');
       await a.files.write('/shared/d', 'new');
-      await remove(...args);
+      await rmdir(...args);
     };
-    const { problems } = await b.sync().run();
-    assert.match(problems[0]?.reason ?? '', /^ENOTDIR/);
     assert.deepEqual(await b.run(), ['download d']);
     assert.deepEqual(b.folder.tree(), { d: 'file 644 new' });
   });
@@ -160,8 +119,7 @@ describe('a synced folder', () => {
     a.folder.write('x.log', 'here');
     assert.deepEqual(await a.run(), ['upload .ringfsignore']);
     assert.equal(Buffer.from(await a.files.readFile('/shared/build/out')).toString(), 'there');
-    await b.run();
-    assert.equal(b.folder.tree()['build/out'], 'file 644 there');
+    assert.deepEqual(await b.run(), ['download .ringfsignore']);
   });
 
   it('names what it cannot sync, and does not take it for deleted', async () => {

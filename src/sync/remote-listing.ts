@@ -1,0 +1,29 @@
+import type { Files, NamedFile } from '../files/files.ts';
+import type { Listing, Unsyncable } from '../ports/local-folder.ts';
+import type { RemoteEntry } from './entries.ts';
+
+export async function listRemote(files: Files, directory: string): Promise<Listing<RemoteEntry>> {
+  const entries = new Map<string, RemoteEntry | Unsyncable>();
+  for await (const file of files.list(directory)) {
+    // A name that is not valid UTF-8 may look like a valid one. Then neither is synced.
+    if (entries.get(file.name)?.type !== 'unsyncable') entries.set(file.name, entryOf(file));
+  }
+  return entries;
+}
+
+function entryOf(file: NamedFile): RemoteEntry | Unsyncable {
+  const { name, rawName, type, size, mode, modified, version, target } = file;
+  const refused = (reason: string): Unsyncable => ({
+    type: 'unsyncable',
+    reason,
+    directory: type === 'directory',
+  });
+  if (!Buffer.from(name).equals(rawName)) return refused('the name in the cluster is not valid UTF-8');
+  if (type !== 'file' && type !== 'directory' && type !== 'symlink')
+    return refused(`a ${type} cannot be synced`);
+  if (target !== undefined && Buffer.byteLength(target) !== size) {
+    return refused('the target of the link in the cluster is not valid UTF-8');
+  }
+  const link = target === undefined ? {} : { target };
+  return { type, size, mode: mode & 0o777, mtimeMs: modified.getTime(), version, ...link };
+}

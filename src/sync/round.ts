@@ -1,0 +1,115 @@
+import { forEachLimited } from '../base/async.ts';
+import type { SkippedName } from '../ports/local-folder.ts';
+import { childOf } from './entries.ts';
+import { Executor, type ExecutorComponents } from './executor.ts';
+import { isOvertaken, reasonOfOne } from './failures.ts';
+import { isGitObject, repositoryOf } from './git.ts';
+import { TRANSFERS_MAX } from './limits.ts';
+import { inOrder } from './order.ts';
+import { keepPackedRefs } from './packed-refs.ts';
+import { PendingRows } from './pending-rows.ts';
+import type { Step } from './plan.ts';
+import type { Scan } from './scan-types.ts';
+
+export interface Conflict {
+  readonly path: string;
+  readonly copy: string;
+}
+
+export interface RoundOptions {
+  /** Name of this machine, for conflict names. */
+  readonly host: string;
+  readonly onProgress?: (done: number, total: number, what: string) => void;
+  readonly signal?: AbortSignal;
+}
+
+/** The steps of one comparison. A step that fails does not stop the others. */
+export class Round {
+  readonly done: Step[] = [];
+  readonly conflicts: Conflict[] = [];
+  readonly problems: SkippedName[] = [];
+  /** A step has found another state than the comparison. */
+  overtaken = false;
+  readonly #c: ExecutorComponents;
+  readonly #scan: Scan;
+  readonly #options: RoundOptions;
+  readonly #rows: PendingRows;
+  readonly #executor: Executor;
+  /** Repositories that lack an object. Their refs stay, and none of their files is removed. */
+  readonly #incomplete = new Set<string>();
+
+  constructor(components: ExecutorComponents, scan: Scan, options: RoundOptions) {
+    this.#c = components;
+    this.#scan = scan;
+    this.#options = options;
+    this.#rows = new PendingRows(components);
+    this.#executor = new Executor(
+      { ...components, index: this.#rows },
+      {
+        host: options.host,
+        repositories: scan.repositories,
+        onConflict: (path, copy) => this.conflicts.push({ path, copy }),
+      },
+    );
+  }
+
+  /** Bytes of files that the cluster did not have. */
+  get sentBytes(): number {
+    return this.#executor.sentBytes;
+  }
+
+  /** Throws if the cluster does not answer, or if the index cannot be written. */
+  async run(steps: readonly Step[]): Promise<void> {
+    try {
+      await this.#keepRefs(steps);
+      for (const group of inOrder(steps, this.#scan.repositories)) await this.#runGroup(group, steps.length);
+    } finally {
+      await this.#rows.commit();
+    }
+    this.problems.push(...this.#rows.problems);
+  }
+
+  async #keepRefs(steps: readonly Step[]): Promise<void> {
+    const byPath = new Map(steps.map((step) => [step.path, step]));
+    for (const repository of this.#scan.repositories) {
+      try {
+        this.conflicts.push(...(await keepPackedRefs(this.#c, repository, this.#scan, byPath)));
+      } catch (thrown) {
+        this.#failed(childOf(repository, 'packed-refs'), thrown);
+        this.#incomplete.add(repository);
+      }
+    }
+  }
+
+  /** Steps that have begun end before an error is thrown. So nothing runs after the caller closes. */
+  async #runGroup(group: readonly Step[], total: number): Promise<void> {
+    const { onProgress, signal } = this.#options;
+    const waiting = new Set(this.#incomplete);
+    const errors: unknown[] = [];
+    await forEachLimited(group, TRANSFERS_MAX, async (step) => {
+      const repository = repositoryOf(step.path, this.#scan.repositories);
+      if (errors.length > 0 || signal?.aborted === true) return;
+      if (repository !== undefined && waiting.has(repository)) return;
+      onProgress?.(this.done.length, total, step.path);
+      await this.#runStep(step, repository).catch((thrown: unknown) => errors.push(thrown));
+    });
+    if (errors.length > 0) throw errors[0];
+  }
+
+  async #runStep(step: Step, repository: string | undefined): Promise<void> {
+    try {
+      await this.#executor.run(step);
+      this.done.push(step);
+    } catch (thrown) {
+      this.#failed(step.path, thrown);
+      if (repository !== undefined && isGitObject(step.path, this.#scan.repositories))
+        this.#incomplete.add(repository);
+    }
+    await this.#rows.commitIfDue();
+  }
+
+  #failed(path: string, thrown: unknown): void {
+    this.problems.push({ path, reason: reasonOfOne(thrown) });
+    this.overtaken ||= isOvertaken(thrown);
+  }
+}
