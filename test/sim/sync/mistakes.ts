@@ -2,26 +2,33 @@ import type { Files } from '../../../src/files/files.ts';
 import type { LocalEntry, LocalFolder, Unsyncable } from '../../../src/ports/local-folder.ts';
 import type { MemoryFolder } from '../../support/sync/memory-folder.ts';
 
-const CALM = { crashes: 0, restores: 0, patterns: 0, disks: 0, errors: 0 };
-const RACES = { ...CALM, meanwhile: 0.3 };
-const ALL = { meanwhile: 0.1 };
+const CALM = {
+  machines: 2,
+  events: 20,
+  meanwhile: 0.15,
+  crashes: 0,
+  restores: 0,
+  patterns: 0,
+  disks: 0,
+  errors: 0,
+};
 
 /**
  * Changes to the product that the checks must find. Each has the check that finds it, options that
  * make it likely, and the seed at which the search begins.
  */
 export const MISTAKES = {
-  'forgets-versions': ['lost', RACES, 1],
-  'overwrites-local': ['lost', RACES, 1],
-  'removes-changed': ['lost', ALL, 8],
-  'misses-restores': ['lost', ALL, 2],
-  'persists-nothing': ['lost', ALL, 3],
-  'sees-no-disks': ['lost', ALL, 3],
-  'hides-errors': ['lost', ALL, 5],
-  'keeps-ignored-rows': ['lost', ALL, 5],
-  'stops-at-errors': ['exception', ALL, 1],
-  'follows-links': ['outside', RACES, 3],
-  'reads-only-local-patterns': ['ignored', { ...CALM, patterns: 1 }, 5],
+  'forgets-versions': ['lost', CALM, 1],
+  'overwrites-local': ['lost', CALM, 1],
+  'removes-changed': ['lost', CALM, 1],
+  'misses-restores': ['lost', { ...CALM, restores: 0.3 }, 1],
+  'persists-nothing': ['lost', { ...CALM, crashes: 0.8 }, 1],
+  'sees-no-disks': ['lost', { ...CALM, disks: 0.3 }, 1],
+  'hides-errors': ['lost', { ...CALM, errors: 0.6 }, 1],
+  'keeps-ignored-rows': ['lost', { ...CALM, patterns: 0.5 }, 1],
+  'stops-at-errors': ['exception', { ...CALM, errors: 0.6 }, 1],
+  'follows-links': ['outside', CALM, 1],
+  'reads-only-local-patterns': ['ignored', { ...CALM, patterns: 1 }, 1],
 } as const;
 
 export type Mistake = keyof typeof MISTAKES;

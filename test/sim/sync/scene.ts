@@ -13,6 +13,8 @@ import { OUTSIDE, SECRET, Users } from './users.ts';
 
 /** Most runs make fewer calls than this. */
 const CALLS_MAX = 80;
+/** Changes by users during one run. Each causes more calls, and so more changes. */
+const MEANWHILE_MAX = 5;
 
 export interface StoredEntry {
   readonly type: string;
@@ -115,8 +117,11 @@ export class Scene {
     const { luck, options, world, counts, mistake } = this;
     const crashes = !quiet && luck.next() < options.crashes;
     const crashAt = crashes ? 1 + luck.below(CALLS_MAX) : Number.POSITIVE_INFINITY;
+    let left = quiet ? 0 : MEANWHILE_MAX;
     const meanwhile = async (): Promise<void> => {
-      if (!quiet && luck.next() < options.meanwhile) await this.change(this.pick(this.machines));
+      if (left === 0 || luck.next() >= options.meanwhile) return;
+      left--;
+      await this.change(this.pick(this.machines));
     };
     const result = await machine.sync({ crashAt, meanwhile, mistake });
     counts.syncs!++;
