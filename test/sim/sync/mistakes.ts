@@ -7,6 +7,7 @@ const CALM = {
   events: 20,
   meanwhile: 0.15,
   crashes: 0,
+  links: 0,
   restores: 0,
   patterns: 0,
   disks: 0,
@@ -19,16 +20,16 @@ const CALM = {
  */
 export const MISTAKES = {
   'forgets-versions': ['lost', CALM, 1],
-  'overwrites-local': ['lost', CALM, 1],
-  'removes-changed': ['lost', CALM, 1],
+  'overwrites-local': ['lost', CALM, 28],
+  'removes-changed': ['lost', CALM, 3],
   'misses-restores': ['lost', { ...CALM, restores: 0.3 }, 1],
-  'persists-nothing': ['lost', { ...CALM, crashes: 0.8 }, 1],
+  'persists-nothing': ['lost', { ...CALM, crashes: 0.8 }, 7],
   'sees-no-disks': ['lost', { ...CALM, disks: 0.3 }, 1],
-  'hides-errors': ['lost', { ...CALM, errors: 0.6 }, 1],
-  'keeps-ignored-rows': ['lost', { ...CALM, patterns: 0.5 }, 1],
+  'hides-errors': ['deleted', { ...CALM, errors: 0.6 }, 3],
+  'keeps-ignored-rows': ['lost', { ...CALM, patterns: 0.5 }, 95],
   'stops-at-errors': ['exception', { ...CALM, errors: 0.6 }, 1],
-  'follows-links': ['outside', CALM, 1],
-  'reads-only-local-patterns': ['ignored', { ...CALM, patterns: 1 }, 1],
+  'follows-links': ['outside', { ...CALM, links: 0.3 }, 12],
+  'reads-only-local-patterns': ['ignored', { ...CALM, patterns: 1 }, 4],
 } as const;
 
 export type Mistake = keyof typeof MISTAKES;

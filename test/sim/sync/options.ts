@@ -7,6 +7,8 @@ export const DEFAULTS = {
   crashes: 0.3,
   /** Probability of a change by a user before each step of a run. */
   meanwhile: 0.05,
+  /** Share of the changes that put a link in the place of a directory of the cluster. */
+  links: 0.05,
   /** Probability at each event that the cluster is dumped, or restored from its last dump. */
   restores: 0.08,
   /** The same for a change of ignore patterns, or of files that they hide. */

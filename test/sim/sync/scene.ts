@@ -104,10 +104,11 @@ export class Scene {
 
   async change(machine: Machine): Promise<void> {
     const diskAway = machine === this.machines[0] && this.unplugged !== undefined;
-    const local = this.luck.below(4) > 0;
-    const done = local
-      ? this.users.changeFolder(machine.folder, diskAway)
-      : await this.users.changeCluster(this.#shared);
+    const { users, luck, options } = this;
+    let done: string;
+    if (options.links > 0 && luck.next() < options.links) done = await users.linkOutside(this.#shared);
+    else if (luck.below(4) > 0) done = users.changeFolder(machine.folder, diskAway);
+    else done = await users.changeCluster(this.#shared);
     this.world.trace(`${machine.name}: ${done}`);
     this.counts.changes!++;
   }
@@ -135,6 +136,7 @@ export class Scene {
     counts.conflicts! += result.conflicts.length;
     for (const { action, path } of result.steps) world.trace(`${machine.name}: ${action} ${path}`);
     for (const { path, reason } of result.problems) world.trace(`${machine.name}: ${path}: ${reason}`);
+    if (quiet) checkRemovals(machine, result);
     return result;
   }
 
@@ -144,5 +146,13 @@ export class Scene {
       if (pathText.startsWith(`${OUTSIDE}/`)) throw new Violation('outside', `${pathText} was written`);
       if (pathText.endsWith(SECRET)) throw new Violation('ignored', `${pathText} was sent`);
     }
+  }
+}
+
+/** A file that cannot be read does not look deleted. */
+function checkRemovals({ folder, name }: Machine, { steps }: SyncResult): void {
+  for (const step of steps) {
+    if (step.action !== 'remove-remote' || folder.nodes.get(step.path)?.type !== step.remote.type) continue;
+    throw new Violation('deleted', `${name} has ${step.path}, and has deleted it in the cluster`);
   }
 }

@@ -108,6 +108,20 @@ export class Users {
     folder.delete(path);
   }
 
+  /** Renames a directory at the top of the cluster, and leaves a link that leads out of it. */
+  async linkOutside(files: Files): Promise<string> {
+    const name = NAMES[this.#random.below(NAMES.length)]!;
+    try {
+      if ((await files.stat(name)).type !== 'directory') return 'nothing';
+      await files.rename(name, `${name}.${++this.#renamed}`, { noReplace: true });
+      await files.symlink(OUTSIDE, name);
+      return `cluster: rename ${name}, and link it to ${OUTSIDE}`;
+    } catch (thrown) {
+      if (!(thrown instanceof FsError)) throw thrown;
+      return `cluster: ${thrown.message}`;
+    }
+  }
+
   /** One change in the cluster, by a program that has read the file before. It follows no link. */
   async changeCluster(files: Files): Promise<string> {
     const found: { path: string; type: string; version: string }[] = [];
