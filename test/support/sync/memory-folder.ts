@@ -32,6 +32,7 @@ export class MemoryFolder implements LocalFolder {
   /** Names that a sync has made and not persisted, with what they led to before. */
   readonly #volatile = new Map<string, { readonly made: Node; readonly before: Node | undefined }>();
   #disk: InnerDisk | undefined;
+  #covered: ReadonlyMap<string, Node> = new Map();
   #changes = 0;
 
   // What a user does ------------------------------------------------------------------------------
@@ -73,22 +74,25 @@ export class MemoryFolder implements LocalFolder {
     this.#touch(to);
   }
 
-  /** Mounts a disk on a directory. It has what `unmount` returned, or nothing. */
+  /** Mounts a disk over a directory. It has what `unmount` returned, or nothing. */
   mount(disk: InnerDisk, content: ReadonlyMap<string, Node> = new Map()): void {
-    this.delete(disk.path);
-    this.mkdir(disk.path);
-    for (const [path, node] of content) this.nodes.set(path, node);
+    this.#covered = this.#swap(disk.path, content);
     this.#disk = disk;
   }
 
-  /** Leaves the bare mount point. Returns what the disk has. */
+  /** Shows the directory below the disk again. Returns what the disk has. */
   unmount(): ReadonlyMap<string, Node> {
     const { path } = this.#disk!;
-    const content = new Map([...this.nodes].filter(([key]) => isWithin(key, new Set([path]))));
-    this.delete(path);
-    this.mkdir(path);
     this.#disk = undefined;
-    return content;
+    return this.#swap(path, this.#covered);
+  }
+
+  #swap(directory: string, content: ReadonlyMap<string, Node>): ReadonlyMap<string, Node> {
+    const before = new Map([...this.nodes].filter(([key]) => isWithin(key, new Set([directory]))));
+    this.delete(directory);
+    this.mkdir(directory);
+    for (const [path, node] of content) this.nodes.set(path, node);
+    return before;
   }
 
   /** Undoes those new names for which `lost` is true, unless they were persisted. */

@@ -67,6 +67,7 @@ describe('a disk inside a synced folder', () => {
         [[`new ${count}`], ['media']],
       );
     }
+    a.folder.unmount();
     a.folder.mount(MEDIA, content);
     assert.deepEqual(await a.run(), []);
     a.folder.delete('media/photo');
@@ -80,6 +81,7 @@ describe('a disk inside a synced folder', () => {
     a.folder.mount(MEDIA);
     assert.deepEqual(await a.run(), ['download media/photo']);
     a.folder.unmount();
+    a.folder.delete('media/photo');
     assert.deepEqual((await a.sync({ forgetDisks: true }).run()).problems, []);
     assert.equal(a.folder.tree()['media/photo'], 'file 644 photo');
     assert.deepEqual(await a.run(), []);
