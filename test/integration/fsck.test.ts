@@ -99,7 +99,7 @@ describe('damage on one replica', () => {
       return status.ring?.quarantinedSegments === 1 ? status : undefined;
     });
     assert.equal(s3.health, 'degraded');
-    assert.match(s3.detail, /1 damaged segments were moved to .*quarantine/);
+    assert.match(s3.detail, /1 damaged segment was moved to .*quarantine/);
     const quarantine = path.join(folderOf('s3'), 'quarantine');
     assert.deepEqual(readdirSync(quarantine), ['seg-00000001.dat']);
 

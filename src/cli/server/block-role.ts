@@ -15,6 +15,7 @@ import { QUARANTINE_FOLDER } from '../../io/segments/files.ts';
 import { openBlockStore } from '../../io/segments/open-block-store.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
 import type { TimerHandle } from '../../ports/clock.ts';
+import { numbered } from '../output.ts';
 import { openPinFile } from './pin-file.ts';
 import type { RoleComponents } from './role-components.ts';
 import type { ServerOptions } from './server-options.ts';
@@ -35,7 +36,7 @@ const REPORT_INTERVAL_MS = 1_000;
 export function replicasMismatch(own: number, cluster: number): string | undefined {
   // 0: the cluster is not initialised yet.
   if (cluster === 0 || own === cluster) return undefined;
-  return `--replicas is ${own}, but the cluster has ${cluster} copies of each block: start this server with --replicas ${cluster}`;
+  return `--replicas is ${own}, but the cluster has ${numbered(cluster, 'copy', 'copies')} of each block: start this server with --replicas ${cluster}`;
 }
 
 /**
@@ -127,11 +128,11 @@ export class BlockRole {
     const { readOnly, badCopies = 0, quarantinedSegments = 0 } = info;
     if (readOnly) return 'the disk is full, and no new blocks are accepted: free or add space';
     if (badCopies > 0) {
-      return `${badCopies} copies of blocks are damaged, and no other node had a good one: run ringfs fsck`;
+      return `${numbered(badCopies, 'copy of a block is', 'copies of blocks are')} damaged, and no other node had a good one: run ringfs fsck`;
     }
     if (quarantinedSegments === 0) return undefined;
     const folder = path.join(data, 'block', QUARANTINE_FOLDER);
-    return `${quarantinedSegments} damaged segments were moved to ${folder}: check the disk, then delete them`;
+    return `${numbered(quarantinedSegments, 'damaged segment was', 'damaged segments were')} moved to ${folder}: check the disk, then delete them`;
   }
 
   /** Stops the reports, and ignores further changes of the registry. */
