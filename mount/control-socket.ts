@@ -95,9 +95,9 @@ export class ControlServer {
       onLines(socket, (line) => {
         const known = conversation?.answer(line);
         if (known !== undefined) send(socket, known);
-        else if (Object.hasOwn(SILENCE_MS, line))
+        else if (Object.hasOwn(SILENCE_MS, line)) {
           void answer(line as ControlRequest).then((report) => send(socket, report));
-        else socket.destroy();
+        } else socket.destroy();
       });
     });
   }

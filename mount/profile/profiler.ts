@@ -40,7 +40,7 @@ export class Profiler {
   readonly #watchers = new Set<{ readonly filter: ProfileFilter; tally: Tally }>();
   /** Start times, oldest first. */
   readonly #waiting = new Map<Started, number>();
-  /** Called at the start of each watch. The front end then begins the requests that already wait. */
+  /** Called at the start of each watch. The front end then begins the requests that wait. */
   onWatch: () => void = () => {};
 
   constructor(clock: Pick<Clock, 'nowMs'>, findProcess: FindProcess = processOfThread) {
@@ -52,7 +52,7 @@ export class Profiler {
     return this.#watchers.size > 0;
   }
 
-  /** Call it while the sender waits: it may be gone after the reply. Returns the call for the end. */
+  /** Call it while the sender waits: it may be gone later. Returns the call for the end. */
   begin({ operation, ino, thread, uid }: ProfiledRequest): (outcome: Outcome) => void {
     const process = thread === undefined ? undefined : this.#callers.of(thread, this.#clock.nowMs());
     const started: Started = {

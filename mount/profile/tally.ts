@@ -60,8 +60,9 @@ export function addSums(to: Sums, more: Sums): void {
   to.totalMs += more.totalMs;
   to.maxMs = Math.max(to.maxMs, more.maxMs);
   to.bytes += more.bytes;
-  for (const [errno, count] of Object.entries(more.errors))
+  for (const [errno, count] of Object.entries(more.errors)) {
     to.errors[errno] = (to.errors[errno] ?? 0) + count;
+  }
 }
 
 export const passes = ({ pid, uid }: Whose, filter: ProfileFilter): boolean =>

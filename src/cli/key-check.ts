@@ -13,7 +13,7 @@ const ASK_TIMEOUT_MS = 2_000;
  */
 export async function checkClientKey(addresses: readonly string[]): Promise<void> {
   const reason = await refusal(addresses).catch(() => undefined);
-  if (reason !== undefined) throw refusedKeyError(reason);
+  if (reason !== undefined) throw refusedKeyError(reason.replace(/^EACCES: /, ''));
 }
 
 /** Only the leader is asked, because a follower may not know a new client yet. */

@@ -2,6 +2,7 @@ import { type ChosenCluster, chosenCluster } from './chosen-cluster.ts';
 import { usageError } from './cli-error.ts';
 import { findServers } from './find-servers.ts';
 import { parseLocalPath } from './local-path.ts';
+import { KEY_VARIABLE } from './settings.ts';
 import { parseAddresses, parseNamed } from './values.ts';
 
 /** What `ringfs mount` is to mount, and where. */
@@ -14,6 +15,13 @@ export interface MountRequest {
   readonly key: string | undefined;
 }
 
+/** A cluster without keys must not get the key of the variable, here or in a child process. */
+async function choose(named: ChosenCluster): Promise<ChosenCluster> {
+  const chosen = await chosenCluster(named);
+  if (chosen.key === undefined) delete process.env[KEY_VARIABLE];
+  return chosen;
+}
+
 /** `words` are the servers and the mount point, or only the mount point. Throws CliError. */
 export async function mountRequest(
   [first, second]: readonly [string, string | undefined],
@@ -23,13 +31,12 @@ export async function mountRequest(
     throw usageError("missing required argument 'dir'", `name a mount point: ringfs mount ${first} DIR`);
   }
   if (second === undefined) {
-    const chosen = await chosenCluster(named);
+    const chosen = await choose(named);
     const addresses = findServers(chosen).map(({ address }) => address);
     return { source: addresses.join(','), addresses, directory: parseLocalPath(first), key: chosen.key };
   }
   // fstab(5) names a file system of the network with a directory: HOST:PORT:/
   const addresses = parseNamed('the servers', first.replace(/:\/$/, ''), parseAddresses);
-  const key =
-    named.data === undefined ? named.key : (await chosenCluster({ ...named, servers: undefined })).key;
+  const key = named.data === undefined ? named.key : (await choose({ ...named, servers: undefined })).key;
   return { source: first, addresses, directory: second, key };
 }

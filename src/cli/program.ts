@@ -92,8 +92,9 @@ export async function main(args: readonly string[]): Promise<number> {
 /** A CliError for each failure that the user can correct. */
 function explained(thrown: unknown): unknown {
   if (thrown instanceof MountError || thrown instanceof KeyError) return new CliError(thrown.message);
-  if (!(thrown instanceof Error) || !thrown.message.includes('locate rocksdb-js native binding'))
+  if (!(thrown instanceof Error) || !thrown.message.includes('locate rocksdb-js native binding')) {
     return thrown;
+  }
   return new CliError(
     'the binary of RocksDB is missing: npm skips it on Node.js 20, and with --omit=optional',
     `run: sh ${packageFolder()}/scripts/rocksdb-binary.sh`,

@@ -49,8 +49,9 @@ export async function chooseCluster(_root: Command, command: Command): Promise<v
     import('../keys.ts'),
   ]);
   const chosen = await chosenCluster({ servers, data: flags.data, key: flags.key });
-  if (servers === undefined && chosen.servers !== undefined)
+  if (servers === undefined && chosen.servers !== undefined) {
     command.setOptionValue('servers', chosen.servers);
+  }
   const keys = useAdministratorKeys(chosen.key);
   // `doctor` tells of a refused key among its other findings.
   if (keys?.principal.role !== 'client' || command.name() === 'doctor') return;

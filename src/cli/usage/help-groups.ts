@@ -29,8 +29,9 @@ export function groupCommands(root: Command): void {
   const order = Object.values(GROUPS).flat();
   for (const [heading, names] of Object.entries(GROUPS)) {
     for (const command of root.commands) if (names.includes(command.name())) command.helpGroup(heading);
-    if (names.includes('help'))
+    if (names.includes('help')) {
       root.commandsGroup(heading).helpCommand('help [command]', 'explain a command');
+    }
   }
   (root.commands as Command[]).sort((a, b) => order.indexOf(a.name()) - order.indexOf(b.name()));
   root.configureHelp({ subcommandTerm: (command) => command.name() });

@@ -10,8 +10,8 @@ export function addVersion(root: Command, version: string): void {
     .addOption(json())
     .action(async (flags: { readonly json?: boolean }) => {
       const { versions, platform, arch } = process;
-      if (flags.json === true)
+      if (flags.json === true) {
         printJson({ version, levelMax: LEVEL_MAX, node: versions.node, platform, arch });
-      else await write(`${version}\n`);
+      } else await write(`${version}\n`);
     });
 }

@@ -204,9 +204,9 @@ async function call<Request, Reply>(
         { deadline: Date.now() + timeoutMs },
         (error, reply) => {
           if (error?.code === status.PERMISSION_DENIED) reject(new CallDenied(error.details));
-          else if (error?.code === status.UNIMPLEMENTED)
+          else if (error?.code === status.UNIMPLEMENTED) {
             reject(new CallUnknown(`${address}: ${error.details}`));
-          else if (error !== null) opened.problem(error).then((problem) => reject(failed(problem)), reject);
+          } else if (error !== null) opened.problem(error).then((problem) => reject(failed(problem)), reject);
           else if (reply === undefined) reject(failed('empty answer'));
           else resolve(reply);
         },

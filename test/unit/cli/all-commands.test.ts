@@ -12,7 +12,7 @@ import { REPOSITORY } from '../../support/releases/fixtures.ts';
 
 /** These work on a data directory, and ask no running cluster. */
 const ONLY_DATA = ['up', 'down', 'migrate', 'meta load', 'meta check', 'meta recover'];
-/** These work on local files or on a mount point. Each other command must take all three options. */
+/** These work on local files or on a mount point. All others must take all three options. */
 const NO_CLUSTER = [
   ...['umount', 'warmup', 'profile', 'conflicts', 'key new', 'key rotate', 'key for-servers'],
   ...['version', 'completion', 'complete'],

@@ -14,8 +14,9 @@ const LOGS_BYTES_MAX = 20 * 1024 * 1024;
  * read. Throws the errors of the file system.
  */
 export function endOfFile(file: string, owner?: number): Buffer {
-  if (ringfsMountOf(path.resolve(file)) !== undefined)
+  if (ringfsMountOf(path.resolve(file)) !== undefined) {
     throw new Error('it is in a RingFS mount, which may hang');
+  }
   if (!statSync(file).isFile()) throw new Error('it is not a regular file');
   const fd = openSync(file, 'r');
   try {

@@ -63,7 +63,10 @@ async function collect(flags: DebugFlags): Promise<Bundle> {
   const named = { servers, data, key };
   const chosen = (await bundle.attempt('the choice of the cluster', () => chosenCluster(named))) ?? named;
   hideSecretFiles(bundle, [['key', chosen.key], ...variablesFor(bundle, process.env)], process.cwd());
-  await Promise.all([addCluster(bundle, chosen), addMachine(bundle, chosen)]);
+  await Promise.all([
+    bundle.attempt('the cluster', () => addCluster(bundle, chosen)),
+    bundle.attempt('this machine', () => addMachine(bundle, chosen)),
+  ]);
   bundle.addJson('about.json', { ...aboutMachine(), cluster: chosen, problems: bundle.problems });
   return bundle;
 }

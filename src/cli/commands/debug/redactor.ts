@@ -9,17 +9,20 @@ const SECRET_LENGTH_MIN = 4;
 
 const SECRET_NAME = String.raw`(?:secret[\w-]{0,12}|password|passwd|token|signature|credential|authorization|cookie)`;
 
-/** The forms of secrets. They find those whose files are gone or cannot be read. */
-const FORMS: readonly (readonly [form: RegExp, replacement: string])[] = [
+/**
+ * The forms of secrets. They find those whose files are gone or cannot be read. A first group is no
+ * part of the secret.
+ */
+const FORMS: readonly RegExp[] = [
   // Keys of clusters, content keys and tokens.
-  [/rf(?:s|sc|t)\d+\.[\w.-]{8,}/g, REDACTED],
+  /rf(?:s|sc|t)\d+\.[\w.-]{8,}/g,
   // In a line of JSON, the lines of a PEM block are joined by \n.
-  [/-----BEGIN [A-Z ]*PRIVATE KEY-----(?:[A-Za-z0-9+/=\r\n]|\\[rn])*/g, REDACTED],
-  [/\b(Bearer|Basic) [\w.~+/=-]{8,}/g, `$1 ${REDACTED}`],
-  [new RegExp(String.raw`(${SECRET_NAME}"\s*:\s*")(?:[^"\\\n]|\\.)*`, 'gi'), `$1${REDACTED}`],
-  [new RegExp(String.raw`(${SECRET_NAME}=|(?:secret-?_?key|password): +)[^\s&"\\]+`, 'gi'), `$1${REDACTED}`],
+  /-----BEGIN [A-Z ]*PRIVATE KEY-----(?:[A-Za-z0-9+/=\r\n]|\\[rn])*/g,
+  /\b((?:Bearer|Basic) )[\w.~+/=-]{8,}/g,
+  new RegExp(String.raw`(${SECRET_NAME}"\s*:\s*")(?:[^"\\\n]|\\.)+`, 'gi'),
+  new RegExp(String.raw`(${SECRET_NAME}=|(?:secret-?_?key|password): +)[^\s&"\\]+`, 'gi'),
   // The password in a URL.
-  [/(:\/\/[^\s/:@"]{0,256}:)[^\s/@"]{1,256}@/g, `$1${REDACTED}@`],
+  /(:\/\/[^\s/:@"]{0,256}:)[^\s/@"]{1,256}(?=@)/g,
 ];
 
 export const isSecretName = (name: string): boolean =>
@@ -36,7 +39,7 @@ export class Redactor {
     }
   }
 
-  /** A file of keys, tokens or passwords. Each line is a secret, and so is each secret field of YAML. */
+  /** A file of keys, tokens or passwords. Each line is a secret, and so are fields of YAML. */
   addSecretFile(bytes: Uint8Array): void {
     const text = ifReadable(() => decodeTextFile(bytes)) ?? Buffer.from(bytes).toString();
     for (const line of text.split('\n').map((each) => each.trim())) {
@@ -52,10 +55,29 @@ export class Redactor {
   }
 
   text(text: string): string {
-    // The longest go first, because one secret may contain another.
-    const known = [...this.#secrets].sort((a, b) => b.length - a.length);
-    const unknown = known.reduce((rest, secret) => rest.replaceAll(secret, REDACTED), text);
-    return FORMS.reduce((rest, [form, replacement]) => rest.replace(form, replacement), unknown);
+    const kept: string[] = [];
+    let end = 0;
+    for (const [from, to] of this.#rangesIn(text).sort(([a], [b]) => a - b)) {
+      if (from >= end) kept.push(text.slice(end, from), REDACTED);
+      end = Math.max(end, to);
+    }
+    return kept.join('') + text.slice(end);
+  }
+
+  /** All are found before one is replaced, because secrets may overlap. */
+  #rangesIn(text: string): [from: number, to: number][] {
+    const ranges: [number, number][] = [];
+    for (const form of FORMS) {
+      for (const { 0: whole, 1: before = '', index } of text.matchAll(form)) {
+        ranges.push([index + before.length, index + whole.length]);
+      }
+    }
+    for (const secret of this.#secrets) {
+      for (let at = text.indexOf(secret); at !== -1; at = text.indexOf(secret, at + 1)) {
+        ranges.push([at, at + secret.length]);
+      }
+    }
+    return ranges;
   }
 
   /** Only strings are changed, so the result is still JSON. */

@@ -62,10 +62,11 @@ export class Transfer {
     if (this.#flags.json === true) {
       printJson({ ...this.#sums, seconds: Number(this.#seconds().toFixed(3)) });
     } else {
-      if (special > 0)
+      if (special > 0) {
         process.stderr.write(
           `ringfs: left out ${numbered(special, 'device, socket or pipe', 'devices, sockets and pipes')}\n`,
         );
+      }
       process.stdout.write(`${this.#text(this.#sums)}\n`);
     }
     if (failed > 0) {

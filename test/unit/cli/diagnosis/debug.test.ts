@@ -96,6 +96,9 @@ describe('the bundle for a bug report', () => {
     for (const text of forms) assert.ok(!new Redactor().text(text).includes(secret), text);
     for (const text of [pem, JSON.stringify(pem)]) assert.ok(!new Redactor().text(text).includes(privateKey));
     for (const text of [clusterKey, token]) assert.equal(new Redactor().text(`"${text}"`), '"[redacted]"');
+    const overlapping = new Redactor();
+    overlapping.addSecret('token');
+    assert.equal(overlapping.text(`token=${secret}`), '[redacted]=[redacted]');
     const harmless = '{"msg":"the key was renewed","ino":7,"at":"http://127.0.0.1:8080/a"}';
     assert.equal(new Redactor().text(harmless), harmless);
   });
