@@ -22,8 +22,8 @@ import { isPrivateFolder, userFolder } from './user-folder.ts';
 export type ControlRequest = 'store' | 'leave' | 'give-up';
 
 /**
- * `pending`: the process has the data, and goes on trying. `kept`: the local disk has all of it, for
- * the next mount. `lost`: some is gone.
+ * `pending`: the process has the data, and goes on trying. `kept`: the local disk has all of it,
+ * for the next mount. `lost`: some is gone.
  */
 export type StoreReport =
   | { readonly state: 'stored' }
