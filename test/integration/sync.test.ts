@@ -7,6 +7,7 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   writeFileSync,
 } from 'node:fs';
@@ -52,7 +53,7 @@ describe('ringfs sync', () => {
   const start = (name: string, remote: string, ...more: string[]): ReturnType<typeof spawn> =>
     spawn(process.execPath, [RINGFS_MAIN, ...argsOf(name, remote, more)], {
       env: environment(),
-      stdio: 'ignore',
+      stdio: ['ignore', 'ignore', 'pipe'],
     });
 
   it('brings two folders and a mount together, and keeps both versions of a conflict', () => {
@@ -87,7 +88,7 @@ describe('ringfs sync', () => {
     sh(`diff -r --exclude .ringfs-sync ${folder('many')} ${cluster.path('many')}`);
   });
 
-  it('follows changes of both sides with --watch', async () => {
+  it('follows changes of both sides with --watch, and goes on after a guard has tripped', async () => {
     const watching = start('watched', '/watched', '--watch');
     const exit = once(watching, 'exit');
     await until('the directory is in the cluster', () => existsSync(cluster.path('watched')));
@@ -99,6 +100,26 @@ describe('ringfs sync', () => {
     await until('the file of the folder is on the mount', () =>
       existsSync(cluster.path('watched', 'from-folder')),
     );
+    let said = '';
+    watching.stderr?.on('data', (data) => {
+      said += data;
+    });
+    const at = (name: string): string => path.join(folder('watched'), name);
+    sh(`mkdir ${folder('most')} && cd ${folder('most')} && touch 1 2 3 4 5`);
+    renameSync(folder('most'), at('most'));
+    await until(
+      'the directory is in the cluster',
+      () =>
+        existsSync(cluster.path('watched', 'most')) &&
+        readdirSync(cluster.path('watched', 'most')).length === 5,
+    );
+    renameSync(at('most'), folder('most'));
+    await until('the guard is reported', () => said.includes('--delete-many'));
+    renameSync(folder('most'), at('most'));
+    await until('the sync goes on', () => said.includes('the sync goes on'));
+    rmSync(cluster.path('watched', 'from-mount'));
+    await until('the trash is named', () => said.includes('kept for 30 days'));
+    assert.equal(sh(`cat ${at('.ringfs-sync/trash')}/*/from-mount`), 'text');
     watching.kill('SIGTERM');
     assert.deepEqual(await exit, [0, null]);
   });

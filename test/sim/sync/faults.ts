@@ -59,6 +59,7 @@ export class Faults {
   }
 
   #setPatterns({ folder, name }: Machine, directory: string, patterns: string): void {
+    this.#scene.users.deleteIn(folder, childOf(directory, IGNORE_FILE));
     folder.write(childOf(directory, IGNORE_FILE), BASE_PATTERNS + patterns);
     this.#scene.world.trace(`${name}: patterns of /${directory}: ${JSON.stringify(patterns)}`);
   }

@@ -70,7 +70,7 @@ async function becomeQuiet(scene: Scene): Promise<void> {
     for (const machine of scene.machines) {
       const result = await scene.sync(machine, true);
       const patterns = [...machine.folder.nodes.keys()].filter((path) => path.includes(IGNORE_FILE));
-      for (const path of patterns) machine.folder.delete(path);
+      for (const path of patterns) scene.users.deleteIn(machine.folder, path);
       changes += (result?.steps.length ?? 1) + patterns.length;
       if (result?.problems.length !== 0)
         problems = `${machine.name} cannot sync ${JSON.stringify(result?.problems)}`;

@@ -59,7 +59,7 @@ export class Users {
       return this.#write(folder, kind < 2 && old !== undefined ? old : fresh);
     }
     if (kind < 6) {
-      this.#deleteIn(folder, old);
+      this.deleteIn(folder, old);
       return `delete ${old}`;
     }
     if (kind === 6) {
@@ -72,7 +72,7 @@ export class Users {
       return `chmod ${old}`;
     }
     if (kind === 8) {
-      this.#deleteIn(folder, old);
+      this.deleteIn(folder, old);
       folder.link(this.#linkTarget(), old);
       return `replace ${old} by a link to a directory`;
     }
@@ -86,7 +86,7 @@ export class Users {
   #makeWay(folder: MemoryFolder, path: string): void {
     for (const parent of parentsOf(path)) {
       if (folder.nodes.has(parent) && folder.nodes.get(parent)!.type !== 'directory') {
-        this.#deleteIn(folder, parent);
+        this.deleteIn(folder, parent);
       }
     }
   }
@@ -94,14 +94,14 @@ export class Users {
   #write(folder: MemoryFolder, path: string): string {
     if (path.includes('.ringfsignore')) return 'nothing';
     this.#makeWay(folder, path);
-    this.#deleteIn(folder, path);
+    this.deleteIn(folder, path);
     const content = this.#content();
     if (this.#random.below(8) === 0) folder.link(content, path);
     else folder.write(path, content);
     return `write ${content} to ${path}`;
   }
 
-  #deleteIn(folder: MemoryFolder, path: string): void {
+  deleteIn(folder: MemoryFolder, path: string): void {
     for (const [key, { content }] of folder.nodes) {
       if (key === path || key.startsWith(`${path}/`)) this.seen.add(content);
     }
