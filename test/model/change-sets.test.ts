@@ -42,8 +42,8 @@ async function play(seed: number, source: Source): Promise<[changed: number, kno
     if (cachedXattrs !== undefined) assert.deepEqual(plain(cachedXattrs.names), plain(xattrs.names), label);
     const values = await Promise.all(xattrs.names.map((name) => read.getxattr(store, ino, name)));
     for (const [at, name] of xattrs.names.entries()) {
-      if (cachedXattrs !== undefined)
-        assert.deepEqual([...cachedXattrs.value(name)!], [...values[at]!], label);
+      if (cachedXattrs === undefined) break;
+      assert.deepEqual([...cachedXattrs.value(name)!], [...values[at]!], label);
     }
     cache.putXattrs(cache.token(), { names: [...xattrs.names], values, attr, leased: true });
     if (isDirectory(attr)) {

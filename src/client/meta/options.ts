@@ -33,8 +33,8 @@ export interface MetaClientOptions {
    */
   readonly worksAhead?: boolean;
   /**
-   * After the lease has ended, `stale` answers from the cache for so long. Default 0: never. Not for
-   * clients that work ahead.
+   * After the lease has ended, `stale` answers from the cache for so long. Default 0: never. Not
+   * for clients that work ahead.
    */
   readonly staleMsMax?: number;
   /** An operation without progress for this long throws ETIMEDOUT. Default 30,000 ms. */

@@ -228,8 +228,7 @@ export class CommitContext {
     for (const { attr } of inodes) this.#checkAccess(coveringDirectory(attr));
     // Caches and recalls go by inodes, so they would miss an edit whose inode has not changed.
     const { entries, content, xattrs } = this.edits;
-    for (const { parent } of entries)
-      assert(this.#touched.has(parent), 'an entry changes with its directory');
+    for (const { parent } of entries) assert(this.#touched.has(parent), 'an entry changes with its parent');
     for (const { ino } of content) assert(this.#touched.has(ino), 'content changes with its inode');
     for (const { ino } of xattrs) assert(this.#touched.has(ino), 'an attribute changes with its inode');
     return { inodes, edits: this.edits };

@@ -29,7 +29,7 @@ export interface NameOperation<Message> extends AnyOperation<Message> {
   readonly subject: 'names';
   /** Inodes that the operation changes and that the message names by number. */
   changes(message: Message): readonly number[];
-  /** Entries that the operation adds, removes or replaces. With two, an inode moves between them. */
+  /** Entries that the operation adds, removes or replaces. With two, an inode moves. */
   entries(message: Message): readonly NamedEntry[];
   /** True if the operation also changes the inodes to which `entries` point before it. */
   readonly changesTargets: boolean;
@@ -49,10 +49,8 @@ export interface InodeOperation<Message> extends AnyOperation<Message> {
   /** Where the operation changes content: at the end of the file, or at offsets of its own. */
   content(message: Message): 'end' | 'offsets' | undefined;
   /** The operation reads the extended attributes of the inode if this flag is set. */
-  readsXattrsIf(message: Message): XattrFlag | undefined;
+  readsXattrsIf(message: Message): keyof Pick<Attr, 'hasXattrs' | 'hasAccessAcl'> | undefined;
 }
-
-export type XattrFlag = keyof Pick<Attr, 'hasXattrs' | 'hasAccessAcl' | 'hasDefaultAcl'>;
 
 /** Changes only locks, which clients do not cache. */
 export interface LockOperation<Message> extends AnyOperation<Message> {

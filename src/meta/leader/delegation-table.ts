@@ -179,6 +179,7 @@ export class DelegationTable {
    * changes of their holders then.
    */
   async recall(directories: readonly number[]): Promise<void> {
+    const { sessions } = this.#c;
     const bySession = new SetMap<number, number>();
     const waits: Promise<void>[] = [];
     for (const directory of directories) {
@@ -189,8 +190,7 @@ export class DelegationTable {
       assert(pending.session === session, 'a recall ends with its delegation');
       waits.push(pending.done.promise);
     }
-    for (const [session, inos] of bySession)
-      this.#c.sessions.get(session)?.link?.recallDelegations({ inos: [...inos] });
+    for (const [session, [...inos]] of bySession) sessions.get(session)?.link?.recallDelegations({ inos });
     await Promise.all(waits);
   }
 

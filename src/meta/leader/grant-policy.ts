@@ -149,11 +149,11 @@ export class GrantPolicy {
 
   /** Never rejects. */
   async #propose(session: number, directory: number, around: Around): Promise<void> {
+    const { delegations } = this.#c;
     // At once, because the next change is on its way.
-    void this.#c.delegations.propose(session, [directory]);
+    void delegations.propose(session, [directory]);
     const others = await this.#directoriesAround(session, directory, around);
-    if (others.length > 0 && this.#c.delegations.accepts(session))
-      await this.#c.delegations.propose(session, others);
+    if (others.length > 0 && delegations.accepts(session)) await delegations.propose(session, others);
   }
 
   /**

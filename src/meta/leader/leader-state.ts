@@ -248,8 +248,7 @@ export class LeaderState {
     }
     // The directories of a batch are delegated already.
     for (const { outcome } of batch) {
-      if (outcome.changes !== undefined && !isBatch(outcome))
-        this.grants.committed(outcome.session, outcome.changes);
+      if (outcome.changes && !isBatch(outcome)) this.grants.committed(outcome.session, outcome.changes);
     }
   }
 

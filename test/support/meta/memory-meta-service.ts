@@ -106,8 +106,8 @@ export class SharedMemoryMeta {
     const outcome = this.machine.apply(command);
     this.#tellGrants(outcome);
     const changes = (outcome.changes?.inodes ?? []).map(recallOf) as InodeChange[];
-    if (changes.length > 0)
-      for (const client of this.#clients) if (client !== from) client.tellChange(changes);
+    if (changes.length === 0) return outcome;
+    for (const client of this.#clients) if (client !== from) client.tellChange(changes);
     return outcome;
   }
 

@@ -140,8 +140,8 @@ export class DirectoryCache {
   }
 
   /**
-   * Brings a directory to the data version that a change has given it. If `edits` is undefined, they
-   * are not known, and the directory is dropped. `mayAdd`: a new directory may be cached.
+   * Brings a directory to the data version that a change has given it. Without `edits`, they are
+   * not known, and the directory is dropped. `mayAdd`: a new directory may be cached.
    */
   apply(inode: ChangedInode, edits: readonly EntryEdit[] | undefined, mayAdd: boolean): void {
     const { ino, dataVersion } = inode.attr;

@@ -353,28 +353,16 @@ export class MetaCache {
       const isNext = (cached[at]?.version ?? inode.previousVersion) === inode.previousVersion;
       assert(since !== 'delegated' || isCreated(inode) || isNext, 'a change is based on the cached version');
       const mayAdd = since === 'delegated' || (since !== undefined && this.#accepts(since, ino));
-      if (mayAdd || this.has(ino)) {
-        this.#putNewer(attr);
-        if (attr.hasXattrs)
-          this.#xattrs.apply(
-            inode,
-            cached[at],
-            edits?.xattrs.filter((edit) => edit.ino === ino),
-          );
-      }
+      const isOwn = (edit: { readonly ino: number }): boolean => edit.ino === ino;
+      const isKept = mayAdd || this.has(ino);
+      if (isKept) this.#putNewer(attr);
+      if (isKept && attr.hasXattrs) this.#xattrs.apply(inode, cached[at], edits?.xattrs.filter(isOwn));
       if (isDirectory(attr) && inode.removed) this.#directories.drop(ino);
       else if (isDirectory(attr) && hasNewData(inode)) {
-        this.#directories.apply(
-          inode,
-          edits?.entries.filter(({ parent }) => parent === ino),
-          mayAdd,
-        );
+        const entries = edits?.entries.filter(({ parent }) => parent === ino);
+        this.#directories.apply(inode, entries, mayAdd);
       } else if (isRegular(attr) && hasNewData(inode)) {
-        this.#chunks.apply(
-          inode,
-          edits?.content.filter((edit) => edit.ino === ino),
-          mayAdd,
-        );
+        this.#chunks.apply(inode, edits?.content.filter(isOwn), mayAdd);
       }
     }
   }

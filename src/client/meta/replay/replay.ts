@@ -18,8 +18,8 @@ import {
 export interface StrandedBatch {
   readonly changes: readonly AnsweredChange[];
   /**
-   * The batch was sent, and its answer was deleted with the session. `partly`: an earlier replay has
-   * begun. Its steps are not atomic as a batch is, so no inode tells how far it came.
+   * The batch was sent, and its answer was deleted with the session. `partly`: an earlier replay
+   * has begun. Its steps are not atomic as a batch is, so no inode tells how far it came.
    */
   readonly maybeApplied: boolean | 'partly';
 }

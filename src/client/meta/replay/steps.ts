@@ -72,6 +72,8 @@ export const placeKey = ({ parent, name }: Place): string => `${parent}/${toBina
 
 export const changesContent = (body: OpBody): boolean => contentChangedBy({ body }) !== undefined;
 
+const isNameOp = (op: OpBody): op is NameOp => hasSubject(op, 'names');
+
 /** Divides a change into the parts that a replay commits one by one. */
 export function stepsOf(change: AnsweredChange): (NameStep | InodeStep)[] {
   const { entries, ok } = change.footprint;
@@ -81,10 +83,8 @@ export function stepsOf(change: AnsweredChange): (NameStep | InodeStep)[] {
     const op = withNumbers(body!, ok, at);
     const { ino } = ok.results[at]!;
     const last = steps.at(-1);
-    if (hasSubject(op, 'names'))
-      steps.push({ kind: 'name', change, op, ino, replaced: follow(names, op, ino) });
-    else if (!hasSubject(op, 'inode'))
-      continue; // locks are never replayed
+    if (hasSubject(op, 'locks')) continue; // never replayed
+    if (isNameOp(op)) steps.push({ kind: 'name', change, op, ino, replaced: follow(names, op, ino) });
     else if (last?.kind === 'inode' && last.ino === ino) last.ops.push(op);
     else steps.push({ kind: 'inode', change, ops: [op], ino });
   }
@@ -106,8 +106,8 @@ function follow(names: Map<string, number>, op: NameOp, ino: number): number {
     case 'rename': {
       const target = placeKey({ parent: op.value.newParent, name: op.value.newName });
       const replaced = names.get(target) ?? 0;
-      if (replaced !== ino)
-        names.set(key, op.value.flags === RENAME_EXCHANGE ? replaced : 0).set(target, ino);
+      const left = op.value.flags === RENAME_EXCHANGE ? replaced : 0;
+      if (replaced !== ino) names.set(key, left).set(target, ino);
       return replaced;
     }
   }

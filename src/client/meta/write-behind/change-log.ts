@@ -236,7 +236,7 @@ export class ChangeLog {
     this.#isAbandoned = true;
   }
 
-  /** Replays the changes of a client that has ended. This one has none of its own. Never rejects. */
+  /** Replays the changes of a client that has ended. This one has made none. Never rejects. */
   async adopt(unsent: UnsentChanges, adoption: Adoption): Promise<ReplayReport> {
     assert(this.changes === 0, 'a client adopts changes before it makes any');
     const { replays } = this;

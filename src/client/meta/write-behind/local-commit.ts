@@ -92,10 +92,8 @@ export function commitLocally(
 
 /** The directories whose entries the cluster does not know before it has the change. */
 export function directoriesOf({ inodes, edits }: ChangeSet): number[] {
-  const directories = edits.entries.map(({ parent }) => parent);
-  for (const inode of inodes)
-    if (isCreated(inode) && isDirectory(inode.attr)) directories.push(inode.attr.ino);
-  return directories;
+  const made = inodes.filter((inode) => isCreated(inode) && isDirectory(inode.attr));
+  return [...edits.entries.map(({ parent }) => parent), ...made.map(({ attr }) => attr.ino)];
 }
 
 /** Gives a reserved number to each new inode, from `first` on. Undefined if no numbers are left. */

@@ -21,7 +21,7 @@ import { ChangeLog, type ChangeLogHooks } from './change-log.ts';
 import { DelegatedLocks, type DelegatedLocksHooks } from './delegated-locks.ts';
 import { HeldDelegations } from './held-delegations.ts';
 import { commitLocally, type DelegatedTree, directoriesOf } from './local-commit.ts';
-import { missingXattrs, neededChunk } from './missing-rows.ts';
+import { missingRows } from './missing-rows.ts';
 
 export interface WriteBehindHooks extends DelegatedLocksHooks, ChangeLogHooks {
   seenIndex(): number;
@@ -93,13 +93,13 @@ export class WriteBehind {
    */
   async commit(ops: readonly Op[], options: CommitOptions, route: CommitRoute): Promise<CommitResult> {
     const { log, locks } = this;
+    const { reads } = route;
     const race = (work: Promise<void>): Promise<void> => route.deadline().race(work);
     const [first] = ops;
     const isLocal = first !== undefined && (options.preconditions ?? []).length === 0;
-    const chunk = isLocal && !lacksBlocks(options) ? neededChunk(this.#tree, first) : undefined;
-    if (chunk !== undefined) await route.reads.getChunks(chunk.ino, chunk.index, 1, options.signal);
-    const withXattrs = isLocal ? missingXattrs(this.#tree, first) : undefined;
-    if (withXattrs !== undefined) await route.reads.listxattr(withXattrs, options.signal);
+    const missing = isLocal && !lacksBlocks(options) ? missingRows(this.#tree, first) : undefined;
+    if (missing?.chunk !== undefined) await reads.getChunks(missing.ino, missing.chunk, 1, options.signal);
+    if (missing?.xattrs === true) await reads.listxattr(missing.ino, options.signal);
     while (log.full) await race(log.progress());
     const refusal = log.replays.takeRefusal(ops);
     if (refusal !== undefined) throw refusal;
