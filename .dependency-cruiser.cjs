@@ -1,10 +1,42 @@
-// The import boundaries of ARCHITECTURE.md, enforced. base <- gen <- core <- ports <- everything else;
-// only the composition roots (src/cli, src/library) may reach adapters (src/io).
+// The import boundaries of ARCHITECTURE.md, enforced.
 const forbid = (name, comment, from, to) => ({ name, comment, severity: 'error', from, to });
+
+// A room imports only from those behind it.
+const ROOMS = [
+  'src/cli',
+  'src/daemon',
+  'src/admin',
+  'src/text',
+  'mount',
+  'src/library',
+  'src/protocols',
+  'src/sync',
+  'src/client/files',
+  'src/client/vfs',
+  'src/client/(?!files|vfs)[^/]+',
+  'src/server',
+  'src/io',
+  'src/content',
+  'src/ports',
+  'src/core',
+  'src/gen',
+  'src/base',
+];
+const anyOf = (rooms) => `^(${rooms.join('|')})(/|$)`;
+const downwards = ROOMS.slice(1).map((room, above) =>
+  forbid('imports-go-down', '', { path: anyOf([room]) }, { path: anyOf(ROOMS.slice(0, above + 1)) }),
+);
 
 module.exports = {
   forbidden: [
+    ...downwards,
     forbid('no-circular', 'A cycle has no layer.', { pathNot: '^src/gen' }, { circular: true }),
+    forbid(
+      'every-file-has-a-room',
+      'Add the new folder to ROOMS and to ARCHITECTURE.md.',
+      { path: '^src/', pathNot: anyOf(ROOMS) },
+      {},
+    ),
     forbid('base-imports-nothing', 'base is vocabulary.', { path: '^src/base' }, { pathNot: '^src/base' }),
     forbid(
       'core-is-pure',
@@ -12,83 +44,48 @@ module.exports = {
       { path: '^src/core' },
       { pathNot: '^(src/(core|base|gen)|node_modules/@bufbuild/protobuf)(/|$)' },
     ),
-    forbid(
-      'ports-are-interfaces',
-      'ports see core, base, gen.',
-      { path: '^src/ports' },
-      { pathNot: '^src/(ports|core|base|gen)' },
-    ),
+    forbid('ports-are-interfaces', '', { path: '^src/ports' }, { pathNot: '^src/' }),
     forbid(
       'adapters-only-in-roots',
-      'meta, block, client, vfs, gateway meet the world through ports; only src/cli and src/library wire adapters in.',
-      { path: '^(src/(meta|block|client|pool|vfs|files|fsck|gateway|mcp)|mount/(devfuse|fuse-native))' },
-      { path: '^src/(io|cli|library)/' },
+      'The parts meet the world through ports. Commands, daemons and the library wire adapters in.',
+      { path: '^(src/(protocols|sync|client|server|admin/fsck)|mount/(devfuse|fuse-native))/' },
+      { path: '^src/(io|library)/' },
     ),
     forbid(
-      'io-does-not-import-up',
-      'adapters implement ports and nothing else.',
-      { path: '^src/io' },
-      { path: '^(src/(meta|block|client|pool|vfs|fsck|gateway|cli)/|mount)' },
-    ),
-    forbid(
-      'vfs-knows-no-wire',
-      'vfs speaks ports.',
-      { path: '^src/vfs' },
-      { path: '(^mount|@grpc|fuse-native|^src/(client|pool|meta|block))' },
+      'servers-are-reached-over-the-wire',
+      '',
+      { path: '^(mount|src/(library|protocols|sync|client))/' },
+      { path: '^src/server/' },
     ),
     forbid(
       'roles-are-separate',
-      'meta and block meet only through ports.',
-      { path: '^src/meta' },
-      { path: '^src/block' },
+      'The metadata server and the block node meet only through ports.',
+      { path: '^src/server/([^/]+)/' },
+      { path: '^src/server/', pathNot: '^src/server/$1/' },
     ),
     forbid(
-      'roles-are-separate-2',
-      'meta and block meet only through ports.',
-      { path: '^src/block' },
-      { path: '^src/meta' },
+      'files-know-no-wire',
+      'The VFS, and all above it, reach the cluster through ports.',
+      { path: '^src/(protocols|sync|client/(files|vfs))/' },
+      { path: '^src/(client/(?!files|vfs)|content/ring)' },
     ),
     forbid(
-      'pool-serves-clients-and-servers',
-      'so it knows neither.',
-      { path: '^src/pool' },
-      { pathNot: '^src/(pool|ports|core|base|gen)/' },
+      'protocols-are-separate',
+      'S3 is HTTP, and uses its parts.',
+      { path: '^src/protocols/([^/]+)/' },
+      { path: '^src/protocols/', pathNot: '^src/protocols/($1|http)/' },
     ),
     forbid(
-      'gateway-is-a-user',
-      'of the VFS and of the ports; nothing but cli knows it, and it knows neither front ends nor servers.',
-      { path: '^src/(gateway|mcp)' },
-      { path: '^(mount|src/(meta|block|client|pool|fsck)/)' },
-    ),
-    forbid(
-      'files-are-a-user',
-      'of the VFS and of the ports. All doors except the mount reach files through it.',
-      { path: '^src/files' },
-      { pathNot: '^src/(files|vfs|ports|core|base|gen)/' },
+      'nothing-below-knows-a-protocol',
+      '',
+      { path: '^(mount|src/(admin|text|library))/' },
+      { path: '^src/protocols/' },
     ),
     forbid(
       'sync-is-a-user',
       'of the files and of the ports. Disks are for src/io/folder.',
       { path: '^src/sync' },
-      { pathNot: '^(src/(sync|files|ports|gen|base)/|node_modules/ignore/|crypto$)' },
-    ),
-    forbid(
-      'nothing-below-knows-the-gateway',
-      '',
-      { path: '^(src|mount)', pathNot: '^src/(gateway|mcp|cli)' },
-      { path: '^src/(gateway|mcp)' },
-    ),
-    forbid(
-      'redis-is-a-user',
-      'of files and of the ports, beside the gateway.',
-      { path: '^src/redis' },
-      { pathNot: '^src/(redis|files|vfs|ports|core|base|gen)/' },
-    ),
-    forbid(
-      'nothing-below-knows-redis',
-      '',
-      { path: '^(src|mount)', pathNot: '^src/(redis|cli)' },
-      { path: '^src/redis' },
+      { pathNot: '^(src/(sync|client/files|ports|gen|base)/|node_modules/ignore/|crypto$)' },
     ),
     forbid(
       'http-library-stays-in-its-adapter',
@@ -96,7 +93,6 @@ module.exports = {
       { pathNot: '^(src/io/http|node_modules)' },
       { path: 'node_modules/fastify/' },
     ),
-    forbid('clients-do-not-import-servers', '', { path: '^src/client' }, { path: '^src/(meta|block|vfs)' }),
     forbid('production-does-not-import-tests', '', { path: '^(src|mount)' }, { path: '^(test|docker)' }),
     forbid(
       'native-packages-stay-in-their-adapter',

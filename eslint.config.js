@@ -67,7 +67,7 @@ export default [
   },
   {
     // A rule of the VFS, such as the owner of new files, must hold for every protocol.
-    files: ['src/{gateway,redis,mcp,sync}/**/*.ts'],
+    files: ['src/{protocols,sync}/**/*.ts'],
     rules: {
       'no-restricted-imports': [
         'error',

@@ -37,7 +37,7 @@ COPY --from=build /build/node /usr/local/bin/node
 WORKDIR /opt/ringfs
 COPY --from=build /build/node_modules node_modules
 COPY --from=build /build/dist/cli dist/cli
-COPY src/gateway/page src/gateway/page
+COPY src/protocols/http/page src/protocols/http/page
 COPY package.json ringfs mount.ringfs LICENSE ./
 RUN ln -s /opt/ringfs/ringfs /usr/local/bin/ringfs
 

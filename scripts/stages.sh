@@ -49,7 +49,7 @@ tests() {
 linters() {
   check 'compilation' node_modules/.bin/tsc -b
   check 'format and lint' node_modules/.bin/biome ci --error-on-warnings .
-  check 'types of the web page' node_modules/.bin/tsc -p src/gateway/page
+  check 'types of the web page' node_modules/.bin/tsc -p src/protocols/http/page
   check 'import boundaries' node_modules/.bin/depcruise --config .dependency-cruiser.cjs src mount test
   check 'unused code' node_modules/.bin/knip
   check 'generated code is up to date' sh scripts/check-generated.sh

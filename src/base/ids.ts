@@ -13,7 +13,7 @@ export type Term = Branded<number, 'Term'>;
 export type ServerId = Branded<string, 'ServerId'>;
 /** A client session, identified by the log index of the entry that opened it. */
 export type SessionId = Branded<number, 'SessionId'>;
-/** The hash of a block, as 64 lower-case hexadecimal digits: see src/hash/block-hash.ts. */
+/** The hash of a block, as 64 lower-case hexadecimal digits: see src/content/block-hash.ts. */
 export type BlockId = Branded<string, 'BlockId'>;
 
 export const ROOT_INO = 1 as Ino;

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
+import { type ClusterChoice, DEFAULT_DATA } from '../daemon/cluster-choice.ts';
+import { keyFileFor } from '../daemon/keys.ts';
 import { ownClusters } from '../io/os/own-clusters.ts';
-import { type ClusterChoice, DEFAULT_DATA } from './cluster-choice.ts';
+import { KEY_VARIABLE } from '../text/settings.ts';
 import { addressesFor, namesServers } from './find-servers.ts';
-import { keyFileFor } from './keys.ts';
 import { describeMount, isOwnMount, ringfsMountOf } from './local-mounts.ts';
-import { KEY_VARIABLE } from './settings.ts';
 
 /** A cluster and its key. `servers` and `data` are for findServers(). */
 export interface ChosenCluster extends ClusterChoice {

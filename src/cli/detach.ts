@@ -1,4 +1,4 @@
-import { spawnRingfs, untilReady } from './ringfs-child.ts';
+import { spawnRingfs, untilReady } from '../daemon/local-cluster/ringfs-child.ts';
 
 /** Starts a ringfs command in the background. Resolves with its ready message. Throws CliError. */
 export async function detach(args: readonly string[], logFile: string): Promise<Record<string, unknown>> {

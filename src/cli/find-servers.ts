@@ -1,11 +1,11 @@
 import path from 'node:path';
+import type { Target } from '../admin/health/cluster-report.ts';
+import { type ClusterChoice, DEFAULT_DATA, SERVERS_VARIABLE } from '../daemon/cluster-choice.ts';
+import { serversIn } from '../daemon/local-cluster/run-state.ts';
 import { ownClusters } from '../io/os/own-clusters.ts';
-import { CliError } from './cli-error.ts';
-import { type ClusterChoice, DEFAULT_DATA, SERVERS_VARIABLE } from './cluster-choice.ts';
-import type { Target } from './cluster-report.ts';
+import { CliError } from '../text/cli-error.ts';
+import { parseAddresses, parseNamed } from '../text/values.ts';
 import { mountInfo, ringfsMountOf } from './local-mounts.ts';
-import { serversIn } from './run-state.ts';
-import { parseAddresses, parseNamed } from './values.ts';
 
 /** Where the servers are looked for. Tests replace it. */
 export interface Surroundings {

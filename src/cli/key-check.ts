@@ -1,8 +1,8 @@
+import { refusedKeyError } from '../admin/no-servers.ts';
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { ERRNO } from '../base/errno.ts';
 import { fetchServerStatus } from '../io/grpc/admin-client.ts';
 import { metaConnector } from '../io/grpc/connectors.ts';
-import { refusedKeyError } from './no-servers.ts';
 
 /** A server that is slower leaves the question to the command. */
 const ASK_TIMEOUT_MS = 2_000;

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { SystemTimers } from '../io/os/system-timers.ts';
-import { write } from './output.ts';
-import { withControls } from './terminal-text.ts';
+import { write } from '../text/output.ts';
+import { withControls } from '../text/terminal-text.ts';
 
 /** A view that fills the terminal and is drawn again and again, until the user quits. */
 

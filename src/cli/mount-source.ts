@@ -1,9 +1,9 @@
+import { usageError } from '../text/cli-error.ts';
+import { parseLocalPath } from '../text/local-path.ts';
+import { KEY_VARIABLE } from '../text/settings.ts';
+import { parseAddresses, parseNamed } from '../text/values.ts';
 import { type ChosenCluster, chosenCluster } from './chosen-cluster.ts';
-import { usageError } from './cli-error.ts';
 import { findServers } from './find-servers.ts';
-import { parseLocalPath } from './local-path.ts';
-import { KEY_VARIABLE } from './settings.ts';
-import { parseAddresses, parseNamed } from './values.ts';
 
 /** What `ringfs mount` is to mount, and where. */
 export interface MountRequest {

@@ -1,11 +1,11 @@
 import { Command, CommanderError } from 'commander';
 import { MountError } from '../../mount/mount-point.ts';
+import { reportToParent } from '../daemon/local-cluster/ringfs-child.ts';
+import { packageFolder, readManifest } from '../daemon/package-manifest.ts';
 import { KeyError } from '../io/tls/key-error.ts';
-import { CliError } from './cli-error.ts';
-import { OutputClosedError } from './output.ts';
-import { packageFolder, readManifest } from './package-manifest.ts';
-import { reportToParent } from './ringfs-child.ts';
-import { guardTerminal, printableLines } from './terminal-text.ts';
+import { CliError } from '../text/cli-error.ts';
+import { OutputClosedError } from '../text/output.ts';
+import { guardTerminal, printableLines } from '../text/terminal-text.ts';
 import { addCluster, addNode, addStatus } from './usage/administration.ts';
 import { CLUSTER_HELP, chooseCluster, withCommandFirst } from './usage/cluster-options.ts';
 import { addCompletion, addDiagnosis } from './usage/diagnosis.ts';

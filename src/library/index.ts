@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import { isAddress } from '../base/address.ts';
-import { Files } from '../files/files.ts';
+import { Files } from '../client/files/files.ts';
 import type { ClusterStamp } from '../gen/ringfs/v1/namespace.ts';
 import { createLogger, type LogLevel } from '../io/log/pino-logger.ts';
 import { keepAlive } from '../io/os/keep-alive.ts';
@@ -11,7 +11,7 @@ import { NoServersError, TreeClient } from './tree-client.ts';
 
 export type { ErrnoName } from '../base/errno.ts';
 export { FsError } from '../base/errno.ts';
-export type { FileInfo, FileType } from '../files/file-info.ts';
+export type { FileInfo, FileType } from '../client/files/file-info.ts';
 export {
   type CallOptions,
   type Content,
@@ -23,10 +23,10 @@ export {
   type WalkedFile,
   type WatchEvent,
   type WriteFileOptions,
-} from '../files/files.ts';
-export type { OpenFile } from '../files/open-file.ts';
-export type { WalkOptions } from '../files/walk-tree.ts';
-export type { Xattrs } from '../files/xattrs.ts';
+} from '../client/files/files.ts';
+export type { OpenFile } from '../client/files/open-file.ts';
+export type { WalkOptions } from '../client/files/walk-tree.ts';
+export type { Xattrs } from '../client/files/xattrs.ts';
 export { KeyError } from '../io/tls/key-error.ts';
 export type { Instant } from '../ports/clock.ts';
 export type { SetAttrRequest } from '../ports/file-system.ts';

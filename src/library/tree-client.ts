@@ -3,6 +3,7 @@ import { addressesOf, livingOf } from '../client/blocks/block-addresses.ts';
 import { BlockClient } from '../client/blocks/block-client.ts';
 import { ContentCipher } from '../client/blocks/content-cipher.ts';
 import { MetaClient } from '../client/meta/meta-client.ts';
+import { Vfs } from '../client/vfs/vfs.ts';
 import type { ClientCounts, Topology } from '../gen/ringfs/v1/meta.ts';
 import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
 import { DiskCache, type DiskCacheOptions } from '../io/disk-cache/disk-cache.ts';
@@ -15,7 +16,6 @@ import type { Timers } from '../ports/clock.ts';
 import type { LeafCache } from '../ports/leaf-cache.ts';
 import type { Logger } from '../ports/logger.ts';
 import type { ContentKey, TransportKeys } from '../ports/transport-keys.ts';
-import { Vfs } from '../vfs/vfs.ts';
 import { FirstContact } from './first-contact.ts';
 
 export interface TreeClientOptions {

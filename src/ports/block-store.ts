@@ -47,19 +47,19 @@ export interface StoreInspection {
   readonly unread: boolean;
 }
 
-/** A block whose name was computed from its content (src/hash). */
+/** A block whose name was computed from its content (src/content). */
 export interface HashedBlock {
   readonly id: BlockId;
   readonly data: Uint8Array;
   /** The SHA-256 of each leaf, one after another. Empty if there is only one leaf. */
   readonly leafHashes: Uint8Array;
-  /** The compressed form (src/compression), if `data` came in it. It is shorter than `data`. */
+  /** The compressed form (src/content), if `data` came in it. It is shorter than `data`. */
   readonly compressed?: Uint8Array | undefined;
 }
 
 /** Content as it is sent and stored. */
 export interface StoredContent {
-  /** Compressed if there are fewer than `length` (src/compression). */
+  /** Compressed if there are fewer than `length` (src/content). */
   readonly bytes: Uint8Array;
   /** Length of the content itself. */
   readonly length: number;

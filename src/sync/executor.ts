@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto';
 import { unreachable } from '../base/assert.ts';
 import { FsError } from '../base/errno.ts';
 import { instantOfMs } from '../base/instant.ts';
-import { type FileInfo, versionOf } from '../files/file-info.ts';
-import type { Files } from '../files/files.ts';
-import type { OpenFile } from '../files/open-file.ts';
+import { type FileInfo, versionOf } from '../client/files/file-info.ts';
+import type { Files } from '../client/files/files.ts';
+import type { OpenFile } from '../client/files/open-file.ts';
 import type { Clock } from '../ports/clock.ts';
 import {
   LocalChanged,

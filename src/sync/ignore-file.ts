@@ -1,7 +1,7 @@
 import { isConflictName } from '../base/conflict-name.ts';
 import { FsError } from '../base/errno.ts';
 import { decodeTextFile, TextFileError } from '../base/text-file.ts';
-import type { Files } from '../files/files.ts';
+import type { Files } from '../client/files/files.ts';
 import type { LocalEntry, LocalFolder, Unsyncable } from '../ports/local-folder.ts';
 import { parentOf, type RemoteEntry, remoteUnchanged, type SyncedEntry } from './entries.ts';
 import { reasonOfOne, SyncRefused } from './failures.ts';

@@ -5,7 +5,7 @@
  */
 
 import { FsError } from '../base/errno.ts';
-import { textOf } from '../files/file-info.ts';
+import { textOf } from '../client/files/file-info.ts';
 import { LocalChanged } from '../ports/local-folder.ts';
 import { childOf, parentOf, upFrom } from './entries.ts';
 import type { ExecutorComponents } from './executor.ts';

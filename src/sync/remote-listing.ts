@@ -1,4 +1,4 @@
-import type { Files, NamedFile } from '../files/files.ts';
+import type { Files, NamedFile } from '../client/files/files.ts';
 import type { Listing, Unsyncable } from '../ports/local-folder.ts';
 import type { RemoteEntry } from './entries.ts';
 

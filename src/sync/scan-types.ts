@@ -1,4 +1,4 @@
-import type { Files } from '../files/files.ts';
+import type { Files } from '../client/files/files.ts';
 import type { LocalFolder, SkippedName } from '../ports/local-folder.ts';
 import type { SyncedTree } from './entries.ts';
 import type { IgnoreRules } from './ignore-rules.ts';

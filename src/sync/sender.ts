@@ -1,7 +1,7 @@
 import { FsError } from '../base/errno.ts';
-import { versionOf } from '../files/file-info.ts';
-import type { Files } from '../files/files.ts';
-import type { OpenFile } from '../files/open-file.ts';
+import { versionOf } from '../client/files/file-info.ts';
+import type { Files } from '../client/files/files.ts';
+import type { OpenFile } from '../client/files/open-file.ts';
 import type { SyncedTree } from './entries.ts';
 import { COPY_SOURCES_MAX } from './limits.ts';
 import { type Digester, decodePieces } from './pieces.ts';

@@ -1,5 +1,5 @@
 import { FsError } from '../base/errno.ts';
-import type { Files } from '../files/files.ts';
+import type { Files } from '../client/files/files.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { LocalFolder, SkippedName } from '../ports/local-folder.ts';
 import type { PersistentMap } from '../ports/persistent-map.ts';

@@ -1,4 +1,4 @@
-import { ChangeSignal } from '../files/change-signal.ts';
+import { ChangeSignal } from '../client/files/change-signal.ts';
 import type { Timers } from '../ports/clock.ts';
 import type { SyncResult } from './sync.ts';
 

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { fromHex } from '../../src/base/bytes.ts';
 import type { BlockId } from '../../src/base/ids.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import { hashBlock } from '../../src/hash/block-hash.ts';
+import { hashBlock } from '../../src/content/block-hash.ts';
 import { localSegmentFiles } from '../../src/io/segments/files.ts';
 import { openSegmentStore } from '../../src/io/segments/segment-store.ts';
 import type { HashedBlock } from '../../src/ports/block-store.ts';

@@ -10,7 +10,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { parseArgs } from 'node:util';
-import { READ_BYTES_MAX } from '../../src/mcp/limits.ts';
+import { READ_BYTES_MAX } from '../../src/protocols/mcp/limits.ts';
 import { type Door, openDoors } from '../support/processes/open-doors.ts';
 import { TestCluster } from '../support/processes/test-cluster.ts';
 import { percentile, rounded } from './bench-servers.ts';

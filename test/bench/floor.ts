@@ -26,7 +26,7 @@ import {
   type ServerDuplexStream,
 } from '@grpc/grpc-js';
 import { forEachLimited } from '../../src/base/async.ts';
-import { hashBlock } from '../../src/hash/block-hash.ts';
+import { hashBlock } from '../../src/content/block-hash.ts';
 import { CLIENT_OPTIONS, SERVER_OPTIONS } from '../../src/io/grpc/channel-options.ts';
 import { raiseConnectionWindow, raiseStreamWindow } from '../../src/io/grpc/server-window.ts';
 import { localSegmentFiles, type SegmentFile } from '../../src/io/segments/files.ts';

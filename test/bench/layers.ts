@@ -8,9 +8,9 @@
  */
 import { parseArgs } from 'node:util';
 import { ROOT_INO } from '../../src/base/ids.ts';
-import { keyFileFor, useAdministratorKeys } from '../../src/cli/keys.ts';
 import { BlockClient } from '../../src/client/blocks/block-client.ts';
 import { MetaClient } from '../../src/client/meta/meta-client.ts';
+import { keyFileFor, useAdministratorKeys } from '../../src/daemon/keys.ts';
 import { blockConnector, metaConnector } from '../../src/io/grpc/connectors.ts';
 import { systemRandom } from '../../src/io/os/system-random.ts';
 import { SystemTimers } from '../../src/io/os/system-timers.ts';

@@ -15,7 +15,7 @@ import { cp, mkdir, mkdtemp, open, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { seededRandom } from '../../src/base/random.ts';
-import { hashBlock } from '../../src/hash/block-hash.ts';
+import { hashBlock } from '../../src/content/block-hash.ts';
 import { SystemTimers } from '../../src/io/os/system-timers.ts';
 import {
   encodeRecordHeader,

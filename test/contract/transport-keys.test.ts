@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { noServersError } from '../../src/cli/no-servers.ts';
+import { noServersError } from '../../src/admin/no-servers.ts';
 import type { PeerRole, Principal } from '../../src/core/rules/access.ts';
 import type { BlockReply, BlockRequest } from '../../src/gen/ringfs/v1/block.ts';
 import { blockConnector } from '../../src/io/grpc/connectors.ts';

@@ -6,12 +6,12 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { VERSION } from '../../src/base/version.ts';
-import { CliError } from '../../src/cli/cli-error.ts';
 import { makeOwnKey } from '../../src/cli/commands/key.ts';
 import type { ProfileReport } from '../../src/cli/commands/profile/report.ts';
 import type { SessionReport } from '../../src/cli/commands/sessions.ts';
 import { program } from '../../src/cli/program.ts';
-import { KEY_VARIABLE } from '../../src/cli/settings.ts';
+import { CliError } from '../../src/text/cli-error.ts';
+import { KEY_VARIABLE } from '../../src/text/settings.ts';
 import { allCommands, hasFlag, requiredWords } from '../support/cli/all-commands.ts';
 import { freePorts, RINGFS_MAIN, ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 

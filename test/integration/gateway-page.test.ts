@@ -7,7 +7,7 @@ import path from 'node:path';
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test';
 import axe from 'axe-core';
 import { type Browser, chromium, type Page } from 'playwright-core';
-import { gatewayAssets } from '../../src/cli/gateway-assets.ts';
+import { gatewayAssets } from '../../src/daemon/gateway/gateway-assets.ts';
 import { GatewayFixture } from '../support/mount/gateway-fixture.ts';
 import { freePorts, TestCluster } from '../support/processes/test-cluster.ts';
 

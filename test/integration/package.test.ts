@@ -84,7 +84,7 @@ describe('the package in a project of its own', () => {
         .filter((file) => !file.endsWith('.map'))
         .map((file) => path.join(folder, file));
     const needed = [
-      ...['dist/cli', 'src/gateway/page'].flatMap(below),
+      ...['dist/cli', 'src/protocols/http/page'].flatMap(below),
       ...Object.values(manifest.bin),
       ...(manifest.scripts.postinstall.match(/scripts\/\S+/g) ?? []),
       ...['mount.ringfs', 'umount.ringfs'],

@@ -6,7 +6,7 @@ import { after, before, describe, it } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { createClient } from '@redis/client';
 import { defined } from '../../src/base/assert.ts';
-import { LEASE_TTL_MS } from '../../src/meta/limits.ts';
+import { LEASE_TTL_MS } from '../../src/server/meta/limits.ts';
 import { ServerGroup } from '../support/processes/server-group.ts';
 import {
   environment,

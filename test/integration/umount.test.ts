@@ -1,4 +1,4 @@
-/** An unmount succeeds only when the data is stored. See src/cli/stop-mount.ts. */
+/** An unmount succeeds only when the data is stored. See src/daemon/mount/stop-mount.ts. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

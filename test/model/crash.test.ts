@@ -6,7 +6,7 @@ import { type Ino, ROOT_INO } from '../../src/base/ids.ts';
 import { PACKED_FILE_BYTES_MAX } from '../../src/base/limits.ts';
 import { O_RDWR } from '../../src/base/posix.ts';
 import type { MetaClient } from '../../src/client/meta/meta-client.ts';
-import { Vfs } from '../../src/vfs/vfs.ts';
+import { Vfs } from '../../src/client/vfs/vfs.ts';
 import { type BlockMap, MemoryBlockService } from '../support/blocks/memory-block-service.ts';
 import { MetaCluster } from '../support/meta/meta-cluster.ts';
 import { bytes, ROOT, text } from '../support/mount/vfs-fixture.ts';

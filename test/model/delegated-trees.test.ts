@@ -5,7 +5,7 @@ import { type Random, seededRandom } from '../../src/base/random.ts';
 import type { MetaClient } from '../../src/client/meta/meta-client.ts';
 import { HeldDelegations } from '../../src/client/meta/write-behind/held-delegations.ts';
 import type { Op } from '../../src/gen/ringfs/v1/namespace.ts';
-import { DelegationTable } from '../../src/meta/leader/delegation-table.ts';
+import { DelegationTable } from '../../src/server/meta/leader/delegation-table.ts';
 import { MetaCluster } from '../support/meta/meta-cluster.ts';
 import {
   append,

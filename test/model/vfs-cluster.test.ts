@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { FsError } from '../../src/base/errno.ts';
 import { ROOT_INO } from '../../src/base/ids.ts';
 import type { MetaClient } from '../../src/client/meta/meta-client.ts';
-import { Vfs } from '../../src/vfs/vfs.ts';
+import { Vfs } from '../../src/client/vfs/vfs.ts';
 import { type BlockMap, MemoryBlockService } from '../support/blocks/memory-block-service.ts';
 import { MetaCluster } from '../support/meta/meta-cluster.ts';
 import { bytes, ROOT, SMALL } from '../support/mount/vfs-fixture.ts';

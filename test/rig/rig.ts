@@ -3,9 +3,9 @@ import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:
 import { type FileHandle, open, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { KEY_VARIABLE } from '../../src/cli/settings.ts';
 import { systemRandom } from '../../src/io/os/system-random.ts';
 import { formatClusterKey, SECRET_BYTES } from '../../src/io/tls/cluster-key.ts';
+import { KEY_VARIABLE } from '../../src/text/settings.ts';
 import { type Backend, type Build, KEY_FILE } from './backend.ts';
 import { type ClusterSpec, type Machine, machinesOf, PORT } from './cluster.ts';
 import { sh, until } from './commands.ts';

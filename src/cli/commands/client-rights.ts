@@ -1,5 +1,5 @@
 import type { ClientRights, Owner } from '../../gen/ringfs/v1/namespace.ts';
-import { CliError } from '../cli-error.ts';
+import { CliError } from '../../text/cli-error.ts';
 
 /** The rights that `ringfs client add` asks for, and what it says about them. */
 

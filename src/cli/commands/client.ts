@@ -1,14 +1,15 @@
+import { askForClients } from '../../admin/cluster-client.ts';
+import { keyFileInUse } from '../../daemon/keys.ts';
 import type { ClientState, ClientsRequest } from '../../gen/ringfs/v1/admin.ts';
 import { formatClientKey, issueClientKey } from '../../io/tls/client-key.ts';
 import { ClusterKey } from '../../io/tls/cluster-key.ts';
 import { contentKeyLine } from '../../io/tls/content-key.ts';
 import { KeyError } from '../../io/tls/key-error.ts';
 import { readKeyFile } from '../../io/tls/key-ring.ts';
-import { CliError, usageError } from '../cli-error.ts';
-import { keyFileInUse } from '../keys.ts';
-import { printJson, table } from '../output.ts';
+import { CliError, usageError } from '../../text/cli-error.ts';
+import { printJson, table } from '../../text/output.ts';
 import { type RightsFlags, rightsNotice, wantedRights } from './client-rights.ts';
-import { askForClients, type ClusterFlags, clientOf } from './cluster.ts';
+import { type ClusterFlags, clientOf } from './cluster.ts';
 import { printSecret } from './key.ts';
 
 interface ClientFlags extends ClusterFlags, RightsFlags {

@@ -1,18 +1,11 @@
+import { type ClusterClient, find, type Member } from '../../admin/cluster-client.ts';
 import type { BlockNodes } from '../../gen/ringfs/v1/admin.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
-import { removalRefusal } from '../../meta/raft/membership.ts';
-import { CliError } from '../cli-error.ts';
-import { numbered } from '../output.ts';
-import type { Peer } from '../values.ts';
-import {
-  addVoter,
-  type ClusterClient,
-  type ClusterFlags,
-  clientOf,
-  find,
-  type Member,
-  print,
-} from './cluster.ts';
+import { removalRefusal } from '../../server/meta/raft/membership.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { numbered } from '../../text/output.ts';
+import type { Peer } from '../../text/values.ts';
+import { addVoter, type ClusterFlags, clientOf, print } from './cluster.ts';
 import { drainWithProgress, NodeClient, type NodeReport, reportsOf, warnOfCost } from './node.ts';
 
 /** Adding and removing a server. By default it is a block node too, and both roles change. */

@@ -1,9 +1,10 @@
+import type { ClusterClient } from '../../admin/cluster-client.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import type { Levels, UpgradeRequest } from '../../gen/ringfs/v1/admin.ts';
 import { fetchServerStatus, requestUpgrade } from '../../io/grpc/admin-client.ts';
-import { CliError } from '../cli-error.ts';
-import { printJson, table } from '../output.ts';
-import { type ClusterClient, type ClusterFlags, clientOf } from './cluster.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { printJson, table } from '../../text/output.ts';
+import { type ClusterFlags, clientOf } from './cluster.ts';
 
 const ASK_TIMEOUT_MS = 10_000;
 const UPGRADE_FIRST = 'upgrade RingFS on every server, one after the other, and repeat this command';

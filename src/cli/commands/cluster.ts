@@ -1,30 +1,7 @@
-import type {
-  ChangeMembersReply,
-  ChangeMembersRequest,
-  ClientState,
-  ClientsRequest,
-  ServerStatus,
-} from '../../gen/ringfs/v1/admin.ts';
-import {
-  CallDenied,
-  fetchServerStatus,
-  requestClients,
-  requestMemberChange,
-} from '../../io/grpc/admin-client.ts';
-import { SystemTimers } from '../../io/os/system-timers.ts';
-import { CliError } from '../cli-error.ts';
+import { type Change, ClusterClient, find, type Member } from '../../admin/cluster-client.ts';
+import { printJson, table } from '../../text/output.ts';
+import type { Peer } from '../../text/values.ts';
 import { findServers } from '../find-servers.ts';
-import { deniedError, isRejection, noServersError } from '../no-servers.ts';
-import { printJson, table } from '../output.ts';
-import { askServers, leaderAmong, membersKnownTo, type StatusCalls } from '../server-statuses.ts';
-import type { Peer } from '../values.ts';
-import { votersThatMayFail } from '../watch/voters.ts';
-
-const ASK_TIMEOUT_MS = 3_000;
-const CLIENTS_TIMEOUT_MS = 10_000;
-const POLL_INTERVAL_MS = 200;
-/** Interval of progress lines while a new member catches up. */
-const PROGRESS_INTERVAL_MS = 2_000;
 
 export interface ClusterFlags {
   readonly data?: string;
@@ -36,200 +13,10 @@ export interface ClusterFlags {
   readonly force?: boolean;
 }
 
-type Change = NonNullable<ChangeMembersRequest['change']>;
-
-export interface Member {
-  readonly id: string;
-  readonly address: string;
-  readonly role: 'leader' | 'voter' | 'learner';
-  /** Log entries that it lacks; null if the leader has no record of it. */
-  readonly behind: number | null;
-  readonly answers: boolean;
-}
-
-/** Calls to servers, and time. Tests replace them. */
-export interface ClusterCalls extends StatusCalls {
-  changeMembers(address: string, change: Change, timeoutMs: number): Promise<ChangeMembersReply>;
-  nowMs(): number;
-  sleep(ms: number): Promise<void>;
-}
-
-const timers = new SystemTimers();
-const PRODUCTION: ClusterCalls = {
-  fetchStatus: fetchServerStatus,
-  changeMembers: requestMemberChange,
-  nowMs: () => timers.nowMs(),
-  sleep: (ms) => timers.sleep(ms),
-};
-
-/**
- * Administration of the metadata cluster. Finds the leader and sends it requests, until a deadline.
- * Throws CliError.
- */
-export class ClusterClient {
-  readonly #calls: ClusterCalls;
-  readonly #timeoutMs: number;
-  #endMs: number;
-  #addresses: readonly string[];
-
-  constructor(addresses: readonly string[], timeoutMs: number, calls: ClusterCalls = PRODUCTION) {
-    this.#addresses = addresses;
-    this.#calls = calls;
-    this.#timeoutMs = timeoutMs;
-    this.#endMs = calls.nowMs() + timeoutMs;
-  }
-
-  /** The members as the leader sees them. */
-  async members(): Promise<Member[]> {
-    return membersOf(await this.#leader());
-  }
-
-  /** The members, and how many more voters may fail before writes stop. */
-  async margin(): Promise<{ readonly members: Member[]; readonly mayFail: number }> {
-    const leader = await this.#leader();
-    const members = membersOf(leader);
-    const answers = (id: string): boolean => find(members, id)?.answers === true;
-    return { members, mayFail: leader.raft === undefined ? 0 : votersThatMayFail(leader.raft, answers) };
-  }
-
-  /** Whether the server `id` answers at `address`, and has the role block. */
-  async runsBlockNode(id: string, address: string): Promise<boolean> {
-    const { statuses } = await askServers([address], this.#calls);
-    return statuses.some((status) => status.id === id && status.roles.includes('block'));
-  }
-
-  /** Requests `change` until `isDone`. Requests nothing if `isDone` holds from the start. */
-  async change(change: Change, isDone: (members: readonly Member[]) => boolean): Promise<Member[]> {
-    let why = 'nothing was tried';
-    for (;;) {
-      const leader = await this.#leader(why);
-      const members = membersOf(leader);
-      if (isDone(members)) return members;
-      const reply = await this.#calls.changeMembers(leader.address, change, ASK_TIMEOUT_MS).catch(
-        (error: unknown): ChangeMembersReply => ({
-          result: { $case: 'retry', value: reasonToRetry(error) },
-        }),
-      );
-      const { result } = reply;
-      if (result?.$case === 'refused') throw new CliError(result.value);
-      if (result?.$case === 'retry') why = result.value;
-      await this.pause(why);
-    }
-  }
-
-  /** Waits until `isDone`. Calls `onWait` with the members every PROGRESS_INTERVAL_MS. */
-  async wait(
-    isDone: (members: readonly Member[]) => boolean,
-    onWait: (members: readonly Member[]) => void,
-  ): Promise<Member[]> {
-    let toldMs = Number.NEGATIVE_INFINITY;
-    for (;;) {
-      const members = await this.members();
-      if (isDone(members)) return members;
-      if (this.#calls.nowMs() - toldMs >= PROGRESS_INTERVAL_MS) {
-        onWait(members);
-        toldMs = this.#calls.nowMs();
-      }
-      await this.pause('the member has not caught up yet, and continues in the background');
-    }
-  }
-
-  /**
-   * Sends `request` to the leader. Repeats it, to a new leader if need be, while the answer is
-   * `retry`.
-   */
-  async ask<T>(
-    request: (leader: string) => Promise<{ readonly done: T } | { readonly retry: string }>,
-  ): Promise<T> {
-    let why = 'nothing was tried';
-    for (;;) {
-      const { address } = await this.#leader(why);
-      const answer = await request(address).catch((error: unknown) => ({ retry: reasonToRetry(error) }));
-      if ('done' in answer) return answer.done;
-      why = answer.retry;
-      await this.pause(why);
-    }
-  }
-
-  /** Restarts the timeout. */
-  progressed(): void {
-    this.#endMs = this.#calls.nowMs() + this.#timeoutMs;
-  }
-
-  async #leader(why = 'no leader'): Promise<ServerStatus> {
-    let reason = why;
-    for (;;) {
-      const { statuses, failures } = await askServers(this.#addresses, this.#calls);
-      if (statuses.length === 0) {
-        const error = noServersError(this.#addresses, failures);
-        if (failures.some(isRejection)) throw error;
-        reason = error.message;
-      }
-      this.#addresses = [...new Set([...this.#addresses, ...membersKnownTo(statuses)])];
-      const leader = leaderAmong(statuses);
-      if (leader !== undefined) return leader;
-      await this.pause(reason);
-    }
-  }
-
-  /** Waits for POLL_INTERVAL_MS. Throws CliError with `why` if the timeout is over by then. */
-  async pause(why: string): Promise<void> {
-    if (this.#calls.nowMs() + POLL_INTERVAL_MS > this.#endMs) {
-      throw new CliError(
-        `gave up waiting: ${why}`,
-        'see: ringfs status, or wait longer with --timeout SECONDS',
-      );
-    }
-    await this.#calls.sleep(POLL_INTERVAL_MS);
-  }
-}
-
-/** Throws CliError if another attempt is useless. */
-function reasonToRetry(error: unknown): string {
-  if (error instanceof CliError) throw error;
-  if (error instanceof CallDenied) throw deniedError(error.message);
-  return (error as Error).message;
-}
-
-function membersOf(leader: ServerStatus): Member[] {
-  const { raft } = leader;
-  if (raft === undefined) return [];
-  const address = (id: string): string => leader.metaMembers.find((m) => m.id === id)?.address ?? '';
-  return [...raft.voters, ...raft.learners].sort().map((id) => {
-    const peer = raft.peers.find((p) => p.id === id);
-    const own = id === leader.id;
-    const role = own ? 'leader' : raft.voters.includes(id) ? 'voter' : 'learner';
-    const behind = own ? 0 : peer === undefined ? null : Math.max(0, raft.lastIndex - peer.matchIndex);
-    return {
-      id,
-      address: own ? leader.address : address(id),
-      role,
-      behind,
-      answers: own || peer?.recentlyActive === true,
-    };
-  });
-}
-
 /** Throws CliError if no cluster is found. */
 export function clientOf(flags: Pick<ClusterFlags, 'data' | 'servers' | 'timeout'>): ClusterClient {
   const addresses = findServers(flags).map((server) => server.address);
   return new ClusterClient(addresses, flags.timeout * 1000);
-}
-
-/**
- * Makes a change if `change` is given, and lists the clients with keys of their own. Throws
- * CliError.
- */
-export function askForClients(
-  cluster: ClusterClient,
-  change: ClientsRequest['change'],
-): Promise<readonly ClientState[]> {
-  return cluster.ask(async (leader) => {
-    const { result } = await requestClients(leader, change, CLIENTS_TIMEOUT_MS);
-    if (result?.$case === 'clients') return { done: result.value.clients };
-    if (result?.$case === 'refused') throw new CliError(result.value, 'see: ringfs client list');
-    return { retry: result?.$case === 'retry' ? result.value : 'the leader has changed' };
-  });
 }
 
 export function print(
@@ -251,9 +38,6 @@ export function print(
   ]);
   process.stdout.write(`${table(['server', 'address', 'role', 'behind', 'answers'], rows)}\n${line}\n`);
 }
-
-export const find = (members: readonly Member[], id: string): Member | undefined =>
-  members.find((m) => m.id === id);
 
 export async function runClusterList(flags: ClusterFlags): Promise<void> {
   const { members, mayFail } = await clientOf(flags).margin();

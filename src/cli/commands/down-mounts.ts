@@ -1,6 +1,6 @@
-import { CliError } from '../cli-error.ts';
-import { linkToMount, type MountLink, notStored } from '../mount-link.ts';
-import { signalAll } from '../processes.ts';
+import { signalAll } from '../../daemon/local-cluster/processes.ts';
+import { linkToMount, type MountLink, notStored } from '../../daemon/mount/mount-link.ts';
+import { CliError } from '../../text/cli-error.ts';
 
 interface MountProcess {
   readonly pid: number;

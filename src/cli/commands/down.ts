@@ -1,11 +1,17 @@
 import path from 'node:path';
 import { servesOnlyOthers } from '../../../mount/shared-mount.ts';
-import { CliError } from '../cli-error.ts';
-import { clusterRefusal } from '../migrate/refusals.ts';
-import { numbered } from '../output.ts';
-import { maySignal, signalAll, waitForExit } from '../processes.ts';
-import { type RunFile, readCluster, readRun, removeRun, runningProcesses } from '../run-state.ts';
-import { processesOfUp } from '../up-processes.ts';
+import { maySignal, signalAll, waitForExit } from '../../daemon/local-cluster/processes.ts';
+import {
+  type RunFile,
+  readCluster,
+  readRun,
+  removeRun,
+  runningProcesses,
+} from '../../daemon/local-cluster/run-state.ts';
+import { processesOfUp } from '../../daemon/local-cluster/up-processes.ts';
+import { clusterRefusal } from '../../daemon/old-release.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { numbered } from '../../text/output.ts';
 import { StoppingMounts } from './down-mounts.ts';
 import { unmountStale } from './umount.ts';
 

@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import { createReadStream, existsSync } from 'node:fs';
 import { type FileHandle, open, rename, rm } from 'node:fs/promises';
 import path from 'node:path';
+import { refusingOldDump } from '../../daemon/old-release.ts';
 import type { SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
 import { syncDirectory } from '../../io/os/sync-directory.ts';
-import { decodeDump } from '../../meta/maintenance/dump-format.ts';
-import { CliError } from '../cli-error.ts';
-import { refusingOldDump } from '../migrate/refusals.ts';
+import { decodeDump } from '../../server/meta/maintenance/dump-format.ts';
+import { CliError } from '../../text/cli-error.ts';
 
 const READ_BYTES = 1 << 20;
 

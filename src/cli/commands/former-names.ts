@@ -1,7 +1,12 @@
-import { CliError } from '../cli-error.ts';
-import { holdsMetadata, isUnused, type StoredIdentity, storedIdentity } from '../server/identity.ts';
-import { formatPeers, type Peer } from '../values.ts';
-import type { ServerValues } from './server-settings.ts';
+import {
+  holdsMetadata,
+  isUnused,
+  type StoredIdentity,
+  storedIdentity,
+} from '../../daemon/server/identity.ts';
+import type { ServerValues } from '../../daemon/server/server-settings.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { formatPeers, type Peer } from '../../text/values.ts';
 
 /**
  * Earlier releases read `id: 01` in a config file as `1`, and `data: 2026.10` as `2026.1`. A server

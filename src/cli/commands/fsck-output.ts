@@ -1,9 +1,9 @@
 import { once } from 'node:events';
-import type { DamagedFile, DamagedRange } from '../../fsck/damage.ts';
-import type { FsckProgress, FsckResult } from '../../fsck/fsck.ts';
-import { formatBytes, numbered } from '../output.ts';
-import { ProgressBar } from '../progress-bar.ts';
-import { jsonText, shown } from '../terminal-text.ts';
+import type { DamagedFile, DamagedRange } from '../../admin/fsck/damage.ts';
+import type { FsckProgress, FsckResult } from '../../admin/fsck/fsck.ts';
+import { formatBytes, numbered } from '../../text/output.ts';
+import { ProgressBar } from '../../text/progress-bar.ts';
+import { jsonText, shown } from '../../text/terminal-text.ts';
 
 export interface FsckReport {
   readonly clusterId: string;

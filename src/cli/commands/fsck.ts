@@ -1,14 +1,14 @@
 import { tmpdir } from 'node:os';
+import { Fsck, type FsckResult } from '../../admin/fsck/fsck.ts';
 import { MetaObserver } from '../../client/meta/meta-observer.ts';
-import { Fsck, type FsckResult } from '../../fsck/fsck.ts';
 import { fetchDump } from '../../io/grpc/admin-client.ts';
 import { metaConnector } from '../../io/grpc/connectors.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
-import { copyRows, readDumpHeader } from '../../meta/maintenance/load-dump.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
-import { CliError } from '../cli-error.ts';
+import { copyRows, readDumpHeader } from '../../server/meta/maintenance/load-dump.ts';
+import { CliError } from '../../text/cli-error.ts';
 import { type ClusterFlags, clientOf } from './cluster.ts';
 import { FSCK_STATUS, FsckOutput, outcomeOf } from './fsck-output.ts';
 import { withAdvice } from './meta-data.ts';

@@ -1,12 +1,12 @@
 import { isLoopback } from '../../base/address.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
+import type { Door, GatewayProcessOptions, S3Options } from '../../daemon/gateway/gateway-process.ts';
+import { certificateFilesOf } from '../../daemon/gateway/http-certificate.ts';
+import type { RedisDoorOptions } from '../../daemon/gateway/redis-listener.ts';
+import type { ServerOptions } from '../../daemon/server/server-options.ts';
+import type { ServerValues } from '../../daemon/server/server-settings.ts';
 import type { KeyRing } from '../../io/tls/key-ring.ts';
-import { usageError } from '../cli-error.ts';
-import type { Door, GatewayProcessOptions, S3Options } from '../gateway-process.ts';
-import { certificateFilesOf } from '../http-certificate.ts';
-import type { RedisDoorOptions } from '../redis-door.ts';
-import type { ServerOptions } from '../server/server-options.ts';
-import type { ServerValues } from './server-settings.ts';
+import { usageError } from '../../text/cli-error.ts';
 
 /** Only this machine can connect, and the kernel tells which user does. So it needs no login. */
 const HTTP_LISTEN_DEFAULT = '127.0.0.1:8080';

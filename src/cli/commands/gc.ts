@@ -1,12 +1,12 @@
+import { clusterReport } from '../../admin/health/cluster-report.ts';
+import { allDownError, deniedError } from '../../admin/no-servers.ts';
+import type { ClusterChoice } from '../../daemon/cluster-choice.ts';
 import type { GarbageOfCluster, GarbageOfNode } from '../../gen/ringfs/v1/admin.ts';
 import { CallDenied, requestGarbage } from '../../io/grpc/admin-client.ts';
-import { CliError } from '../cli-error.ts';
-import type { ClusterChoice } from '../cluster-choice.ts';
-import { clusterReport } from '../cluster-report.ts';
-import { formatDuration } from '../duration.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { formatDuration } from '../../text/duration.ts';
+import { formatBytes, printJson, table } from '../../text/output.ts';
 import { findServers } from '../find-servers.ts';
-import { allDownError, deniedError } from '../no-servers.ts';
-import { formatBytes, printJson, table } from '../output.ts';
 import { withAddresses } from './status.ts';
 
 /** Long, because a pass reads and writes whole segments. */

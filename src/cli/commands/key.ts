@@ -6,7 +6,7 @@ import { ClusterKey, formatClusterKey, isClusterKey, SECRET_BYTES } from '../../
 import { contentKeyLine, formatContentKey } from '../../io/tls/content-key.ts';
 import { KeyError } from '../../io/tls/key-error.ts';
 import { readKeyFile } from '../../io/tls/key-ring.ts';
-import { CliError } from '../cli-error.ts';
+import { CliError } from '../../text/cli-error.ts';
 
 const PRIVATE_FILE = 0o600;
 const PRIVATE_FOLDER = 0o700;

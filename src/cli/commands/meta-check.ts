@@ -4,11 +4,11 @@ import { checkNamespace, type NamespaceSums } from '../../core/namespace/check/c
 import type { Finding, OnFinding } from '../../core/namespace/check/finding.ts';
 import type { Scratch } from '../../core/namespace/check/scratch.ts';
 import { hashText } from '../../core/namespace/row-hash.ts';
-import { checkLog, type LogSummary } from '../../meta/maintenance/check-log.ts';
-import { copyRows, readDumpHeader } from '../../meta/maintenance/load-dump.ts';
-import { StateStore } from '../../meta/raft/state-store.ts';
-import { CliError, usageError } from '../cli-error.ts';
-import { numbered, printJson } from '../output.ts';
+import { checkLog, type LogSummary } from '../../server/meta/maintenance/check-log.ts';
+import { copyRows, readDumpHeader } from '../../server/meta/maintenance/load-dump.ts';
+import { StateStore } from '../../server/meta/raft/state-store.ts';
+import { CliError, usageError } from '../../text/cli-error.ts';
+import { numbered, printJson } from '../../text/output.ts';
 import { readDumpFile } from './dump-file.ts';
 import { openStoppedServer, withAdvice } from './meta-data.ts';
 import { withKv, withScratch } from './scratch.ts';

@@ -1,12 +1,12 @@
 import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';
+import { holdsMetadata, type Identity, storedIdentity } from '../../daemon/server/identity.ts';
 import { openMetaStorage } from '../../io/rocksdb/meta-storage.ts';
 import { StoreUnusableError } from '../../io/rocksdb/rocks-error.ts';
-import { MaintenanceError } from '../../meta/maintenance/errors.ts';
-import { DataDirectoryError } from '../../meta/raft/errors.ts';
 import type { MetaStorage } from '../../ports/meta-storage.ts';
-import { CliError } from '../cli-error.ts';
-import { holdsMetadata, type Identity, storedIdentity } from '../server/identity.ts';
+import { MaintenanceError } from '../../server/meta/maintenance/errors.ts';
+import { DataDirectoryError } from '../../server/meta/raft/errors.ts';
+import { CliError } from '../../text/cli-error.ts';
 
 export interface StoppedServer {
   readonly identity: Identity;

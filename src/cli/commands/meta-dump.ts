@@ -1,13 +1,13 @@
 import path from 'node:path';
+import { deniedError } from '../../admin/no-servers.ts';
 import { defined } from '../../base/assert.ts';
 import { toHex } from '../../base/bytes.ts';
+import { holdsMetadata } from '../../daemon/server/identity.ts';
 import type { SnapshotHeader, SnapshotPart, SnapshotTrailer } from '../../gen/ringfs/v1/raft.ts';
 import { CallDenied, fetchDump } from '../../io/grpc/admin-client.ts';
-import { encodeDump } from '../../meta/maintenance/dump-format.ts';
-import { offlineDump } from '../../meta/maintenance/offline-dump.ts';
-import { CliError } from '../cli-error.ts';
-import { deniedError } from '../no-servers.ts';
-import { holdsMetadata } from '../server/identity.ts';
+import { encodeDump } from '../../server/meta/maintenance/dump-format.ts';
+import { offlineDump } from '../../server/meta/maintenance/offline-dump.ts';
+import { CliError } from '../../text/cli-error.ts';
 import { type ClusterFlags, clientOf } from './cluster.ts';
 import { writeDumpFile } from './dump-file.ts';
 import { openStoppedServer, withAdvice } from './meta-data.ts';

@@ -2,9 +2,13 @@ import { newEpoch } from '../../core/namespace/identity.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
-import { forceSingleMember, type Survivor, surveySurvivor } from '../../meta/maintenance/force-single.ts';
-import { CliError } from '../cli-error.ts';
-import { numbered, printJson } from '../output.ts';
+import {
+  forceSingleMember,
+  type Survivor,
+  surveySurvivor,
+} from '../../server/meta/maintenance/force-single.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { numbered, printJson } from '../../text/output.ts';
 import { openStoppedServer, withAdvice } from './meta-data.ts';
 import { recoveredClientsLines } from './recovered-clients.ts';
 

@@ -2,10 +2,10 @@ import path from 'node:path';
 import type { FuseblkChoice } from '../../../mount/front-end.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import type { LogFormat, LogLevel } from '../../io/log/pino-logger.ts';
-import { usageError } from '../cli-error.ts';
-import { duration } from '../duration.ts';
-import { parseLocalPath } from '../local-path.ts';
-import { adviceFor, spelledAs } from '../spelling.ts';
+import { usageError } from '../../text/cli-error.ts';
+import { duration } from '../../text/duration.ts';
+import { parseLocalPath } from '../../text/local-path.ts';
+import { adviceFor, spelledAs } from '../../text/spelling.ts';
 import {
   type DriverChoice,
   oneOf,
@@ -15,7 +15,7 @@ import {
   parseLogLevel,
   parseNamed,
   space,
-} from '../values.ts';
+} from '../../text/values.ts';
 
 export interface ParsedOptions {
   driver: DriverChoice;

@@ -1,12 +1,13 @@
+import type { ClusterClient } from '../../admin/cluster-client.ts';
+import { modeName, type NodeMode } from '../../admin/health/node-mode.ts';
 import type { BlockNodes, BlockNodesReply, ChangeBlockNode, RemovalCost } from '../../gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { requestBlockNodes } from '../../io/grpc/admin-client.ts';
-import { CliError } from '../cli-error.ts';
-import { modeName, type NodeMode } from '../node-mode.ts';
-import { formatBytes, numbered, printJson, table } from '../output.ts';
-import { ProgressBar } from '../progress-bar.ts';
-import { type ClusterClient, type ClusterFlags, clientOf } from './cluster.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
+import { ProgressBar } from '../../text/progress-bar.ts';
+import { type ClusterFlags, clientOf } from './cluster.ts';
 
 const LOOK_TIMEOUT_MS = 3_000;
 /** Long, because the leader asks all other nodes about all blocks of a node that is removed. */

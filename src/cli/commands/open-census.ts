@@ -1,12 +1,12 @@
+import { Census } from '../../admin/fsck/census.ts';
 import { REPLICAS_DEFAULT } from '../../base/limits.ts';
 import { livingOf } from '../../client/blocks/block-addresses.ts';
 import { NodeList } from '../../client/blocks/node-list.ts';
 import { RingCache } from '../../client/blocks/ring-cache.ts';
-import { Census } from '../../fsck/census.ts';
+import { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import type { Topology } from '../../gen/ringfs/v1/meta.ts';
 import { blockConnector } from '../../io/grpc/connectors.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
-import { BlockNodePool } from '../../pool/block-node-pool.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 

@@ -1,24 +1,24 @@
+import type { StatusCalls } from '../../admin/server-statuses.ts';
 import { REPLICAS_DEFAULT } from '../../base/limits.ts';
+import type { GatewayProcess, GatewayProcessOptions } from '../../daemon/gateway/gateway-process.ts';
+import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
+import { listenForMetrics } from '../../daemon/metrics-listener.ts';
+import { FAILPOINT_VARIABLE, parseFailpoint } from '../../daemon/server/failpoint.ts';
+import { StartStoppedError } from '../../daemon/server/first-start.ts';
+import { isMember, isUnused, storedIdentity } from '../../daemon/server/identity.ts';
+import { clusterToJoin } from '../../daemon/server/join.ts';
+import { serverKeys, warnOfContentKey } from '../../daemon/server/server-keys.ts';
+import type { ServerOptions } from '../../daemon/server/server-options.ts';
+import { ServerProcess } from '../../daemon/server/server-process.ts';
+import type { ServerValues } from '../../daemon/server/server-settings.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { MetricsSource } from '../../ports/metrics.ts';
-import { CliError, usageError } from '../cli-error.ts';
-import type { GatewayProcess, GatewayProcessOptions } from '../gateway-process.ts';
-import { listenForMetrics } from '../metrics-listener.ts';
-import { reportToParent } from '../ringfs-child.ts';
-import { FAILPOINT_VARIABLE, parseFailpoint } from '../server/failpoint.ts';
-import { StartStoppedError } from '../server/first-start.ts';
-import { isMember, isUnused, storedIdentity } from '../server/identity.ts';
-import { clusterToJoin } from '../server/join.ts';
-import { serverKeys, warnOfContentKey } from '../server/server-keys.ts';
-import type { ServerOptions } from '../server/server-options.ts';
-import { ServerProcess } from '../server/server-process.ts';
-import type { StatusCalls } from '../server-statuses.ts';
-import { formatPeers, type Peer, type Role } from '../values.ts';
+import { CliError, usageError } from '../../text/cli-error.ts';
+import { formatPeers, type Peer, type Role } from '../../text/values.ts';
 import { withFormerNames } from './former-names.ts';
 import { gatewayOptionsOf } from './gateway-options.ts';
-import type { ServerValues } from './server-settings.ts';
 
 function required<T>(value: T | undefined, name: string): T {
   if (value !== undefined) return value;
@@ -186,7 +186,7 @@ async function startGateway(
   server: ServerProcess | undefined,
 ): Promise<GatewayProcess | undefined> {
   // Loaded on demand: the gateway is half of the code of a server, and few servers have the role.
-  const module = await import('../gateway-process.ts');
+  const module = await import('../../daemon/gateway/gateway-process.ts');
   const gateway = new module.GatewayProcess(options, logger, auditLogger);
   void stopSignal.then(() => gateway.stopWaiting());
   try {

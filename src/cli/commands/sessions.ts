@@ -1,11 +1,12 @@
+import type { ClusterClient } from '../../admin/cluster-client.ts';
 import { LOCK_END_MAX, rangeOf } from '../../core/namespace/locks/ranges.ts';
 import type { HeldItem, SessionState, Sessions, SessionsRequest } from '../../gen/ringfs/v1/admin.ts';
 import { CallDenied, CallUnknown, fetchDump, requestSessions } from '../../io/grpc/admin-client.ts';
-import { SessionHoldings } from '../../meta/session-holdings.ts';
-import { CliError } from '../cli-error.ts';
-import { formatBytes, numbered, plainTable, printJson, write } from '../output.ts';
-import { warn } from '../terminal-text.ts';
-import { type ClusterClient, type ClusterFlags, clientOf } from './cluster.ts';
+import { SessionHoldings } from '../../server/meta/session-holdings.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { formatBytes, numbered, plainTable, printJson, write } from '../../text/output.ts';
+import { warn } from '../../text/terminal-text.ts';
+import { type ClusterFlags, clientOf } from './cluster.ts';
 import { timeText } from './files/file-format.ts';
 
 export interface SessionsFlags extends ClusterFlags {

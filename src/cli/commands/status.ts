@@ -1,12 +1,12 @@
-import { CliError } from '../cli-error.ts';
-import type { ClusterChoice } from '../cluster-choice.ts';
-import { type ClusterReport, clusterReport, type ServerReport } from '../cluster-report.ts';
+import { drainFinding, silentClientFindings } from '../../admin/health/cluster-findings.ts';
+import { type ClusterReport, clusterReport, type ServerReport } from '../../admin/health/cluster-report.ts';
+import { lineOf } from '../../admin/health/finding.ts';
+import { noticesOf } from '../../admin/health/notices.ts';
+import { allDownError, isRejection } from '../../admin/no-servers.ts';
+import type { ClusterChoice } from '../../daemon/cluster-choice.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
 import { findServers } from '../find-servers.ts';
-import { allDownError, isRejection } from '../no-servers.ts';
-import { formatBytes, numbered, printJson, table } from '../output.ts';
-import { drainFinding, silentClientFindings } from '../watch/cluster-findings.ts';
-import { lineOf } from '../watch/finding.ts';
-import { noticesOf } from '../watch/notices.ts';
 
 export interface StatusFlags extends ClusterChoice {
   readonly json?: boolean;

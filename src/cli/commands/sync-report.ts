@@ -1,9 +1,9 @@
 import path from 'node:path';
-import type { FolderResult } from '../../library/synced-folder.ts';
+import type { FolderResult } from '../../daemon/sync/synced-folder.ts';
 import { STATE_DIRECTORY } from '../../ports/local-folder.ts';
 import type { Step } from '../../sync/plan.ts';
-import { formatBytes, numbered, printJson } from '../output.ts';
-import { printable, shown } from '../terminal-text.ts';
+import { formatBytes, numbered, printJson } from '../../text/output.ts';
+import { printable, shown } from '../../text/terminal-text.ts';
 
 export interface ReportFlags {
   readonly trashDays: number;

@@ -1,31 +1,31 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseMountInfo } from '../../../mount/mount-point.ts';
+import { contactAdvice, noServersError } from '../../admin/no-servers.ts';
+import { askServers } from '../../admin/server-statuses.ts';
 import { isConflictName } from '../../base/conflict-name.ts';
-import { DamagedMap } from '../../io/folder/file-map.ts';
-import { LockHeld } from '../../io/folder/lock-file.ts';
-import { namesBelow } from '../../io/folder/names-below.ts';
-import { connect, FsError, NoServersError } from '../../library/index.ts';
-import { WrongPartner } from '../../library/sync-partner.ts';
+import type { ClusterChoice } from '../../daemon/cluster-choice.ts';
+import { keyFileInUse } from '../../daemon/keys.ts';
+import { WrongPartner } from '../../daemon/sync/sync-partner.ts';
 import {
   DiskMissing,
   type FolderResult,
   SyncedFolder,
   type SyncedFolderOptions,
-} from '../../library/synced-folder.ts';
-import { watchFolder } from '../../library/watched-folder.ts';
+} from '../../daemon/sync/synced-folder.ts';
+import { watchFolder } from '../../daemon/sync/watched-folder.ts';
+import { DamagedMap } from '../../io/folder/file-map.ts';
+import { LockHeld } from '../../io/folder/lock-file.ts';
+import { namesBelow } from '../../io/folder/names-below.ts';
+import { connect, FsError, NoServersError } from '../../library/index.ts';
 import { isRefCopy } from '../../sync/git.ts';
 import { BadIgnoreFile } from '../../sync/ignore-file.ts';
 import { TooManyDeletions } from '../../sync/sync.ts';
-import { CliError, usageError } from '../cli-error.ts';
-import type { ClusterChoice } from '../cluster-choice.ts';
+import { CliError, usageError } from '../../text/cli-error.ts';
+import { printJson } from '../../text/output.ts';
+import { ProgressBar } from '../../text/progress-bar.ts';
+import { printable, printableLines, shown } from '../../text/terminal-text.ts';
 import { findServers } from '../find-servers.ts';
-import { keyFileInUse } from '../keys.ts';
-import { contactAdvice, noServersError } from '../no-servers.ts';
-import { printJson } from '../output.ts';
-import { ProgressBar } from '../progress-bar.ts';
-import { askServers } from '../server-statuses.ts';
-import { printable, printableLines, shown } from '../terminal-text.ts';
 import { isVisible, problemsOf, reportPlan, reportResult } from './sync-report.ts';
 
 export interface SyncFlags extends ClusterChoice {

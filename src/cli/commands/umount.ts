@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { findMount, isRingfs, otherMountsOf, resolveMount, umountPath } from '../../../mount/mount-point.ts';
-import { CliError } from '../cli-error.ts';
-import { linkToMount, type MountLink, notStored } from '../mount-link.ts';
+import { linkToMount, type MountLink, notStored } from '../../daemon/mount/mount-link.ts';
+import { CliError } from '../../text/cli-error.ts';
 
 /**
  * Unmounts a RingFS that a crashed process has left behind, so that the directory can be used

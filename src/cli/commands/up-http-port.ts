@@ -1,6 +1,6 @@
+import { isPortFree } from '../../daemon/local-cluster/processes.ts';
 import { splitAddress } from '../../io/http/split-address.ts';
-import { CliError } from '../cli-error.ts';
-import { isPortFree } from '../processes.ts';
+import { CliError } from '../../text/cli-error.ts';
 import { type UpFlags, upOptions } from './up-options.ts';
 
 const PORT_FIRST = 8080;

@@ -1,8 +1,8 @@
 import { REPLICAS_DEFAULT } from '../../base/limits.ts';
-import { CliError, usageError } from '../cli-error.ts';
-import { numbered } from '../output.ts';
-import type { ClusterFile, LocalServer } from '../run-state.ts';
-import { oneOf } from '../values.ts';
+import type { ClusterFile, LocalServer } from '../../daemon/local-cluster/run-state.ts';
+import { CliError, usageError } from '../../text/cli-error.ts';
+import { numbered } from '../../text/output.ts';
+import { oneOf } from '../../text/values.ts';
 
 /**
  * Forms of a local cluster. `basic`: one server and one copy. `replicated`: one metadata server,

@@ -1,12 +1,12 @@
 import path from 'node:path';
 import { REPLICAS_DEFAULT } from '../../base/limits.ts';
+import type { LocalUsers } from '../../daemon/gateway/local-users.ts';
+import { type ClusterFile, readCluster, writeCluster } from '../../daemon/local-cluster/run-state.ts';
+import { clusterRefusal } from '../../daemon/old-release.ts';
 import type { LogLevel } from '../../io/log/pino-logger.ts';
-import { CliError, usageError } from '../cli-error.ts';
-import type { LocalUsers } from '../local-users.ts';
-import { clusterRefusal } from '../migrate/refusals.ts';
-import { numbered } from '../output.ts';
-import { type ClusterFile, readCluster, writeCluster } from '../run-state.ts';
-import type { DriverChoice } from '../values.ts';
+import { CliError, usageError } from '../../text/cli-error.ts';
+import { numbered } from '../../text/output.ts';
+import type { DriverChoice } from '../../text/values.ts';
 import { hasContentKey } from './key.ts';
 import { grown, inMode, type Mode, serversFor } from './up-mode.ts';
 import { ownS3KeysFile } from './up-s3-keys.ts';

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { S3KeysFile } from '../../daemon/gateway/s3-keys-file.ts';
 import type { Logger } from '../../ports/logger.ts';
-import { S3KeysFile } from '../s3-keys-file.ts';
 
 /** The file of `ringfs up --s3-keys`. */
 export const ownS3KeysFile = (data: string): string => path.join(data, 'keys', 's3-keys.yaml');

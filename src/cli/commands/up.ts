@@ -4,23 +4,30 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StoreReport } from '../../../mount/control-socket.ts';
 import { checkMountPoint, unmountDead } from '../../../mount/mount-point.ts';
+import { ClusterClient } from '../../admin/cluster-client.ts';
+import { askServers } from '../../admin/server-statuses.ts';
+import { administratorName, keyFileInUse, useKeys } from '../../daemon/keys.ts';
+import { isPortFree } from '../../daemon/local-cluster/processes.ts';
+import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
+import {
+  type LocalServer,
+  readRun,
+  removeRun,
+  runningProcesses,
+  writeRun,
+} from '../../daemon/local-cluster/run-state.ts';
+import { type ChildSpec, SupervisedChild } from '../../daemon/local-cluster/supervisor.ts';
+import { chooseDriver } from '../../daemon/mount/mount-driver.ts';
+import { driverText } from '../../daemon/mount/mount-limits.ts';
+import { linkToMount, notStored } from '../../daemon/mount/mount-link.ts';
+import { untilStored } from '../../daemon/mount/until-stored.ts';
 import { splitAddress } from '../../io/http/split-address.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
-import { CliError } from '../cli-error.ts';
-import { administratorName, keyFileInUse, useKeys } from '../keys.ts';
-import { chooseDriver } from '../mount-driver.ts';
-import { driverText } from '../mount-limits.ts';
-import { linkToMount, notStored } from '../mount-link.ts';
-import { numbered } from '../output.ts';
-import { isPortFree } from '../processes.ts';
-import { reportToParent } from '../ringfs-child.ts';
-import { type LocalServer, readRun, removeRun, runningProcesses, writeRun } from '../run-state.ts';
-import { askServers } from '../server-statuses.ts';
-import { type ChildSpec, SupervisedChild } from '../supervisor.ts';
-import { untilStored } from '../until-stored.ts';
-import { formatPeers } from '../values.ts';
-import { addVoter, ClusterClient } from './cluster.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { numbered } from '../../text/output.ts';
+import { formatPeers } from '../../text/values.ts';
+import { addVoter } from './cluster.ts';
 import { upgradeCluster } from './cluster-upgrade.ts';
 import { makeOwnKey } from './key.ts';
 import { unmountStale } from './umount.ts';

@@ -1,19 +1,19 @@
 import { lstat, readdir, realpath, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { type ServedCache, servedMounts } from '../../../mount/serving-process.ts';
+import { contactAdvice } from '../../admin/no-servers.ts';
 import { toHex } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { BlockId, Ino } from '../../base/ids.ts';
 import { CHUNK_SIZE_BYTES, CHUNKS_PER_REPLY_MAX } from '../../base/limits.ts';
+import { administratorName, useKeys } from '../../daemon/keys.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { NoServersError, TreeClient } from '../../library/tree-client.ts';
-import { CliError } from '../cli-error.ts';
-import { administratorName, useKeys } from '../keys.ts';
-import { contactAdvice } from '../no-servers.ts';
-import { formatBytes, numbered } from '../output.ts';
-import { ProgressBar } from '../progress-bar.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { formatBytes, numbered } from '../../text/output.ts';
+import { ProgressBar } from '../../text/progress-bar.ts';
 
 export interface WarmupFlags {
   readonly quiet?: boolean;

@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { CliError, usageError } from '../cli-error.ts';
-import { DEFAULT_DATA } from '../cluster-choice.ts';
+import { DEFAULT_DATA } from '../../daemon/cluster-choice.ts';
+import { CliError, usageError } from '../../text/cli-error.ts';
+import { formatBytes, numbered, printJson } from '../../text/output.ts';
+import { PROGRESS_DELAY_MS, ProgressBar } from '../../text/progress-bar.ts';
 import { withAdvice } from '../commands/meta-data.ts';
-import { formatBytes, numbered, printJson } from '../output.ts';
-import { PROGRESS_DELAY_MS, ProgressBar } from '../progress-bar.ts';
 import { type Migrated, migrateData } from './migrate-data.ts';
 import { migrateDump } from './migrate-dump.ts';
 import type { OnProgress } from './progress.ts';

@@ -16,8 +16,8 @@ import { LEVEL, rowsVersionOf } from '../../core/namespace/level.ts';
 import { DIRECTORIES_OF_FILE_MAX } from '../../core/namespace/limits.ts';
 import { ATTR, BLOCK, CHUNK, CLUSTER, COUNTERS, DENTRY } from '../../core/namespace/rows.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
-import type { Row } from '../../meta/raft/snapshot-stream.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
+import type { Row } from '../../server/meta/raft/snapshot-stream.ts';
 import type { NewNameOf } from './block-names.ts';
 import { ALL_KEYS, type Workspace } from './workspace.ts';
 

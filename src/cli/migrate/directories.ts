@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { CliError } from '../cli-error.ts';
-import { readCluster } from '../run-state.ts';
-import { IDENTITY_FILE, kindOf, migrationRefusal } from './refusals.ts';
+import { readCluster } from '../../daemon/local-cluster/run-state.ts';
+import { IDENTITY_FILE, kindOf, migrationRefusal } from '../../daemon/old-release.ts';
+import { CliError } from '../../text/cli-error.ts';
 
 /** The data directories of servers: `data` itself, or those in a directory of `ringfs up`. */
 export function serverDirectories(data: string): readonly string[] {

@@ -1,13 +1,13 @@
 import path from 'node:path';
-import { CliError } from '../cli-error.ts';
-import { storedIdentity } from '../server/identity.ts';
+import { clusterDirectoryOf, kindOf } from '../../daemon/old-release.ts';
+import { storedIdentity } from '../../daemon/server/identity.ts';
+import { CliError } from '../../text/cli-error.ts';
 import { serverDirectories } from './directories.ts';
 import { buildDirectory, needsMetadata } from './new-directory.ts';
 import { whileLocked } from './old-directory.ts';
 import { type OldServer, readOldServer } from './old-server.ts';
 import { makePlan, type Plan, type PlanOptions } from './plan.ts';
 import type { OnProgress } from './progress.ts';
-import { clusterDirectoryOf, kindOf } from './refusals.ts';
 import { surveyOf } from './survey.ts';
 import { joinSurveys } from './surveys.ts';
 import { BACKUP, STAGING, switchAll } from './switch.ts';

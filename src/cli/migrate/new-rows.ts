@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { KvStore } from '../../ports/kv-store.ts';
-import { CliError } from '../cli-error.ts';
-import { numbered } from '../output.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { numbered } from '../../text/output.ts';
 import { joinNames } from './block-names.ts';
 import { convertRows } from './convert-rows.ts';
 import type { Survey } from './survey.ts';

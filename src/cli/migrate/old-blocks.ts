@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { EMPTY_BYTES, equalBytes, fromHex } from '../../base/bytes.ts';
 import { BLOCK_SIZE_BYTES_MAX } from '../../base/limits.ts';
-import { hashBlock } from '../../hash/block-hash.ts';
+import { hashBlock } from '../../content/block-hash.ts';
 import {
   localSegmentFiles,
   type SegmentFile,
@@ -19,7 +19,7 @@ import {
   storedName,
 } from '../../io/segments/format.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
-import { CliError } from '../cli-error.ts';
+import { CliError } from '../../text/cli-error.ts';
 import { withoutChecksum } from './crc32c.ts';
 import type { BlockName } from './survey.ts';
 import { ALL_KEYS } from './workspace.ts';

@@ -3,12 +3,17 @@ import { access, constants, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { z } from 'zod';
+import { clusterDirectoryOf, IDENTITY_FILE, OLD_IDENTITY_FORMAT } from '../../daemon/old-release.ts';
+import {
+  checksumOf,
+  holdsMetadata,
+  newInstanceId,
+  type StoredIdentity,
+} from '../../daemon/server/identity.ts';
 import { StoreUnusableError } from '../../io/rocksdb/rocks-error.ts';
 import { openRocksKv } from '../../io/rocksdb/rocks-kv.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
-import { CliError } from '../cli-error.ts';
-import { checksumOf, holdsMetadata, newInstanceId, type StoredIdentity } from '../server/identity.ts';
-import { clusterDirectoryOf, IDENTITY_FILE, OLD_IDENTITY_FORMAT } from './refusals.ts';
+import { CliError } from '../../text/cli-error.ts';
 
 const names = { clusterId: z.string(), serverId: z.string() };
 const schema = z.union([

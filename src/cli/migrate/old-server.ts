@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { holdsMetadata, type StoredIdentity } from '../server/identity.ts';
+import { holdsMetadata, type StoredIdentity } from '../../daemon/server/identity.ts';
 import { OldBlocks } from './old-blocks.ts';
 import { oldIdentity } from './old-directory.ts';
 import { readOldMetadata } from './old-metadata.ts';

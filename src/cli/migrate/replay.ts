@@ -6,9 +6,9 @@ import type { RowCodec } from '../../core/namespace/types.ts';
 import { changedConfState, decodeConfChange } from '../../core/raft/conf-change.ts';
 import type { Attr, Command } from '../../gen/ringfs/v1/namespace.ts';
 import { EntryType, type RaftConfState, type RaftEntry } from '../../gen/ringfs/v1/raft.ts';
-import { ROW_CACHE_BYTES_MAX } from '../../meta/limits.ts';
-import { applyLoading, carriesCommand } from '../../meta/raft/applier.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
+import { ROW_CACHE_BYTES_MAX } from '../../server/meta/limits.ts';
+import { applyLoading, carriesCommand } from '../../server/meta/raft/applier.ts';
 
 /**
  * Rows whose versions are log indexes, as in the old release. Today's state machine counts changes

@@ -2,11 +2,11 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { concatBytes } from '../../base/bytes.ts';
 import type { RaftConfState, SnapshotHeader } from '../../gen/ringfs/v1/raft.ts';
-import { encodeDump } from '../../meta/maintenance/dump-format.ts';
-import { MaintenanceError } from '../../meta/maintenance/errors.ts';
-import { SnapshotRefusedError } from '../../meta/raft/errors.ts';
-import { encodeSnapshot, type Row, readHeader, readRows } from '../../meta/raft/snapshot-stream.ts';
-import { CliError } from '../cli-error.ts';
+import { encodeDump } from '../../server/meta/maintenance/dump-format.ts';
+import { MaintenanceError } from '../../server/meta/maintenance/errors.ts';
+import { SnapshotRefusedError } from '../../server/meta/raft/errors.ts';
+import { encodeSnapshot, type Row, readHeader, readRows } from '../../server/meta/raft/snapshot-stream.ts';
+import { CliError } from '../../text/cli-error.ts';
 import { readDumpParts, writeDumpFile } from '../commands/dump-file.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { CliError } from '../cli-error.ts';
+import { CliError } from '../../text/cli-error.ts';
 import { openSurvey, type Survey, type SurveyHead } from './survey.ts';
 
 /**

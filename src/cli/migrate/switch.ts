@@ -1,10 +1,10 @@
 import { existsSync, lstatSync, statSync } from 'node:fs';
 import { chown, link, mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
+import { IDENTITY_FILE, kindOf, OLD_IDENTITY_FORMAT } from '../../daemon/old-release.ts';
 import { syncDirectory } from '../../io/os/sync-directory.ts';
-import { CliError } from '../cli-error.ts';
+import { CliError } from '../../text/cli-error.ts';
 import type { OnProgress } from './progress.ts';
-import { IDENTITY_FILE, kindOf, OLD_IDENTITY_FORMAT } from './refusals.ts';
 
 /**
  * Puts verified data in the place of the old. That takes several renames. Meanwhile ringfs.json

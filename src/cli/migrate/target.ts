@@ -1,11 +1,11 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
+import { IDENTITY_FILE, kindOf } from '../../daemon/old-release.ts';
 import { syncDirectory } from '../../io/os/sync-directory.ts';
-import { CliError, usageError } from '../cli-error.ts';
+import { CliError, usageError } from '../../text/cli-error.ts';
 import { giveToOwnerOf } from './new-directory.ts';
 import type { OnProgress } from './progress.ts';
-import { IDENTITY_FILE, kindOf } from './refusals.ts';
 import { checkSwitchable, FOLDERS, STAGING, switchAll, unstage, writeMarker } from './switch.ts';
 
 /** Where the new data goes. */

@@ -1,3 +1,4 @@
+import { pathOf } from '../../admin/fsck/paths.ts';
 import { assert } from '../../base/assert.ts';
 import { equalBytes, toHex } from '../../base/bytes.ts';
 import { BLOCK_ID_BYTES } from '../../base/limits.ts';
@@ -5,7 +6,6 @@ import { checkNamespace } from '../../core/namespace/check/check-namespace.ts';
 import { TAG } from '../../core/namespace/check/scratch.ts';
 import { blockIdOfKey, readU64, TABLE, tableRange } from '../../core/namespace/keys.ts';
 import { ATTR, BLOCK, CHUNK, DENTRY } from '../../core/namespace/rows.ts';
-import { pathOf } from '../../fsck/paths.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
 import type { NewNameOf } from './block-names.ts';
 import { UNCHANGED_TABLES } from './convert-rows.ts';

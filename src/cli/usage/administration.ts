@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
-import { parseDuration } from '../duration.ts';
-import { parseAddresses, parsePeer, parseServerId } from '../values.ts';
+import { parseDuration } from '../../text/duration.ts';
+import { parseAddresses, parsePeer, parseServerId } from '../../text/values.ts';
 import { askingLeader, commands, json, lazily, ofCluster, SERVERS_HELP, scratch, servers } from './common.ts';
 
 const FSCK_HELP = `

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { CLUSTER_FLAGS, leadingOptions } from '../../base/leading-options.ts';
+import { DEFAULT_DATA, SERVERS_VARIABLE } from '../../daemon/cluster-choice.ts';
+import { KEY_VARIABLE } from '../../text/settings.ts';
 import type { ChosenCluster } from '../chosen-cluster.ts';
-import { DEFAULT_DATA, SERVERS_VARIABLE } from '../cluster-choice.ts';
-import { KEY_VARIABLE } from '../settings.ts';
 
 /** --servers, --data and --key, with which every command names a cluster. */
 
@@ -46,7 +46,7 @@ export async function chooseCluster(_root: Command, command: Command): Promise<v
   const servers = flags.servers ?? serversInArgument(command);
   const [{ chosenCluster }, { useAdministratorKeys }] = await Promise.all([
     import('../chosen-cluster.ts'),
-    import('../keys.ts'),
+    import('../../daemon/keys.ts'),
   ]);
   const chosen = await chosenCluster({ servers, data: flags.data, key: flags.key });
   if (servers === undefined && chosen.servers !== undefined) {

@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
-import { DEFAULT_DATA, SERVERS_VARIABLE } from '../cluster-choice.ts';
-import { duration } from '../duration.ts';
-import { parseAddresses } from '../values.ts';
+import { DEFAULT_DATA, SERVERS_VARIABLE } from '../../daemon/cluster-choice.ts';
+import { duration } from '../../text/duration.ts';
+import { parseAddresses } from '../../text/values.ts';
 
 /**
  * Modules of the commands, loaded when one runs: to load them all takes longer than most commands.

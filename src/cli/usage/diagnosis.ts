@@ -1,7 +1,7 @@
 import { Argument, type Command } from 'commander';
+import { duration } from '../../text/duration.ts';
+import { integer, parseSize, SHELLS } from '../../text/values.ts';
 import type { BenchFlags } from '../commands/bench/bench.ts';
-import { duration } from '../duration.ts';
-import { integer, parseSize, SHELLS } from '../values.ts';
 import { askingLeader, commands, lazily, ofCluster, servers, stopSignal } from './common.ts';
 
 const INTERVAL_SECONDS_MAX = 3_600;

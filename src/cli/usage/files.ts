@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
+import { integer, parseOctalMode } from '../../text/values.ts';
 import { parseAge, parseSizeTest, parseType } from '../commands/files/find-tests.ts';
-import { integer, parseOctalMode } from '../values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
 
 /** Files that are copied at the same time. More only compete for the same disks. */

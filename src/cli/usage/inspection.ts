@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
+import { parseUser } from '../../daemon/gateway/local-users.ts';
+import { duration } from '../../text/duration.ts';
+import { integer } from '../../text/values.ts';
 import type { ProfileFlags } from '../commands/profile/profile.ts';
-import { duration } from '../duration.ts';
-import { parseUser } from '../local-users.ts';
-import { integer } from '../values.ts';
 import { askingLeader, commands, json, lazily, ofCluster, servers, stopSignal } from './common.ts';
 
 const INTERVAL_SECONDS_MAX = 3_600;

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { parseOwner, parseServerId, parseTreeFolder } from '../values.ts';
+import { parseOwner, parseServerId, parseTreeFolder } from '../../text/values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
 
 const KEY_HELP = `

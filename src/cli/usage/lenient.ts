@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { parseLocalPath } from '../local-path.ts';
-import { KEY_VARIABLE } from '../settings.ts';
+import { parseLocalPath } from '../../text/local-path.ts';
+import { KEY_VARIABLE } from '../../text/settings.ts';
 
 /** What all commands accept beyond their declarations. */
 

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
-import { DEFAULT_DATA } from '../cluster-choice.ts';
+import { DEFAULT_DATA } from '../../daemon/cluster-choice.ts';
+import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../../daemon/gateway/local-users.ts';
+import { KEY_VARIABLE } from '../../text/settings.ts';
+import { parseAddress, parseAddresses } from '../../text/values.ts';
 import type { McpFlags } from '../commands/mcp.ts';
-import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../local-users.ts';
-import { KEY_VARIABLE } from '../settings.ts';
-import { parseAddress, parseAddresses } from '../values.ts';
 import { commands, key, SERVERS_HELP, servers, stopSignal } from './common.ts';
 
 const MCP_HELP = `

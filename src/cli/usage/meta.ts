@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { parsePeers, parseServerId } from '../values.ts';
+import { parsePeers, parseServerId } from '../../text/values.ts';
 import { commands, json, lazily, ofCluster, scratch, servers, timeout } from './common.ts';
 
 const KEEP_CLIENTS_HELP = 'do not suspend the keys of clients, although revoked ones may work again';

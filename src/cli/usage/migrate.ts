@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { DEFAULT_DATA } from '../cluster-choice.ts';
+import { DEFAULT_DATA } from '../../daemon/cluster-choice.ts';
 import { json, lazily } from './common.ts';
 
 const HELP = `

@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
+import { METRICS_VARIABLE } from '../../daemon/local-cluster/ringfs-child.ts';
+import { parseAddress } from '../../text/values.ts';
 import type { MountFlags } from '../commands/mount.ts';
-import { METRICS_VARIABLE } from '../ringfs-child.ts';
-import { parseAddress } from '../values.ts';
 import { commands, json, lazily, mountOptions, ofCluster, servers, stopSignal } from './common.ts';
 
 const MOUNT_OPTIONS_HELP = `

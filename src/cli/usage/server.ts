@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { SERVER_SETTINGS } from '../commands/server-settings.ts';
-import { addSettings, settingsOf } from '../settings.ts';
+import { SERVER_SETTINGS } from '../../daemon/server/server-settings.ts';
+import { addSettings, settingsOf } from '../../text/settings.ts';
 import { commands, stopSignal } from './common.ts';
 
 const SERVER_HELP = `

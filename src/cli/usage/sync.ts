@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { TRASH_DAYS } from '../../sync/limits.ts';
+import { integer } from '../../text/values.ts';
 import type { SyncFlags } from '../commands/sync.ts';
-import { integer } from '../values.ts';
 import { commands, json, lazily, ofCluster, servers, stopSignal } from './common.ts';
 
 const SYNC_HELP = `

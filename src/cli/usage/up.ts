@@ -1,12 +1,12 @@
 import path from 'node:path';
 import type { Command } from 'commander';
+import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../../daemon/gateway/local-users.ts';
+import { parseLocalPath } from '../../text/local-path.ts';
+import { warn } from '../../text/terminal-text.ts';
+import { integer, parseDriver, parseLogLevel, parsePort, REPLICAS_MAX } from '../../text/values.ts';
 import { parseMode } from '../commands/up-mode.ts';
 import type { UpFlags } from '../commands/up-options.ts';
 import { detach } from '../detach.ts';
-import { parseLocalPath } from '../local-path.ts';
-import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../local-users.ts';
-import { warn } from '../terminal-text.ts';
-import { integer, parseDriver, parseLogLevel, parsePort, REPLICAS_MAX } from '../values.ts';
 import { commands, data, json, mountOptions, stopSignal } from './common.ts';
 
 /** Servers of a local cluster: more only compete for the same machine. */

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { LEVEL_MAX } from '../../core/namespace/level.ts';
-import { printJson, write } from '../output.ts';
+import { printJson, write } from '../../text/output.ts';
 import { json } from './common.ts';
 
 export function addVersion(root: Command, version: string): void {

@@ -8,10 +8,10 @@ import {
   REPLICAS_DEFAULT,
 } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
-import { receivedBlock } from '../../compression/compressed-block.ts';
+import { hashBlock } from '../../content/block-hash.ts';
+import { receivedBlock } from '../../content/compressed-block.ts';
+import { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import type { BlockReply, BlockRequest } from '../../gen/ringfs/v1/block.ts';
-import { hashBlock } from '../../hash/block-hash.ts';
-import { BlockNodePool } from '../../pool/block-node-pool.ts';
 import type { BlockRange, BlockService } from '../../ports/block-service.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { CachedLeaves, LeafCache } from '../../ports/leaf-cache.ts';

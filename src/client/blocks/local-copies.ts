@@ -1,8 +1,8 @@
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX } from '../../base/limits.ts';
 import { LruMap } from '../../base/lru-map.ts';
+import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import type { GetReply } from '../../gen/ringfs/v1/block.ts';
-import type { BlockNodePool } from '../../pool/block-node-pool.ts';
 import { type BlockPlace, BlockStoreError } from '../../ports/block-store.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { OpenStoreFiles, StoreFilesReader } from '../../ports/store-files.ts';

@@ -1,8 +1,8 @@
 import { EMPTY_BYTES, fromHex } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_LEAF_BYTES } from '../../base/limits.ts';
+import { hashBlock, matchesLeaves, provesBlock } from '../../content/block-hash.ts';
 import type { GetReply } from '../../gen/ringfs/v1/block.ts';
-import { hashBlock, matchesLeaves, provesBlock } from '../../hash/block-hash.ts';
 import type { BlockRange } from '../../ports/block-service.ts';
 import type { CachedLeaves } from '../../ports/leaf-cache.ts';
 import type { BlockCache } from './block-cache.ts';

@@ -1,6 +1,6 @@
 import type { FileHandle } from 'node:fs/promises';
 import { BLOCK_LEAF_BYTES, BLOCK_LEAVES_MAX, BLOCK_SIZE_BYTES_MAX } from '../../base/limits.ts';
-import { leafHashesBytes } from '../../hash/block-hash.ts';
+import { leafHashesBytes } from '../../content/block-hash.ts';
 import type { Leaves } from '../../ports/block-store.ts';
 import type { CachedLeaves } from '../../ports/leaf-cache.ts';
 

@@ -5,7 +5,7 @@ import { crc32 } from '../../base/checksum.ts';
 import { type ReadableVersions, versionRefusal } from '../../base/format-version.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX } from '../../base/limits.ts';
-import { leafHashesBytes } from '../../hash/block-hash.ts';
+import { leafHashesBytes } from '../../content/block-hash.ts';
 
 /** The layout of segment files. Change FORMAT.md with it. Integers are little-endian. */
 

@@ -1,7 +1,7 @@
 import { equalBytes } from '../../base/bytes.ts';
 import { BLOCK_SIZE_BYTES_MAX } from '../../base/limits.ts';
-import { blockOf } from '../../compression/compressed-block.ts';
-import { leafHashesBytes } from '../../hash/block-hash.ts';
+import { leafHashesBytes } from '../../content/block-hash.ts';
+import { blockOf } from '../../content/compressed-block.ts';
 import type { SegmentFile } from './files.ts';
 import {
   decodeRecordHeader,

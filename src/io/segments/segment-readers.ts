@@ -1,8 +1,8 @@
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_LEAF_BYTES } from '../../base/limits.ts';
-import { CompressedLeaves, endsBytes } from '../../compression/compressed-block.ts';
-import { leafHashesBytes, provesBlock } from '../../hash/block-hash.ts';
+import { leafHashesBytes, provesBlock } from '../../content/block-hash.ts';
+import { CompressedLeaves, endsBytes } from '../../content/compressed-block.ts';
 import { type BlockPlace, BlockStoreError, type LeafRange, type Leaves } from '../../ports/block-store.ts';
 import type { SegmentFile, SegmentFiles } from './files.ts';
 import { decodeRecordHeader, hasContent, RECORD_HEADER_BYTES, storedLength } from './format.ts';

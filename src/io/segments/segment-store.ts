@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX, SEGMENT_SIZE_BYTES_MAX } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
-import { blockOf, storedContent } from '../../compression/compressed-block.ts';
+import { blockOf, storedContent } from '../../content/compressed-block.ts';
 import {
   type BlockEntry,
   type BlockPlace,

@@ -2,7 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SESSION_TTL_MS } from '../../../src/base/limits.ts';
-import { DELEGATION_PATIENCE_MS } from '../../../src/meta/limits.ts';
+import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
 import type { Scenario, Stage } from '../scenario.ts';
 
 /** A pause lasts this much longer than the cluster waits. `--scale` does not shorten it. */

@@ -8,15 +8,15 @@ import type { BlockNodesReply, ChangeBlockNode } from '../../../src/gen/ringfs/v
 import type { BlockReply, BlockRequest } from '../../../src/gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { BlockCopy, BlockNodeInfo, Extent, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { RpcError } from '../../../src/ports/rpc.ts';
 import {
   BlockNodeRegistry,
   type ReportDetails,
   stateOf,
-} from '../../../src/meta/leader/block-node-registry.ts';
-import { GarbageCollector } from '../../../src/meta/leader/garbage-collector.ts';
-import { servingNodes } from '../../../src/meta/leader/leader-state.ts';
-import { manageBlockNodes } from '../../../src/meta/manage-block-nodes.ts';
-import { RpcError } from '../../../src/ports/rpc.ts';
+} from '../../../src/server/meta/leader/block-node-registry.ts';
+import { GarbageCollector } from '../../../src/server/meta/leader/garbage-collector.ts';
+import { servingNodes } from '../../../src/server/meta/leader/leader-state.ts';
+import { manageBlockNodes } from '../../../src/server/meta/manage-block-nodes.ts';
 import type { TestBlock } from '../../support/blocks/test-blocks.ts';
 import { MemoryReplica } from '../../support/meta/memory-replica.ts';
 import { NamespaceFixture } from '../../support/namespace/namespace-fixture.ts';

@@ -1,11 +1,11 @@
 import type { BlockId } from '../../../src/base/ids.ts';
+import { virtualPositions } from '../../../src/content/ring/virtual-positions.ts';
 import { toPosition } from '../../../src/core/chord/identifiers.ts';
 import { PLACEMENT_MEMBERS_MAX } from '../../../src/core/chord/owners.ts';
 import { OwnerChoice, type Placement, placementOf } from '../../../src/core/chord/placement.ts';
 import type { Member } from '../../../src/core/chord/types.ts';
 import { takesBlocks } from '../../../src/core/namespace/block-nodes.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
-import { virtualPositions } from '../../../src/hash/virtual-positions.ts';
 import type { SimNode } from './node.ts';
 
 /** The correct owners of every block, given a complete ring of `nodes` with one registry. */

@@ -1,6 +1,6 @@
 import { isRegular } from '../../../src/base/posix.ts';
 import type { Attr, Change, Command, Op, TouchedInode } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { Applied } from '../../../src/meta/replica.ts';
+import type { Applied } from '../../../src/server/meta/replica.ts';
 import { text } from '../../support/namespace/namespace-ops.ts';
 import { Violation } from '../harness/world.ts';
 import type { SimWorld } from './world.ts';

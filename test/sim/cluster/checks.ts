@@ -8,6 +8,7 @@ import {
   RaftMessageType,
   RaftSnapshotMeta,
 } from '../../../src/gen/ringfs/v1/raft.ts';
+import type { KvWrite } from '../../../src/ports/kv-store.ts';
 import {
   decodeEntry,
   decodeHardState,
@@ -16,9 +17,8 @@ import {
   HARD_STATE_KEY,
   SNAPSHOT_META_KEY,
   unseal,
-} from '../../../src/meta/raft/log-codec.ts';
-import type { Applied } from '../../../src/meta/replica.ts';
-import type { KvWrite } from '../../../src/ports/kv-store.ts';
+} from '../../../src/server/meta/raft/log-codec.ts';
+import type { Applied } from '../../../src/server/meta/replica.ts';
 import type { MemoryKvStore } from '../../support/namespace/memory-kv-store.ts';
 import { Violation } from '../harness/world.ts';
 import { Oracle } from '../raft/oracle.ts';

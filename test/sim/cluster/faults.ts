@@ -1,6 +1,6 @@
 import type { Random } from '../../../src/base/random.ts';
-import { DELEGATION_PATIENCE_MS } from '../../../src/meta/limits.ts';
-import type { MemberChange } from '../../../src/meta/raft/membership.ts';
+import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
+import type { MemberChange } from '../../../src/server/meta/raft/membership.ts';
 import type { SimProcess } from '../harness/world.ts';
 import type { OptionName } from './options.ts';
 import type { SimServer } from './server.ts';

@@ -14,12 +14,17 @@ import {
   RaftMessageType,
   type SnapshotPart,
 } from '../../../src/gen/ringfs/v1/raft.ts';
-import { DelegationTable } from '../../../src/meta/leader/delegation-table.ts';
-import { LeaseTable } from '../../../src/meta/leader/leases.ts';
-import { encodeSnapshot, type Row, readHeader, readRows } from '../../../src/meta/raft/snapshot-stream.ts';
-import { type Applied, NotLeaderError, type Replica } from '../../../src/meta/replica.ts';
 import type { KvWrite } from '../../../src/ports/kv-store.ts';
 import type { RpcConnection, RpcConnector } from '../../../src/ports/rpc.ts';
+import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
+import { LeaseTable } from '../../../src/server/meta/leader/leases.ts';
+import {
+  encodeSnapshot,
+  type Row,
+  readHeader,
+  readRows,
+} from '../../../src/server/meta/raft/snapshot-stream.ts';
+import { type Applied, NotLeaderError, type Replica } from '../../../src/server/meta/replica.ts';
 import { SimProcess } from '../harness/world.ts';
 import type { SimDisk } from './disk.ts';
 import type { Breakable } from './faults.ts';

@@ -1,8 +1,8 @@
-import { ClusterPin } from '../../../src/block/cluster-pin.ts';
-import { Reconcile } from '../../../src/block/reconcile.ts';
 import { MetaObserver, ReportRefused } from '../../../src/client/meta/meta-observer.ts';
 import { LEVEL, LEVEL_MAX } from '../../../src/core/namespace/level.ts';
 import type { KnownCluster } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { ClusterPin } from '../../../src/server/block/cluster-pin.ts';
+import { Reconcile } from '../../../src/server/block/reconcile.ts';
 import { MemoryBlockStore } from '../../support/blocks/memory-block-store.ts';
 import { addressOf } from '../cluster/server.ts';
 import { SimLogger, type SimProcess } from '../harness/world.ts';

@@ -3,7 +3,7 @@ import type { BlockId } from '../../../src/base/ids.ts';
 import type { InitialMembers } from '../../../src/core/bootstrap/decide.ts';
 import { blockKey } from '../../../src/core/namespace/keys.ts';
 import { BLOCK } from '../../../src/core/namespace/rows.ts';
-import { decodeEntry, entryKey, unseal } from '../../../src/meta/raft/log-codec.ts';
+import { decodeEntry, entryKey, unseal } from '../../../src/server/meta/raft/log-codec.ts';
 import type { MemoryMetaStorage } from '../../support/raft/memory-meta-storage.ts';
 import { SimDisk } from '../cluster/disk.ts';
 import type { OperatorWorld } from './world.ts';

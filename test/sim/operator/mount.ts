@@ -1,7 +1,7 @@
 import { FsError } from '../../../src/base/errno.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import { Vfs } from '../../../src/vfs/vfs.ts';
+import { Vfs } from '../../../src/client/vfs/vfs.ts';
 import { PathUser } from '../../support/mount/path-user.ts';
 import { SimLogger, type SimProcess } from '../harness/world.ts';
 import type { Ring } from './ring.ts';

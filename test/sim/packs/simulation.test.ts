@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { LeaseTable } from '../../../src/meta/leader/leases.ts';
-import { Repacker } from '../../../src/meta/leader/repacker.ts';
+import { LeaseTable } from '../../../src/server/meta/leader/leases.ts';
+import { Repacker } from '../../../src/server/meta/leader/repacker.ts';
 import { MemoryReplica } from '../../support/meta/memory-replica.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { PACKS } from './simulation.ts';

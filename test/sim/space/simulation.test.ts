@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
-import { DelegationTable } from '../../../src/meta/leader/delegation-table.ts';
-import { DiskRoom } from '../../../src/meta/raft/disk-room.ts';
-import { RaftLogStore } from '../../../src/meta/raft/log-store.ts';
+import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
+import { DiskRoom } from '../../../src/server/meta/raft/disk-room.ts';
+import { RaftLogStore } from '../../../src/server/meta/raft/log-store.ts';
 import type { Options } from '../harness/simulator.ts';
 import { SPACE } from './simulation.ts';
 

@@ -1,6 +1,6 @@
 import { FsError } from '../../../src/base/errno.ts';
 import type { Random } from '../../../src/base/random.ts';
-import { Files } from '../../../src/files/files.ts';
+import { Files } from '../../../src/client/files/files.ts';
 import type { LocalFolder } from '../../../src/ports/local-folder.ts';
 import type { PersistentMap } from '../../../src/ports/persistent-map.ts';
 import type { SyncedEntry } from '../../../src/sync/entries.ts';

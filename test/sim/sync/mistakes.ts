@@ -1,4 +1,4 @@
-import type { Files } from '../../../src/files/files.ts';
+import type { Files } from '../../../src/client/files/files.ts';
 import type { LocalEntry, LocalFolder, Unsyncable } from '../../../src/ports/local-folder.ts';
 import type { MemoryFolder } from '../../support/sync/memory-folder.ts';
 

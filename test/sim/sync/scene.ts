@@ -1,5 +1,5 @@
 import type { Random } from '../../../src/base/random.ts';
-import { Files } from '../../../src/files/files.ts';
+import { Files } from '../../../src/client/files/files.ts';
 import type { SyncResult } from '../../../src/sync/sync.ts';
 import { sharedMemoryMeta } from '../../support/meta/memory-meta-service.ts';
 import { Cluster } from '../../support/mount/vfs-fixture.ts';

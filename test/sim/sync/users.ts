@@ -1,6 +1,6 @@
 import { FsError } from '../../../src/base/errno.ts';
 import type { Random } from '../../../src/base/random.ts';
-import { type Files, VersionMismatch } from '../../../src/files/files.ts';
+import { type Files, VersionMismatch } from '../../../src/client/files/files.ts';
 import type { MemoryFolder } from '../../support/sync/memory-folder.ts';
 
 const NAMES = ['a', 'b', 'a.txt'] as const;

@@ -1,10 +1,10 @@
 import { fromHex } from '../../../src/base/bytes.ts';
 import { seededRandom } from '../../../src/base/random.ts';
-import { BlockServer } from '../../../src/block/block-server.ts';
 import { type BlockErrorCode, BlockReply, BlockRequest } from '../../../src/gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { BlockCopy } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { RpcConnection } from '../../../src/ports/rpc.ts';
+import { BlockServer } from '../../../src/server/block/block-server.ts';
 import { VirtualTimers } from '../clock/virtual-timers.ts';
 import { MemoryNetwork } from '../net/memory-rpc.ts';
 import { RecordingLogger } from '../output/recording-logger.ts';

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { toHex } from '../../../src/base/bytes.ts';
 import { BLOCK_LEAF_BYTES } from '../../../src/base/limits.ts';
+import { hashBlock } from '../../../src/content/block-hash.ts';
 import {
   BlockErrorCode,
   type BlockReply,
@@ -8,7 +9,6 @@ import {
   type OwnersReply,
   type RingMember,
 } from '../../../src/gen/ringfs/v1/block.ts';
-import { hashBlock } from '../../../src/hash/block-hash.ts';
 import type { HashedBlock } from '../../../src/ports/block-store.ts';
 import type { BodyOf } from '../../../src/ports/rpc.ts';
 import type { VirtualTimers } from '../clock/virtual-timers.ts';

@@ -1,8 +1,8 @@
 import { defined } from '../../../src/base/assert.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import { seededRandom } from '../../../src/base/random.ts';
-import { decompressed, withCompressed } from '../../../src/compression/compressed-block.ts';
-import { hashBlock } from '../../../src/hash/block-hash.ts';
+import { hashBlock } from '../../../src/content/block-hash.ts';
+import { decompressed, withCompressed } from '../../../src/content/compressed-block.ts';
 import type { BlockStore, HashedBlock } from '../../../src/ports/block-store.ts';
 
 export type TestBlock = HashedBlock;

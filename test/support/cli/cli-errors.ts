@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { CliError } from '../../../src/cli/cli-error.ts';
+import { CliError } from '../../../src/text/cli-error.ts';
 
 /**
  * For assert.throws: expects a CliError with this exit code and this text in its message or hint.

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { type Command, CommanderError } from 'commander';
 import { defined } from '../../../src/base/assert.ts';
-import { SERVER_SETTINGS, type ServerValues } from '../../../src/cli/commands/server-settings.ts';
 import type { UpFlags } from '../../../src/cli/commands/up-options.ts';
 import { program } from '../../../src/cli/program.ts';
-import { settingsOf } from '../../../src/cli/settings.ts';
+import { SERVER_SETTINGS, type ServerValues } from '../../../src/daemon/server/server-settings.ts';
+import { settingsOf } from '../../../src/text/settings.ts';
 
 /** Parses a ringfs command line with these environment variables, without running the command. */
 function parse(args: readonly string[], env: Readonly<Record<string, string>>): Command {

@@ -1,4 +1,4 @@
-import type { ClusterReport, ServerReport } from '../../../src/cli/cluster-report.ts';
+import type { ClusterReport, ServerReport } from '../../../src/admin/health/cluster-report.ts';
 import { RaftStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 
 /** Reports of clusters as `ringfs status` makes them. */

@@ -1,6 +1,6 @@
 import type { SnapshotHeader, SnapshotPart } from '../../../src/gen/ringfs/v1/raft.ts';
-import { encodeDump } from '../../../src/meta/maintenance/dump-format.ts';
-import { encodeSnapshot, type Row } from '../../../src/meta/raft/snapshot-stream.ts';
+import { encodeDump } from '../../../src/server/meta/maintenance/dump-format.ts';
+import { encodeSnapshot, type Row } from '../../../src/server/meta/raft/snapshot-stream.ts';
 import { confState } from '../raft/raft-cluster.ts';
 
 export const DUMP_HEADER: SnapshotHeader = {

@@ -11,7 +11,7 @@ import {
   ProposalLostError,
   type Replica,
   type SilentSession,
-} from '../../../src/meta/replica.ts';
+} from '../../../src/server/meta/replica.ts';
 import type { MemoryKvStore } from '../namespace/memory-kv-store.ts';
 import { NamespaceMachine } from '../namespace/namespace-machine.ts';
 

@@ -1,5 +1,5 @@
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import { Vfs } from '../../../src/vfs/vfs.ts';
+import { Vfs } from '../../../src/client/vfs/vfs.ts';
 import { type BlockMap, MemoryBlockService } from '../blocks/memory-block-service.ts';
 import type { MetaCluster } from '../meta/meta-cluster.ts';
 import { PathUser } from './path-user.ts';

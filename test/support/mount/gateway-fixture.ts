@@ -1,12 +1,12 @@
 import { type ClientRequest, request as httpRequest, type IncomingMessage } from 'node:http';
 import type { Ino } from '../../../src/base/ids.ts';
 import { ROOT_INO } from '../../../src/base/ids.ts';
-import { Gateway, type GatewayOptions } from '../../../src/gateway/gateway.ts';
-import type { Tokens } from '../../../src/gateway/login.ts';
 import { HttpServer } from '../../../src/io/http/http-server.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
 import type { AuditEvent } from '../../../src/ports/audit.ts';
 import type { Health } from '../../../src/ports/metrics.ts';
+import { Gateway, type GatewayOptions } from '../../../src/protocols/http/gateway.ts';
+import type { Tokens } from '../../../src/protocols/http/login.ts';
 import { RecordingLogger } from '../output/recording-logger.ts';
 import { bytes, Cluster, createFile, type Mount, ROOT, readPath } from './vfs-fixture.ts';
 

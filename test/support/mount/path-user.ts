@@ -2,9 +2,9 @@ import { concatBytes } from '../../../src/base/bytes.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { isDirectory, O_APPEND, O_RDONLY, O_RDWR, O_TRUNC } from '../../../src/base/posix.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import type { Vfs } from '../../../src/client/vfs/vfs.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { FileHandle } from '../../../src/ports/file-system.ts';
-import type { Vfs } from '../../../src/vfs/vfs.ts';
 import { bytes, ROOT, text } from './vfs-fixture.ts';
 
 export interface OpenedFile {

@@ -1,10 +1,10 @@
 import { S3 } from '@aws-sdk/client-s3';
 import type { Ino } from '../../../src/base/ids.ts';
-import type { S3Access, S3Keys } from '../../../src/gateway/s3/access.ts';
-import { S3Service } from '../../../src/gateway/s3/s3-service.ts';
 import { HttpServer } from '../../../src/io/http/http-server.ts';
 import { systemRandom } from '../../../src/io/os/system-random.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
+import type { S3Access, S3Keys } from '../../../src/protocols/s3/access.ts';
+import { S3Service } from '../../../src/protocols/s3/s3-service.ts';
 import { GatewayFixture } from './gateway-fixture.ts';
 
 export const SECRET = 'a secret of the tests';

@@ -3,12 +3,12 @@ import type { Ino } from '../../../src/base/ids.ts';
 import { ROOT_INO } from '../../../src/base/ids.ts';
 import { O_RDONLY, O_RDWR } from '../../../src/base/posix.ts';
 import type { ContentCipher } from '../../../src/client/blocks/content-cipher.ts';
+import type { VfsOptions } from '../../../src/client/vfs/options.ts';
+import { Vfs } from '../../../src/client/vfs/vfs.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { Instant, TimerHandle, Timers } from '../../../src/ports/clock.ts';
 import type { CacheInvalidation, FileHandle, OpContext } from '../../../src/ports/file-system.ts';
 import type { Logger } from '../../../src/ports/logger.ts';
-import type { VfsOptions } from '../../../src/vfs/options.ts';
-import { Vfs } from '../../../src/vfs/vfs.ts';
 import { MemoryBlockService } from '../blocks/memory-block-service.ts';
 import {
   type MemoryMetaService,

@@ -3,7 +3,7 @@ import { concatBytes } from '../../../src/base/bytes.ts';
 import { FsError } from '../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { isDirectory, O_APPEND, O_EXCL, O_RDWR, O_TRUNC } from '../../../src/base/posix.ts';
-import type { Vfs } from '../../../src/vfs/vfs.ts';
+import type { Vfs } from '../../../src/client/vfs/vfs.ts';
 import { bytes, ROOT, text } from '../mount/vfs-fixture.ts';
 import { newNode, type OracleNode, resize, TreeOracle, writeAt } from './tree-oracle.ts';
 import type { FileStep, LookStep, NameStep, TreeStep } from './tree-steps.ts';

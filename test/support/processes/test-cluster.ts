@@ -5,8 +5,8 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { KEY_VARIABLE } from '../../../src/cli/settings.ts';
 import { ownKeyFile } from '../../../src/io/os/own-clusters.ts';
+import { KEY_VARIABLE } from '../../../src/text/settings.ts';
 
 /** Real processes: a cluster started with the user's command, in its own directory. */
 

@@ -5,10 +5,10 @@ import { O_RDONLY, O_WRONLY } from '../../../src/base/posix.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { BlockClient } from '../../../src/client/blocks/block-client.ts';
 import { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { Vfs } from '../../../src/client/vfs/vfs.ts';
 import { blockConnector, metaConnector } from '../../../src/io/grpc/connectors.ts';
 import { jitterRandom, systemRandom } from '../../../src/io/os/system-random.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
-import { Vfs } from '../../../src/vfs/vfs.ts';
 import { RecordingLogger } from '../output/recording-logger.ts';
 
 const CTX = { caller: { uid: 0, gid: 0, pid: 1 } };

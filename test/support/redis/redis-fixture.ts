@@ -2,12 +2,12 @@ import { LuaEngine } from '../../../src/io/lua/lua-engine.ts';
 import { systemRandom } from '../../../src/io/os/system-random.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
 import { TcpServer } from '../../../src/io/tcp/tcp-server.ts';
-import { type Authenticator, NO_AUTHENTICATION } from '../../../src/redis/authenticator.ts';
-import { RedisService } from '../../../src/redis/redis-service.ts';
-import { NullArray, type Reply, ReplyError, ReplyMap } from '../../../src/redis/resp/reply.ts';
-import type { Request } from '../../../src/redis/resp/request-parser.ts';
-import type { Session } from '../../../src/redis/session.ts';
-import { Sweep } from '../../../src/redis/sweep.ts';
+import { type Authenticator, NO_AUTHENTICATION } from '../../../src/protocols/redis/authenticator.ts';
+import { RedisService } from '../../../src/protocols/redis/redis-service.ts';
+import { NullArray, type Reply, ReplyError, ReplyMap } from '../../../src/protocols/redis/resp/reply.ts';
+import type { Request } from '../../../src/protocols/redis/resp/request-parser.ts';
+import type { Session } from '../../../src/protocols/redis/session.ts';
+import { Sweep } from '../../../src/protocols/redis/sweep.ts';
 import { Cluster, type Mount } from '../mount/vfs-fixture.ts';
 import { RecordingLogger } from '../output/recording-logger.ts';
 

@@ -56,7 +56,9 @@ export async function declaredInterface(root: string, mountOptions: readonly str
     ...(await accepted(root, mountOptions)).map((option) => `mount-option ${option}`),
     ...exportLines(await load(root, 'library/index')),
     ...Array.from(COMMANDS.keys(), (name) => `redis-command ${name}`),
-    ...matches(sourcesIn(root, 'src/mcp'), /registerTool\(\s*'(\w+)'/g).map((name) => `mcp-tool ${name}`),
+    ...matches(sourcesIn(root, 'src/protocols/mcp'), /registerTool\(\s*'(\w+)'/g).map(
+      (name) => `mcp-tool ${name}`,
+    ),
   ];
 }
 

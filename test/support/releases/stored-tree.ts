@@ -4,15 +4,15 @@ import { toBinary, toHex } from '../../../src/base/bytes.ts';
 import { type BlockId, ROOT_INO } from '../../../src/base/ids.ts';
 import { isDirectory, isRegular, isSymlink } from '../../../src/base/posix.ts';
 import { withBlockStore } from '../../../src/cli/migrate/new-directory.ts';
-import { storedIdentity } from '../../../src/cli/server/identity.ts';
-import { decompressed } from '../../../src/compression/compressed-block.ts';
+import { decompressed } from '../../../src/content/compressed-block.ts';
 import { nameOfKey, numberOfKey, TABLE } from '../../../src/core/namespace/keys.ts';
 import { ATTR, CHUNK, DENTRY, XATTR } from '../../../src/core/namespace/rows.ts';
+import { storedIdentity } from '../../../src/daemon/server/identity.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { SnapshotPart } from '../../../src/gen/ringfs/v1/raft.ts';
 import { openMetaStorage } from '../../../src/io/rocksdb/meta-storage.ts';
-import { offlineDump } from '../../../src/meta/maintenance/offline-dump.ts';
-import { type Row, readHeader, readRows } from '../../../src/meta/raft/snapshot-stream.ts';
+import { offlineDump } from '../../../src/server/meta/maintenance/offline-dump.ts';
+import { type Row, readHeader, readRows } from '../../../src/server/meta/raft/snapshot-stream.ts';
 import type { Tree, TreeEntry } from './fixtures.ts';
 
 /** Reads the files of stopped servers as FORMAT.md describes them, without a process. */

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { TestContext } from 'node:test';
-import { Files } from '../../../src/files/files.ts';
+import { Files } from '../../../src/client/files/files.ts';
 import type { SyncedEntry } from '../../../src/sync/entries.ts';
 import { FolderSync, type SyncResult } from '../../../src/sync/sync.ts';
 import type { Cluster } from '../mount/vfs-fixture.ts';

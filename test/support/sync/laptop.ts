@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { Files } from '../../../src/files/files.ts';
+import { Files } from '../../../src/client/files/files.ts';
 import type { SyncedEntry } from '../../../src/sync/entries.ts';
 import { FolderSync, type SyncOptions } from '../../../src/sync/sync.ts';
 import { Cluster, type Mount } from '../mount/vfs-fixture.ts';

@@ -6,19 +6,19 @@ import { describe, it } from 'node:test';
 import { crc32 } from '../../../src/base/checksum.ts';
 import { versionRefusal } from '../../../src/base/format-version.ts';
 import type { ServerId } from '../../../src/base/ids.ts';
-import { readCluster, writeCluster } from '../../../src/cli/run-state.ts';
-import { claimDataDirectory, storedIdentity } from '../../../src/cli/server/identity.ts';
 import { CLUSTER_KEY } from '../../../src/core/namespace/keys.ts';
 import { CLUSTER } from '../../../src/core/namespace/rows.ts';
-import { DataDirectoryError, SnapshotRefusedError } from '../../../src/meta/raft/errors.ts';
+import { readCluster, writeCluster } from '../../../src/daemon/local-cluster/run-state.ts';
+import { claimDataDirectory, storedIdentity } from '../../../src/daemon/server/identity.ts';
+import { BlockStoreError } from '../../../src/ports/block-store.ts';
+import { DataDirectoryError, SnapshotRefusedError } from '../../../src/server/meta/raft/errors.ts';
 import {
   decodeIdentity,
   encodeIdentity,
   IDENTITY_KEY,
   seal,
   unseal,
-} from '../../../src/meta/raft/log-codec.ts';
-import { BlockStoreError } from '../../../src/ports/block-store.ts';
+} from '../../../src/server/meta/raft/log-codec.ts';
 import { SegmentFixture } from '../../support/blocks/segment-fixture.ts';
 import { testBlock } from '../../support/blocks/test-blocks.ts';
 import { cliError } from '../../support/cli/cli-errors.ts';

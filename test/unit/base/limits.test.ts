@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as base from '../../../src/base/limits.ts';
 import * as client from '../../../src/client/limits.ts';
-import * as meta from '../../../src/meta/limits.ts';
-import * as vfs from '../../../src/vfs/limits.ts';
+import * as vfs from '../../../src/client/vfs/limits.ts';
+import * as meta from '../../../src/server/meta/limits.ts';
 
 // Relations between limits of different parts. The code relies on them and no part can check them.
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { silentClientFindings } from '../../../src/admin/health/cluster-findings.ts';
+import { lineOf } from '../../../src/admin/health/finding.ts';
 import { clientNotes } from '../../../src/cli/commands/status.ts';
-import { silentClientFindings } from '../../../src/cli/watch/cluster-findings.ts';
-import { lineOf } from '../../../src/cli/watch/finding.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 
 test('the status has the hits and losses of all clients, also under a new leader', async () => {

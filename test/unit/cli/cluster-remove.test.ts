@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ClusterClient } from '../../../src/cli/commands/cluster.ts';
+import { ClusterClient } from '../../../src/admin/cluster-client.ts';
 import { type RemoveFlags, removeServer } from '../../../src/cli/commands/cluster-change.ts';
 import { type ManageCall, NodeClient } from '../../../src/cli/commands/node.ts';
 import { RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { CliError } from '../../../src/cli/cli-error.ts';
-import { type ClusterCalls, ClusterClient } from '../../../src/cli/commands/cluster.ts';
+import { type ClusterCalls, ClusterClient } from '../../../src/admin/cluster-client.ts';
 import { type ChangeMembersReply, RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import { CallDenied } from '../../../src/io/grpc/admin-client.ts';
+import { CliError } from '../../../src/text/cli-error.ts';
 
 type Change = Parameters<ClusterCalls['changeMembers']>[1];
 

@@ -13,10 +13,16 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import { CliError } from '../../../src/cli/cli-error.ts';
 import { saveCluster, upOptions } from '../../../src/cli/commands/up-options.ts';
-import { readCluster, readRun, removeRun, runningProcesses, writeRun } from '../../../src/cli/run-state.ts';
-import { claimDataDirectory, storedIdentity } from '../../../src/cli/server/identity.ts';
+import {
+  readCluster,
+  readRun,
+  removeRun,
+  runningProcesses,
+  writeRun,
+} from '../../../src/daemon/local-cluster/run-state.ts';
+import { claimDataDirectory, storedIdentity } from '../../../src/daemon/server/identity.ts';
+import { CliError } from '../../../src/text/cli-error.ts';
 import { cliError } from '../../support/cli/cli-errors.ts';
 import { refusedLine, upFlags } from '../../support/cli/command-line.ts';
 

@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
-import type { ClusterChoice } from '../../../src/cli/cluster-choice.ts';
 import { findServers } from '../../../src/cli/find-servers.ts';
-import { writeCluster } from '../../../src/cli/run-state.ts';
+import type { ClusterChoice } from '../../../src/daemon/cluster-choice.ts';
+import { writeCluster } from '../../../src/daemon/local-cluster/run-state.ts';
 import { cliError } from '../../support/cli/cli-errors.ts';
 
 const MOUNTS = [

@@ -8,11 +8,11 @@ import type { Command } from 'commander';
 import { defined } from '../../../src/base/assert.ts';
 import { makeOwnKey } from '../../../src/cli/commands/key.ts';
 import { program } from '../../../src/cli/program.ts';
-import { KEY_VARIABLE } from '../../../src/cli/settings.ts';
 import { getsChosenCluster } from '../../../src/cli/usage/cluster-options.ts';
 import { ClusterKey } from '../../../src/io/tls/cluster-key.ts';
 import { readKeyFile } from '../../../src/io/tls/key-ring.ts';
 import { processKeys } from '../../../src/io/tls/process-keys.ts';
+import { KEY_VARIABLE } from '../../../src/text/settings.ts';
 
 /** Every command below `parent`, with the words that call it. */
 const commandsOf = (parent: Command, words: readonly string[] = []): [string[], Command][] =>

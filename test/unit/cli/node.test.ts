@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { CliError } from '../../../src/cli/cli-error.ts';
-import { type ClusterCalls, ClusterClient } from '../../../src/cli/commands/cluster.ts';
+import { type ClusterCalls, ClusterClient } from '../../../src/admin/cluster-client.ts';
 import { NodeClient, type NodeReport, reportsOf } from '../../../src/cli/commands/node.ts';
 import { type BlockNodesReply, RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { CliError } from '../../../src/text/cli-error.ts';
 
 const NO_STATUS = ServerStatus.decode(new Uint8Array(0));
 const NO_RAFT = RaftStatus.decode(new Uint8Array(0));

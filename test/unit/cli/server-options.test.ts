@@ -3,17 +3,17 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import { CliError } from '../../../src/cli/cli-error.ts';
 import { optionsOf, serveUntil } from '../../../src/cli/commands/server.ts';
 import { upOptions } from '../../../src/cli/commands/up-options.ts';
-import { replicasMismatch } from '../../../src/cli/server/block-role.ts';
+import { replicasMismatch } from '../../../src/daemon/server/block-role.ts';
 import {
   claimDataDirectory,
   recordInitialMembers,
   storedIdentity,
-} from '../../../src/cli/server/identity.ts';
-import { REPLICAS_MAX } from '../../../src/cli/values.ts';
+} from '../../../src/daemon/server/identity.ts';
 import { RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
+import { CliError } from '../../../src/text/cli-error.ts';
+import { REPLICAS_MAX } from '../../../src/text/values.ts';
 import { refusedLine, serverValues, upFlags } from '../../support/cli/command-line.ts';
 import { RecordingLogger } from '../../support/output/recording-logger.ts';
 

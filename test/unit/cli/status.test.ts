@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
-import { clusterReport } from '../../../src/cli/cluster-report.ts';
+import { clusterReport } from '../../../src/admin/health/cluster-report.ts';
 import { levelNotes } from '../../../src/cli/commands/status.ts';
 import { type BlockNodesReply, RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';

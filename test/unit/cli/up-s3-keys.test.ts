@@ -5,7 +5,7 @@ import path from 'node:path';
 import { after, test } from 'node:test';
 import { upOptions } from '../../../src/cli/commands/up-options.ts';
 import { prepareS3Keys } from '../../../src/cli/commands/up-s3-keys.ts';
-import { S3KeysFile } from '../../../src/cli/s3-keys-file.ts';
+import { S3KeysFile } from '../../../src/daemon/gateway/s3-keys-file.ts';
 import { cliError } from '../../support/cli/cli-errors.ts';
 import { upFlags } from '../../support/cli/command-line.ts';
 import { RecordingLogger } from '../../support/output/recording-logger.ts';

@@ -10,9 +10,9 @@ import {
   PUT_BYTES_IN_FLIGHT_MAX,
   PUT_BYTES_IN_FLIGHT_MIN,
 } from '../../../src/client/limits.ts';
+import { hashBlock } from '../../../src/content/block-hash.ts';
+import { NODE_DOWN_MS, NODE_SILENCE_MS } from '../../../src/content/ring/limits.ts';
 import { BlockErrorCode } from '../../../src/gen/ringfs/v1/block.ts';
-import { hashBlock } from '../../../src/hash/block-hash.ts';
-import { NODE_DOWN_MS, NODE_SILENCE_MS } from '../../../src/pool/limits.ts';
 import { blockError, FakeRing } from '../../support/blocks/fake-ring.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
 import { RecordingLogger } from '../../support/output/recording-logger.ts';

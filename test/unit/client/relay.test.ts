@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { SESSION_TTL_MS } from '../../../src/base/limits.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import { LEASE_TTL_MS } from '../../../src/meta/limits.ts';
+import { LEASE_TTL_MS } from '../../../src/server/meta/limits.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { mkdir, mkfile } from '../../support/namespace/namespace-ops.ts';
 

@@ -9,7 +9,7 @@ import { isPacked } from '../../../src/core/namespace/extents.ts';
 import { RELATIVE_INO_MAX, RESERVED_INOS } from '../../../src/core/namespace/limits.ts';
 import { formatAcl } from '../../../src/core/namespace/posix-acl.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { withoutPacks } from '../../../src/meta/packed-content.ts';
+import { withoutPacks } from '../../../src/server/meta/packed-content.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { acl } from '../../support/namespace/acls.ts';

@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { it } from 'node:test';
 import { Command } from 'commander';
-import { SERVER_SETTINGS } from '../../../src/cli/commands/server-settings.ts';
-import { addSettings } from '../../../src/cli/settings.ts';
+import { SERVER_SETTINGS } from '../../../src/daemon/server/server-settings.ts';
+import { addSettings } from '../../../src/text/settings.ts';
 
 const text = readFileSync(path.resolve(import.meta.dirname, '../../../../docs/settings.md'), 'utf8');
 

@@ -1,6 +1,6 @@
 import { mkdir, open, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
-import type { Files } from '../../../files/files.ts';
+import type { Files } from '../../../client/files/files.ts';
 
 /** What `ringfs bench` measures. Names are relative to a directory of its own. */
 export interface BenchTarget {

@@ -3,11 +3,11 @@ import os from 'node:os';
 import path from 'node:path';
 import { MountInspector } from '../../../../mount/inspection.ts';
 import { type MountEntry, runCommand } from '../../../../mount/mount-point.ts';
+import { userName } from '../../../daemon/gateway/local-users.ts';
+import { readManifest } from '../../../daemon/package-manifest.ts';
 import { ifReadable } from '../../../io/os/ringfs-processes.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
-import { userName } from '../../local-users.ts';
 import { defaultMountLog } from '../../mount-log.ts';
-import { readManifest } from '../../package-manifest.ts';
 import { profileReport } from '../profile/report.ts';
 import { type Bundle, endOfFile } from './bundle.ts';
 

@@ -1,8 +1,8 @@
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import path from 'node:path';
+import { SERVER_SETTINGS } from '../../../daemon/server/server-settings.ts';
 import { ifReadable, type RingfsProcess } from '../../../io/os/ringfs-processes.ts';
-import { parseYamlFile } from '../../yaml-file.ts';
-import { SERVER_SETTINGS } from '../server-settings.ts';
+import { parseYamlFile } from '../../../text/yaml-file.ts';
 import { type Bundle, endOfFile } from './bundle.ts';
 import { isSecretName, REDACTED } from './redactor.ts';
 

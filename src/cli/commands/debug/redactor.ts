@@ -1,6 +1,6 @@
 import { decodeTextFile } from '../../../base/text-file.ts';
 import { ifReadable } from '../../../io/os/ringfs-processes.ts';
-import { parseYamlFile } from '../../yaml-file.ts';
+import { parseYamlFile } from '../../../text/yaml-file.ts';
 
 export const REDACTED = '[redacted]';
 

@@ -1,15 +1,15 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
+import { clusterFindings } from '../../../admin/health/cluster-findings.ts';
+import { clusterReport, type Target } from '../../../admin/health/cluster-report.ts';
+import { type Finding, failure, warning } from '../../../admin/health/finding.ts';
+import { DEFAULT_DATA } from '../../../daemon/cluster-choice.ts';
+import { readCluster } from '../../../daemon/local-cluster/run-state.ts';
+import { readManifest } from '../../../daemon/package-manifest.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
-import { CliError } from '../../cli-error.ts';
-import { DEFAULT_DATA } from '../../cluster-choice.ts';
-import { clusterReport, type Target } from '../../cluster-report.ts';
+import { CliError } from '../../../text/cli-error.ts';
+import { printJson } from '../../../text/output.ts';
 import { findServers } from '../../find-servers.ts';
-import { printJson } from '../../output.ts';
-import { readManifest } from '../../package-manifest.ts';
-import { readCluster } from '../../run-state.ts';
-import { clusterFindings } from '../../watch/cluster-findings.ts';
-import { type Finding, failure, warning } from '../../watch/finding.ts';
 import { type FileFlags, withFiles } from '../files/session.ts';
 import { clockFinding, diskFindings, fuseFinding, nodeFinding, portFindings } from './machine-checks.ts';
 

@@ -1,4 +1,4 @@
-import { write } from '../../output.ts';
+import { write } from '../../../text/output.ts';
 import { type FileFlags, forEachPath, withFiles } from './session.ts';
 
 export async function runCat(paths: readonly string[], flags: FileFlags): Promise<void> {

@@ -1,9 +1,9 @@
 import { asFsError } from '../../../base/errno.ts';
-import type { SourceEntry } from '../../../files/copy-tree.ts';
-import { type FileInfo, textOf } from '../../../files/file-info.ts';
-import type { FilePath, Files } from '../../../files/files.ts';
-import { DIRECTORIES_AHEAD } from '../../../files/limits.ts';
-import { rootedPath } from '../../../files/tree-path.ts';
+import type { SourceEntry } from '../../../client/files/copy-tree.ts';
+import { type FileInfo, textOf } from '../../../client/files/file-info.ts';
+import type { FilePath, Files } from '../../../client/files/files.ts';
+import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
+import { rootedPath } from '../../../client/files/tree-path.ts';
 import type { Instant } from '../../../ports/clock.ts';
 
 /** The cluster as an end of a copy. */

@@ -1,10 +1,10 @@
 import { posix } from 'node:path';
 import type { Ino } from '../../../base/ids.ts';
 import { instantOfMs } from '../../../base/instant.ts';
-import type { CopyEnds } from '../../../files/copy-tree.ts';
-import type { Files } from '../../../files/files.ts';
-import { CliError } from '../../cli-error.ts';
-import { printable } from '../../terminal-text.ts';
+import type { CopyEnds } from '../../../client/files/copy-tree.ts';
+import type { Files } from '../../../client/files/files.ts';
+import { CliError } from '../../../text/cli-error.ts';
+import { printable } from '../../../text/terminal-text.ts';
 import { infoOrNothing, isDirectory, replaceLink, type TreeFile, treeFiles } from './cluster-files.ts';
 import { type Errand, errandsOf, joinPath } from './paths.ts';
 import { atPath, type Session, withFiles } from './session.ts';

@@ -1,10 +1,10 @@
-import type { FileInfo } from '../../../files/file-info.ts';
-import type { Files } from '../../../files/files.ts';
-import { DIRECTORIES_AHEAD } from '../../../files/limits.ts';
-import { rootedPath } from '../../../files/tree-path.ts';
-import type { WalkedFile } from '../../../files/walk-tree.ts';
-import { JsonList, numbered, write } from '../../output.ts';
-import { PROGRESS_DELAY_MS, ProgressBar } from '../../progress-bar.ts';
+import type { FileInfo } from '../../../client/files/file-info.ts';
+import type { Files } from '../../../client/files/files.ts';
+import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
+import { rootedPath } from '../../../client/files/tree-path.ts';
+import type { WalkedFile } from '../../../client/files/walk-tree.ts';
+import { JsonList, numbered, write } from '../../../text/output.ts';
+import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { nameBytes, shortBytes } from './file-format.ts';
 import { treePathText } from './paths.ts';
 import { type FileFlags, forEachPath, withFiles } from './session.ts';

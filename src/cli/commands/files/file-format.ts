@@ -1,6 +1,6 @@
-import { type FileInfo, type FileType, textOf } from '../../../files/file-info.ts';
-import { formatBytes } from '../../output.ts';
-import { printable } from '../../terminal-text.ts';
+import { type FileInfo, type FileType, textOf } from '../../../client/files/file-info.ts';
+import { formatBytes } from '../../../text/output.ts';
+import { printable } from '../../../text/terminal-text.ts';
 
 /** How commands show files. */
 

@@ -1,5 +1,5 @@
 import picomatch from 'picomatch';
-import type { FileInfo, FileType } from '../../../files/file-info.ts';
+import type { FileInfo, FileType } from '../../../client/files/file-info.ts';
 import type { Compare } from './find-tests.ts';
 
 export interface FindTests {

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'commander';
-import type { FileType } from '../../../files/file-info.ts';
+import type { FileType } from '../../../client/files/file-info.ts';
 
 /** Values of the tests of `ringfs find`, which are those of find(1). */
 

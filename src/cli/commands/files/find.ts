@@ -1,9 +1,9 @@
-import type { FileInfo } from '../../../files/file-info.ts';
-import type { Files } from '../../../files/files.ts';
-import { DIRECTORIES_AHEAD } from '../../../files/limits.ts';
-import { rootedPath } from '../../../files/tree-path.ts';
-import type { WalkedFile } from '../../../files/walk-tree.ts';
-import { JsonList, write } from '../../output.ts';
+import type { FileInfo } from '../../../client/files/file-info.ts';
+import type { Files } from '../../../client/files/files.ts';
+import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
+import { rootedPath } from '../../../client/files/tree-path.ts';
+import type { WalkedFile } from '../../../client/files/walk-tree.ts';
+import { JsonList, write } from '../../../text/output.ts';
 import { fileJson, nameBytes } from './file-format.ts';
 import { type FindTests, matcher } from './find-match.ts';
 import { baseName, treePathText } from './paths.ts';

@@ -1,13 +1,13 @@
+import type { Census, FoundCopy, ReferencedBlock } from '../../../admin/fsck/census.ts';
 import { toHex } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { CHUNK_SIZE_BYTES } from '../../../base/limits.ts';
-import type { FileInfo } from '../../../files/file-info.ts';
-import type { Census, FoundCopy, ReferencedBlock } from '../../../fsck/census.ts';
+import type { FileInfo } from '../../../client/files/file-info.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import { createLogger } from '../../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import type { TreeClient } from '../../../library/tree-client.ts';
-import { formatBytes, JsonList, numbered, table, write } from '../../output.ts';
+import { formatBytes, JsonList, numbered, table, write } from '../../../text/output.ts';
 import { type OpenCensus, openCensus } from '../open-census.ts';
 import { fileJson } from './file-format.ts';
 import { treePathText } from './paths.ts';

@@ -1,7 +1,7 @@
-import type { FileInfo } from '../../../files/file-info.ts';
-import type { Files } from '../../../files/files.ts';
-import { JsonList, write } from '../../output.ts';
-import { shown } from '../../terminal-text.ts';
+import type { FileInfo } from '../../../client/files/file-info.ts';
+import type { Files } from '../../../client/files/files.ts';
+import { JsonList, write } from '../../../text/output.ts';
+import { shown } from '../../../text/terminal-text.ts';
 import { fileJson, modeText, nameBytes, shortBytes, timeText } from './file-format.ts';
 import { treePathText } from './paths.ts';
 import { type FileFlags, forEachPath, withFiles } from './session.ts';

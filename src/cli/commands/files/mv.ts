@@ -1,4 +1,4 @@
-import { CliError } from '../../cli-error.ts';
+import { CliError } from '../../../text/cli-error.ts';
 import { isDirectory } from './cluster-files.ts';
 import { errandsOf } from './paths.ts';
 import { atPath, type FileFlags, forEachPath, withFiles } from './session.ts';

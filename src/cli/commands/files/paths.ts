@@ -1,7 +1,7 @@
-import { textOf } from '../../../files/file-info.ts';
-import type { FilePath } from '../../../files/files.ts';
-import { CliError, usageError } from '../../cli-error.ts';
-import { printable } from '../../terminal-text.ts';
+import { textOf } from '../../../client/files/file-info.ts';
+import type { FilePath } from '../../../client/files/files.ts';
+import { CliError, usageError } from '../../../text/cli-error.ts';
+import { printable } from '../../../text/terminal-text.ts';
 
 /** Paths of commands that copy and move. */
 

@@ -1,6 +1,6 @@
 import { asFsError } from '../../../base/errno.ts';
-import { numbered } from '../../output.ts';
-import { PROGRESS_DELAY_MS, ProgressBar } from '../../progress-bar.ts';
+import { numbered } from '../../../text/output.ts';
+import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { type FileFlags, forEachPath, withFiles } from './session.ts';
 
 export interface RmFlags extends FileFlags {

@@ -1,19 +1,19 @@
 import { hostname } from 'node:os';
 import { getSystemErrorMap } from 'node:util';
+import { contactAdvice, noServersError, refusedKeyError } from '../../../admin/no-servers.ts';
+import { askServers, leaderAmong, membersKnownTo } from '../../../admin/server-statuses.ts';
 import { FsError } from '../../../base/errno.ts';
-import { Files } from '../../../files/files.ts';
+import { Files } from '../../../client/files/files.ts';
+import type { ClusterChoice } from '../../../daemon/cluster-choice.ts';
 import { createLogger } from '../../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { NoServersError, TreeClient } from '../../../library/tree-client.ts';
 import { KeyRefused } from '../../../ports/key-refused.ts';
 import { RpcError } from '../../../ports/rpc.ts';
-import { CliError } from '../../cli-error.ts';
-import type { ClusterChoice } from '../../cluster-choice.ts';
+import { CliError } from '../../../text/cli-error.ts';
+import { numbered } from '../../../text/output.ts';
+import { printable } from '../../../text/terminal-text.ts';
 import { findServers } from '../../find-servers.ts';
-import { contactAdvice, noServersError, refusedKeyError } from '../../no-servers.ts';
-import { numbered } from '../../output.ts';
-import { askServers, leaderAmong, membersKnownTo } from '../../server-statuses.ts';
-import { printable } from '../../terminal-text.ts';
 
 /** Flags of all commands that work with files of the cluster. */
 export interface FileFlags extends ClusterChoice {

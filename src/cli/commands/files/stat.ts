@@ -1,6 +1,6 @@
-import type { FileInfo } from '../../../files/file-info.ts';
-import { formatBytes, JsonList, numbered, write } from '../../output.ts';
-import { shown } from '../../terminal-text.ts';
+import type { FileInfo } from '../../../client/files/file-info.ts';
+import { formatBytes, JsonList, numbered, write } from '../../../text/output.ts';
+import { shown } from '../../../text/terminal-text.ts';
 import { fileJson, modeText, octalMode, timeText } from './file-format.ts';
 import { treePathText } from './paths.ts';
 import { type FileFlags, forEachPath, withFiles } from './session.ts';

@@ -1,9 +1,9 @@
-import { type CopyEnds, type CopySums, copyTree, type SourceEntry } from '../../../files/copy-tree.ts';
-import { textOf } from '../../../files/file-info.ts';
-import { CliError } from '../../cli-error.ts';
-import { formatBytes, numbered, printJson } from '../../output.ts';
-import { PROGRESS_DELAY_MS, ProgressBar } from '../../progress-bar.ts';
-import { printable } from '../../terminal-text.ts';
+import { type CopyEnds, type CopySums, copyTree, type SourceEntry } from '../../../client/files/copy-tree.ts';
+import { textOf } from '../../../client/files/file-info.ts';
+import { CliError } from '../../../text/cli-error.ts';
+import { formatBytes, numbered, printJson } from '../../../text/output.ts';
+import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
+import { printable } from '../../../text/terminal-text.ts';
 import { atPath, type FileFlags, reasonOf } from './session.ts';
 
 export interface TransferFlags extends FileFlags {

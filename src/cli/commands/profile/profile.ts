@@ -2,13 +2,13 @@ import path from 'node:path';
 import { InspectionEnded, MountInspector } from '../../../../mount/inspection.ts';
 import { isRingfs, type MountEntry, resolveMount } from '../../../../mount/mount-point.ts';
 import { type ProfileWindow, Tally } from '../../../../mount/profile/tally.ts';
+import { userName } from '../../../daemon/gateway/local-users.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
-import { CliError, usageError } from '../../cli-error.ts';
+import { CliError, usageError } from '../../../text/cli-error.ts';
+import { printJson, write } from '../../../text/output.ts';
+import { jsonText, warn } from '../../../text/terminal-text.ts';
 import { hasTerminal, showLive } from '../../live-screen.ts';
 import { isOwnMount, ringfsMountOf, ringfsMounts } from '../../local-mounts.ts';
-import { userName } from '../../local-users.ts';
-import { printJson, write } from '../../output.ts';
-import { jsonText, warn } from '../../terminal-text.ts';
 import { type ProfileReport, profileLines, profileReport } from './report.ts';
 
 export interface ProfileFlags {

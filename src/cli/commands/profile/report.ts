@@ -7,8 +7,8 @@ import {
   type TimedOperation,
   type Whose,
 } from '../../../../mount/profile/tally.ts';
-import { formatBytes, numbered, plainTable } from '../../output.ts';
-import { printable } from '../../terminal-text.ts';
+import { formatBytes, numbered, plainTable } from '../../../text/output.ts';
+import { printable } from '../../../text/terminal-text.ts';
 
 /** What `ringfs profile` prints. Everything is sorted by the time that programs have waited. */
 

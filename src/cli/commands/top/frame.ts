@@ -1,8 +1,8 @@
 import { styleText } from 'node:util';
-import type { ClusterReport } from '../../cluster-report.ts';
-import { formatBytes, numbered, plainTable } from '../../output.ts';
-import { entriesBehind, type Load, loadBetween, type Sample } from '../../watch/load.ts';
-import type { Rate } from '../../watch/rates.ts';
+import type { ClusterReport } from '../../../admin/health/cluster-report.ts';
+import { entriesBehind, type Load, loadBetween, type Sample } from '../../../admin/health/load.ts';
+import type { Rate } from '../../../admin/health/rates.ts';
+import { formatBytes, numbered, plainTable } from '../../../text/output.ts';
 
 export interface FrameOptions {
   readonly columns: number;

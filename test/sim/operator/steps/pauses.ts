@@ -1,5 +1,5 @@
 import { SESSION_TTL_MS } from '../../../../src/base/limits.ts';
-import { DELEGATION_PATIENCE_MS } from '../../../../src/meta/limits.ts';
+import { DELEGATION_PATIENCE_MS } from '../../../../src/server/meta/limits.ts';
 import type { Site } from '../site.ts';
 
 /**

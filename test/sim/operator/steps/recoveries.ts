@@ -1,11 +1,11 @@
 import type { BlockId } from '../../../../src/base/ids.ts';
 import { newEpoch } from '../../../../src/core/namespace/identity.ts';
 import { OTHER_HISTORY_COPIES_MIN } from '../../../../src/core/namespace/suspect-copies.ts';
-import { decodeDump } from '../../../../src/meta/maintenance/dump-format.ts';
-import { MaintenanceError } from '../../../../src/meta/maintenance/errors.ts';
-import { forceSingleMember, surveySurvivor } from '../../../../src/meta/maintenance/force-single.ts';
-import { loadDump } from '../../../../src/meta/maintenance/load-dump.ts';
-import { offlineDump } from '../../../../src/meta/maintenance/offline-dump.ts';
+import { decodeDump } from '../../../../src/server/meta/maintenance/dump-format.ts';
+import { MaintenanceError } from '../../../../src/server/meta/maintenance/errors.ts';
+import { forceSingleMember, surveySurvivor } from '../../../../src/server/meta/maintenance/force-single.ts';
+import { loadDump } from '../../../../src/server/meta/maintenance/load-dump.ts';
+import { offlineDump } from '../../../../src/server/meta/maintenance/offline-dump.ts';
 import { fileOf, inOrder } from '../../../support/meta/dumps.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 import { SimLogger } from '../../harness/world.ts';

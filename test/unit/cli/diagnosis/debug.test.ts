@@ -8,7 +8,7 @@ import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { endOfFile } from '../../../../src/cli/commands/debug/bundle.ts';
 import { Redactor } from '../../../../src/cli/commands/debug/redactor.ts';
-import { writeCluster } from '../../../../src/cli/run-state.ts';
+import { writeCluster } from '../../../../src/daemon/local-cluster/run-state.ts';
 import { formatClientKey, issueClientKey } from '../../../../src/io/tls/client-key.ts';
 import { ClusterKey, formatClusterKey } from '../../../../src/io/tls/cluster-key.ts';
 import { formatContentKey } from '../../../../src/io/tls/content-key.ts';

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { ClusterReport, ServerReport } from '../../../../src/cli/cluster-report.ts';
+import { clusterFindings } from '../../../../src/admin/health/cluster-findings.ts';
+import type { ClusterReport, ServerReport } from '../../../../src/admin/health/cluster-report.ts';
+import { eventsBetween } from '../../../../src/admin/health/events.ts';
+import { lineOf } from '../../../../src/admin/health/finding.ts';
 import { frame } from '../../../../src/cli/commands/top/frame.ts';
-import { clusterFindings } from '../../../../src/cli/watch/cluster-findings.ts';
-import { eventsBetween } from '../../../../src/cli/watch/events.ts';
-import { lineOf } from '../../../../src/cli/watch/finding.ts';
 import { commits, DOWN, leading, report, server } from '../../../support/cli/reports.ts';
 
 describe('ringfs top', () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { usages } from '../../../../src/cli/commands/files/du.ts';
-import { Files } from '../../../../src/files/files.ts';
+import { Files } from '../../../../src/client/files/files.ts';
 import { Cluster, text } from '../../../support/mount/vfs-fixture.ts';
 
 describe('ringfs du', () => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { FindFlags } from '../../../../src/cli/commands/files/find.ts';
 import { matcher } from '../../../../src/cli/commands/files/find-match.ts';
-import type { FileInfo } from '../../../../src/files/file-info.ts';
+import type { FileInfo } from '../../../../src/client/files/file-info.ts';
 import { flagsOf, refusedLine } from '../../../support/cli/command-line.ts';
 
 const NOW = new Date('2026-06-01T12:00:00Z');

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { virtualPositions } from '../../../../src/content/ring/virtual-positions.ts';
 import { clusterRoomBytes } from '../../../../src/core/space/admission.ts';
 import {
   bytesKeptForMetadata,
@@ -8,7 +9,6 @@ import {
   roomBytes,
 } from '../../../../src/core/space/budget.ts';
 import { contentBytesThatFit, type RingNode, sharesOf } from '../../../../src/core/space/capacity.ts';
-import { virtualPositions } from '../../../../src/hash/virtual-positions.ts';
 
 const MIB = 1024 * 1024;
 

@@ -1,0 +1,93 @@
+import { SESSION_TTL_MS } from '../../base/limits.ts';
+import { formatBytes, numbered } from '../../text/output.ts';
+import { printable } from '../../text/terminal-text.ts';
+import { allDownError } from '../no-servers.ts';
+import type { ClusterReport, ServerReport } from './cluster-report.ts';
+import { type Finding, failure, ok, warning } from './finding.ts';
+import { noticesOf } from './notices.ts';
+
+/** Below this part of a disk, a node soon accepts no blocks any more. */
+const FREE_RATIO_MIN = 0.1;
+
+export const NO_LEADER = failure(
+  'there is no leader: files cannot be used',
+  'start more than half of the metadata servers',
+);
+
+/** Checks of a cluster by its report. `version` is that of this program. */
+export function clusterFindings(
+  { servers, leader, risks }: ClusterReport,
+  version: string,
+): readonly Finding[] {
+  const answering = servers.filter(({ health }) => health !== 'down');
+  if (answering.length === 0) {
+    const { message, hint } = allDownError(servers);
+    return [failure(message, hint ?? '')];
+  }
+  return [
+    ...servers.map(serverFinding),
+    leader === null ? NO_LEADER : ok(`the leader is ${leader}`),
+    versionFinding(answering, version),
+    ...risks,
+    ...(risks.length === 0 && leader !== null ? [ok('no block is known to lack a copy')] : []),
+    ...damageFindings(answering),
+    ...noticesOf(answering),
+    ...answering.flatMap(spaceFinding),
+    ...answering.flatMap(silentClientFindings),
+  ];
+}
+
+export function serverFinding({ id, address, health, detail }: ServerReport): Finding {
+  if (health === 'ok') return ok(`${id} at ${address} works`);
+  if (health === 'down') {
+    return failure(`${id} at ${address} does not answer`, 'start it, or check the network and its port');
+  }
+  return warning(`${id} at ${address} is ${health}: ${detail}`, 'see its log');
+}
+
+/** The servers work without a silent client, so it does not change the health of the cluster. */
+export function silentClientFindings({
+  silentClients = [],
+}: Pick<ServerReport, 'silentClients'>): readonly Finding[] {
+  return silentClients.map(({ name, remote, silentMs }) =>
+    warning(
+      `client ${printable(name)}${remote === '' ? '' : ` at ${remote}`} has been silent for ${Math.floor(silentMs / 1000)} s`,
+      `others may wait for its locks and directories; its session ends after ${SESSION_TTL_MS / 1000} s of silence`,
+    ),
+  );
+}
+
+function versionFinding(servers: readonly ServerReport[], own: string): Finding {
+  const versions = [...new Set(servers.map((server) => server.version ?? '?'))];
+  if (versions.length === 1 && versions[0] === own) return ok(`all servers have version ${own}`);
+  const list = servers.map((server) => `${server.id} ${server.version ?? '?'}`).join(', ');
+  return warning(`the versions differ: ${list}, this program ${own}`, 'install the newest one everywhere');
+}
+
+function damageFindings(servers: readonly ServerReport[]): readonly Finding[] {
+  const bad = servers.reduce((sum, { ring }) => sum + (ring?.badCopies ?? 0), 0);
+  return bad === 0
+    ? []
+    : [failure(`${numbered(bad, 'copy is', 'copies are')} damaged`, 'run: ringfs fsck --repair')];
+}
+
+export function spaceFinding({ id, ring }: ServerReport): readonly Finding[] {
+  if (ring === null) return [];
+  const { availableBytes, capacityBytes, readOnly } = ring;
+  const what = `${id} has ${formatBytes(availableBytes)} of ${formatBytes(capacityBytes)} free`;
+  const advice = 'free space on its disk, or add a block node';
+  if (readOnly) return [failure(`${id} is full and accepts no blocks`, advice)];
+  return [availableBytes < capacityBytes * FREE_RATIO_MIN ? warning(what, advice) : ok(what)];
+}
+
+/** Progress of a node that hands over its blocks. Nothing for other nodes. */
+export function drainFinding({ id, ring }: ServerReport): readonly Finding[] {
+  if (ring?.mode === 'drained') {
+    return [warning(`${id} has handed over its blocks`, `remove it with: ringfs node remove ${id}`)];
+  }
+  if (ring?.mode !== 'draining') return [];
+  const { drain } = ring;
+  const left =
+    drain === null ? '' : `: ${numbered(drain.blocksLeft, 'block')} (${formatBytes(drain.bytesLeft)}) left`;
+  return [ok(`${id} is handing over its blocks${left}`)];
+}

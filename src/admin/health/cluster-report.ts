@@ -1,0 +1,157 @@
+import type { ServerStatus } from '../../gen/ringfs/v1/admin.ts';
+import { fetchServerStatus, requestBlockNodes } from '../../io/grpc/admin-client.ts';
+import type { Finding } from './finding.ts';
+import { type LackingCopies, lackingCopies, withAbsentPositions, withTrueShares } from './ring-state.ts';
+import { mayFailOf, risksOf } from './risks.ts';
+import { type Registry, registryOf, reportOf, type ServerReport } from './server-report.ts';
+
+export type { ServerReport };
+
+/** The report of a cluster for `ringfs status` and the gateway. */
+
+const STATUS_TIMEOUT_MS = 3_000;
+/** A limit, because servers name further servers, and a wrong answer could name ever more. */
+const SERVERS_MAX = 1_000;
+
+export interface Target {
+  readonly id: string;
+  readonly address: string;
+}
+
+export interface ClusterReport {
+  /** `ok`: every server is healthy, and there are no risks. */
+  readonly health: 'ok' | 'degraded' | 'down';
+  readonly leader: string | null;
+  readonly servers: readonly ServerReport[];
+  /** What makes the cluster weaker than expected, besides the health of its servers. */
+  readonly risks: readonly Finding[];
+  /** Metadata servers that may fail before writes stop. */
+  readonly mayFail: number;
+  readonly lackingCopies: LackingCopies;
+  /** Null if no leader has told it. */
+  readonly registry: Registry | null;
+  /** Addresses that were asked in vain, and at which the cluster expects no server. */
+  readonly unusedAddresses: readonly string[];
+}
+
+interface Answer {
+  readonly report: ServerReport;
+  /** The servers that it names. */
+  readonly others: readonly Target[];
+  /** Only of a leader. */
+  readonly registry?: Registry | undefined;
+  readonly members?: readonly Target[];
+}
+
+/** Report of `targets` and all servers that they name, sorted by name. */
+export async function clusterReport(targets: readonly Target[]): Promise<ClusterReport> {
+  const answers = await askAll(targets);
+  // A deposed leader may still call itself leader: the highest term wins.
+  const termOf = ({ report }: Answer): number => report.raft?.term ?? 0;
+  const [lead] = answers
+    .filter(({ report }) => report.raft?.role === 'leader')
+    .sort((a, b) => termOf(b) - termOf(a));
+  const servers = withTrueShares(eachOnce(answers, lead, targets)).sort((a, b) =>
+    a.id.localeCompare(b.id, 'en', { numeric: true }),
+  );
+  const unusedAddresses = answers
+    .filter(
+      ({ report }) => report.health === 'down' && targets.some(({ address }) => address === report.address),
+    )
+    .map(({ report }) => report.address)
+    .filter((address) => !servers.some((server) => server.address === address));
+  const rest = {
+    lackingCopies: lackingCopies(servers, lead?.registry),
+    registry: lead?.registry === undefined ? null : withAbsentPositions(lead.registry, servers),
+    unusedAddresses,
+  };
+  if (lead === undefined) return { health: 'down', leader: null, servers, risks: [], mayFail: 0, ...rest };
+  const seen = { servers, leader: lead.report, registry: lead.registry };
+  const risks = risksOf(seen);
+  const health = risks.length === 0 && servers.every((server) => server.health === 'ok') ? 'ok' : 'degraded';
+  return { health, leader: lead.report.id, servers, risks, mayFail: mayFailOf(seen), ...rest };
+}
+
+/** Asks `targets` and all servers that they name, each once. */
+async function askAll(targets: readonly Target[]): Promise<Answer[]> {
+  const answers: Answer[] = [];
+  const asked = new Set<string>();
+  let wave = targets;
+  while (wave.length > 0 && asked.size < SERVERS_MAX) {
+    for (const { address } of wave) asked.add(address);
+    answers.push(...(await Promise.all(wave.map(ask))));
+    const named = new Map(answers.flatMap(({ others }) => others).map((target) => [target.address, target]));
+    wave = [...named.values()].filter(({ address }) => !asked.has(address));
+  }
+  return answers;
+}
+
+/**
+ * One report for each server. An address that does not answer may be one that a server has left, or
+ * that of a removed server. The leader knows which servers there are, and where.
+ */
+function eachOnce(
+  answers: readonly Answer[],
+  lead: Answer | undefined,
+  targets: readonly Target[],
+): ServerReport[] {
+  const reports = answers.map(({ report }) => report);
+  const up = new Map(
+    reports
+      .filter(({ health }) => health !== 'down')
+      .map((report) => [`${report.id} ${report.address}`, report]),
+  );
+  const answering = new Set([...up.values()].map(({ id }) => id));
+  const named = targets.filter(({ id, address }) => id !== address);
+  // Without the registry, any address may be that of a block node.
+  const expected =
+    lead?.registry === undefined
+      ? [...answers.flatMap(({ others }) => others), ...named, ...targets]
+      : [...expectedBy(lead), ...named];
+  const down = new Map<string, ServerReport>();
+  const addresses = new Set<string>();
+  for (const { id, address } of expected) {
+    const failed = reports.find((report) => report.address === address && report.health === 'down');
+    const repeated = id === address && (failed === undefined || addresses.has(address));
+    addresses.add(address);
+    if (repeated || answering.has(id) || down.has(id)) continue;
+    down.set(id, downReport({ id, address }, failed?.detail ?? 'another server answers at its address'));
+  }
+  return [...up.values(), ...down.values()];
+}
+
+function expectedBy({ members = [], registry }: Answer): readonly Target[] {
+  return [...members, ...(registry?.nodes.filter(({ mode }) => mode !== 'removed') ?? [])];
+}
+
+function downReport({ id, address }: Target, detail: string): ServerReport {
+  return { id, address, pid: null, roles: [], health: 'down', detail, raft: null, ring: null };
+}
+
+async function ask(target: Target): Promise<Answer> {
+  try {
+    const status = await fetchServerStatus(target.address, STATUS_TIMEOUT_MS);
+    const registry = status.raft?.role === 'leader' ? await askForRegistry(target.address) : undefined;
+    const answer = { report: reportOf(status), others: [], registry, members: status.metaMembers };
+    const others = [...expectedBy(answer), ...ringOf(status)];
+    return {
+      ...answer,
+      others: others.filter(({ address }) => address !== '' && address !== status.address),
+    };
+  } catch (error) {
+    return { report: downReport(target, (error as Error).message), others: [] };
+  }
+}
+
+const ringOf = ({ block }: ServerStatus): readonly Target[] =>
+  (block?.ring ?? []).map(({ nodeId, address }) => ({ id: nodeId, address }));
+
+/** Only the registry names a block node that has no metadata and is down. */
+async function askForRegistry(leader: string): Promise<Registry | undefined> {
+  try {
+    const { result } = await requestBlockNodes(leader, undefined, STATUS_TIMEOUT_MS);
+    return result?.$case === 'nodes' ? registryOf(result.value) : undefined;
+  } catch {
+    return undefined; // the report of the leader itself is still shown
+  }
+}

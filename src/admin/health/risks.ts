@@ -1,0 +1,114 @@
+import { numbered } from '../../text/output.ts';
+import { type Finding, warning } from './finding.ts';
+import { lackingCopies, unsettledNodes } from './ring-state.ts';
+import type { RegisteredNode, Registry, ServerReport } from './server-report.ts';
+import { followerProblem, votersThatMayFail } from './voters.ts';
+
+/**
+ * What makes a cluster weaker than its operator expects, besides the health of each server. A
+ * cluster that was made with one or two servers is as weak as expected.
+ */
+
+export interface Seen {
+  readonly servers: readonly ServerReport[];
+  readonly leader: ServerReport;
+  /** Undefined if the leader has not told it. */
+  readonly registry: Registry | undefined;
+}
+
+export function risksOf(seen: Seen): readonly Finding[] {
+  return [...memberRisks(seen), ...nodeRisks(seen), ...copyRisks(seen)];
+}
+
+const isDown = ({ servers }: Seen, id: string): boolean =>
+  servers.some((server) => server.id === id && server.health === 'down');
+
+/** Voters that may fail before writes stop. */
+export function mayFailOf(seen: Seen): number {
+  const { raft } = seen.leader;
+  const votes = (id: string): boolean =>
+    !seen.servers.some((server) => server.id === id && (server.raft === null || isCatchingUp(server)));
+  return raft === null ? 0 : votersThatMayFail(raft, votes);
+}
+
+const isCatchingUp = ({ raft }: ServerReport): boolean => raft?.lostEntries?.regained === false;
+
+/** Servers of version 0.1 do not tell how their cluster was made. */
+const madeWithTwo = ({ servers }: Seen): boolean =>
+  servers.some(({ choices }) => choices?.peers === 2) ||
+  servers.every(({ choices }) => choices === undefined);
+
+function memberRisks(seen: Seen): readonly Finding[] {
+  const { raft } = seen.leader;
+  if (raft === null) return [];
+  const risks = raft.peers.flatMap((peer) => {
+    const problem = isDown(seen, peer.id) ? undefined : followerProblem(raft, peer);
+    return problem === undefined ? [] : [warning(`${peer.id} ${problem}`, 'if that lasts, see its log')];
+  });
+  const voters = raft.voters.length;
+  if (voters > 2 && mayFailOf(seen) === 0) {
+    risks.push(
+      warning(
+        'one more failure of a metadata server stops all writes',
+        'bring the others back, or replace them',
+      ),
+    );
+  }
+  if (voters === 2 && !madeWithTwo(seen)) {
+    risks.push(
+      warning(
+        'two metadata servers vote, so the failure of either stops all writes',
+        'add a third: ringfs cluster add',
+      ),
+    );
+  }
+  return risks;
+}
+
+function nodeRisks({ servers, registry }: Seen): readonly Finding[] {
+  if (registry === undefined) return [];
+  const active = registry.nodes.filter(({ mode }) => mode === 'active');
+  const risks = active.flatMap((node) => absenceOf(node, servers));
+  if (servers.length === 1 && active.length === 1) return risks;
+  const { replicas } = registry;
+  const copies = numbered(replicas, 'copy', 'copies');
+  const asked = servers.some(({ choices }) => choices?.replicas !== undefined);
+  const shrunk = active.length < registry.nodes.length;
+  if (active.length === 0 || (active.length < replicas && (asked || shrunk || servers.length > 2))) {
+    return [
+      ...risks,
+      warning(`${numbered(active.length, 'block node')} for ${copies} of each block`, 'add a block node'),
+    ];
+  }
+  const domains = new Set(active.map(({ id, domain }) => domain ?? `\n${id}`)).size;
+  if (domains >= Math.min(replicas, active.length)) return risks;
+  const what = `${numbered(domains, 'failure domain')} for ${copies}: some copies of a block share a domain`;
+  return [...risks, warning(what, 'add a block node in another --domain')];
+}
+
+/** A registered node whose copies cannot be read. */
+function absenceOf({ id }: RegisteredNode, servers: readonly ServerReport[]): readonly Finding[] {
+  const ring = servers.find((each) => each.id === id)?.ring ?? undefined;
+  if (ring?.joined === true) return [];
+  if (ring !== undefined) return [warning(`${id} has not joined the ring`, 'if that lasts, see its log')];
+  const isMember = servers.some(
+    ({ raft }) => raft?.role === 'leader' && raft.peers.some((peer) => peer.id === id),
+  );
+  const advice = `start it with the role block; if it is lost for good: ringfs ${isMember ? 'cluster' : 'node'} remove ${id}`;
+  return [warning(`the copies on block node ${id} are out of reach`, advice)];
+}
+
+function copyRisks({ servers, registry }: Seen): readonly Finding[] {
+  const { blocks, all } = lackingCopies(servers, registry);
+  if (blocks > 0) {
+    const what = `${numbered(blocks, 'block lacks', 'blocks lack')} a copy`;
+    const advice = all
+      ? 'start block nodes that are down, or add one: too few are left for repair'
+      : 'wait for the repair, and start block nodes that are down';
+    return [warning(what, advice)];
+  }
+  const unsettled = unsettledNodes(servers);
+  if (unsettled.length === 0) return [];
+  const what = `blocks may lack a copy: repair is under way at ${unsettled.join(', ')}`;
+  return [warning(what, 'wait before you stop another server')];
+}

@@ -1,0 +1,183 @@
+import { hostname } from 'node:os';
+import { toHex } from '../../base/bytes.ts';
+import { virtualPositions } from '../../content/ring/virtual-positions.ts';
+import { LEVEL } from '../../core/namespace/level.ts';
+import type {
+  BlockNodes,
+  ContentTotals,
+  GraceStatus,
+  KeyStatus,
+  RaftStatus,
+  RequestCount,
+  ServerChoices,
+  ServerStatus,
+  SilentClient,
+} from '../../gen/ringfs/v1/admin.ts';
+import type { NodeInfo, ScrubStatus } from '../../gen/ringfs/v1/block.ts';
+import type { ClientCounts } from '../../gen/ringfs/v1/meta.ts';
+import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
+import { modeName, type NodeMode } from './node-mode.ts';
+
+/** What a report of the cluster says of one server, and of the leader's registry of block nodes. */
+
+export interface ServerReport {
+  readonly id: string;
+  readonly pid: number | null;
+  readonly address: string;
+  readonly roles: readonly string[];
+  readonly health: string;
+  readonly detail: string;
+  readonly version?: string;
+  /** The highest cluster level that the server knows. Absent if it is down. */
+  readonly levelMax?: number;
+  /** As this server has applied it. Absent without metadata, and for version 0.1. */
+  readonly cluster?: Omit<ClusterStamp, 'index'> | undefined;
+  readonly uptimeMs?: number;
+  readonly rssBytes?: number;
+  readonly eventLoopP99Ms?: number;
+  /** Since the start of the process. */
+  readonly requests?: readonly RequestCount[];
+  readonly raft: RaftStatus | null;
+  readonly ring: RingReport | null;
+  /** Totals of the tree, as this server has applied it. Absent without metadata. */
+  readonly content?: ContentTotals | undefined;
+  /** Only of the leader. */
+  readonly clients?: ClientCounts | undefined;
+  /** Only of the leader, and not for the key of a client. */
+  readonly silentClients?: readonly SilentClient[] | undefined;
+  /** Only of the leader. */
+  readonly grace?: GraceStatus | undefined;
+  /** Only of the leader. */
+  readonly suspendedClients?: number | undefined;
+  /** Absent if the server is down, or of version 0.1. */
+  readonly choices?: ServerChoices | undefined;
+  /** null: everybody who reaches the port may do everything. Absent if the server is down. */
+  readonly keys?: KeyReport | null;
+}
+
+type KeyReport = Pick<KeyStatus, 'fingerprint' | 'acceptsPlain' | 'plainConnections'> & {
+  readonly certificateExpiresUnixSec: number;
+};
+
+/** The role block of a server. */
+export type RingReport = ReturnType<typeof ringReport>;
+
+export interface RegisteredNode {
+  readonly id: string;
+  readonly address: string;
+  readonly domain: string | null;
+  readonly mode: NodeMode;
+  /** False once the leader has not heard from it for some seconds. */
+  readonly alive: boolean;
+  /** Its places on the ring. Empty in a report if the node answers, since it then has its own. */
+  readonly absentPositions: readonly string[];
+}
+
+export interface Registry {
+  readonly replicas: number;
+  /** Removed ones included. */
+  readonly nodes: readonly RegisteredNode[];
+}
+
+export function registryOf({ replicas, nodes }: BlockNodes): Registry {
+  return {
+    replicas,
+    nodes: nodes.flatMap(({ info, alive, mode, drain }) => {
+      if (info === undefined) return [];
+      const { id, address, domain, virtualNodes } = info;
+      const name = modeName(mode, drain?.done === true);
+      const absentPositions = name === 'removed' ? [] : virtualPositions(id, virtualNodes);
+      return [{ id, address, domain: domain || null, mode: name, alive, absentPositions }];
+    }),
+  };
+}
+
+export function reportOf(status: ServerStatus): ServerReport {
+  const { raft, block } = status;
+  return {
+    id: status.id,
+    pid: status.host === hostname() ? status.pid : null,
+    address: status.address,
+    roles: status.roles,
+    health: status.health,
+    detail: status.healthDetail,
+    version: status.version,
+    levelMax: status.levelMax ?? LEVEL.base,
+    cluster: status.cluster && {
+      identity: status.cluster.identity,
+      epoch: status.cluster.epoch,
+      level: status.cluster.level,
+    },
+    uptimeMs: status.uptimeMs,
+    rssBytes: status.rssBytes,
+    eventLoopP99Ms: status.eventLoopP99Ms,
+    requests: status.requests,
+    raft: raft ?? null,
+    keys: status.keys === undefined ? null : keysOf(status.keys),
+    ring: block === undefined ? null : ringReport(block),
+    content: status.content,
+    clients: status.clients,
+    silentClients: status.silentClients?.clients,
+    grace: status.grace,
+    suspendedClients: status.suspendedClients,
+    choices: status.choices,
+  };
+}
+
+function ringReport(block: NodeInfo) {
+  return {
+    joined: block.joined,
+    share: block.ringShare,
+    positions: block.positions.map((member) => toHex(member.position)),
+    members: new Set(block.ring.map((member) => member.nodeId)).size,
+    blocks: block.blocks,
+    storedBytes: block.liveBytes ?? block.storedBytes,
+    capacityBytes: block.capacityBytes,
+    availableBytes: block.availableBytes,
+    fileBytes: block.fileBytes ?? 0,
+    reclaimableBytes: block.deadBytes ?? 0,
+    corruptFound: block.corruptFound,
+    repaired: block.repaired,
+    underReplicated: block.underReplicated,
+    badCopies: block.badCopies ?? 0,
+    quarantinedSegments: block.quarantinedSegments ?? 0,
+    quarantinedBytes: block.quarantinedBytes ?? 0,
+    scrub: block.scrub === undefined ? null : scrubOf(block.scrub),
+    readOnly: block.readOnly,
+    ...placementReport(block),
+  };
+}
+
+const keysOf = ({ certificateExpiresSec, ...rest }: KeyStatus): KeyReport => ({
+  ...rest,
+  certificateExpiresUnixSec: certificateExpiresSec,
+});
+
+function scrubOf(scrub: ScrubStatus): object {
+  const { passBlocks, passBytes, lastPassBlocks, lastPassBad, lastPassTookMs, lastPassEndedSec, ...rest } =
+    scrub;
+  const last = {
+    blocks: lastPassBlocks,
+    bad: lastPassBad,
+    tookMs: lastPassTookMs,
+    endedUnixSec: lastPassEndedSec,
+  };
+  return {
+    ...rest,
+    pass: { blocks: passBlocks, bytes: passBytes },
+    lastPass: lastPassEndedSec === 0 ? null : last,
+  };
+}
+
+function placementReport(block: NodeInfo) {
+  const { drain, repair } = block;
+  return {
+    mode: modeName(block.mode, drain?.done === true),
+    drain: drain ?? null,
+    domain: block.domain ?? null,
+    domains: block.domains ?? null,
+    replicas: block.replicas ?? 0,
+    // `surplusBlocks` is the earlier name of the field. Scripts still use it.
+    repair: repair === undefined ? null : { ...repair, surplusBlocks: repair.excessReplicas },
+  };
+}

@@ -1,9 +1,0 @@
-import type { DeleteBlocks } from '../../gen/ringfs/v1/block.ts';
-import type { BlockContext } from '../context.ts';
-import { blockIdFromWire, type ReplyBody } from '../wire.ts';
-
-/** Deletes copies that garbage collection has marked. Copies that were put since then stay. */
-export async function deleteBlocks(context: BlockContext, request: DeleteBlocks): Promise<ReplyBody> {
-  const { blockIds, before } = request;
-  return { $case: 'delete', value: await context.local.collect(blockIds.map(blockIdFromWire), before) };
-}

@@ -1,8 +1,0 @@
-import type { RingExchanges } from '../../gen/ringfs/v1/block.ts';
-import type { BlockContext } from '../context.ts';
-import { chordReplyToWire, chordRequestFromWire, type ReplyBody } from '../wire.ts';
-
-export async function ring(context: BlockContext, { exchanges }: RingExchanges): Promise<ReplyBody> {
-  const replies = context.ring.handle(exchanges.map(chordRequestFromWire));
-  return { $case: 'ring', value: { replies: replies.map(chordReplyToWire) } };
-}

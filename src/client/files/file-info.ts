@@ -1,0 +1,95 @@
+import { msOfInstant } from '../../base/instant.ts';
+import {
+  isSymlink,
+  S_IFBLK,
+  S_IFCHR,
+  S_IFDIR,
+  S_IFIFO,
+  S_IFLNK,
+  S_IFMT,
+  S_IFREG,
+  S_IFSOCK,
+} from '../../base/posix.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+
+const TYPES = {
+  [S_IFDIR]: 'directory',
+  [S_IFREG]: 'file',
+  [S_IFLNK]: 'symlink',
+  [S_IFIFO]: 'fifo',
+  [S_IFSOCK]: 'socket',
+  [S_IFCHR]: 'character-device',
+  [S_IFBLK]: 'block-device',
+} as const;
+
+export type FileType = (typeof TYPES)[keyof typeof TYPES];
+
+const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
+
+/** Names and link targets are bytes. As text, invalid UTF-8 becomes U+FFFD. */
+export const textOf = (name: Uint8Array): string => utf8.decode(name);
+
+/**
+ * Tests whether a name contains `text`. Upper and lower case are the same. So are the two Unicode
+ * forms of a letter with an accent.
+ */
+export function nameTest(text: string): (file: { readonly name: string }) => boolean {
+  const plain = (name: string): string => name.normalize('NFC').toLowerCase();
+  const wanted = plain(text);
+  return ({ name }) => plain(name).includes(wanted);
+}
+
+export const fileTypeOf = (mode: number): FileType => TYPES[(mode & S_IFMT) as keyof typeof TYPES];
+
+/**
+ * Names one state of the content of one file. Inode numbers are never reused, and the data version
+ * counts the changes of the content. A change of the mode or the name keeps the version. The
+ * gateway sends it as the `ETag`.
+ */
+export const versionOf = ({ ino, dataVersion }: Pick<Attr, 'ino' | 'dataVersion'>): string =>
+  `${ino.toString(16)}-${dataVersion.toString(16)}`;
+
+/** What is known of a file, directory or link. */
+export interface FileInfo {
+  readonly type: FileType;
+  /** Bytes; for a directory the number of its entries. */
+  readonly size: number;
+  /** Bytes that the content occupies, without holes and before copies are counted. */
+  readonly allocatedBytes: number;
+  /** Permission bits, with setuid, setgid and sticky. */
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+  /** Number of names of the inode. */
+  readonly links: number;
+  /** Inode number. It is never used again. */
+  readonly ino: number;
+  /** Last change of the content. */
+  readonly modified: Date;
+  /** Last change of the content or the attributes. */
+  readonly changed: Date;
+  /** Changes with the content. Pass it as `ifVersion` to change exactly this state of the file. */
+  readonly version: string;
+  /** Of a symbolic link. */
+  readonly target?: string;
+}
+
+const dateOf = (sec: number, nsec: number): Date => new Date(msOfInstant({ sec, nsec }));
+
+export function infoOf(attr: Attr): FileInfo {
+  const { ino, mode, nlink, uid, gid, size, allocatedBytes } = attr;
+  return {
+    type: fileTypeOf(mode),
+    size,
+    allocatedBytes,
+    mode: mode & 0o7777,
+    uid,
+    gid,
+    links: nlink,
+    ino,
+    modified: dateOf(attr.mtimeSec, attr.mtimeNsec),
+    changed: dateOf(attr.ctimeSec, attr.ctimeNsec),
+    version: versionOf(attr),
+    ...(isSymlink(attr) ? { target: textOf(attr.symlinkTarget) } : {}),
+  };
+}

@@ -1,0 +1,455 @@
+import { raceAbort } from '../../base/async.ts';
+import { concatBytes, EMPTY_BYTES } from '../../base/bytes.ts';
+import { FsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import { isDirectory, isRegular, isSymlink, O_RDONLY, O_RDWR, RENAME_NOREPLACE } from '../../base/posix.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { Caller, OpContext, SetAttrRequest } from '../../ports/file-system.ts';
+import { listAll } from '../vfs/listing.ts';
+import type { CallOptions } from './call-options.ts';
+import { ChangeSignal } from './change-signal.ts';
+import { failedAt } from './failed-at.ts';
+import { type FileInfo, infoOf, textOf, versionOf } from './file-info.ts';
+import { LIST_ENTRIES, REPLACE_TRIES_MAX, WATCHED_ENTRIES_MAX } from './limits.ts';
+import { type DirectoryOptions, makeDirectoryAt } from './make-directory.ts';
+import { OpenFile } from './open-file.ts';
+import { removeChecked } from './remove-file.ts';
+import { removeTree } from './remove-tree.ts';
+import { type NewContent, writeFileAt } from './replace-file.ts';
+import { attrAt, type Entry, type Place, resolve } from './resolve.ts';
+import type { Tree } from './tree.ts';
+import { type FilePath, pathText, rootedPath, treePath } from './tree-path.ts';
+import { type Listing, type NamedFile, type WalkedFile, type WalkOptions, walkTree } from './walk-tree.ts';
+import { Xattrs } from './xattrs.ts';
+
+export type { CallOptions } from './call-options.ts';
+export type { FilePath } from './tree-path.ts';
+
+export type { NamedFile, WalkedFile } from './walk-tree.ts';
+
+export interface ListOptions extends CallOptions {
+  readonly after?: string | Uint8Array | undefined;
+}
+
+export interface WriteFileOptions extends CallOptions {
+  /** Permission bits of a new file. Default 0644. */
+  readonly mode?: number;
+  /**
+   * The version that the file must have. Null: the file must not exist. Otherwise, the write throws
+   * VersionMismatch and changes nothing.
+   */
+  readonly ifVersion?: string | null | undefined;
+  /** Create missing parent directories. */
+  readonly parents?: boolean;
+  /** If false, throws EEXIST if the path ends at a symbolic link. Default: write to its target. */
+  readonly followLinks?: boolean;
+  /** Called with the complete file, before it gets its name. It may write more. */
+  readonly prepare?: NewContent['prepare'];
+  /** Mode, owner and times that the file has from the start, also if it replaces another one. */
+  readonly attributes?: SetAttrRequest | undefined;
+}
+
+/** Text becomes UTF-8. A stream of node:stream, a web stream and a generator are iterables. */
+export type Content =
+  | string
+  | Uint8Array
+  | AsyncIterable<string | Uint8Array>
+  | Iterable<string | Uint8Array>;
+
+/** Something below a watched directory may have changed. */
+export interface WatchEvent {
+  /**
+   * False if later changes may go unnoticed, because the directory has more entries than can be
+   * watched. Then look again from time to time.
+   */
+  readonly complete: boolean;
+}
+
+/** A file is not in the state that the caller expected. Nothing has changed. */
+export class VersionMismatch extends Error {
+  override readonly name = 'VersionMismatch';
+  /** Undefined if the file does not exist. */
+  readonly version: string | undefined;
+  /** The path that the failed call was given. */
+  readonly path: string;
+  constructor(version: string | undefined, path: FilePath) {
+    const text = pathText(path);
+    super(version === undefined ? `${text} does not exist` : `${text} has the version ${version}`);
+    this.version = version;
+    this.path = text;
+  }
+}
+
+/**
+ * The files of a cluster by path. Reads are linearizable. A write replaces a file as a whole: a
+ * reader sees the old content or the new one.
+ *
+ * Every method throws FsError, whose `code` is an errno name such as ENOENT. Without a reachable
+ * majority of the metadata servers, calls wait, and throw ETIMEDOUT in the end. If `signal` ends a
+ * call, the call throws the reason of the signal. A change may still take effect then.
+ */
+export class Files {
+  readonly #tree: Tree;
+  readonly #caller: Caller;
+  /** Extended attributes, such as `user.comment`. */
+  readonly xattrs: Xattrs;
+  #changes: ChangeSignal | undefined;
+
+  /**
+   * New files belong to `owner`. Permissions are not checked.
+   *
+   * @internal
+   */
+  constructor(tree: Tree, owner: { readonly uid: number; readonly gid: number }) {
+    this.#tree = tree;
+    this.#caller = { ...owner, pid: 0 };
+    this.xattrs = new Xattrs(tree, this.#caller);
+  }
+
+  #ctx({ signal }: CallOptions = {}): OpContext {
+    return { caller: this.#caller, signal };
+  }
+
+  /**
+   * The files below a directory, as a tree of their own. Neither `..` nor a symbolic link leads out
+   * of it, as with chroot(2). If `followLinks` is false, that tree follows no link at all: a path
+   * through a link gives ENOTDIR.
+   */
+  async below(
+    path: FilePath,
+    options: CallOptions & { readonly followLinks?: boolean } = {},
+  ): Promise<Files> {
+    const directory = await this.#find(path, true, options.signal);
+    if (!isDirectory(directory)) throw new FsError('ENOTDIR', 'it is not a directory', at(path));
+    const followLinks = options.followLinks ?? this.#tree.followLinks ?? true;
+    return new Files({ ...this.#tree, root: directory.ino as Ino, followLinks }, this.#caller);
+  }
+
+  /** Follows a symbolic link at the end of the path, unless `followLinks` is false. */
+  async stat(
+    path: FilePath,
+    options: CallOptions & { readonly followLinks?: boolean } = {},
+  ): Promise<FileInfo> {
+    return infoOf(await this.#find(path, options.followLinks ?? true, options.signal));
+  }
+
+  async #find(path: FilePath, followLast: boolean, signal: AbortSignal | undefined): Promise<Attr> {
+    return await attrAt(this.#tree, path, followLast, signal);
+  }
+
+  /** The place of a name that may not exist yet. */
+  async #place(path: FilePath, followLast: boolean, signal?: AbortSignal): Promise<Place & { entry: Entry }> {
+    try {
+      const { entry, attr } = await resolve(this.#tree, treePath(path), { followLast }, signal);
+      if (entry === undefined) throw new FsError('EBUSY', 'the root cannot be changed');
+      return { entry, attr };
+    } catch (thrown) {
+      return failedAt(path, signal)(thrown);
+    }
+  }
+
+  /** The entries of a directory, in the byte order of their names. `after`: only later names. */
+  async *list(path: FilePath, options: ListOptions = {}): AsyncGenerator<NamedFile, void> {
+    for await (const part of this.#listPath(path, options)) yield* part;
+  }
+
+  async *#listPath(path: FilePath, { signal, after }: ListOptions): Listing {
+    const directory = await this.#find(path, true, signal);
+    if (!isDirectory(directory)) throw new FsError('ENOTDIR', 'it is not a directory', at(path));
+    try {
+      yield* this.#list(directory.ino, signal, bytesOf(after));
+    } catch (thrown) {
+      failedAt(path, signal)(thrown);
+    }
+  }
+
+  async *#list(ino: number, signal: AbortSignal | undefined, after = EMPTY_BYTES): Listing {
+    for await (const part of listAll(this.#tree.meta, ino as Ino, { limit: LIST_ENTRIES, after, signal })) {
+      yield part.map(({ name, attr }) => ({ name: textOf(name), rawName: name, ...infoOf(attr) }));
+    }
+  }
+
+  /**
+   * All entries below a directory. A directory comes before its entries. They are in the byte order
+   * of their names. Does not follow symbolic links.
+   */
+  walk(path: FilePath, options: CallOptions & WalkOptions = {}): AsyncGenerator<WalkedFile, void> {
+    const list = (ino: number): Listing => this.#list(ino, options.signal);
+    return walkTree(rootedPath(path), this.#listPath(path, options), list, options);
+  }
+
+  /**
+   * Tells when something below a directory may have changed. The first event comes at once. Look at
+   * the directory after each event: a later change brings another event, also if it comes before
+   * the next one is requested. While nothing changes, no request is sent.
+   *
+   * Changes through this object cause no event. An event may come without a change, as after a new
+   * leader of the cluster.
+   */
+  async *watch(path: FilePath, { signal }: CallOptions = {}): AsyncGenerator<WatchEvent, void> {
+    const { meta } = this.#tree;
+    const changes = this.#changeSignal();
+    for (;;) {
+      // An answer about an inode leases it to this client, which is then told of the next change.
+      const { count } = changes;
+      const { ino } = await this.stat(path, { signal });
+      let entries = 0;
+      let complete = meta.watches(ino as Ino);
+      for await (const entry of this.walk(path, { signal })) {
+        entries++;
+        complete &&= meta.watches(entry.ino as Ino);
+        if (entries > WATCHED_ENTRIES_MAX) break;
+      }
+      yield { complete: complete && entries <= WATCHED_ENTRIES_MAX };
+      while (changes.count <= count) {
+        await raceAbort(changes.next, signal, () => new FsError('EINTR', 'the watch was ended'));
+      }
+    }
+  }
+
+  /** Tells the changes by other clients. */
+  #changeSignal(): ChangeSignal {
+    if (this.#changes === undefined) {
+      const changes = new ChangeSignal();
+      this.#tree.meta.onChange(() => changes.tell());
+      this.#changes = changes;
+    }
+    return this.#changes;
+  }
+
+  /** The bytes in [start, end) as a stream. Default: the whole file. */
+  async *read(
+    path: FilePath,
+    { start = 0, end, signal }: CallOptions & { readonly start?: number; readonly end?: number } = {},
+  ): AsyncGenerator<Uint8Array, void> {
+    await using file = await this.open(path, { signal });
+    try {
+      const { size } = await file.attributes();
+      yield* file.stream(start, Math.min(end ?? size, size));
+    } catch (thrown) {
+      failedAt(path, signal)(thrown);
+    }
+  }
+
+  /** The whole file in memory. */
+  async readFile(path: FilePath, options: CallOptions = {}): Promise<Uint8Array> {
+    const pieces: Uint8Array[] = [];
+    for await (const piece of this.read(path, options)) pieces.push(piece);
+    return concatBytes(pieces);
+  }
+
+  /** The whole file as text. Invalid UTF-8 becomes U+FFFD. */
+  async readText(path: FilePath, options: CallOptions = {}): Promise<string> {
+    return textOf(await this.readFile(path, options));
+  }
+
+  /** Whether a path leads to anything. A symbolic link to nothing does not exist. */
+  async exists(path: FilePath, options: CallOptions = {}): Promise<boolean> {
+    try {
+      await this.stat(path, options);
+      return true;
+    } catch (thrown) {
+      if (thrown instanceof FsError && (thrown.code === 'ENOENT' || thrown.code === 'ENOTDIR')) return false;
+      throw thrown;
+    }
+  }
+
+  /** Opens an existing file. With `write`, its content can be changed in place. */
+  async open(path: FilePath, options: CallOptions & { readonly write?: boolean } = {}): Promise<OpenFile> {
+    const attr = await this.#find(path, true, options.signal);
+    if (isDirectory(attr)) throw new FsError('EISDIR', undefined, at(path));
+    if (!isRegular(attr)) throw new FsError('EOPNOTSUPP', 'only regular files can be opened', at(path));
+    const flags = options.write === true ? O_RDWR : O_RDONLY;
+    const opening = OpenFile.open(this.#tree, this.#ctx(options), attr.ino as Ino, flags);
+    return await opening.catch(failedAt(path, options.signal));
+  }
+
+  /**
+   * Creates or replaces a file. The new content is durable, and appears at once when it is
+   * complete. Throws VersionMismatch, see `ifVersion`.
+   */
+  async write(path: FilePath, content: Content, options: WriteFileOptions = {}): Promise<FileInfo> {
+    const { signal, mode, ifVersion, parents, followLinks, attributes } = options;
+    const check = ifVersion === undefined ? undefined : checkVersion.bind(undefined, path, ifVersion);
+    const prepare = async (file: OpenFile): Promise<void> => {
+      await options.prepare?.(file);
+      if (attributes !== undefined) await file.setAttributes(attributes);
+    };
+    try {
+      const source = { content: piecesOf(content), caller: this.#caller, mode, check, prepare, signal };
+      return infoOf(
+        (await writeFileAt(this.#tree, treePath(path), { ...source, parents, followLinks })).attr,
+      );
+    } catch (thrown) {
+      return failedAt(path, signal)(thrown);
+    }
+  }
+
+  /**
+   * Copies a file. The copy shares the stored blocks, so its size does not matter. With `preserve`,
+   * it also has the mode and the modification time of the source.
+   */
+  async copy(
+    from: FilePath,
+    to: FilePath,
+    { preserve, ...options }: Omit<WriteFileOptions, 'prepare'> & { readonly preserve?: boolean } = {},
+  ): Promise<FileInfo> {
+    await using source = await this.open(from, options);
+    const { size, mode, mtimeSec, mtimeNsec } = await source.attributes();
+    const same = { mode: mode & 0o7777, mtime: { sec: mtimeSec, nsec: mtimeNsec } };
+    const prepare = async (file: OpenFile): Promise<void> => {
+      await file.copyFrom(source, 0, size, 0);
+    };
+    const attributes = preserve === true ? { ...same, ...options.attributes } : options.attributes;
+    return await this.write(to, [], { mode: mode & 0o777, ...options, attributes, prepare });
+  }
+
+  /**
+   * Replaces a file by what `change` makes of its content. `change` gets undefined if there is no
+   * file, and is called again if another client has changed the file meanwhile.
+   */
+  async update(
+    path: FilePath,
+    change: (old: Uint8Array | undefined) => Content | Promise<Content>,
+    options: Omit<WriteFileOptions, 'ifVersion'> = {},
+  ): Promise<FileInfo> {
+    for (let tries = 0; tries < REPLACE_TRIES_MAX; tries++) {
+      const old = await this.#readVersion(path, options);
+      try {
+        const content = await change(old?.content);
+        return await this.write(path, content, { ...options, ifVersion: old?.version ?? null });
+      } catch (thrown) {
+        if (!(thrown instanceof VersionMismatch)) throw thrown;
+      }
+    }
+    throw new FsError('EAGAIN', 'other clients keep changing this file', at(path));
+  }
+
+  async #readVersion(
+    path: FilePath,
+    options: CallOptions,
+  ): Promise<{ readonly content: Uint8Array; readonly version: string } | undefined> {
+    try {
+      await using file = await this.open(path, options);
+      const before = await file.attributes();
+      const content = concatBytes(await file.read(0, before.size));
+      // A change during the read makes the write fail, since the version is the older one.
+      return { content, version: versionOf(before) };
+    } catch (thrown) {
+      if (thrown instanceof FsError && thrown.code === 'ENOENT') return undefined;
+      throw thrown;
+    }
+  }
+
+  /** With `parents`, also creates missing parent directories, and accepts an existing directory. */
+  async mkdir(path: FilePath, options: CallOptions & DirectoryOptions = {}): Promise<void> {
+    try {
+      await makeDirectoryAt(this.#ctx(options), this.#tree, treePath(path), options);
+    } catch (thrown) {
+      failedAt(path, options.signal)(thrown);
+    }
+  }
+
+  /** rename(2): atomic. Replaces what `to` leads to, unless `noReplace` is set. */
+  async rename(
+    from: FilePath,
+    to: FilePath,
+    options: CallOptions & { readonly noReplace?: boolean } = {},
+  ): Promise<void> {
+    const source = await this.#place(from, false, options.signal);
+    if (source.attr === undefined) throw new FsError('ENOENT', undefined, at(from));
+    const { entry: old } = source;
+    const { entry } = await this.#place(to, false, options.signal);
+    const flags = options.noReplace === true ? RENAME_NOREPLACE : 0;
+    await this.#tree.files
+      .rename(this.#ctx(options), old.parent, old.name, entry.parent, entry.name, flags)
+      .catch(failedAt(to, options.signal));
+  }
+
+  /** Removes a file, a link or an empty directory. With `recursive`, a whole tree. */
+  async remove(
+    path: FilePath,
+    options: CallOptions & {
+      readonly recursive?: boolean;
+      /** Remove only an empty directory, and throw ENOTDIR for anything else. */
+      readonly directory?: boolean;
+      readonly ifVersion?: string;
+      /** Called with the number of removed entries of a tree. */
+      readonly onProgress?: (removed: number) => void;
+    } = {},
+  ): Promise<void> {
+    const { signal, ifVersion, recursive = false, directory = false, onProgress } = options;
+    const ctx = this.#ctx(options);
+    const { entry, attr } = await this.#place(path, false, signal);
+    if (attr === undefined) throw new FsError('ENOENT', undefined, at(path));
+    const failed = failedAt(path, signal);
+    if (ifVersion !== undefined) {
+      const check = checkVersion.bind(undefined, path, ifVersion);
+      await removeChecked(ctx, this.#tree, entry, attr, check).catch(failed);
+    } else if (!isDirectory(attr) && !directory) {
+      await this.#tree.files.unlink(ctx, entry.parent, entry.name).catch(failed);
+    } else if (recursive && isDirectory(attr)) {
+      const root = { ...entry, ino: attr.ino as Ino };
+      await removeTree(ctx, this.#tree, root, Number.POSITIVE_INFINITY, onProgress).catch(failed);
+    } else {
+      await this.#tree.files.rmdir(ctx, entry.parent, entry.name).catch(failed);
+    }
+  }
+
+  /** Creates a symbolic link at `path`. Its target is stored as it is. */
+  async symlink(target: FilePath, path: FilePath, options: CallOptions = {}): Promise<void> {
+    const { entry } = await this.#place(path, false, options.signal);
+    const bytes = typeof target === 'string' ? new TextEncoder().encode(target) : target;
+    const { ino } = await this.#tree.files
+      .symlink(this.#ctx(options), entry.parent, entry.name, bytes)
+      .catch(failedAt(path, options.signal));
+    this.#tree.files.forget(ino as Ino, 1);
+  }
+
+  /** Gives an existing file another name (link(2)). */
+  async link(existing: FilePath, path: FilePath, options: CallOptions = {}): Promise<void> {
+    const { ino } = await this.#find(existing, false, options.signal);
+    const { entry } = await this.#place(path, false, options.signal);
+    await this.#tree.files
+      .link(this.#ctx(options), ino as Ino, entry.parent, entry.name)
+      .catch(failedAt(path, options.signal));
+    this.#tree.files.forget(ino as Ino, 1);
+  }
+
+  /**
+   * chmod, chown, utimes and truncate. Follows a symbolic link, unless `followLinks` is false. A
+   * link has no mode of its own, so EOPNOTSUPP is thrown for that, as by fchmodat(2).
+   */
+  async setAttributes(
+    path: FilePath,
+    request: SetAttrRequest,
+    options: CallOptions & { readonly followLinks?: boolean } = {},
+  ): Promise<FileInfo> {
+    const attr = await this.#find(path, options.followLinks ?? true, options.signal);
+    if (isSymlink(attr) && request.mode !== undefined) throw new FsError('EOPNOTSUPP', undefined, at(path));
+    const changing = this.#tree.files.setattr(this.#ctx(options), attr.ino as Ino, request);
+    return infoOf(await changing.catch(failedAt(path, options.signal)));
+  }
+}
+
+const at = (path: FilePath): { readonly path: string } => ({ path: pathText(path) });
+
+const encoder = new TextEncoder();
+
+const bytesOf = (text: string | Uint8Array = EMPTY_BYTES): Uint8Array =>
+  typeof text === 'string' ? encoder.encode(text) : text;
+
+/** Content in pieces of bytes. */
+function piecesOf(content: Content): NewContent['content'] {
+  if (typeof content === 'string') return [encoder.encode(content)];
+  return content instanceof Uint8Array ? [content] : encoded(content);
+}
+
+async function* encoded(content: Exclude<Content, string | Uint8Array>): AsyncGenerator<Uint8Array, void> {
+  for await (const piece of content) yield typeof piece === 'string' ? encoder.encode(piece) : piece;
+}
+
+function checkVersion(path: FilePath, wanted: string | null, attr: Attr | undefined): void {
+  const version = attr === undefined ? undefined : versionOf(attr);
+  if ((wanted ?? undefined) !== version) throw new VersionMismatch(version, path);
+}

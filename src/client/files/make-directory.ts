@@ -1,0 +1,94 @@
+import { asFsError, FsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import { isDirectory, isSymlink } from '../../base/posix.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { OpContext } from '../../ports/file-system.ts';
+import { type Entry, resolve } from './resolve.ts';
+import type { Tree } from './tree.ts';
+import type { TreePath } from './tree-path.ts';
+
+const NEW_DIRECTORY_MODE = 0o755;
+
+export async function makeDirectory(
+  ctx: OpContext,
+  { files }: Tree,
+  { parent, name }: Entry,
+  mode = NEW_DIRECTORY_MODE,
+): Promise<Attr> {
+  const attr = await files.mkdir(ctx, parent, name, mode);
+  files.forget(attr.ino as Ino, 1);
+  return attr;
+}
+
+export interface Ensured {
+  readonly attr: Attr;
+  /** False: the name existed, and may be no directory. */
+  readonly created: boolean;
+}
+
+/** Makes a directory unless the name exists. Throws ENOENT if it appears and goes meanwhile. */
+export async function ensureDirectory(
+  ctx: OpContext,
+  tree: Tree,
+  entry: Entry,
+  mode?: number,
+): Promise<Ensured> {
+  const find = (): Promise<Attr | undefined> => tree.meta.lookup(entry.parent, entry.name, ctx.signal);
+  let attr = await find();
+  try {
+    if (attr === undefined) return { attr: await makeDirectory(ctx, tree, entry, mode), created: true };
+  } catch (thrown) {
+    if (asFsError(thrown).code !== 'EEXIST') throw thrown;
+    attr = await find();
+  }
+  if (attr === undefined) throw new FsError('ENOENT');
+  return { attr, created: false };
+}
+
+/** Creates the missing parent directories of `path`. */
+export async function makeParents(
+  ctx: OpContext,
+  tree: Tree,
+  { names }: TreePath,
+  mode?: number,
+): Promise<void> {
+  for (let length = 1; length < names.length; length++) {
+    const path = { names: names.slice(0, length), directory: false };
+    const { entry, attr } = await resolve(tree, path, { followLast: true }, ctx.signal);
+    if (attr === undefined && entry !== undefined) await ensureDirectory(ctx, tree, entry, mode);
+  }
+}
+
+export interface DirectoryOptions {
+  readonly mode?: number | undefined;
+  /** Creates missing parents too. */
+  readonly parents?: boolean | undefined;
+  /**
+   * Accepts a directory, or a link to one. Default: as `parents`.
+   *
+   * @internal
+   */
+  readonly mayExist?: boolean;
+}
+
+/** mkdir(1). Throws EEXIST. */
+export async function makeDirectoryAt(
+  ctx: OpContext,
+  tree: Tree,
+  path: TreePath,
+  { mode, parents = false, mayExist = parents }: DirectoryOptions,
+): Promise<Ensured> {
+  if (parents) await makeParents(ctx, tree, path);
+  const place = await resolve(tree, path, { followLast: parents }, ctx.signal);
+  let { attr } = place;
+  if (attr === undefined && place.entry !== undefined) {
+    const ensured = await ensureDirectory(ctx, tree, place.entry, mode);
+    if (ensured.created) return ensured;
+    ({ attr } = ensured);
+  }
+  if (mayExist && attr !== undefined && isSymlink(attr)) {
+    ({ attr } = await resolve(tree, path, { followLast: true }, ctx.signal));
+  }
+  if (!mayExist || attr === undefined || !isDirectory(attr)) throw new FsError('EEXIST');
+  return { attr, created: false };
+}

@@ -1,0 +1,157 @@
+import { concatBytes } from '../../base/bytes.ts';
+import { FsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import { O_ACCMODE, O_RDONLY, O_WRONLY } from '../../base/posix.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { CopyFileEnd, FileHandle, OpContext, SetAttrRequest } from '../../ports/file-system.ts';
+import { type FileInfo, infoOf } from './file-info.ts';
+import { STREAM_READ_BYTES } from './limits.ts';
+import type { Tree } from './tree.ts';
+
+/** An open file. It stays readable if its name is removed or replaced. Close it after use. */
+export class OpenFile {
+  readonly #tree: Tree;
+  readonly #ctx: OpContext;
+  readonly #ino: Ino;
+  readonly #handle: FileHandle;
+  readonly #writable: boolean;
+  #reading: Promise<unknown> | undefined;
+  #closed: Promise<void> | undefined;
+
+  private constructor(tree: Tree, ctx: OpContext, ino: Ino, handle: FileHandle, writable: boolean) {
+    this.#tree = tree;
+    this.#ctx = ctx;
+    this.#ino = ino;
+    this.#handle = handle;
+    this.#writable = writable;
+  }
+
+  /** `flags`: as open(2), without O_CREAT. */
+  static async open(tree: Tree, ctx: OpContext, ino: Ino, flags = O_RDONLY): Promise<OpenFile> {
+    const { handle } = await tree.files.open(ctx, ino, flags);
+    return new OpenFile(tree, ctx, ino, handle, (flags & O_ACCMODE) !== O_RDONLY);
+  }
+
+  /**
+   * Creates a file without a name (O_TMPFILE). It is deleted when it is closed, unless `link` or
+   * `linkOver` has given it a name. Forget one lookup of its inode after the close.
+   */
+  static async unnamed(tree: Tree, ctx: OpContext, directory: Ino, mode: number): Promise<OpenFile> {
+    const { handle, attr } = await tree.files.tmpfile(ctx, directory, mode, O_WRONLY);
+    return new OpenFile(tree, ctx, attr.ino as Ino, handle, true);
+  }
+
+  /** @internal */
+  get ino(): Ino {
+    return this.#ino;
+  }
+
+  /**
+   * The attributes, with the size that this file has here, before its data is flushed.
+   *
+   * @internal
+   */
+  async attributes(): Promise<Attr> {
+    return await this.#tree.files.getattr(this.#ctx, this.#ino, this.#handle);
+  }
+
+  /** The same as `Files.stat` gives. */
+  async stat(): Promise<FileInfo> {
+    return infoOf(await this.attributes());
+  }
+
+  /** Up to `length` bytes as a list of pieces. There are fewer only at the end of the file. */
+  async read(offset: number, length: number): Promise<readonly Uint8Array[]> {
+    const reading = this.#tree.files.read(this.#ctx, this.#ino, this.#handle, offset, length);
+    this.#reading = reading;
+    return await reading;
+  }
+
+  /** Streams the bytes in [start, end). Throws EIO if the file has become shorter. */
+  async *stream(start: number, end: number): AsyncGenerator<Uint8Array, void> {
+    for (let at = start; at < end; ) {
+      const pieces = await this.read(at, Math.min(STREAM_READ_BYTES, end - at));
+      if (pieces.length === 0) throw new FsError('EIO', 'the file became shorter while it was read');
+      for (const piece of pieces) {
+        yield piece;
+        at += piece.length;
+      }
+    }
+  }
+
+  /** Writes all of `data`. Other clients see it after `sync` or `close`. */
+  async write(offset: number, data: Uint8Array): Promise<void> {
+    await this.#tree.files.write(this.#ctx, this.#ino, this.#handle, offset, data);
+  }
+
+  /**
+   * Copies the bytes in [start, end) of another file to `offset`. The files share the stored
+   * blocks; only short files are copied as bytes. Returns the number of bytes, which is smaller if
+   * `source` is shorter.
+   */
+  async copyFrom(source: OpenFile, start: number, end: number, offset: number): Promise<number> {
+    let copied = 0;
+    while (start + copied < end) {
+      const from = { ino: source.#ino, handle: source.#handle, offset: start + copied };
+      const to = { ino: this.#ino, handle: this.#handle, offset: offset + copied };
+      const count = await this.#copyRange(source, from, to, end - from.offset);
+      if (count === 0) break;
+      copied += count;
+    }
+    return copied;
+  }
+
+  async #copyRange(source: OpenFile, from: CopyFileEnd, to: CopyFileEnd, length: number): Promise<number> {
+    try {
+      return await this.#tree.files.copyFileRange(this.#ctx, from, to, length);
+    } catch (thrown) {
+      if (!(thrown instanceof FsError) || thrown.code !== 'EOPNOTSUPP') throw thrown;
+      const pieces = await source.read(from.offset, Math.min(length, STREAM_READ_BYTES));
+      const data = concatBytes(pieces);
+      if (data.length > 0) await this.write(to.offset, data);
+      return data.length;
+    }
+  }
+
+  /** Sets an extended attribute such as `user.comment` (xattr(7)). */
+  async setXattr(name: string, value: Uint8Array): Promise<void> {
+    const bytes = new TextEncoder().encode(name);
+    await this.#tree.files.setxattr(this.#ctx, this.#ino, bytes, value, { flags: 0 });
+  }
+
+  /** chmod, chown, utimes and truncate. */
+  async setAttributes(request: SetAttrRequest): Promise<void> {
+    await this.#tree.files.setattr(this.#ctx, this.#ino, request, this.#handle);
+  }
+
+  async truncate(size: number): Promise<void> {
+    await this.setAttributes({ size });
+  }
+
+  /** fsync(2): when it resolves, everything written is on the disks of a majority. */
+  async sync(): Promise<void> {
+    await this.#tree.files.fsync(this.#ctx, this.#ino, this.#handle, false);
+  }
+
+  /** Flushes and closes. Throws the error of an earlier write. Idempotent. */
+  close(): Promise<void> {
+    this.#closed ??= this.#close();
+    return this.#closed;
+  }
+
+  async #close(): Promise<void> {
+    // A running read still uses the handle.
+    await this.#reading?.catch(() => undefined);
+    try {
+      // Data that was written must not be lost because a request was given up.
+      const { caller } = this.#ctx;
+      if (this.#writable) await this.#tree.files.flush({ caller }, this.#ino, this.#handle);
+    } finally {
+      await this.#tree.files.release(this.#ino, this.#handle);
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+}

@@ -1,0 +1,168 @@
+import { FsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import { isDirectory, isRegular } from '../../base/posix.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { Caller, OpContext } from '../../ports/file-system.ts';
+import { REPLACE_TRIES_MAX } from './limits.ts';
+import { makeParents } from './make-directory.ts';
+import { OpenFile } from './open-file.ts';
+import { type Entry, resolve } from './resolve.ts';
+import type { Tree } from './tree.ts';
+import type { TreePath } from './tree-path.ts';
+
+export interface NewContent {
+  /** An error that it throws leaves the old file as it is. */
+  readonly content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+  /** Owner of a file that did not exist. Otherwise, the owner stays. */
+  readonly caller: Caller;
+  /** Permission bits of a file that did not exist. Default 0644. Otherwise, the mode stays. */
+  readonly mode?: number | undefined;
+  /**
+   * Called with the file that is about to be replaced, perhaps several times. It throws if the file
+   * must not be replaced. The commit fails if the file changes after the call.
+   */
+  readonly check?: ((old: Attr | undefined) => void | Promise<void>) | undefined;
+  /** Called with the complete file, before it gets its name. It may write more. */
+  readonly prepare?: ((file: OpenFile) => Promise<void>) | undefined;
+  /**
+   * Finds the place again if its directory was removed meanwhile. Without it, that is an error:
+   * ENOENT or ESTALE.
+   */
+  readonly place?: (() => Promise<Entry>) | undefined;
+  /**
+   * The directory of the file does not exist yet, and `entry.parent` is an ancestor of it. `place`
+   * is called when the content is complete.
+   */
+  readonly placeLate?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface Replaced {
+  readonly attr: Attr;
+  /** False if a file was replaced. */
+  readonly created: boolean;
+}
+
+const NEW_FILE_MODE = 0o644;
+
+/** `replaceFile` at a path. Throws EBUSY if that ends without a name, as the root does. */
+export async function writeFileAt(
+  tree: Tree,
+  path: TreePath,
+  options: NewContent & {
+    readonly parents?: boolean | undefined;
+    readonly followLinks?: boolean | undefined;
+  },
+): Promise<Replaced> {
+  const { caller, signal, parents = false, followLinks = true } = options;
+  if (parents) await makeParents({ caller, signal }, tree, path);
+  // Like open(2), this replaces the file at the end of a symbolic link, not the link.
+  const { entry, attr } = await resolve(tree, path, { followLast: followLinks }, signal);
+  if (entry === undefined) throw new FsError('EBUSY', 'the root cannot be changed');
+  return await replaceFile(tree, entry, attr, options);
+}
+
+/**
+ * Gives a name new content, as a whole. The content goes to a file without a name. That file gets
+ * the name once it is complete and durable. Until then it is invisible. A failure leaves nothing
+ * behind: an unnamed file disappears when it is closed, or with the session.
+ *
+ * `old` is the file that the name led to when it was looked up. Throws EISDIR or EEXIST if that is
+ * no regular file, and EAGAIN if other clients keep changing the file.
+ */
+export async function replaceFile(
+  tree: Tree,
+  entry: Entry,
+  old: Attr | undefined,
+  options: NewContent,
+): Promise<Replaced> {
+  const { signal } = options;
+  if (old !== undefined && isDirectory(old)) throw new FsError('EISDIR');
+  if (old !== undefined && !isRegular(old)) {
+    throw new FsError('EEXIST', 'the name exists and is no regular file');
+  }
+  // This check saves the upload. It is made again at the end.
+  await options.check?.(old);
+  // The new file has the owner and the mode of the old one, so that no other user can read it.
+  const caller = old === undefined ? options.caller : { uid: old.uid, gid: old.gid, pid: 0 };
+  const mode = old === undefined ? (options.mode ?? NEW_FILE_MODE) : old.mode & 0o777;
+  const file = await atPlace(entry, options.place, ({ parent }) =>
+    OpenFile.unnamed(tree, { caller, signal }, parent, mode),
+  );
+  let lookups = 1;
+  try {
+    await receive(file, options.content, signal);
+    await options.prepare?.(file);
+    const target = (options.placeLate === true ? await options.place?.() : undefined) ?? entry;
+    // This step ignores `signal`. Otherwise, a caller that gives up now would not know the outcome.
+    const replaced = await atPlace(target, options.place, (place) =>
+      putInPlace({ caller }, tree, file.ino, place, options.check),
+    );
+    lookups++;
+    return replaced;
+  } finally {
+    await file.close();
+    tree.files.forget(file.ino, lookups);
+  }
+}
+
+/** Repeats `work` at a new place if the directory was removed. */
+async function atPlace<T>(
+  entry: Entry,
+  findPlace: NewContent['place'],
+  work: (place: Entry) => Promise<T>,
+): Promise<T> {
+  let place = entry;
+  for (let tries = 1; ; tries++) {
+    try {
+      return await work(place);
+    } catch (thrown) {
+      const removed = thrown instanceof FsError && (thrown.code === 'ENOENT' || thrown.code === 'ESTALE');
+      if (!removed || findPlace === undefined || tries === REPLACE_TRIES_MAX) throw thrown;
+      place = await findPlace();
+    }
+  }
+}
+
+async function receive(
+  file: OpenFile,
+  content: NewContent['content'],
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  let offset = 0;
+  for await (const data of content) {
+    // A write that only fills the buffer does not look at the signal.
+    if (signal?.aborted === true) throw new FsError('EINTR');
+    // write() waits while too much data is on its way to the servers. That slows the source down.
+    await file.write(offset, data);
+    offset += data.length;
+  }
+}
+
+async function putInPlace(
+  ctx: OpContext,
+  { meta, files }: Tree,
+  ino: Ino,
+  { parent, name }: Entry,
+  check: NewContent['check'],
+): Promise<Replaced> {
+  for (let tries = 0; tries < REPLACE_TRIES_MAX; tries++) {
+    const old = await meta.lookup(parent, name);
+    await check?.(old);
+    if (old !== undefined && isDirectory(old)) throw new FsError('EISDIR');
+    try {
+      if (old === undefined) return { attr: await files.link(ctx, ino, parent, name), created: true };
+      const expected = check === undefined ? undefined : { ino: old.ino as Ino, version: old.version };
+      return { attr: await files.linkOver(ctx, ino, parent, name, expected), created: false };
+    } catch (thrown) {
+      if (!isOvertaken(thrown, old !== undefined)) throw thrown;
+    }
+  }
+  throw new FsError('EAGAIN', 'other clients keep changing this file');
+}
+
+/** True if another client has created, removed or changed the file since the lookup. */
+function isOvertaken(thrown: unknown, existed: boolean): boolean {
+  if (!(thrown instanceof FsError)) return false;
+  return existed ? thrown.code === 'ENOENT' || thrown.code === 'EAGAIN' : thrown.code === 'EEXIST';
+}

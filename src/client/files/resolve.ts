@@ -1,0 +1,124 @@
+import { FsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import { isDirectory, isSymlink } from '../../base/posix.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { Entry } from '../../ports/file-system.ts';
+import { failedAt } from './failed-at.ts';
+import { SYMLINKS_FOLLOWED_MAX } from './limits.ts';
+import { clientRoot, type Tree, type TreeMeta } from './tree.ts';
+import { type FilePath, isDots, splitNames, type TreePath, treePath } from './tree-path.ts';
+
+export type { Entry };
+
+/** The end of a path. */
+export interface Place {
+  /** Undefined if the path ends without a name: at the root, or at the `..` of a symbolic link. */
+  readonly entry: Entry | undefined;
+  /** Undefined if the name does not exist. */
+  readonly attr: Attr | undefined;
+}
+
+const SLASH = 0x2f;
+
+export interface ResolveOptions {
+  /** Follow a symbolic link at the end of the path. */
+  readonly followLast: boolean;
+}
+
+/** The metadata of a tree, and the directory at which paths begin. */
+export interface TreeNames extends Pick<Tree, 'root' | 'followLinks'> {
+  readonly meta: Pick<TreeMeta, 'getattr' | 'lookup' | 'root'>;
+}
+
+/**
+ * Resolves `path` from the root of the tree (path_resolution(7)). Absolute symbolic links start
+ * there, too. `..` in a link goes back the way that led here, and never above the root. So nothing
+ * leads out of it, even while other clients move directories. Throws ENOENT, ENOTDIR, ELOOP.
+ */
+export async function resolve(
+  { meta, root = clientRoot(meta), followLinks = true }: TreeNames,
+  path: TreePath,
+  { followLast }: ResolveOptions,
+  signal?: AbortSignal,
+): Promise<Place> {
+  const todo = [...path.names];
+  let directory = await meta.getattr(root, signal);
+  /** The directories between the root and `directory`. */
+  let above: Ino[] = [];
+  let followed = 0;
+  for (let name = todo.shift(); name !== undefined; name = todo.shift()) {
+    if (isDots(name, 2)) directory = await meta.getattr(above.pop() ?? root, signal);
+    if (isDots(name, 1) || isDots(name, 2)) continue;
+    const entry = { parent: directory.ino as Ino, name };
+    const attr = await meta.lookup(entry.parent, name, signal);
+    const last = todo.length === 0;
+    const follows = followLinks && (!last || followLast || path.directory);
+    if (follows && attr !== undefined && isSymlink(attr)) {
+      if (++followed > SYMLINKS_FOLLOWED_MAX) throw new FsError('ELOOP');
+      const target = attr.symlinkTarget;
+      if (target[0] === SLASH) {
+        directory = await meta.getattr(root, signal);
+        above = [];
+      }
+      todo.unshift(...splitNames(target));
+      continue;
+    }
+    if (last) return ending(path, entry, attr);
+    if (attr === undefined) throw new FsError('ENOENT');
+    if (!isDirectory(attr)) throw new FsError('ENOTDIR');
+    above.push(entry.parent);
+    directory = attr;
+  }
+  return { entry: undefined, attr: directory };
+}
+
+function ending(path: TreePath, entry: Entry, attr: Attr | undefined): Place {
+  if (path.directory && attr !== undefined && !isDirectory(attr)) throw new FsError('ENOTDIR');
+  return { entry, attr };
+}
+
+/**
+ * Resolves names from `directory` on, without following symbolic links. So the path cannot leave
+ * the directory. Throws ENOENT or ENOTDIR if a name before the last one leads to no directory.
+ */
+export async function resolveBelow(
+  meta: TreeMeta,
+  directory: Attr,
+  names: readonly Uint8Array[],
+  signal?: AbortSignal,
+): Promise<Place> {
+  let place: Place = { entry: undefined, attr: directory };
+  for (const name of names) {
+    if (place.attr === undefined) throw new FsError('ENOENT');
+    if (!isDirectory(place.attr)) throw new FsError('ENOTDIR');
+    const entry = { parent: place.attr.ino as Ino, name };
+    place = { entry, attr: await meta.lookup(entry.parent, name, signal) };
+  }
+  return place;
+}
+
+/** Like resolve(), but throws ENOENT if the name does not exist. */
+export async function find(
+  tree: TreeNames,
+  path: TreePath,
+  options: ResolveOptions,
+  signal?: AbortSignal,
+): Promise<{ readonly entry: Entry | undefined; readonly attr: Attr }> {
+  const { entry, attr } = await resolve(tree, path, options, signal);
+  if (attr === undefined) throw new FsError('ENOENT');
+  return { entry, attr };
+}
+
+/** The attributes of what a caller's path leads to. Errors name the path. */
+export async function attrAt(
+  tree: TreeNames,
+  path: FilePath,
+  followLast: boolean,
+  signal?: AbortSignal,
+): Promise<Attr> {
+  try {
+    return (await find(tree, treePath(path), { followLast }, signal)).attr;
+  } catch (thrown) {
+    return failedAt(path, signal)(thrown);
+  }
+}

@@ -1,0 +1,37 @@
+import { type Ino, ROOT_INO } from '../../base/ids.ts';
+import type { ConditionalFileSystem } from '../../ports/file-system.ts';
+import type { MetaService } from '../../ports/meta-service.ts';
+import type { WholeFiles } from '../../ports/whole-files.ts';
+
+/** The metadata as front ends see it. They cannot change it but through the VFS. */
+export type TreeMeta = Pick<
+  MetaService,
+  | 'root'
+  | 'lookup'
+  | 'getattr'
+  | 'readdir'
+  | 'getChunks'
+  | 'getxattr'
+  | 'getxattrs'
+  | 'listxattr'
+  | 'stale'
+  | 'now'
+  | 'onChange'
+  | 'watches'
+>;
+
+/**
+ * The tree of a cluster. Metadata is read directly, so it does not show data that this process has
+ * written and not flushed. All other requests go through the VFS.
+ */
+export interface Tree {
+  readonly meta: TreeMeta;
+  readonly files: ConditionalFileSystem & WholeFiles;
+  /** The directory at which paths begin. Default: the root of the client. */
+  readonly root?: Ino;
+  /** If false, no path leads through a symbolic link. Default: true. */
+  readonly followLinks?: boolean;
+}
+
+/** The top directory of a client. If its key has a path, that is not the root of the cluster. */
+export const clientRoot = ({ root }: Pick<TreeMeta, 'root'>): Ino => root ?? ROOT_INO;

@@ -1,0 +1,89 @@
+import { assert } from '../../base/assert.ts';
+import { concatBytes } from '../../base/bytes.ts';
+import { INLINE_BYTES_MAX } from '../../base/limits.ts';
+import { inlineExtent, type Piece } from '../../content/extents.ts';
+import type { Extent, Op } from '../../gen/ringfs/v1/namespace.ts';
+import type { Batch } from './batch.ts';
+import { appendExtents, writeExtents } from './op.ts';
+
+/** The extents of a stored batch. The offsets of an append are relative to its start. */
+export function batchExtents(batch: Batch): Extent[] {
+  const { storage } = batch;
+  assert(storage.state !== 'waiting', 'the batch is not stored');
+  if (storage.state === 'inline') return inlineExtents(batch);
+  if (storage.state === 'packable') return packableExtents(batch);
+  return storage.upload.extents();
+}
+
+function inlineExtents(batch: Batch): Extent[] {
+  const out: Extent[] = [];
+  for (const run of batch.buffer.runs()) {
+    const data = run.data.subarray(0, run.length);
+    const last = out.at(-1);
+    if (last && last.offset + last.length === run.offset) {
+      out[out.length - 1] = inlineExtent(last.offset, concatBytes([last.inline, data]));
+    } else {
+      out.push(inlineExtent(run.offset, data));
+    }
+  }
+  return out;
+}
+
+function packableExtents(batch: Batch): Extent[] {
+  const out: Extent[] = [];
+  for (const { offset, length, data } of batch.buffer.runs()) {
+    for (let at = 0; at < length; at += INLINE_BYTES_MAX) {
+      const extent = inlineExtent(offset + at, data.subarray(at, Math.min(length, at + INLINE_BYTES_MAX)));
+      extent.packable = true;
+      out.push(extent);
+    }
+  }
+  return out;
+}
+
+export function batchOp(batch: Batch, ino: number): Op {
+  const extents = batchExtents(batch);
+  const { mtime, clearSuidSgid } = batch;
+  if (batch.kind === 'append') return appendExtents({ ino, extents, mtime, clearSuidSgid });
+  return writeExtents({ ino, extents, mtime, clearSuidSgid, keepSize: false, keepTimes: false });
+}
+
+/**
+ * Finds an append whose commit got no answer. Returns its offset in the file, or undefined if it is
+ * not there. `extents` are those of the committed file from its earlier size `from` on, in order.
+ */
+export function findAppended(batch: Batch, extents: readonly Extent[], from: number): number | undefined {
+  const [first] = batchExtents(batch);
+  if (!first) return undefined;
+  if (first.blockId.length > 0) {
+    const found = extents.find(
+      ({ blockId, blockOffset }) =>
+        Buffer.compare(first.blockId, blockId) === 0 && first.blockOffset === blockOffset,
+    );
+    return found && found.offset - first.offset;
+  }
+  for (const { offset, data } of inlineSpans(extents)) {
+    // The bytes before `from` were there earlier. They may be equal: a log repeats its lines.
+    const at = Buffer.from(data).indexOf(first.inline, Math.max(0, from - offset));
+    if (at >= 0) return offset + at - first.offset;
+  }
+  return undefined;
+}
+
+/**
+ * The inline bytes of `extents`, with neighbours joined. The servers join and divide inline
+ * extents, so an append may begin anywhere in one, and end in the next.
+ */
+function inlineSpans(extents: readonly Extent[]): Piece[] {
+  const spans: Piece[] = [];
+  for (const { offset, inline } of extents) {
+    if (inline.length === 0) continue;
+    const last = spans.at(-1);
+    if (last && last.offset + last.data.length === offset) {
+      spans[spans.length - 1] = { offset: last.offset, data: concatBytes([last.data, inline]) };
+    } else {
+      spans.push({ offset, data: inline });
+    }
+  }
+  return spans;
+}

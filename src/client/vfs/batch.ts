@@ -1,0 +1,53 @@
+import type { FsError } from '../../base/errno.ts';
+import type { BlockUpload } from '../../content/block-upload.ts';
+import type { Instant } from '../../ports/clock.ts';
+import type { DirtyBuffer } from './dirty-buffer.ts';
+import type { Layer } from './overlay.ts';
+
+/** New writes to an inode, until they are frozen into a batch. */
+export interface OpenBatch extends Layer, WriteEffects {}
+
+/** Attributes of the file that the writes change. */
+export interface WriteEffects {
+  /** Time of the last write(2), or the one that utimensat(2) has set after it. */
+  mtime: Instant;
+  /** Time of the last write(2). */
+  writtenAt: Instant;
+  clearSuidSgid: boolean;
+}
+
+/**
+ * Writes that do not change any more. They are uploaded, and then go into one commit. The batch
+ * stays in the file's overlay until the commit is known to have been applied.
+ */
+export interface Batch extends Layer, WriteEffects {
+  readonly kind: 'write' | 'append';
+  readonly buffer: DirtyBuffer;
+  readonly sequence: number;
+  readonly bytes: number;
+  storage: BatchStorage;
+  /**
+   * Set if a commit of this append got no answer. The append may or may not have been applied. If
+   * it was, it is at or after this offset, which was the size of the file.
+   */
+  uncertainFrom: number | undefined;
+}
+
+export type BatchStorage =
+  | { readonly state: 'waiting' }
+  /** The bytes go into the commit itself. */
+  | { readonly state: 'inline' }
+  /** The same, but the metadata client may move them into a pack. */
+  | { readonly state: 'packable' }
+  | {
+      readonly state: 'blocks';
+      readonly upload: BlockUpload;
+      /** The upload in progress. It resolves to the first error, if any. */
+      attempt: Promise<FsError | undefined> | undefined;
+      done: boolean;
+    };
+
+/** Whether the batch can be committed now. */
+export function isStored(batch: Batch): boolean {
+  return batch.storage.state === 'blocks' ? batch.storage.done : batch.storage.state !== 'waiting';
+}

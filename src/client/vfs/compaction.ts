@@ -1,0 +1,165 @@
+import { asFsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import { LruMap } from '../../base/lru-map.ts';
+import { chunkOf } from '../../core/namespace/extents.ts';
+import { PreconditionFailed } from '../../ports/meta-service.ts';
+import type { Batch } from './batch.ts';
+import { BlockTrimmer } from './block-trimmer.ts';
+import type { VfsCore } from './core.ts';
+import type { InodeState } from './inode-state.ts';
+import {
+  VFS_COMPACTION_COUNTERS_MAX,
+  VFS_COMPACTION_TRIES_MAX,
+  VFS_COMPACTIONS_MAX,
+  VFS_INLINE_EXTENTS_MAX,
+} from './limits.ts';
+import { joinWindow, storeInline } from './rewrite-extents.ts';
+
+/** A part of a file that small writes have left in many pieces. */
+interface Part {
+  readonly ino: Ino;
+  /** `extents`: a window with too many extents. `inline`: a chunk with too many inline bytes. */
+  readonly what: 'extents' | 'inline';
+  /** Index of the window or of the chunk. */
+  readonly index: number;
+}
+
+const keyOf = ({ ino, what, index }: Part): string => `${ino}:${what}:${index}`;
+
+/**
+ * Rewrites parts of files that small writes have left in many pieces, one at a time. It counts what
+ * is written, and so needs no request to find them.
+ */
+export class Compactor {
+  readonly #core: VfsCore;
+  /**
+   * Extents or inline bytes written to each part since its last compaction was requested. They are
+   * kept after the file is closed.
+   */
+  readonly #written = new LruMap<string, number>(VFS_COMPACTION_COUNTERS_MAX);
+  readonly #queue = new Map<string, Part>();
+  readonly #failures = new Map<string, number>();
+  readonly #trimmer: BlockTrimmer;
+  #worker: Promise<void> | undefined;
+  #closed = false;
+  compacted = 0;
+
+  constructor(core: VfsCore) {
+    this.#core = core;
+    this.#trimmer = new BlockTrimmer(core);
+    core.onCommitted = (ops, before, after) => this.#trimmer.committed(ops, before, after);
+  }
+
+  /** Counts what committed batches have written, and requests compactions. */
+  wrote(state: InodeState, group: readonly Batch[]): void {
+    const { blockSizeBytes, extentsPerWindowMax, inlineBytesMax, inlineBytesPerChunkMax } =
+      this.#core.options;
+    const { ino } = state;
+    const small = state.attr.size <= inlineBytesMax;
+    const extentsMax = small ? VFS_INLINE_EXTENTS_MAX : extentsPerWindowMax;
+    for (const batch of group) {
+      if (batch.storage.state === 'packable') continue;
+      const base = batch.kind === 'append' ? Math.max(0, state.attr.size - batch.bytes) : 0;
+      for (const { offset, length } of batch.buffer.runs()) {
+        const at = base + offset;
+        const window: Part = { ino, what: 'extents', index: Math.floor(at / blockSizeBytes) };
+        this.#count(window, length === blockSizeBytes ? undefined : 1, extentsMax);
+        if (small || batch.storage.state !== 'inline') continue;
+        this.#count({ ino, what: 'inline', index: chunkOf(at) }, length, inlineBytesPerChunkMax);
+      }
+    }
+  }
+
+  /** `more` is undefined if the part was replaced as a whole. */
+  #count(part: Part, more: number | undefined, max: number): void {
+    const key = keyOf(part);
+    const count = more === undefined ? 0 : (this.#written.peek(key) ?? 0) + more;
+    if (count > 0 && count <= max) {
+      this.#written.set(key, count);
+      return;
+    }
+    this.#written.delete(key);
+    if (count > max) this.#request(key, part);
+  }
+
+  /**
+   * Rewrites all fragmented parts of the chunks to which these batches write, and makes more room
+   * than usual. The caller must hold the inode's commit lock. Throws PreconditionFailed if another
+   * mount has changed a chunk in between.
+   */
+  async compactChunks(state: InodeState, group: readonly Batch[]): Promise<void> {
+    const { ino } = state;
+    const chunks = new Set<number>();
+    for (const { kind, buffer } of group) {
+      if (kind === 'append') chunks.add(chunkOf(state.attr.size)).add(chunkOf(state.attr.size + buffer.end));
+      else for (const run of buffer.runs()) chunks.add(chunkOf(run.offset));
+    }
+    const { blockSizeBytes } = this.#core.options;
+    for (const index of chunks) {
+      await this.#compact({ ino, what: 'inline', index }, 4);
+      const { chunks: rows } = await this.#core.meta.getChunks(ino, index, 1);
+      const windows = new Set(rows[0]?.extents.map(({ offset }) => Math.floor(offset / blockSizeBytes)));
+      for (const window of windows) await this.#compact({ ino, what: 'extents', index: window }, 4);
+    }
+  }
+
+  #request(key: string, part: Part): void {
+    if (this.#closed || this.#queue.size >= VFS_COMPACTIONS_MAX || this.#queue.has(key)) return;
+    this.#queue.set(key, part);
+    this.#worker ??= this.#work().finally(() => {
+      this.#worker = undefined;
+    });
+  }
+
+  /** Resolves when no compaction is queued or running. */
+  async idle(): Promise<void> {
+    while (this.#worker) await this.#worker;
+    await this.#trimmer.idle();
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    this.#queue.clear();
+    await this.#worker;
+    await this.#trimmer.close();
+  }
+
+  async #work(): Promise<void> {
+    for (;;) {
+      const next = this.#queue.entries().next().value;
+      if (!next) return;
+      const [key, part] = next;
+      this.#queue.delete(key);
+      try {
+        const state = this.#core.inodes.get(part.ino);
+        const compact = () => this.#compact(part, 1);
+        // The next line of a log would always come in between, and its tail is stored quickly.
+        const busy = part.what === 'inline' || (this.#failures.get(key) ?? 0) >= VFS_COMPACTION_TRIES_MAX;
+        if (state && busy) await state.commitLock.run(compact);
+        else await compact();
+        this.#failures.delete(key);
+      } catch (thrown) {
+        this.#recordFailure(key, part, thrown);
+      }
+    }
+  }
+
+  #recordFailure(key: string, { ino }: Part, thrown: unknown): void {
+    if (this.#failures.size > VFS_COMPACTION_COUNTERS_MAX) this.#failures.clear();
+    this.#failures.set(key, (this.#failures.get(key) ?? 0) + 1);
+    if (thrown instanceof PreconditionFailed) return;
+    const error = asFsError(thrown);
+    if (error.code === 'ESTALE') return;
+    this.#core.logger.warn({ ino, errno: error.code, err: error }, 'compaction failed');
+  }
+
+  /** Compacts a part that is above its limit divided by `divisor`. */
+  async #compact({ ino, what, index }: Part, divisor: number): Promise<void> {
+    const { extentsPerWindowMax, inlineBytesPerChunkMax } = this.#core.options;
+    const done =
+      what === 'extents'
+        ? await joinWindow(this.#core, ino, index, Math.floor(extentsPerWindowMax / divisor))
+        : await storeInline(this.#core, ino, index, Math.floor(inlineBytesPerChunkMax / divisor));
+    if (done) this.compacted++;
+  }
+}

@@ -1,0 +1,236 @@
+import { FsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import type { Attr, CommitOk, Op } from '../../gen/ringfs/v1/namespace.ts';
+import type { BlockService } from '../../ports/block-service.ts';
+import type { Timers } from '../../ports/clock.ts';
+import type { Logger } from '../../ports/logger.ts';
+import type { CommitOptions, MetaService } from '../../ports/meta-service.ts';
+import { PositionTable } from './directory-positions.ts';
+import { DirtyBudget } from './dirty-budget.ts';
+import { HandleTable, staleError } from './handle-table.ts';
+import type { InodeState } from './inode-state.ts';
+import { InodeTable } from './inode-table.ts';
+import { KernelCache } from './kernel-cache.ts';
+import { VFS_FREE_SPACE_MS, VFS_LOSSES_MAX } from './limits.ts';
+import type { VfsOptions } from './options.ts';
+import { interruptible } from './wait.ts';
+
+export interface VfsComponents {
+  readonly meta: MetaService;
+  readonly blocks: BlockService;
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+export type Committed = CommitOk & { readonly index: number };
+
+export interface CommitRequest extends CommitOptions {
+  /**
+   * Called when the answer arrives, in the same turn of the event loop, before its attributes are
+   * adopted.
+   */
+  readonly applied?: (ok: Committed) => void;
+}
+
+/** How often a mount has lost something that it had accepted. */
+export interface LossCounts {
+  /** Changes were lost after their calls had succeeded. */
+  changes: number;
+  /** Unflushed data of a file was dropped, after errors that close(2) and fsync(2) report. */
+  files: number;
+}
+
+/** Services and state that all operations of a mount share. */
+export class VfsCore {
+  readonly meta: MetaService;
+  readonly blocks: BlockService;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly options: VfsOptions;
+  readonly inodes: InodeTable;
+  readonly handles = new HandleTable();
+  readonly positions = new PositionTable();
+  readonly kernel: KernelCache;
+  readonly budget: DirtyBudget;
+  /** Calls that find or make an inode, and may then open it. */
+  readonly #opening = new Set<Promise<unknown>>();
+  /**
+   * Changes that were acknowledged to programs and then lost before the cluster had them, by inode.
+   */
+  readonly #losses = new Map<Ino, FsError>();
+  readonly lossCounts: LossCounts = { changes: 0, files: 0 };
+  #freeSpace = { bytes: 0, untilMs: 0 };
+  /** Number of metadata changes that this mount has made or learned of. */
+  changeCount = 0;
+  /** Called for each inode that a commit has changed. `before` is known if the inode is in use. */
+  onCommitted: (ops: readonly Op[], before: Attr | undefined, after: Attr) => void = () => undefined;
+
+  constructor(components: VfsComponents, options: VfsOptions) {
+    this.meta = components.meta;
+    this.blocks = components.blocks;
+    this.timers = components.timers;
+    this.logger = components.logger;
+    this.options = options;
+    this.inodes = new InodeTable(options);
+    this.kernel = new KernelCache(() => this.timers.nowMs(), components.meta.root);
+    this.budget = new DirtyBudget(options.dirtyBytesMax);
+    this.meta.setOpenInodesProbe((inos) => this.#openAmong(inos));
+    this.meta.onLoss((inos, error) => this.#lost(inos, error));
+    this.meta.onRecovery(() => this.#recovered());
+    this.meta.onChange((changes, isUnchanged = () => false) => {
+      this.changeCount++;
+      if (changes) this.kernel.changed(changes, (ino) => this.inodes.isOpen(ino));
+      else this.kernel.changedAll(isUnchanged);
+    });
+  }
+
+  /**
+   * Runs a call that may open an inode. Another client can remove the name of this inode before the
+   * call ends, and the cluster then asks whether it is open here.
+   */
+  async opening<T>(open: () => Promise<T>): Promise<T> {
+    const result = open();
+    this.#opening.add(result);
+    try {
+      return await result;
+    } finally {
+      this.#opening.delete(result);
+    }
+  }
+
+  /** Waits for the calls that may be opening one of them. */
+  async #openAmong(inos: readonly Ino[]): Promise<readonly Ino[]> {
+    await Promise.allSettled(this.#opening);
+    return inos.filter((ino) => this.#isOpen(ino));
+  }
+
+  #isOpen(ino: Ino): boolean {
+    const open = this.inodes.isOpen(ino) || this.handles.hasOpenDirectory(ino);
+    return open || this.kernel.inUse(ino);
+  }
+
+  /** Commits `ops`, and adopts the attributes of all inodes that the commit has changed. */
+  async commit(ops: readonly Op[], request: CommitRequest = {}): Promise<Committed> {
+    const ok = await this.meta.commit(ops, request);
+    request.applied?.(ok);
+    this.changeCount++;
+    for (const { attr } of ok.touched) {
+      if (attr === undefined) continue;
+      const state = this.inodes.get(attr.ino);
+      this.onCommitted(ops, state?.attr, attr);
+      if (state && !isAmbiguous(state, attr)) state.adopt(attr);
+    }
+    this.kernel.committed(ok);
+    return ok;
+  }
+
+  /**
+   * Resolves when everything committed before is on the disks of a majority. If a change of this
+   * inode was lost, throws EIO, once.
+   */
+  async durable(ino: Ino, signal?: AbortSignal): Promise<void> {
+    await this.meta.durable(signal);
+    const loss = this.#losses.get(ino);
+    if (loss === undefined) return;
+    this.#losses.delete(ino);
+    throw new FsError('EIO', 'an earlier change was lost', { cause: loss });
+  }
+
+  /** Whether the cluster may have had room for `bytes` within the last VFS_FREE_SPACE_MS. */
+  async hasRoom(bytes: number, signal?: AbortSignal): Promise<boolean> {
+    if (bytes > this.#freeSpace.bytes || this.timers.nowMs() >= this.#freeSpace.untilMs) {
+      const { availableBytes, possibleBytes = availableBytes } = await this.meta.statfs(signal);
+      this.#freeSpace = { bytes: possibleBytes, untilMs: this.timers.nowMs() + VFS_FREE_SPACE_MS };
+    }
+    return bytes <= this.#freeSpace.bytes;
+  }
+
+  /**
+   * A program that has a file open relies on its content, which may have gone back. Its further
+   * writes could damage the file, so they fail.
+   */
+  #recovered(): void {
+    for (const state of this.inodes.takeStale()) {
+      const error = staleError();
+      state.recordError(error);
+      this.dropUnflushed(state, error);
+    }
+  }
+
+  /** Gives up the unflushed data of a file. The caller records `error` for its handles. */
+  dropUnflushed(state: InodeState, error: FsError): void {
+    const bytes = state.dropAll();
+    this.budget.release(bytes);
+    this.kernel.dropPages(state.ino);
+    this.logLoss(state, bytes, error);
+  }
+
+  #lost(inos: readonly Ino[], error: FsError): void {
+    this.lossCounts.changes++;
+    for (const ino of inos) {
+      this.inodes.get(ino)?.recordError(error);
+      if (this.#losses.size < VFS_LOSSES_MAX) this.#losses.set(ino, error);
+    }
+  }
+
+  /** Linearizable attributes of an inode that is open here, without unflushed writes. */
+  async freshAttr(state: InodeState, signal?: AbortSignal): Promise<Attr> {
+    return await this.adoptFetched(state, await this.meta.getattr(state.ino, signal), signal);
+  }
+
+  /**
+   * Adopts attributes that were read from the servers, and returns the newest known ones.
+   *
+   * While an append is being committed, the attributes may or may not include it. So this method
+   * waits for the answer of the commit. Otherwise the appended bytes could count twice.
+   */
+  async adoptFetched(state: InodeState, attr: Attr, signal?: AbortSignal): Promise<Attr> {
+    while (isAmbiguous(state, attr)) await interruptible(state.appending!.settled, signal);
+    state.adopt(attr);
+    return state.attr;
+  }
+
+  /** Attributes as this mount shows them, with its unflushed writes. */
+  async view(attr: Attr, signal?: AbortSignal): Promise<Attr> {
+    const state = this.inodes.get(attr.ino);
+    if (!state) return attr;
+    await this.adoptFetched(state, attr, signal);
+    return state.view();
+  }
+
+  /** Like `view`. Undefined if `view` would wait. */
+  tryView(attr: Attr): Attr | undefined {
+    const state = this.inodes.get(attr.ino);
+    return state && isAmbiguous(state, attr) ? undefined : this.viewNow(attr);
+  }
+
+  /**
+   * Like `view`, for callers that cannot wait. While an append is being committed, the result may
+   * be older than `attr`.
+   */
+  viewNow(attr: Attr): Attr {
+    const state = this.inodes.get(attr.ino);
+    if (!state) return attr;
+    if (!isAmbiguous(state, attr)) state.adopt(attr);
+    return state.view();
+  }
+
+  /**
+   * Logs unflushed data that was dropped. Open handles report the error that is recorded on the
+   * inode.
+   */
+  logLoss(state: InodeState, bytes: number, error: FsError | undefined): void {
+    if (bytes === 0) return;
+    this.lossCounts.files++;
+    this.logger.error({ ino: state.ino, bytes, errno: error?.code, err: error }, 'unflushed data was lost');
+  }
+}
+
+/** Whether `attr` may or may not include the append that is being committed. */
+function isAmbiguous(state: InodeState, attr: Attr): boolean {
+  return (
+    state.appending !== undefined &&
+    attr.version > state.attr.version &&
+    attr.dataVersion !== state.appending.dataVersion
+  );
+}

@@ -1,0 +1,281 @@
+import { asFsError, type ErrnoName, type FsError } from '../../base/errno.ts';
+import type { Op } from '../../gen/ringfs/v1/namespace.ts';
+import { KeyRefused } from '../../ports/key-refused.ts';
+import { BlocksMissing, PreconditionFailed } from '../../ports/meta-service.ts';
+import { type Batch, isStored } from './batch.ts';
+import { type BatchCommit, commitAppendAgain, commitBatches } from './batch-commit.ts';
+import { BlockUploads, uploadAgain, type WriteBackCounters } from './block-uploads.ts';
+import type { Compactor } from './compaction.ts';
+import type { Committed, VfsCore } from './core.ts';
+import type { InodeState } from './inode-state.ts';
+import {
+  COMMIT_MISSING_TRIES_MAX,
+  VFS_BATCHES_PER_COMMIT_MAX,
+  VFS_CLOSED_FLUSH_ATTEMPTS_MAX,
+  VFS_EXTENTS_PER_COMMIT_MAX,
+  VFS_FAILED_FLUSH_ATTEMPTS_MAX,
+  VFS_FULL_CHUNK_ATTEMPTS_MAX,
+  VFS_FULL_CHUNK_EXTENTS_MAX,
+  VFS_RETRY_DELAY_MS_MAX,
+} from './limits.ts';
+
+/** Operations to commit together with the flushed data. */
+export interface FlushRequest {
+  /** Applied after the data. */
+  readonly extra?: readonly Op[];
+  /** The size that `extra` sets. Data beyond it is not written. */
+  readonly truncateTo?: number;
+}
+
+/**
+ * After these errors, the data is kept and the flush is tried again. All other errors are
+ * permanent.
+ */
+const RETRYABLE: ReadonlySet<ErrnoName> = new Set([
+  'ENOSPC',
+  'EDQUOT',
+  'ETIMEDOUT',
+  'EAGAIN',
+  'EINTR',
+  'EIO',
+]);
+
+const isRetryable = (error: FsError): boolean => RETRYABLE.has(error.code) || error instanceof KeyRefused;
+
+/** The cluster cannot be used for now. The data is kept for as long as that lasts. */
+const isOutage = (error: FsError): boolean => error.code === 'ETIMEDOUT' || error instanceof KeyRefused;
+
+export interface FlusherHooks {
+  /** All blocks of a batch are stored. */
+  readonly onStored: (state: InodeState) => void;
+  /** Data was kept after a failure, to be flushed again at `state.retryAtMs`. */
+  readonly onRetry: () => void;
+}
+
+/**
+ * Uploads the unflushed data of a file, and commits it. Blocks are uploaded in parallel. The
+ * commits of one file happen one after another, in the order of the writes.
+ */
+export class Flusher {
+  readonly counters: WriteBackCounters = { commits: 0, blocksPut: 0, bytesPut: 0, failures: 0, bytesLost: 0 };
+  readonly #core: VfsCore;
+  readonly #compactor: Compactor;
+  readonly #uploads: BlockUploads;
+  readonly #onRetry: () => void;
+
+  constructor(core: VfsCore, compactor: Compactor, { onStored, onRetry }: FlusherHooks) {
+    this.#core = core;
+    this.#compactor = compactor;
+    this.#uploads = new BlockUploads(core, this.counters, onStored);
+    this.#onRetry = onRetry;
+  }
+
+  /** Starts to store the batches up to `through`. */
+  upload(state: InodeState, through: number): void {
+    this.#uploads.start(state, through);
+  }
+
+  /** Drops the unflushed data of a file that cannot be opened any more. */
+  discard(state: InodeState): void {
+    this.#core.budget.release(state.dropAll());
+    this.#core.inodes.collect(state);
+  }
+
+  /**
+   * When it resolves, the batches up to `through` are committed. Throws the error of the commit or
+   * upload, after it was recorded and logged. See WriteBack.flush for `request`.
+   */
+  async flush(
+    state: InodeState,
+    through: number,
+    request: FlushRequest = {},
+  ): Promise<Committed | undefined> {
+    const extra = request.extra ?? [];
+    if (state.unnamed && state.handles === 0) this.discard(state);
+    if (extra.length === 0 && !hasBatches(state, through)) return undefined;
+    if (request.truncateTo !== 0) this.#uploads.start(state, through);
+    return await state.commitLock.run(() => this.#commitThrough(state, through, request));
+  }
+
+  /** The caller must hold the commit lock. */
+  async #commitThrough(
+    state: InodeState,
+    through: number,
+    request: FlushRequest,
+  ): Promise<Committed | undefined> {
+    const { extra = [], truncateTo } = request;
+    let last: Committed | undefined;
+    let separately = false;
+    let uploadAttempts = 0;
+    while (extra.length > 0 || hasBatches(state, through)) {
+      const truncated = truncatedBatches(state, through, truncateTo);
+      const group = await this.#nextGroup(state, through, truncated, extra.length === 0);
+      const taken = new Set([...group, ...truncated]);
+      const isLast = !state.batches.some((batch) => batch.sequence <= through && !taken.has(batch));
+      const together = isLast && !separately && !group.some((batch) => batch.uncertainFrom !== undefined);
+      if (extra.length > 0 && (together || group.length === 0)) {
+        try {
+          return await this.#commitNow(state, group, { extra, truncated });
+        } catch (thrown) {
+          const error = asFsError(thrown);
+          if (error instanceof BlocksMissing && uploadAttempts++ < COMMIT_MISSING_TRIES_MAX) {
+            uploadAgain(group);
+            continue;
+          }
+          if (group.length === 0) throw error;
+          if (isRetryable(error)) throw this.#failed(state, error);
+          // Either the data or `extra` may have caused the error. If they are committed separately,
+          // the data may succeed, and the caller gets the error of `extra`.
+          separately = true;
+          continue;
+        }
+      }
+      if (group.length === 0) continue;
+      try {
+        last = await this.#commit(state, group);
+      } catch (thrown) {
+        if (!(thrown instanceof BlocksMissing)) throw thrown;
+        uploadAgain(group);
+        if (uploadAttempts++ >= COMMIT_MISSING_TRIES_MAX) throw this.#failed(state, thrown);
+      }
+    }
+    return last;
+  }
+
+  /**
+   * Commits `group`. Returns undefined if there is no answer of a commit. Then the caller must look
+   * at the remaining batches again.
+   */
+  async #commit(state: InodeState, group: readonly Batch[]): Promise<Committed | undefined> {
+    try {
+      const uncertain = group.find((batch) => batch.uncertainFrom !== undefined);
+      if (uncertain) {
+        await commitAppendAgain(this.#core, state, uncertain);
+        return undefined;
+      }
+      return await this.#commitNow(state, group, {});
+    } catch (thrown) {
+      const error = asFsError(thrown);
+      if (error instanceof BlocksMissing) throw error;
+      if (error.code !== 'E2BIG' || state.fullChunkAttempts >= VFS_FULL_CHUNK_ATTEMPTS_MAX) {
+        throw this.#failed(state, error);
+      }
+      await this.#compactFullChunks(state, group);
+      return undefined;
+    }
+  }
+
+  /**
+   * A chunk would get too many extents. Compacts it, and divides the batches. Later commits have
+   * fewer extents, until the file has no unflushed data.
+   */
+  async #compactFullChunks(state: InodeState, group: readonly Batch[]): Promise<void> {
+    state.fullChunkAttempts++;
+    try {
+      await this.#compactor.compactChunks(state, group);
+      for (const batch of group) state.divideBatch(batch, VFS_FULL_CHUNK_EXTENTS_MAX);
+    } catch (thrown) {
+      // Another mount has changed the file each time. It may have made the room itself.
+      if (thrown instanceof PreconditionFailed) return;
+      throw this.#failed(state, asFsError(thrown));
+    }
+  }
+
+  async #commitNow(
+    state: InodeState,
+    group: readonly Batch[],
+    rest: Pick<BatchCommit, 'extra' | 'truncated'>,
+  ): Promise<Committed> {
+    const ok = await commitBatches(this.#core, state, { group, ...rest });
+    this.counters.commits++;
+    state.failedAttempts = 0;
+    state.refusedAttempts = 0;
+    state.retryAtMs = 0;
+    if (!state.dirty) state.fullChunkAttempts = 0;
+    this.#compactor.wrote(state, group);
+    return ok;
+  }
+
+  /**
+   * The next batches to commit together. Waits until those up to `through` are stored. Later ones
+   * are included if they are already stored.
+   */
+  async #nextGroup(
+    state: InodeState,
+    through: number,
+    truncated: ReadonlySet<Batch>,
+    laterToo: boolean,
+  ): Promise<Batch[]> {
+    const group: Batch[] = [];
+    const extentsMax = state.fullChunkAttempts > 0 ? VFS_FULL_CHUNK_EXTENTS_MAX : VFS_EXTENTS_PER_COMMIT_MAX;
+    let extents = 0;
+    for (const batch of state.batches.slice()) {
+      if (truncated.has(batch)) continue;
+      if (batch.sequence > through && !laterToo) break;
+      if (!isStored(batch)) {
+        if (batch.sequence > through) break;
+        const failure = await this.#uploads.done(state, batch);
+        if (failure) throw this.#failed(state, failure);
+        // The batch was dropped during the wait, because the last handle of an unlinked file was
+        // closed.
+        if (!state.batches.includes(batch)) continue;
+      }
+      const uncertain = batch.uncertainFrom !== undefined;
+      if (group.length > 0 && (uncertain || extents + batch.buffer.runCount > extentsMax)) break;
+      group.push(batch);
+      extents += batch.buffer.runCount;
+      if (uncertain || group.length >= VFS_BATCHES_PER_COMMIT_MAX) break;
+    }
+    return group.filter((batch) => state.batches.includes(batch));
+  }
+
+  #failed(state: InodeState, error: FsError): FsError {
+    const { timers, options, logger } = this.#core;
+    this.counters.failures++;
+    state.recordError(error);
+    state.failedAttempts++;
+    if (!isOutage(error)) state.refusedAttempts++;
+    const delay = Math.min(VFS_RETRY_DELAY_MS_MAX, options.retryDelayMs * 2 ** (state.failedAttempts - 1));
+    state.retryAtMs = timers.nowMs() + delay;
+    logger.warn(
+      { ino: state.ino, errno: error.code, err: error, attempt: state.failedAttempts },
+      'write-back failed',
+    );
+    if (this.#mustGiveUp(state, error)) {
+      const bytes = state.dropAll();
+      this.#core.budget.release(bytes);
+      if (!(state.unnamed || error.code === 'ESTALE')) this.#core.logLoss(state, bytes, error);
+      this.counters.bytesLost += bytes;
+    } else {
+      this.#onRetry();
+    }
+    return error;
+  }
+
+  #mustGiveUp(state: InodeState, error: FsError): boolean {
+    if (!isRetryable(error)) return true;
+    if (isOutage(error)) return false;
+    if (error.code === 'EIO' && state.refusedAttempts >= VFS_FAILED_FLUSH_ATTEMPTS_MAX) return true;
+    return state.handles === 0 && state.refusedAttempts >= VFS_CLOSED_FLUSH_ATTEMPTS_MAX;
+  }
+}
+
+function hasBatches(state: InodeState, through: number): boolean {
+  return state.batches.some((batch) => batch.sequence <= through);
+}
+
+/**
+ * Batches that need not be written, because `truncateTo` cuts them off. If one batch is an append,
+ * its offset depends on the others. Then none may be left out, unless the file becomes empty.
+ */
+function truncatedBatches(
+  state: InodeState,
+  through: number,
+  truncateTo: number | undefined,
+): ReadonlySet<Batch> {
+  if (truncateTo === undefined) return new Set();
+  const before = state.batches.filter((batch) => batch.sequence <= through);
+  if (truncateTo === 0) return new Set(before);
+  if (before.some((batch) => batch.kind === 'append')) return new Set();
+  return new Set(before.filter((batch) => batch.buffer.start() >= truncateTo));
+}

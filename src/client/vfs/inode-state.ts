@@ -1,0 +1,275 @@
+import { Semaphore } from '../../base/async.ts';
+import type { FsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import { isBefore } from '../../base/instant.ts';
+import { withoutSuidSgid } from '../../base/posix.ts';
+import type { Piece } from '../../content/extents.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { Instant } from '../../ports/clock.ts';
+import type { Batch, OpenBatch } from './batch.ts';
+import { DirtyBuffer } from './dirty-buffer.ts';
+import {
+  VFS_DIRTY_RUNS_MAX,
+  VFS_EXTENTS_PER_COMMIT_MAX,
+  VFS_STREAM_BYTES_MIN,
+  VFS_STREAM_LOOKS_MAX,
+} from './limits.ts';
+import { overlay, type Range, sizeWithLayers } from './overlay.ts';
+
+/**
+ * State of one inode that is open on this mount or has unflushed data. All its handles share it.
+ * The current content is the committed content, overwritten by `batches`, oldest first, and then by
+ * `open`.
+ */
+export class InodeState {
+  readonly ino: Ino;
+  /** The committed attributes with the highest version seen. */
+  attr: Attr;
+  handles = 0;
+  /** The file was open during a recovery of the cluster. Its handles can only be closed. */
+  stale = false;
+  /**
+   * Number of lock owners on this mount with an exclusive lock in this inode. If such a lock is
+   * lost, unflushed writes are dropped.
+   */
+  exclusiveLocks = 0;
+  readonly batches: Batch[] = [];
+  open: OpenBatch | undefined;
+  /** Serializes the commits of this inode, because a later one may overwrite an earlier one. */
+  readonly commitLock = new Semaphore(1);
+  readonly putSlots: Semaphore;
+  /**
+   * Set while an append is being committed. Content of a later data version than this may already
+   * include it.
+   */
+  appending: { readonly dataVersion: number; readonly settled: Promise<void> } | undefined;
+  /** Number of errors so far. Each handle reports an error once, as errseq_t does in Linux. */
+  errorSequence = 0;
+  lastError: FsError | undefined;
+  failedAttempts = 0;
+  /** The failed attempts in which the servers answered. Only they lead to giving up. */
+  refusedAttempts = 0;
+  retryAtMs = 0;
+  /** A background flush is running. */
+  flushing = false;
+  /**
+   * Number of commits refused because a chunk had too many extents. Reset when no data is
+   * unflushed.
+   */
+  fullChunkAttempts = 0;
+  /** Number of bytes written so far, and at the last call of `checkStreaming`. */
+  #written = 0;
+  #writtenBefore = 0;
+  /** Number of times that `checkStreaming` has spared the block after this batch. */
+  #spared = { sequence: 0, count: 0 };
+  /** End of the last write. If the next write starts there, it is sequential. */
+  #writeEnd = -1;
+  #sequence = 0;
+  readonly #blockSizeBytes: number;
+
+  constructor(ino: Ino, attr: Attr, blockSizeBytes: number, putSlots: number) {
+    this.ino = ino;
+    this.attr = attr;
+    this.#blockSizeBytes = blockSizeBytes;
+    this.putSlots = new Semaphore(putSlots);
+  }
+
+  get dirty(): boolean {
+    return this.open !== undefined || this.batches.length > 0;
+  }
+
+  /** The inode has no name: it was unlinked, or created with O_TMPFILE. */
+  get unnamed(): boolean {
+    return this.attr.nlink === 0;
+  }
+
+  /** Sequence number of the newest batch. */
+  get lastSequence(): number {
+    return this.#sequence;
+  }
+
+  /** The uncommitted writes, oldest first. */
+  layers(): (Batch | OpenBatch)[] {
+    return this.open ? [...this.batches, this.open] : this.batches.slice();
+  }
+
+  /** Size of the file with unflushed writes. */
+  size(): number {
+    return this.dirty ? sizeWithLayers(this.layers(), this.attr.size) : this.attr.size;
+  }
+
+  adopt(attr: Attr): void {
+    if (attr.version > this.attr.version) this.attr = attr;
+  }
+
+  /** The next attributes are adopted, even if their version is lower. */
+  forgetVersion(): void {
+    this.attr = { ...this.attr, version: 0 };
+  }
+
+  /** The committed attributes, with the unflushed writes applied. */
+  view(): Attr {
+    if (!this.dirty) return this.attr;
+    const layers = this.layers();
+    const newest = layers.at(-1)!;
+    let bytes = 0;
+    for (const layer of layers) bytes += layer.buffer.bytes;
+    const { mtime, writtenAt } = newest;
+    const changedAt = { sec: this.attr.ctimeSec, nsec: this.attr.ctimeNsec };
+    const ctime = isBefore(writtenAt, changedAt) ? changedAt : writtenAt;
+    return {
+      ...this.attr,
+      mode: layers.some((l) => l.clearSuidSgid) ? withoutSuidSgid(this.attr.mode) : this.attr.mode,
+      size: sizeWithLayers(layers, this.attr.size),
+      allocatedBytes: this.attr.allocatedBytes + bytes,
+      mtimeSec: mtime.sec,
+      mtimeNsec: mtime.nsec,
+      ctimeSec: ctime.sec,
+      ctimeNsec: ctime.nsec,
+    };
+  }
+
+  /**
+   * The uncommitted writes get this mtime, and do not clear setuid bits if `setsMode`. So a change
+   * of the attributes can be committed before them. Returns a function that undoes this, in case
+   * the change fails.
+   */
+  precedeWrites({ mtime, setsMode }: { mtime: Instant | undefined; setsMode: boolean }): () => void {
+    const layers = this.layers();
+    const before = layers.map((layer) => ({ layer, mtime: layer.mtime, clear: layer.clearSuidSgid }));
+    for (const layer of layers) {
+      if (mtime !== undefined) layer.mtime = mtime;
+      if (setsMode) layer.clearSuidSgid = false;
+    }
+    return () => {
+      for (const { layer, mtime: earlier, clear } of before) {
+        if (layer.mtime === mtime) layer.mtime = earlier;
+        layer.clearSuidSgid ||= clear;
+      }
+    };
+  }
+
+  overlay(from: number, to: number): { pieces: Piece[]; gaps: Range[] } {
+    if (!this.dirty) return { pieces: [], gaps: from < to ? [{ from, to }] : [] };
+    return overlay(this.layers(), this.attr.size, from, to);
+  }
+
+  /** Copies `data` into the open batch. Returns by how many bytes the unflushed data has grown. */
+  write(offset: number, data: Uint8Array, mtime: Instant, clearSuidSgid: boolean): number {
+    const open = this.#openBatch('write', mtime, clearSuidSgid);
+    const streaming = offset === this.#writeEnd && offset >= this.#blockSizeBytes;
+    this.#writeEnd = offset + data.length;
+    this.#written += data.length;
+    const grown = open.buffer.write(offset, data, streaming);
+    if (open.buffer.hasFullWindows) this.#freeze(open, open.buffer.takeFullWindows());
+    if (open.buffer.empty) this.open = undefined;
+    else if (open.buffer.runCount > VFS_DIRTY_RUNS_MAX) this.freezeAll();
+    return grown;
+  }
+
+  /**
+   * Whether the last block should not be flushed yet, because a sequential writer will soon fill
+   * it. Must be called once per write-back delay, since it measures the bytes written since the
+   * last call.
+   */
+  checkStreaming(): boolean {
+    const grown = this.#written - this.#writtenBefore;
+    this.#writtenBefore = this.#written;
+    if (this.#spared.sequence !== this.#sequence) this.#spared = { sequence: this.#sequence, count: 0 };
+    const sequential = this.open?.kind === 'write' && this.open.buffer.runCount === 1;
+    return sequential && grown >= VFS_STREAM_BYTES_MIN && this.#spared.count++ < VFS_STREAM_LOOKS_MAX;
+  }
+
+  /**
+   * Copies `data` to the end of the file. Batches end between two writes, so the bytes of one write
+   * stay together.
+   */
+  append(data: Uint8Array, mtime: Instant, clearSuidSgid: boolean): void {
+    const open = this.#openBatch('append', mtime, clearSuidSgid);
+    open.buffer.write(open.buffer.end, data, open.buffer.end >= this.#blockSizeBytes / 4);
+    if (open.buffer.bytes >= this.#blockSizeBytes) this.freezeAll();
+  }
+
+  /** Freezes everything written so far into batches. Later writes go into a new batch. */
+  freezeAll(): void {
+    const open = this.open;
+    if (!open) return;
+    this.open = undefined;
+    if (open.kind === 'append') {
+      this.#freeze(open, open.buffer);
+      return;
+    }
+    while (open.buffer.runCount > VFS_EXTENTS_PER_COMMIT_MAX) {
+      this.#freeze(open, open.buffer.takeRuns(VFS_EXTENTS_PER_COMMIT_MAX));
+    }
+    if (!open.buffer.empty) this.#freeze(open, open.buffer);
+  }
+
+  #openBatch(kind: 'write' | 'append', mtime: Instant, clearSuidSgid: boolean): OpenBatch {
+    if (this.open && this.open.kind !== kind) this.freezeAll();
+    this.open ??= {
+      kind,
+      buffer: new DirtyBuffer(this.#blockSizeBytes),
+      mtime,
+      writtenAt: mtime,
+      clearSuidSgid,
+    };
+    this.open.mtime = mtime;
+    this.open.writtenAt = mtime;
+    this.open.clearSuidSgid ||= clearSuidSgid;
+    return this.open;
+  }
+
+  #freeze(open: OpenBatch, buffer: DirtyBuffer): void {
+    this.batches.push({
+      kind: open.kind,
+      buffer,
+      sequence: ++this.#sequence,
+      mtime: open.mtime,
+      writtenAt: open.writtenAt,
+      clearSuidSgid: open.clearSuidSgid,
+      bytes: buffer.bytes,
+      storage: { state: 'waiting' },
+      uncertainFrom: undefined,
+    });
+  }
+
+  /**
+   * Replaces a batch of scattered writes by several batches of at most `extentsMax` ranges. These
+   * do not overlap.
+   */
+  divideBatch(batch: Batch, extentsMax: number): void {
+    const at = this.batches.indexOf(batch);
+    if (at < 0 || batch.kind === 'append' || batch.buffer.runCount <= extentsMax) return;
+    const parts: Batch[] = [];
+    while (!batch.buffer.empty) {
+      const buffer = batch.buffer.takeFirst(extentsMax);
+      parts.push({ ...batch, buffer, bytes: buffer.bytes, storage: { state: 'waiting' } });
+    }
+    this.batches.splice(at, 1, ...parts);
+  }
+
+  /** Removes batches. Returns the number of their bytes. */
+  removeBatches(gone: ReadonlySet<Batch>): number {
+    let bytes = 0;
+    const kept = this.batches.filter((batch) => {
+      if (gone.has(batch)) bytes += batch.bytes;
+      return !gone.has(batch);
+    });
+    this.batches.splice(0, this.batches.length, ...kept);
+    return bytes;
+  }
+
+  /** Drops all unflushed data. Returns the number of its bytes. */
+  dropAll(): number {
+    let bytes = this.removeBatches(new Set(this.batches));
+    bytes += this.open?.buffer.bytes ?? 0;
+    this.open = undefined;
+    return bytes;
+  }
+
+  recordError(error: FsError): void {
+    this.errorSequence++;
+    this.lastError = error;
+  }
+}

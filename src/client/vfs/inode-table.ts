@@ -1,0 +1,67 @@
+import type { Ino } from '../../base/ids.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import { InodeState } from './inode-state.ts';
+import type { VfsOptions } from './options.ts';
+
+/** Inodes that are open on this mount or have unflushed data. */
+export class InodeTable {
+  readonly #states = new Map<number, InodeState>();
+  readonly #options: VfsOptions;
+
+  constructor(options: VfsOptions) {
+    this.#options = options;
+  }
+
+  get size(): number {
+    return this.#states.size;
+  }
+
+  get(ino: number): InodeState | undefined {
+    return this.#states.get(ino);
+  }
+
+  /** Whether a handle of this mount is open on the inode. */
+  isOpen(ino: number): boolean {
+    return (this.#states.get(ino)?.handles ?? 0) > 0;
+  }
+
+  dirty(): InodeState[] {
+    return [...this.#states.values()].filter((state) => state.dirty);
+  }
+
+  /** Adds a handle to the inode. */
+  retain(ino: Ino, attr: Attr): InodeState {
+    let state = this.#states.get(ino);
+    if (state) {
+      state.adopt(attr);
+    } else {
+      const { blockSizeBytes, putsPerInodeMax } = this.#options;
+      state = new InodeState(ino, attr, blockSizeBytes, putsPerInodeMax);
+      this.#states.set(ino, state);
+    }
+    state.handles++;
+    return state;
+  }
+
+  /**
+   * Marks the open inodes as stale and removes them, so that the next open(2) begins anew. Returns
+   * them.
+   */
+  takeStale(): InodeState[] {
+    const all = [...this.#states.values()];
+    for (const state of all) state.forgetVersion();
+    const open = all.filter((state) => state.handles > 0);
+    for (const state of open) {
+      state.stale = true;
+      this.#states.delete(state.ino);
+    }
+    return open;
+  }
+
+  /** Removes the inode from the table, unless it is open or dirty. */
+  collect(state: InodeState): void {
+    if (state.handles === 0 && !state.dirty && this.#states.get(state.ino) === state) {
+      this.#states.delete(state.ino);
+    }
+  }
+}

@@ -1,0 +1,149 @@
+import { type Ino, ROOT_INO } from '../../base/ids.ts';
+import { LruMap } from '../../base/lru-map.ts';
+import type { CommitOk } from '../../gen/ringfs/v1/namespace.ts';
+import type { CacheInvalidation } from '../../ports/file-system.ts';
+import type { InodeChange } from '../../ports/meta-service.ts';
+import { VFS_CACHED_INODES_MAX, VFS_LOOKUP_HOLD_MS } from './limits.ts';
+
+/**
+ * Tracks what the kernel may have cached: the inodes that it references, and the data version of
+ * the pages of each file. It decides whether open(2) keeps the pages, and which caches a change by
+ * another client invalidates.
+ */
+export class KernelCache {
+  /**
+   * Number of lookups that the kernel has not taken back with FORGET, by inode. The root is never
+   * looked up, and always counts as referenced.
+   */
+  readonly #lookups = new Map<number, number>();
+  readonly #nowMs: () => number;
+  readonly #root: Ino;
+  /** Inodes looked up since `#recentFromMs`. `#lessRecent` has those of the interval before. */
+  #recent = new Set<number>();
+  #lessRecent = new Set<number>();
+  #recentFromMs = 0;
+  /**
+   * Data version of the kernel's pages, by inode, in the order of the last open(2). If an inode is
+   * missing here, the kernel may still have pages of it. The next open(2) drops them.
+   */
+  readonly #pages = new LruMap<number, number>(VFS_CACHED_INODES_MAX);
+  #listener: ((invalidations: readonly CacheInvalidation[]) => void) | undefined;
+  #invalidated: (() => Promise<void>) | undefined;
+
+  constructor(nowMs: () => number, root: Ino = ROOT_INO) {
+    this.#nowMs = nowMs;
+    this.#root = root;
+  }
+
+  get knownInodes(): number {
+    return this.#lookups.size;
+  }
+
+  onInvalidate(
+    listener: (invalidations: readonly CacheInvalidation[]) => void,
+    invalidated?: () => Promise<void>,
+  ): void {
+    this.#listener = listener;
+    this.#invalidated = invalidated;
+  }
+
+  /** Resolves when the kernel has dropped everything that was invalidated before this call. */
+  async invalidated(): Promise<void> {
+    await this.#invalidated?.();
+  }
+
+  lookedUp(ino: number): void {
+    this.#lookups.set(ino, (this.#lookups.get(ino) ?? 0) + 1);
+    this.#expireRecent();
+    this.#recent.add(ino);
+  }
+
+  /**
+   * Whether the kernel looked the inode up so recently that a system call may be about to open or
+   * change it. On a local file system, that call succeeds even if the name is removed in between.
+   * So the inode must still exist.
+   */
+  inUse(ino: number): boolean {
+    this.#expireRecent();
+    return this.#lookups.has(ino) && (this.#recent.has(ino) || this.#lessRecent.has(ino));
+  }
+
+  #expireRecent(): void {
+    const now = this.#nowMs();
+    const age = now - this.#recentFromMs;
+    if (age < VFS_LOOKUP_HOLD_MS) return;
+    this.#lessRecent = age < 2 * VFS_LOOKUP_HOLD_MS ? this.#recent : new Set();
+    this.#recent = new Set();
+    this.#recentFromMs = now;
+  }
+
+  forget(ino: number, count: number): void {
+    const left = (this.#lookups.get(ino) ?? 0) - count;
+    if (left > 0) this.#lookups.set(ino, left);
+    else this.#lookups.delete(ino);
+  }
+
+  /**
+   * Records that the file is opened at `dataVersion`. Returns whether the kernel's pages are of
+   * that version.
+   */
+  opened(ino: number, dataVersion: number): boolean {
+    const keep = this.#pages.peek(ino) === dataVersion;
+    this.#pages.set(ino, dataVersion);
+    return keep;
+  }
+
+  /**
+   * Applies a commit of this mount. The kernel has made the same change to its pages. So the pages
+   * are of the new version, unless another client's change came in between.
+   */
+  committed(ok: CommitOk): void {
+    for (const { attr, previousDataVersion } of ok.touched) {
+      if (!attr || !this.#pages.has(attr.ino)) continue;
+      if (attr.nlink > 0 && this.#pages.peek(attr.ino) === previousDataVersion) {
+        this.#pages.set(attr.ino, attr.dataVersion);
+      } else {
+        this.#pages.delete(attr.ino);
+      }
+    }
+  }
+
+  /**
+   * Applies changes by other clients. They may change these inodes again without another call. The
+   * pages of a closed file are compared with its version at the next open(2). But the kernel does
+   * not ask about the pages of an open file, so they are dropped even if they are still right.
+   */
+  changed(changes: readonly InodeChange[], isOpen: (ino: Ino) => boolean): void {
+    const invalidations: CacheInvalidation[] = [];
+    for (const { ino, dataChanged } of changes) {
+      const data = dataChanged || isOpen(ino);
+      if (data) this.#pages.delete(ino);
+      if (ino === this.#root) invalidations.push({ ino: ROOT_INO, data });
+      else if (this.#lookups.has(ino)) invalidations.push({ ino, data });
+    }
+    if (invalidations.length > 0) this.#listener?.(invalidations);
+  }
+
+  /**
+   * Called when anything may have changed, except the inodes for which `isUnchanged` is true. The
+   * pages of all other files are dropped, not only of those in `#pages`. If a file has stayed open
+   * since an earlier call, the kernel may have read pages of it again that `#pages` does not know.
+   */
+  changedAll(isUnchanged: (ino: Ino) => boolean): void {
+    const invalidations: CacheInvalidation[] = [{ ino: ROOT_INO, data: false }];
+    for (const ino of this.#lookups.keys() as Iterable<Ino>) {
+      if (!isUnchanged(ino)) invalidations.push({ ino: ino === this.#root ? ROOT_INO : ino, data: true });
+    }
+    for (const ino of this.#pages.keys() as Iterable<Ino>) if (!isUnchanged(ino)) this.#pages.delete(ino);
+    this.#listener?.(invalidations);
+  }
+
+  /**
+   * Drops the kernel's pages of a file. They differ from its content, or nothing would tell the
+   * kernel when they do.
+   */
+  dropPages(ino: Ino): void {
+    this.#pages.delete(ino);
+    this.#listener?.([{ ino, data: true }]);
+  }
+}

@@ -1,0 +1,109 @@
+const KIB = 1024;
+const MIB = 1024 * KIB;
+
+// Clients -----------------------------------------------------------------------------------------
+/** Uploads of missing blocks before a commit fails. Garbage collection was faster each time. */
+export const COMMIT_MISSING_TRIES_MAX = 4;
+
+// Locks -------------------------------------------------------------------------------------------
+/** Poll interval of a lock waiter, in case the LockGranted push was lost. */
+export const LOCK_POLL_MS = 5_000;
+/** After a signal, a lock waiter waits this long for the servers to cancel its request. */
+export const LOCK_CANCEL_WAIT_MS = 1_000;
+/** Pause between attempts to release the locks of a closed descriptor while no server answers. */
+export const LOCK_RELEASE_RETRY_MS = 500;
+/** Owners with locks in one mount, and inodes that have been locked there. Beyond it: ENOLCK. */
+export const LOCK_OWNERS_MAX = 65_536;
+
+// The file system (src/client/vfs) -----------------------------------------------------------------------
+/** Written bytes of one mount that are not committed yet. Beyond it, write(2) waits. */
+export const VFS_DIRTY_BYTES_MAX = 128 * MIB;
+/** Ranges in one dirty buffer. This bounds the bookkeeping for many tiny writes. */
+export const VFS_DIRTY_RUNS_MAX = 16_384;
+/** Interval of the background write-back. Unflushed data is sent after this time at the latest. */
+export const VFS_WRITE_BACK_DELAY_MS = 500;
+/**
+ * A file that grows by this much within one such interval is being streamed. The timer then does
+ * not cut its last block, so that equal files have equal blocks. Programs that write less, such as
+ * loggers, are not delayed.
+ */
+export const VFS_STREAM_BYTES_MIN = 256 * KIB;
+/** Number of intervals for which one block may be delayed in this way. */
+export const VFS_STREAM_LOOKS_MAX = 10;
+/** Blocks of one file that are being stored at the same time. */
+export const VFS_PUTS_PER_INODE_MAX = 6;
+/** Files that the background write-back flushes at the same time. */
+export const VFS_FLUSHES_MAX = 16;
+/** Lost changes of closed files and of directories, to be told by their next fsync(2). */
+export const VFS_LOSSES_MAX = 4096;
+/** Stored blocks of a streaming writer are committed together once they have this many bytes. */
+export const VFS_COMMIT_BYTES_MIN = 16 * MIB;
+/** Extents in one commit of the write-back. At 70 bytes each, COMMAND_BYTES_MAX has room. */
+export const VFS_EXTENTS_PER_COMMIT_MAX = 4096;
+/** Write-back batches in one commit. COMMAND_BYTES_MAX fits a packable one and inline ones. */
+export const VFS_BATCHES_PER_COMMIT_MAX = 16;
+/** Closed batches of one file that wait for a flush. More of them start one. */
+export const VFS_BATCHES_MAX = 64;
+/** First and longest pause before a failed write-back is tried again. */
+export const VFS_RETRY_DELAY_MS_MIN = 1_000;
+export const VFS_RETRY_DELAY_MS_MAX = 30_000;
+/** Times that the servers may refuse the data of a closed file. Then it is dropped and logged. */
+export const VFS_CLOSED_FLUSH_ATTEMPTS_MAX = 20;
+/** Tries after errors other than ENOSPC and ETIMEDOUT. */
+export const VFS_FAILED_FLUSH_ATTEMPTS_MAX = 5;
+/** Blocks that are fetched ahead of a sequential reader. */
+export const VFS_READ_AHEAD_BLOCKS_MAX = 8;
+/**
+ * A sequential reader has read this much, in blocks, before anything is fetched ahead: 128 KiB.
+ * Programs that read pages at random places rarely read so many in a row.
+ */
+export const VFS_READ_AHEAD_RUN_BLOCKS_MIN = 1 / 32;
+/** A read this close to the last one is sequential. The kernel sends several in any order. */
+export const VFS_READ_AHEAD_SLACK_BYTES = 2 * MIB;
+/** Tries of one read that starts over because the file has changed. */
+export const VFS_READ_ATTEMPTS_MAX = 64;
+/** Positions of one open directory for seekdir(3). The oldest ones are forgotten. */
+export const VFS_READDIR_COOKIES_MAX = 1_000_000;
+/** Positions of all directories that were closed early, at about 100 bytes each. */
+export const VFS_CLOSED_COOKIES_MAX = 300_000;
+/** Inodes for which the mount knows the version in the kernel's page cache. */
+export const VFS_CACHED_INODES_MAX = 100_000;
+/**
+ * After a lookup by the kernel, an inode without a name is kept for at least this long, and at most
+ * twice as long. The kernel may still open it: one system call sends a LOOKUP and then an OPEN, and
+ * a busy machine may pause in between.
+ */
+export const VFS_LOOKUP_HOLD_MS = 2_000;
+/** Open files and directories of one mount. This is the default of fs.nr_open in Linux. */
+export const VFS_HANDLES_MAX = 1_048_576;
+/** An inline file with more extents than this is rewritten as one extent. */
+export const VFS_INLINE_EXTENTS_MAX = 8;
+/**
+ * If small writes leave more inline bytes in a chunk, the mount moves them to a block. Each change
+ * of a chunk rewrites its row, so this bounds the cost of a line in a log.
+ */
+export const VFS_INLINE_BYTES_PER_CHUNK_MAX = 64 * KIB;
+/** Failed compactions of a busy window. The next one excludes other commits of the file. */
+export const VFS_COMPACTION_TRIES_MAX = 3;
+/** Windows for which the number of extents is known. */
+export const VFS_COMPACTION_COUNTERS_MAX = 65_536;
+/** Ranges per commit after a chunk row was full. Each range may add two extents to the row. */
+export const VFS_FULL_CHUNK_EXTENTS_MAX = 512;
+/** Number of times that full chunk rows are compacted until the data of one file is committed. */
+export const VFS_FULL_CHUNK_ATTEMPTS_MAX = 1024;
+/** Tries to find an append that got no answer, while others change the file. */
+export const VFS_APPEND_ATTEMPTS_MAX = 16;
+/** Windows that wait for compaction. The next flush finds the others again. */
+export const VFS_COMPACTIONS_MAX = 256;
+/** Unmounting gives up the last flush if no data was stored for this long. */
+export const VFS_CLOSE_TIMEOUT_MS = 30_000;
+
+/** fallocate(2) trusts the free space for so long. Asking for it waits for all pending changes. */
+export const VFS_FREE_SPACE_MS = 1_000;
+
+/** Bytes of inline content in one transaction. A command of the log has at most 1 MiB. */
+export const VFS_INLINE_BYTES_PER_TRANSACTION_MAX = 512 * 1024;
+/** Beyond that, only files up to this size stay inside the commit. */
+export const VFS_INLINE_FILE_BYTES_MIN = 1024;
+/** Extents of content that a transaction copies by reference. With more, it is written anew. */
+export const VFS_COPIED_EXTENTS_MAX = 32;

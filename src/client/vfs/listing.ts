@@ -1,0 +1,98 @@
+import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { asFsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
+import type { DirEntry } from '../../gen/ringfs/v1/meta.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { MetaService } from '../../ports/meta-service.ts';
+
+/** Position at which a listing continues. */
+export interface ListingPosition {
+  /** Names up to this one have been listed. Empty at the start. */
+  readonly after: Uint8Array;
+  /** Data version of the directory when the listing started. Undefined if it starts now. */
+  readonly startVersion: number | undefined;
+}
+
+export interface ListingPart {
+  readonly entries: readonly DirEntry[];
+  readonly next: ListingPosition & { readonly startVersion: number };
+  readonly end: boolean;
+}
+
+/**
+ * The next entries after a position, in the byte order of their names. There is at least one,
+ * except at the end of the directory. Throws ENOTDIR, ESTALE.
+ *
+ * Names that are created after the start of the listing are left out. Otherwise a program that
+ * renames each entry as it reads would get its own new names, and never reach the end. A name that
+ * is replaced is listed, since it exists at every moment.
+ */
+export async function listEntries(
+  meta: Pick<MetaService, 'readdir'>,
+  ino: Ino,
+  from: ListingPosition,
+  limit: number,
+  withAttrs: boolean,
+  signal?: AbortSignal,
+): Promise<ListingPart> {
+  let { after } = from;
+  for (let entriesMax = limit; ; entriesMax = READDIR_ENTRIES_MAX) {
+    const page = await meta.readdir(ino, after, entriesMax, withAttrs, signal);
+    const startVersion = from.startVersion ?? page.attr.dataVersion;
+    const entries = page.entries.filter(({ since = 0 }) => since <= startVersion).slice(0, limit);
+    const last = entries.length === limit ? entries.at(-1) : page.entries.at(-1);
+    if (last !== undefined) after = last.name;
+    const end = page.end && last === page.entries.at(-1);
+    if (end || entries.length > 0) return { entries, next: { after, startVersion }, end };
+  }
+}
+
+export interface ListedEntry {
+  readonly name: Uint8Array;
+  readonly attr: Attr;
+}
+
+/**
+ * The entries with their attributes. A page has none for a directory in which another client works
+ * ahead. They are asked for here. Entries that are gone by now are left out.
+ */
+export async function withAttributes(
+  meta: Pick<MetaService, 'getattr'>,
+  entries: readonly DirEntry[],
+  signal?: AbortSignal,
+): Promise<readonly ListedEntry[]> {
+  const attrOf = async ({ ino, attr }: DirEntry): Promise<Attr | undefined> => {
+    if (attr !== undefined) return attr;
+    return await meta.getattr(ino as Ino, signal).catch((thrown: unknown) => {
+      if (asFsError(thrown).code !== 'ESTALE') throw thrown;
+      return undefined;
+    });
+  };
+  const attrs = await Promise.all(entries.map(attrOf));
+  return entries.flatMap(({ name }, i) => {
+    const attr = attrs[i];
+    return attr === undefined ? [] : [{ name, attr }];
+  });
+}
+
+/** All entries after a name, with their attributes, in parts of at most `limit`. */
+export async function* listAll(
+  meta: Pick<MetaService, 'getattr' | 'readdir'>,
+  ino: Ino,
+  options: {
+    readonly limit: number;
+    /** Default: all entries. */
+    readonly after?: Uint8Array;
+    readonly signal?: AbortSignal | undefined;
+  },
+): AsyncGenerator<readonly ListedEntry[], void> {
+  const { limit, after = EMPTY_BYTES, signal } = options;
+  let from: ListingPosition = { after, startVersion: undefined };
+  for (let end = false; !end; ) {
+    const part = await listEntries(meta, ino, from, limit, true, signal);
+    yield await withAttributes(meta, part.entries, signal);
+    from = part.next;
+    end = part.end;
+  }
+}

@@ -1,0 +1,121 @@
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import type { Lock } from '../../../core/namespace/locks/ranges.ts';
+import type { FileHandle, LockRequest } from '../../../ports/file-system.ts';
+import type { InodeState } from '../inode-state.ts';
+import { LOCK_OWNERS_MAX } from '../limits.ts';
+
+/** The locks of one owner in one inode. They are of one kind, either fcntl(2) or flock(2). */
+export class LockOwner {
+  readonly state: InodeState;
+  /**
+   * Number of the owner within the session. It is the same in all inodes, so that the servers can
+   * detect deadlocks.
+   */
+  readonly id: number;
+  readonly flock: boolean;
+  /** Key of the owner in LockOwners. */
+  readonly key: string;
+  /** Handles through which it has locked. */
+  readonly handles = new Set<FileHandle>();
+  /** Number of calls in progress. */
+  callsInProgress = 0;
+  /** Set while locks are being released. The next calls of the owner wait for it. */
+  releasing: Promise<void> | undefined;
+  /** A call got no answer. So the owner may have locks that are not in `held`. */
+  uncertain = false;
+  #held: readonly Lock[] = [];
+
+  constructor(state: InodeState, id: number, flock: boolean, key: string) {
+    this.state = state;
+    this.id = id;
+    this.flock = flock;
+    this.key = key;
+  }
+
+  get ino(): Ino {
+    return this.state.ino;
+  }
+
+  get held(): readonly Lock[] {
+    return this.#held;
+  }
+
+  get exclusive(): boolean {
+    return this.#held.some((lock) => lock.exclusive);
+  }
+
+  /** Whether the owner certainly has no locks. */
+  get idle(): boolean {
+    return this.#held.length === 0 && !this.uncertain;
+  }
+
+  setHeld(locks: readonly Lock[]): void {
+    const before = this.exclusive;
+    this.#held = locks;
+    this.state.exclusiveLocks += Number(this.exclusive) - Number(before);
+  }
+
+  /** All locks of the owner are lost. */
+  loseLocks(): void {
+    this.setHeld([]);
+    this.uncertain = false;
+  }
+}
+
+/** Owners that have locks, or have requested some. */
+export class LockOwners {
+  /** By inode, then by the kernel's number of the owner. */
+  readonly #inodes = new Map<Ino, Map<string, LockOwner>>();
+  /** Numbers within the session, with the number of inodes in which each is used. */
+  readonly #ids = new Map<string, { readonly id: number; inodes: number }>();
+  #lastId = 0;
+  #count = 0;
+
+  get(ino: Ino, flock: boolean, owner: bigint): LockOwner | undefined {
+    return this.#inodes.get(ino)?.get(keyOf(flock, owner));
+  }
+
+  /** Returns the owner, and creates it if necessary. Throws ENOLCK if there are too many. */
+  ensure(state: InodeState, { flock, owner }: Pick<LockRequest, 'flock' | 'owner'>): LockOwner {
+    const known = this.get(state.ino, flock, owner);
+    if (known !== undefined) return known;
+    if (this.#count >= LOCK_OWNERS_MAX) throw new FsError('ENOLCK', 'too many lock owners');
+    const key = keyOf(flock, owner);
+    const name = this.#ids.get(key) ?? { id: ++this.#lastId, inodes: 0 };
+    this.#ids.set(key, name);
+    name.inodes++;
+    this.#count++;
+    const made = new LockOwner(state, name.id, flock, key);
+    const ofInode = this.#inodes.get(state.ino) ?? new Map<string, LockOwner>();
+    this.#inodes.set(state.ino, ofInode.set(key, made));
+    return made;
+  }
+
+  /**
+   * Removes an owner that has no locks and no calls in progress. The kernel may reuse its number
+   * for another process.
+   */
+  collect(owner: LockOwner): void {
+    if (!owner.idle || owner.callsInProgress > 0 || owner.releasing !== undefined) return;
+    const ofInode = this.#inodes.get(owner.ino);
+    if (ofInode?.get(owner.key) !== owner) return;
+    ofInode.delete(owner.key);
+    if (ofInode.size === 0) this.#inodes.delete(owner.ino);
+    this.#count--;
+    const name = this.#ids.get(owner.key);
+    if (name !== undefined && --name.inodes === 0) this.#ids.delete(owner.key);
+  }
+
+  ofInode(ino: Ino): LockOwner[] {
+    return [...(this.#inodes.get(ino)?.values() ?? [])];
+  }
+
+  all(): LockOwner[] {
+    return [...this.#inodes.values()].flatMap((owners) => [...owners.values()]);
+  }
+}
+
+function keyOf(flock: boolean, owner: bigint): string {
+  return `${flock ? 'f' : 'p'}${owner}`;
+}

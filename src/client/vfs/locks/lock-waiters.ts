@@ -1,0 +1,114 @@
+import type { Ino } from '../../../base/ids.ts';
+import type { TimerHandle, Timers } from '../../../ports/clock.ts';
+import type { Logger } from '../../../ports/logger.ts';
+import type { LockEvent, MetaService } from '../../../ports/meta-service.ts';
+import { LOCK_POLL_MS } from '../limits.ts';
+
+/** How the wait for a lock ended. `lost`: the session has ended. */
+export type WaitEnd = 'granted' | 'lost' | 'cancelled';
+
+interface Waiter {
+  readonly ino: Ino;
+  readonly ticket: number;
+  readonly end: (how: WaitEnd) => void;
+  /** The servers have queued the request. If they do not have it any more, the lock was granted. */
+  queued: boolean;
+  pollTimer: TimerHandle | undefined;
+}
+
+export interface LockWaitersComponents {
+  readonly meta: Pick<MetaService, 'lockWaits'>;
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+/**
+ * Lock requests that may have to wait, by ticket. The servers push a message for each grant. Such a
+ * message can get lost with its stream. So the client also asks after each reconnection, and every
+ * LOCK_POLL_MS.
+ */
+export class LockWaiters {
+  readonly #c: LockWaitersComponents;
+  readonly #waiters = new Map<number, Waiter>();
+  #lastTicket = 0;
+  #reconnections = 0;
+
+  constructor(components: LockWaitersComponents) {
+    this.#c = components;
+  }
+
+  newTicket(): number {
+    return ++this.#lastTicket;
+  }
+
+  /**
+   * Must be called before the request is sent, because the grant may arrive before the answer.
+   * `queued` must be called when the answer says that the request has to wait.
+   */
+  add(ino: Ino, ticket: number): { readonly ended: Promise<WaitEnd>; readonly queued: () => void } {
+    let end: (how: WaitEnd) => void = () => undefined;
+    const ended = new Promise<WaitEnd>((resolve) => {
+      end = resolve;
+    });
+    const waiter: Waiter = { ino, ticket, end, queued: false, pollTimer: undefined };
+    this.#waiters.set(ticket, waiter);
+    const since = this.#reconnections;
+    const queued = (): void => {
+      if (this.#waiters.get(ticket) !== waiter) return;
+      waiter.queued = true;
+      // After a reconnection, the message about the grant may have been lost with the old stream.
+      if (this.#reconnections !== since) this.#poll(waiter);
+      else this.#arm(waiter);
+    };
+    return { ended, queued };
+  }
+
+  end(ticket: number, how: WaitEnd): void {
+    const waiter = this.#waiters.get(ticket);
+    if (waiter === undefined) return;
+    this.#waiters.delete(ticket);
+    waiter.pollTimer?.cancel();
+    waiter.end(how);
+  }
+
+  onEvent(event: LockEvent): void {
+    switch (event.type) {
+      case 'granted':
+        this.end(event.ticket, 'granted');
+        return;
+      case 'reconnected':
+        this.#reconnections++;
+        for (const waiter of this.#waiters.values()) if (waiter.queued) this.#poll(waiter);
+        return;
+      case 'revoked':
+        return;
+      case 'lost':
+        this.endAll();
+    }
+  }
+
+  endAll(): void {
+    for (const ticket of [...this.#waiters.keys()]) this.end(ticket, 'lost');
+  }
+
+  #arm(waiter: Waiter): void {
+    waiter.pollTimer?.cancel();
+    waiter.pollTimer = this.#c.timers.after(LOCK_POLL_MS, () => this.#poll(waiter));
+  }
+
+  #poll(waiter: Waiter): void {
+    waiter.pollTimer?.cancel();
+    const isCurrent = (): boolean => this.#waiters.get(waiter.ticket) === waiter;
+    this.#c.meta.lockWaits(waiter.ino, waiter.ticket).then(
+      (waits) => {
+        if (!isCurrent()) return;
+        if (waits) this.#arm(waiter);
+        else this.end(waiter.ticket, 'granted');
+      },
+      (error: unknown) => {
+        this.#c.logger.debug({ err: error, ino: waiter.ino }, 'cannot find out whether a lock was granted');
+        if (isCurrent()) this.#arm(waiter);
+      },
+    );
+  }
+}

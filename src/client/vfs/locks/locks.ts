@@ -1,0 +1,451 @@
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { F_RDLCK, F_UNLCK, F_WRLCK } from '../../../base/posix.ts';
+import {
+  LOCK_END_MAX,
+  type Lock,
+  rangeMessage,
+  rangeOf,
+  withLock,
+  withoutRange,
+} from '../../../core/namespace/locks/ranges.ts';
+import { LockOutcome, type Op, type SetLock } from '../../../gen/ringfs/v1/namespace.ts';
+import type { FileHandle, HeldLock, LockRequest } from '../../../ports/file-system.ts';
+import type { LockEvent } from '../../../ports/meta-service.ts';
+import type { VfsCore } from '../core.ts';
+import type { OpenFile } from '../handle-table.ts';
+import type { InodeState } from '../inode-state.ts';
+import { LOCK_CANCEL_WAIT_MS, LOCK_OWNERS_MAX, LOCK_RELEASE_RETRY_MS } from '../limits.ts';
+import * as op from '../op.ts';
+import { interruptible } from '../wait.ts';
+import type { WriteBack } from '../write-back.ts';
+import { type LockOwner, LockOwners } from './lock-owners.ts';
+import { LockWaiters } from './lock-waiters.ts';
+
+const WHOLE_FILE = { first: 0n, last: LOCK_END_MAX };
+
+/**
+ * Advisory locks of the processes on this mount. The cluster holds them. This class remembers which
+ * owner may have which locks. So closing a file without locks costs nothing. Locks are released
+ * even if the servers are unreachable for a while.
+ *
+ * Data written under a lock is committed before the lock is released. Before a lock is reported as
+ * granted, the kernel has dropped everything that other clients have changed. So the new owner sees
+ * all data that was written under earlier locks.
+ */
+export class Locks {
+  readonly #core: VfsCore;
+  readonly #writeBack: WriteBack;
+  readonly #owners = new LockOwners();
+  readonly #waiters: LockWaiters;
+  /** Inodes that were locked on this mount, the most recent last. */
+  readonly #locked = new Set<Ino>();
+  /** Number of sessions that were lost. A lock belongs to the session in which it was granted. */
+  #epoch = 0;
+  #closed = false;
+
+  constructor(core: VfsCore, writeBack: WriteBack) {
+    this.#core = core;
+    this.#writeBack = writeBack;
+    this.#waiters = new LockWaiters(core);
+    core.meta.onLocks((event) => this.#onEvent(event));
+  }
+
+  /** Whether the file was locked on this mount recently. */
+  wasLocked(ino: Ino): boolean {
+    return this.#locked.has(ino);
+  }
+
+  async get(handle: FileHandle, request: LockRequest, signal?: AbortSignal): Promise<HeldLock | undefined> {
+    const file = this.#usable(handle);
+    const { ino } = file.state;
+    await this.#waitForReleases(ino, signal);
+    // No owner has the number 0. It stands for a process that has locked nothing here.
+    const id = this.#owners.get(ino, request.flock, request.owner)?.id ?? 0;
+    const found = await this.#core.meta.getLock(lockMessage(ino, id, request), signal);
+    const range = rangeOf(found?.held.range);
+    if (found === undefined || range === undefined) return undefined;
+    const type = found.held.type === F_WRLCK ? 'write' : 'read';
+    return { type, ...range, pid: found.ownSession ? found.held.pid : 0 };
+  }
+
+  async set(handle: FileHandle, request: LockRequest, wait: boolean, signal?: AbortSignal): Promise<void> {
+    const file = this.#usable(handle);
+    const owner = this.#owners.ensure(file.state, request);
+    owner.handles.add(handle);
+    this.#noteLocked(file.state.ino);
+    owner.callsInProgress++;
+    try {
+      if (request.type !== 'unlock') await this.#waitForReleases(file.state.ino, signal);
+      while (owner.releasing !== undefined) await interruptible(owner.releasing, signal);
+      if (request.type === 'unlock') await this.#unlock(owner, request, signal);
+      else await this.#lock(file, owner, request, wait, signal);
+    } finally {
+      owner.callsInProgress--;
+      this.#owners.collect(owner);
+    }
+  }
+
+  /**
+   * Waits until no locks of this inode are being released by this mount. To its processes these
+   * locks are free already, because the close(2) that releases a flock(2) or an open file
+   * description lock has returned.
+   */
+  async #waitForReleases(ino: Ino, signal: AbortSignal | undefined): Promise<void> {
+    const releasing = this.#owners.ofInode(ino).flatMap((owner) => owner.releasing ?? []);
+    if (releasing.length > 0) await interruptible(Promise.all(releasing), signal);
+  }
+
+  /**
+   * Releases the fcntl(2) locks that the process `lockOwner` has in the file. Called for each
+   * close(2) of a descriptor. Undefined if there is nothing to release.
+   */
+  releaseOwner(state: InodeState, lockOwner: bigint): Promise<void> | undefined {
+    const owner = this.#owners.get(state.ino, false, lockOwner);
+    if (owner === undefined || (owner.idle && owner.callsInProgress === 0)) return owner?.releasing;
+    owner.handles.clear();
+    return this.#releaseAll(owner);
+  }
+
+  /**
+   * Releases the locks that were taken through this handle alone. Called when its last descriptor
+   * is closed. Never rejects.
+   */
+  async releaseHandle(ino: Ino, handle: FileHandle): Promise<void> {
+    const released: Promise<void>[] = [];
+    for (const owner of this.#owners.ofInode(ino)) {
+      if (owner.handles.delete(handle) && owner.handles.size === 0 && !owner.idle) {
+        released.push(this.#releaseAll(owner));
+      }
+    }
+    await Promise.all(released);
+  }
+
+  /** Ends all waits. The session is about to end, which releases all locks. */
+  close(): void {
+    this.#closed = true;
+    this.#waiters.endAll();
+  }
+
+  /** Throws EBADF, or EIO if locks of this handle were lost. */
+  #usable(handle: FileHandle): OpenFile {
+    const file = this.#core.handles.file(handle);
+    if (file.locksLost) throw new FsError('EIO', 'locks of this descriptor were lost');
+    return file;
+  }
+
+  #noteLocked(ino: Ino): void {
+    this.#locked.delete(ino);
+    this.#locked.add(ino);
+    if (this.#locked.size <= LOCK_OWNERS_MAX) return;
+    for (const oldest of this.#locked) {
+      this.#locked.delete(oldest);
+      break;
+    }
+  }
+
+  // Acquiring -------------------------------------------------------------------------------------
+
+  async #lock(
+    file: OpenFile,
+    owner: LockOwner,
+    request: LockRequest,
+    wait: boolean,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    const lock: Lock = {
+      session: 0,
+      owner: owner.id,
+      flock: owner.flock,
+      exclusive: request.type === 'write',
+      first: request.first,
+      last: request.last,
+      pid: request.pid,
+      ticket: wait ? this.#waiters.newTicket() : 0,
+    };
+    // An exclusive lock that becomes shared lets other readers in. flock(2) even releases the old
+    // lock first. So the data written under it is committed before.
+    if (owner.exclusive && (!lock.exclusive || lock.flock)) await this.#flushData(owner.state, signal);
+    const before = owner.held;
+    const granting = this.#acquire(file, owner, lock, signal);
+    let outcome: LockOutcome;
+    try {
+      outcome = await interruptible(granting, signal);
+    } catch (error) {
+      if (signal?.aborted !== true) {
+        if (isOutcomeUnknown(error)) this.#inBackground(owner, this.#undo(file, owner, lock, before));
+        throw error;
+      }
+      outcome = await this.#cancelAfterSignal(file, owner, lock, before, granting);
+    }
+    if (outcome === LockOutcome.REFUSED) throw new FsError('EAGAIN', 'locked');
+    if (outcome === LockOutcome.DEADLOCK) throw new FsError('EDEADLK');
+    if (outcome !== LockOutcome.GRANTED) {
+      throw new FsError('EIO', `unexpected outcome ${outcome} of a lock request`);
+    }
+    await this.#core.kernel.invalidated();
+    if (file.locksLost) throw new FsError('EIO', 'the lock was lost after it was granted');
+  }
+
+  /**
+   * Resolves when the lock is granted or refused. If the session is replaced by a new one, the
+   * request is sent again, unless locks of this handle were lost.
+   */
+  async #acquire(
+    file: OpenFile,
+    owner: LockOwner,
+    lock: Lock,
+    signal: AbortSignal | undefined,
+  ): Promise<LockOutcome> {
+    const { ino } = owner;
+    const type = lock.exclusive ? 'write' : 'read';
+    const request = op.setLock(lockMessage(ino, owner.id, { ...lock, type }, lock.ticket));
+    for (;;) {
+      const epoch = this.#epoch;
+      const waiter = lock.ticket === 0 ? undefined : this.#waiters.add(ino, lock.ticket);
+      try {
+        let outcome = await this.#send(request);
+        if (epoch === this.#epoch) {
+          // flock(2) has released the old lock, even if the new one is not granted or has to wait.
+          if (lock.flock && outcome !== LockOutcome.GRANTED) owner.setHeld([]);
+          if (outcome === LockOutcome.WAITING && waiter !== undefined) {
+            waiter.queued();
+            const end = await waiter.ended;
+            if (end === 'cancelled') throw new FsError('EINTR');
+            if (end === 'granted') outcome = LockOutcome.GRANTED;
+          }
+        }
+        if (epoch === this.#epoch) {
+          if (outcome === LockOutcome.GRANTED) owner.setHeld(withLock(owner.held, lock));
+          return outcome;
+        }
+      } catch (error) {
+        if (epoch === this.#epoch) throw error;
+      } finally {
+        this.#waiters.end(lock.ticket, 'lost');
+      }
+      if (signal?.aborted) throw new FsError('EINTR');
+      if (file.locksLost || this.#closed) throw new FsError('EIO', 'the session was lost');
+    }
+  }
+
+  /**
+   * Cancels the request after a signal. If the lock has been granted by then, it is kept and
+   * reported. Releasing it would not restore the locks of the owner that it replaced.
+   */
+  async #cancelAfterSignal(
+    file: OpenFile,
+    owner: LockOwner,
+    lock: Lock,
+    before: readonly Lock[],
+    granting: Promise<LockOutcome>,
+  ): Promise<LockOutcome> {
+    const cancelled = this.#cancel(owner, lock, granting);
+    const timer = new AbortController();
+    const late = this.#core.timers.sleep(LOCK_CANCEL_WAIT_MS, timer.signal).then(
+      () => 'late' as const,
+      () => 'late' as const,
+    );
+    const outcome = await Promise.race([cancelled, late]);
+    timer.abort();
+    if (outcome === 'late') {
+      // The servers do not answer. A process that is being killed must not wait for them.
+      const undone = cancelled.then((how) =>
+        how === LockOutcome.GRANTED || how === 'unknown' ? this.#undo(file, owner, lock, before) : undefined,
+      );
+      this.#inBackground(owner, undone);
+    } else if (outcome === 'unknown') {
+      this.#inBackground(owner, this.#undo(file, owner, lock, before));
+    } else if (outcome !== 'cancelled') {
+      return outcome;
+    }
+    throw new FsError('EINTR');
+  }
+
+  /**
+   * Cancels a request that may be waiting. Returns its outcome if it was not cancelled in time.
+   * Never rejects.
+   */
+  async #cancel(
+    owner: LockOwner,
+    lock: Lock,
+    granting: Promise<LockOutcome>,
+  ): Promise<LockOutcome | 'cancelled' | 'unknown'> {
+    const ended = granting.catch((error: unknown) =>
+      isOutcomeUnknown(error) ? ('unknown' as const) : ('cancelled' as const),
+    );
+    if (lock.ticket === 0) return ended;
+    const outcome = await this.#sendUntilAnswered(op.cancelLock({ ino: owner.ino, ticket: lock.ticket }));
+    if (outcome === undefined || outcome === LockOutcome.CANCELLED) {
+      this.#waiters.end(lock.ticket, 'cancelled');
+      return 'cancelled';
+    }
+    // The request is not queued any more. If it ever was, its lock was granted.
+    this.#waiters.end(lock.ticket, 'granted');
+    return ended;
+  }
+
+  /** Releases a lock that may have been granted although its owner got an error. */
+  async #undo(file: OpenFile, owner: LockOwner, lock: Lock, before: readonly Lock[]): Promise<void> {
+    owner.uncertain = true;
+    // The request may have replaced earlier locks of the owner in this range. Nothing may rely on
+    // them any more.
+    const replaced = before.some((own) => own.first <= lock.last && lock.first <= own.last);
+    if (replaced) file.locksLost = true;
+    if (lock.ticket !== 0) {
+      await this.#sendUntilAnswered(op.cancelLock({ ino: owner.ino, ticket: lock.ticket }));
+    }
+    const range = replaced ? WHOLE_FILE : lock;
+    await this.#sendUntilAnswered(
+      op.setLock(lockMessage(owner.ino, owner.id, { ...unlockOf(owner), ...range })),
+    );
+    owner.setHeld(withoutRange(owner.held, { ...lock, ...range }));
+    owner.uncertain = false;
+  }
+
+  // Releasing -------------------------------------------------------------------------------------
+
+  async #unlock(owner: LockOwner, request: LockRequest, signal: AbortSignal | undefined): Promise<void> {
+    if (owner.idle && owner.callsInProgress === 1) return;
+    await this.#flushData(owner.state, signal);
+    try {
+      await this.#send(op.setLock(lockMessage(owner.ino, owner.id, request)), signal);
+    } catch (error) {
+      owner.uncertain ||= isOutcomeUnknown(error);
+      throw error;
+    }
+    const { first, last } = request;
+    owner.setHeld(withoutRange(owner.held, { session: 0, owner: owner.id, flock: owner.flock, first, last }));
+  }
+
+  /**
+   * Flushes the data of the inode, as far as possible. The next write, fsync or close reports an
+   * error.
+   */
+  async #flushData(state: InodeState, signal?: AbortSignal): Promise<void> {
+    if (!state.dirty || state.unnamed) return;
+    try {
+      await interruptible(this.#writeBack.flush(state), signal);
+    } catch (error) {
+      if (signal?.aborted === true) throw error;
+    }
+  }
+
+  /** Releases all locks of the owner in the inode, even if that takes long. */
+  #releaseAll(owner: LockOwner): Promise<void> {
+    const release = async (): Promise<void> => {
+      if (owner.state.dirty) await this.#flushData(owner.state);
+      // Cleared before the request is sent, so that a lock granted to another thread after it is
+      // kept.
+      owner.setHeld([]);
+      owner.uncertain = true;
+      await this.#sendUntilAnswered(op.setLock(lockMessage(owner.ino, owner.id, unlockOf(owner))));
+      owner.uncertain = false;
+    };
+    const before = owner.releasing;
+    const released = before === undefined ? release() : before.then(release);
+    this.#inBackground(owner, released);
+    return released;
+  }
+
+  /** Makes later calls of the owner wait for `work`, which should never reject. */
+  #inBackground(owner: LockOwner, work: Promise<void>): void {
+    const before = owner.releasing ?? Promise.resolve();
+    const all: Promise<void> = Promise.all([before, work]).then(
+      () => this.#backgroundDone(owner, all),
+      (error: unknown) => {
+        this.#core.logger.error({ err: error, ino: owner.ino }, 'releasing a lock failed');
+        this.#backgroundDone(owner, all);
+      },
+    );
+    owner.releasing = all;
+  }
+
+  #backgroundDone(owner: LockOwner, work: Promise<void>): void {
+    if (owner.releasing === work) owner.releasing = undefined;
+    this.#owners.collect(owner);
+  }
+
+  // Requests and events ---------------------------------------------------------------------------
+
+  async #send(request: Op, signal?: AbortSignal): Promise<LockOutcome> {
+    const { results } = await this.#core.meta.commit([request], {
+      sameSession: true,
+      ...(signal === undefined ? {} : { signal }),
+    });
+    return results[0]?.lock ?? LockOutcome.UNSPECIFIED;
+  }
+
+  /**
+   * Sends a request that releases or cancels a lock, until it is answered or the session has ended.
+   * The end of the session releases all locks. Never rejects.
+   */
+  async #sendUntilAnswered(request: Op): Promise<LockOutcome | undefined> {
+    const epoch = this.#epoch;
+    while (epoch === this.#epoch && !this.#closed) {
+      try {
+        return await this.#send(request);
+      } catch (error) {
+        this.#core.logger.debug({ err: error }, 'a lock is not released yet');
+      }
+      if (epoch !== this.#epoch) break;
+      await this.#core.timers.sleep(LOCK_RELEASE_RETRY_MS);
+    }
+    return undefined;
+  }
+
+  #onEvent(event: LockEvent): void {
+    if (event.type === 'lost') {
+      this.#epoch++;
+      this.#lose(this.#owners.all());
+    } else if (event.type === 'revoked') this.#lose(this.#owners.ofInode(event.ino as Ino));
+    this.#waiters.onEvent(event);
+  }
+
+  /**
+   * Other clients may have had the locks in the meantime. So data written under them must not be
+   * stored, and the programs must get an error.
+   */
+  #lose(owners: readonly LockOwner[]): void {
+    const inos = new Set<Ino>();
+    for (const owner of owners) {
+      if (owner.idle) continue;
+      inos.add(owner.ino);
+      for (const handle of owner.handles) {
+        const file = this.#core.handles.openFile(handle);
+        if (file !== undefined) file.locksLost = true;
+      }
+      if (owner.exclusive) this.#dropUnflushed(owner.state);
+      owner.loseLocks();
+      this.#owners.collect(owner);
+    }
+    if (inos.size > 0) {
+      this.#core.logger.error({ inos: [...inos] }, 'locks were lost, because this mount was cut off');
+    }
+  }
+
+  #dropUnflushed(state: InodeState): void {
+    if (!state.dirty) return;
+    const error = new FsError('EIO', 'the lock that protected the data was lost');
+    state.recordError(error);
+    this.#core.dropUnflushed(state, error);
+  }
+}
+
+const TYPES = { read: F_RDLCK, write: F_WRLCK, unlock: F_UNLCK } as const;
+
+type Wanted = Pick<LockRequest, 'flock' | 'type' | 'first' | 'last' | 'pid'>;
+
+function lockMessage(ino: Ino, owner: number, wanted: Wanted, ticket = 0): SetLock {
+  const { flock, type, first, last, pid } = wanted;
+  return { ino, flock, owner, range: rangeMessage(first, last), type: TYPES[type], pid, ticket };
+}
+
+function unlockOf(owner: LockOwner): Wanted {
+  return { flock: owner.flock, type: 'unlock', pid: 0, ...WHOLE_FILE };
+}
+
+/** Whether the request may have taken effect. */
+function isOutcomeUnknown(error: unknown): boolean {
+  return !(error instanceof FsError) || ['ETIMEDOUT', 'EIO', 'EINTR'].includes(error.code);
+}

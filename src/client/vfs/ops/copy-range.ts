@@ -1,0 +1,73 @@
+import { concatBytes } from '../../../base/bytes.ts';
+import { asFsError, FsError } from '../../../base/errno.ts';
+import { withoutSuidSgid } from '../../../base/posix.ts';
+import type { VfsContext } from '../context.ts';
+import type { OpenFile } from '../handle-table.ts';
+import type { InodeState } from '../inode-state.ts';
+import * as op from '../op.ts';
+import { readFile } from '../reader.ts';
+import { interruptible } from '../wait.ts';
+import { seekHole } from './seek.ts';
+import { write } from './write.ts';
+
+/** Source or destination of a copy. */
+export interface CopyEnd {
+  readonly file: OpenFile;
+  readonly offset: number;
+}
+
+/**
+ * copy_file_range(2). Both files are flushed first. Then one commit gives the destination the
+ * extents of the source. A small file is read and written instead, which needs no commit of its
+ * own.
+ *
+ * Returns the number of bytes copied. It may be less than `length`, and is 0 only at the end of the
+ * source. Throws EOPNOTSUPP if the destination would get too many extents. Then the kernel copies
+ * the bytes.
+ */
+export async function copyRange(
+  ctx: VfsContext,
+  from: CopyEnd,
+  to: CopyEnd,
+  length: number,
+): Promise<number> {
+  const { writeBack, caller, signal } = ctx;
+  const [source, target] = [from.file.state, to.file.state];
+  // The kernel refuses a destination with O_APPEND. Only the kernel knows the current flag, because
+  // fcntl(2) can change it.
+  if (!to.file.writable) throw new FsError('EBADF', 'the destination is not open for writing');
+  if (from.offset < 0 || to.offset < 0 || length < 0) {
+    throw new FsError('EINVAL', 'negative offset or length');
+  }
+  if (length === 0) return 0;
+  if (source !== target && (await isPlain(ctx, from, target))) {
+    const { inlineBytesMax } = ctx.core.options;
+    const data = await readFile(ctx, from.file, from.offset, Math.min(length, inlineBytesMax));
+    return await write(ctx, to.file, to.offset, concatBytes(data), { append: false });
+  }
+  if (source !== target) await interruptible(writeBack.flush(source), signal);
+  const change = op.copyRange({
+    ino: target.ino,
+    offset: to.offset,
+    source: source.ino,
+    sourceOffset: from.offset,
+    length,
+    clearSuidSgid: caller.uid !== 0,
+  });
+  try {
+    const flushed = writeBack.flush(target, { extra: [change] });
+    const ok = await interruptible(flushed, signal);
+    return ok?.results.at(-1)?.length ?? 0;
+  } catch (thrown) {
+    const error = asFsError(thrown);
+    throw error.code === 'E2BIG' ? new FsError('EOPNOTSUPP', error.message, { cause: error }) : error;
+  }
+}
+
+/** Whether the source is small and has no hole, and the copy does not change the target's mode. */
+async function isPlain(ctx: VfsContext, { file, offset }: CopyEnd, target: InodeState): Promise<boolean> {
+  const size = file.state.size();
+  if (offset >= size || size > ctx.core.options.inlineBytesMax) return false;
+  if (withoutSuidSgid(target.attr.mode) !== target.attr.mode) return false;
+  return (await seekHole(ctx, file, offset)) >= size;
+}

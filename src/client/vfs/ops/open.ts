@@ -1,0 +1,114 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import {
+  isDirectory,
+  isRegular,
+  O_ACCMODE,
+  O_APPEND,
+  O_DIRECT,
+  O_EXCL,
+  O_RDONLY,
+  O_TRUNC,
+  S_IFREG,
+} from '../../../base/posix.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { FileHandle, OpenResult } from '../../../ports/file-system.ts';
+import type { VfsContext } from '../context.ts';
+import type { InodeState } from '../inode-state.ts';
+import { ReadAhead } from '../read-ahead.ts';
+import { makeNode } from './make.ts';
+import { setattr } from './set-attr.ts';
+
+/**
+ * open(2) of an existing file. Its attributes are at least as new as the last close(2) on any mount
+ * (close-to-open consistency).
+ */
+export async function open(ctx: VfsContext, ino: Ino, flags: number): Promise<OpenResult> {
+  const { core, signal } = ctx;
+  core.handles.checkRoom();
+  const attr = await core.meta.getattr(ino, signal);
+  if (isDirectory(attr)) throw new FsError('EISDIR');
+  if (!isRegular(attr)) throw new FsError('EINVAL', 'not a regular file');
+  // The kernel may know the number of a deleted file for a long time. After ESTALE, it looks the
+  // path up again.
+  const inUse = core.inodes.isOpen(ino) || core.kernel.inUse(ino);
+  if (attr.nlink === 0 && !inUse) throw new FsError('ESTALE', 'deleted');
+  const state = core.inodes.retain(ino, attr);
+  try {
+    await core.adoptFetched(state, attr, signal);
+    const writable = (flags & O_ACCMODE) !== O_RDONLY;
+    // An empty file is truncated too, because O_TRUNC updates its times (open(2)). `: >stamp`
+    // relies on this.
+    if ((flags & O_TRUNC) !== 0 && writable) await setattr(ctx, ino, { size: 0 });
+    const keepCache = core.kernel.opened(ino, state.attr.dataVersion) && core.meta.watches(ino);
+    const handle = addHandle(ctx, state, flags);
+    return { handle, keepCache, directIo: (flags & O_DIRECT) !== 0, lockable: false };
+  } catch (thrown) {
+    state.handles--;
+    core.inodes.collect(state);
+    throw thrown;
+  }
+}
+
+/**
+ * open(2) with O_CREAT, in one commit. The kernel sends it after a lookup has not found the name.
+ * If the name exists by now, throws EEXIST, even without O_EXCL: the kernel has not checked the
+ * caller's permissions for that file.
+ */
+export async function create(
+  ctx: VfsContext,
+  parent: Ino,
+  name: Uint8Array,
+  mode: number,
+  flags: number,
+): Promise<OpenResult & { attr: Attr }> {
+  ctx.core.handles.checkRoom();
+  const node = { parent, name, mode: S_IFREG | (mode & 0o7777) };
+  return openCreated(ctx, flags, await makeNode(ctx, node));
+}
+
+/**
+ * open(2) with O_TMPFILE: creates a file without a name. It inherits group and default access list
+ * from the directory. The last close deletes it, unless link(2) has given it a name. O_EXCL forbids
+ * that link.
+ */
+export async function tmpfile(
+  ctx: VfsContext,
+  parent: Ino,
+  mode: number,
+  flags: number,
+): Promise<OpenResult & { attr: Attr }> {
+  ctx.core.handles.checkRoom();
+  const unnamed = { linkable: (flags & O_EXCL) === 0 };
+  const node = { parent, name: EMPTY_BYTES, mode: S_IFREG | (mode & 0o7777), unnamed };
+  return openCreated(ctx, flags, await makeNode(ctx, node));
+}
+
+/** Opens a file that was just created. */
+function openCreated(ctx: VfsContext, flags: number, attr: Attr): OpenResult & { attr: Attr } {
+  const { core } = ctx;
+  const state = core.inodes.retain(attr.ino as Ino, attr);
+  core.kernel.opened(attr.ino, attr.dataVersion);
+  const handle = addHandle(ctx, state, flags);
+  return {
+    handle,
+    keepCache: false,
+    directIo: (flags & O_DIRECT) !== 0,
+    lockable: false,
+    attr: state.view(),
+  };
+}
+
+function addHandle({ core, caller }: VfsContext, state: InodeState, flags: number): FileHandle {
+  const { blockSizeBytes, readAheadBlocksMax } = core.options;
+  return core.handles.addFile({
+    state,
+    append: (flags & O_APPEND) !== 0,
+    writable: (flags & O_ACCMODE) !== O_RDONLY,
+    unprivileged: caller.uid !== 0,
+    readAhead: new ReadAhead(blockSizeBytes, readAheadBlocksMax),
+    errorSeen: state.errorSequence,
+    locksLost: false,
+  });
+}

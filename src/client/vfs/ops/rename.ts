@@ -1,0 +1,47 @@
+import { FsError } from '../../../base/errno.ts';
+import {
+  checkName,
+  RENAME_EXCHANGE,
+  RENAME_NOREPLACE,
+  RENAME_WHITEOUT,
+  S_IFCHR,
+} from '../../../base/posix.ts';
+import type { Op } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Entry } from '../../../ports/file-system.ts';
+import type { VfsContext } from '../context.ts';
+import * as op from '../op.ts';
+import { nodeOp } from './make.ts';
+
+/** renameat2(2), in one commit. */
+export async function rename(ctx: VfsContext, from: Entry, to: Entry, flags: number): Promise<void> {
+  const { core, signal } = ctx;
+  checkName(from.name);
+  checkName(to.name);
+  const move = op.rename({
+    ...from,
+    newParent: to.parent,
+    newName: to.name,
+    flags: flags & ~RENAME_WHITEOUT,
+  });
+  if ((flags & RENAME_WHITEOUT) === 0) {
+    await core.commit([move], { signal });
+    return;
+  }
+  if ((flags & RENAME_EXCHANGE) !== 0) {
+    throw new FsError('EINVAL', 'RENAME_EXCHANGE and RENAME_WHITEOUT exclude each other');
+  }
+  try {
+    await core.commit([move, whiteout(ctx, from)], { signal });
+  } catch (error) {
+    // EEXIST means that the old name still exists after the rename. That is so only if both names
+    // are links to one file. Then rename(2) does nothing.
+    const isOneFile = error instanceof FsError && error.code === 'EEXIST' && (flags & RENAME_NOREPLACE) === 0;
+    if (!isOneFile) throw error;
+  }
+}
+
+/**
+ * A whiteout is a character device 0:0 without permissions. An overlay file system leaves it in its
+ * upper layer to hide a name of a lower layer.
+ */
+const whiteout = (ctx: VfsContext, entry: Entry): Op => nodeOp(ctx, { ...entry, mode: S_IFCHR });

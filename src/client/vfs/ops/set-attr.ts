@@ -1,0 +1,88 @@
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
+import type { Attr, SetAttr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Instant } from '../../../ports/clock.ts';
+import type { SetAttrRequest } from '../../../ports/file-system.ts';
+import type { VfsContext } from '../context.ts';
+import type { VfsCore } from '../core.ts';
+import type { InodeState } from '../inode-state.ts';
+import * as op from '../op.ts';
+import { interruptible } from '../wait.ts';
+import { touchedAttr } from './make.ts';
+
+/**
+ * chmod, chown, utimensat and truncate, in one commit. If the order matters, the unflushed data is
+ * committed first or together with it.
+ */
+export async function setattr(
+  { core, writeBack, signal }: VfsContext,
+  ino: Ino,
+  request: SetAttrRequest,
+): Promise<Attr> {
+  const { size } = request;
+  const { owner } = core.options;
+  if (owner && ((request.uid ?? owner.uid) !== owner.uid || (request.gid ?? owner.gid) !== owner.gid)) {
+    throw new FsError('EPERM', `the files of this client belong to ${owner.uid}:${owner.gid}`);
+  }
+  if (size !== undefined) checkSize(size);
+  const change = setAttrOf(core, ino, request);
+  const state = core.inodes.get(ino);
+  if (state && (mustFollowData(state, request) || savesRoundTrip(core, state, request))) {
+    const extra = [op.setAttr(change)];
+    const flushed = writeBack.flush(state, { extra, ...(size === undefined ? {} : { truncateTo: size }) });
+    await interruptible(flushed, signal);
+    return state.view();
+  }
+  const undo = state?.precedeWrites({ mtime: change.mtime, setsMode: change.mode !== undefined });
+  try {
+    const ok = await core.commit([op.setAttr(change)], { signal });
+    return await core.view(touchedAttr(ok, ino), signal);
+  } catch (thrown) {
+    undo?.();
+    throw thrown;
+  }
+}
+
+/**
+ * Whether the change must be committed after the unflushed data. A new size cuts off what was
+ * written before it, and not what is written later. Data that is just being committed would replace
+ * a new mtime, and clear the setuid bits of a new mode.
+ */
+function mustFollowData(state: InodeState, { size, mtime, mode }: SetAttrRequest): boolean {
+  if (size !== undefined) return true;
+  if (!state.dirty || state.commitLock.used === 0) return false;
+  return mtime !== undefined || (mode !== undefined && state.batches.some((batch) => batch.clearSuidSgid));
+}
+
+/**
+ * Whether the change waits for the cluster anyway, and can take the data along. tar and `cp -p` set
+ * the mtime of a file after its last write.
+ */
+function savesRoundTrip(core: VfsCore, state: InodeState, { mtime }: SetAttrRequest): boolean {
+  return mtime !== undefined && state.dirty && !core.meta.answersAhead(state.attr);
+}
+
+function checkSize(size: number): void {
+  if (!Number.isSafeInteger(size) || size < 0) throw new FsError('EINVAL', 'invalid file size');
+  if (size > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
+}
+
+function setAttrOf(core: VfsCore, ino: Ino, request: SetAttrRequest): SetAttr {
+  const { mode, uid, gid, size, atime, mtime, ctime, clearSuidSgid } = request;
+  const time = (value: Instant | 'now'): Instant => (value === 'now' ? core.meta.now() : value);
+  // chown(2) clears the setuid and setgid bits, even for root, unless the same call sets the mode.
+  // Directories keep theirs.
+  const chown = (uid !== undefined || gid !== undefined) && mode === undefined;
+  return {
+    ino,
+    ...(mode === undefined ? {} : { mode: mode & 0o7777 }),
+    ...(uid === undefined ? {} : { uid }),
+    ...(gid === undefined ? {} : { gid }),
+    ...(size === undefined ? {} : { size }),
+    ...(atime === undefined ? {} : { atime: time(atime) }),
+    ...(mtime === undefined ? {} : { mtime: time(mtime) }),
+    ...(ctime === undefined ? {} : { ctime }),
+    clearSuidSgid: chown || clearSuidSgid === true,
+  };
+}

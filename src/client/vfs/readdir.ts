@@ -1,0 +1,170 @@
+import { fromBinary, toBinary } from '../../base/bytes.ts';
+import { asFsError, FsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
+import { S_IFDIR } from '../../base/posix.ts';
+import type { DirEntry } from '../../gen/ringfs/v1/meta.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { DirectoryEntry } from '../../ports/file-system.ts';
+import type { MetaService } from '../../ports/meta-service.ts';
+import { type DirectoryPositions, FIRST_NAME_COOKIE } from './directory-positions.ts';
+import { listEntries } from './listing.ts';
+
+const DOT = new Uint8Array([0x2e]);
+const DOT_DOT = new Uint8Array([0x2e, 0x2e]);
+
+/**
+ * Entries that were read from the servers and not yet returned. Valid until this mount learns of
+ * any change.
+ */
+interface Page extends Listed {
+  readonly after: string;
+  readonly withAttrs: boolean;
+  readonly changeCount: number;
+  at: number;
+}
+
+interface Listed {
+  readonly entries: readonly DirEntry[];
+  /** All names up to this one are listed. */
+  readonly listedTo: string;
+  readonly end: boolean;
+}
+
+export interface DirectorySource {
+  readonly meta: MetaService;
+  /** Increases whenever this mount learns of a change. */
+  readonly changeCount: () => number;
+  /** The attributes of an entry as this mount shows them. */
+  readonly view: (attr: Attr) => Attr;
+}
+
+/**
+ * One open directory, as readdir(3) reads it. Entries come in the order of their names. A cookie
+ * identifies the name of the entry with which it was returned. So an entry that stays is returned
+ * exactly once, whatever is added and removed in the meantime.
+ */
+export class DirectoryStream {
+  readonly #source: DirectorySource;
+  readonly #ino: Ino;
+  readonly #positions: DirectoryPositions;
+  /** Names by cookie, as returned by the last read. */
+  #lastNames = new Map<number, string>();
+  #page: Page | undefined;
+  #parent: Ino | undefined;
+  /** See ListingPosition. */
+  #startVersion: number | undefined;
+
+  constructor(source: DirectorySource, ino: Ino, positions: DirectoryPositions) {
+    this.#source = source;
+    this.#ino = ino;
+    this.#positions = positions;
+  }
+
+  /** Called when the handle of this stream is closed. */
+  close(): void {
+    if (this.#page?.end !== true || this.#page.at < this.#page.entries.length) {
+      this.#positions.unfinished = true;
+    }
+  }
+
+  /** Entries after `cookie`, at most `limit`, at least one unless the directory is at its end. */
+  async read(
+    cookie: number,
+    limit: number,
+    withAttrs: boolean,
+    signal?: AbortSignal,
+  ): Promise<DirectoryEntry[]> {
+    const out: DirectoryEntry[] = [];
+    if (cookie === 0) {
+      // rewinddir(3) starts a new listing. Cookies that were returned before stay valid
+      // (seekdir(3)).
+      this.#page = undefined;
+      this.#parent = undefined;
+      this.#startVersion = undefined;
+      this.#positions.startVersion = undefined;
+    }
+    if (cookie < 1 && out.length < limit) {
+      out.push({ name: DOT, ino: this.#ino, type: S_IFDIR, cookie: 1 });
+    }
+    if (cookie < 2 && out.length < limit) {
+      out.push({ name: DOT_DOT, ino: await this.#parentIno(signal), type: S_IFDIR, cookie: 2 });
+    }
+    if (out.length >= limit) return out;
+    const after = this.#nameAt(cookie);
+    const page = await this.#pageAfter(after, limit - out.length, withAttrs, signal);
+    const names = new Map<number, string>();
+    while (page.at < page.entries.length && out.length < limit) {
+      const entry = page.entries[page.at++]!;
+      const name = toBinary(entry.name);
+      const position = this.#positions.cookieOf(name);
+      names.set(position, name);
+      out.push(this.#entry(position, entry));
+    }
+    this.#lastNames = names;
+    return out;
+  }
+
+  async #parentIno(signal: AbortSignal | undefined): Promise<Ino> {
+    if (this.#ino === this.#source.meta.root) return this.#ino;
+    this.#parent ??= (await this.#source.meta.getattr(this.#ino, signal)).parent as Ino;
+    return this.#parent;
+  }
+
+  #nameAt(cookie: number): string {
+    if (cookie < FIRST_NAME_COOKIE) return '';
+    // The positions are shared with other handles. In a huge directory, other readers may have
+    // displaced the cookies of the last read.
+    const name = this.#lastNames.get(cookie) ?? this.#positions.nameAt(cookie);
+    if (name === undefined) throw new FsError('EINVAL', 'no such position in the directory');
+    return name;
+  }
+
+  #entry(cookie: number, { name, ino, type, attr }: DirEntry): DirectoryEntry {
+    const entry = { name, ino: ino as Ino, type, cookie };
+    return attr ? { ...entry, attr: this.#source.view(attr) } : entry;
+  }
+
+  async #pageAfter(
+    after: string,
+    wanted: number,
+    withAttrs: boolean,
+    signal: AbortSignal | undefined,
+  ): Promise<Page> {
+    const page = this.#page;
+    const last = page?.at ? toBinary(page.entries[page.at - 1]!.name) : page?.after;
+    const continues = page !== undefined && last === after;
+    if (continues && page.changeCount === this.#source.changeCount() && page.withAttrs === withAttrs) {
+      if (page.at < page.entries.length || page.end) return page;
+    }
+    // A full page is read only if the last page was used up. While the directory changes often,
+    // most of it would be discarded.
+    const usedUp = continues && page.at === page.entries.length;
+    const limit = Math.min(READDIR_ENTRIES_MAX, usedUp ? READDIR_ENTRIES_MAX : Math.max(wanted, 64));
+    const changeCount = this.#source.changeCount();
+    const listed = await this.#list(usedUp ? page.listedTo : after, limit, withAttrs, signal);
+    this.#page = { after, withAttrs, changeCount, at: 0, ...listed };
+    return this.#page;
+  }
+
+  async #list(
+    after: string,
+    limit: number,
+    withAttrs: boolean,
+    signal: AbortSignal | undefined,
+  ): Promise<Listed> {
+    // If another handle began this listing, its start counts.
+    this.#startVersion ??= this.#positions.startVersion;
+    const from = { after: fromBinary(after), startVersion: this.#startVersion };
+    try {
+      const part = await listEntries(this.#source.meta, this.#ino, from, limit, withAttrs, signal);
+      this.#startVersion = part.next.startVersion;
+      this.#positions.startVersion ??= this.#startVersion;
+      return { entries: part.entries, listedTo: toBinary(part.next.after), end: part.end };
+    } catch (thrown) {
+      // A removed directory that is still open is empty.
+      if (asFsError(thrown).code === 'ESTALE') return { entries: [], listedTo: after, end: true };
+      throw thrown;
+    }
+  }
+}

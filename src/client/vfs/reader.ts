@@ -1,0 +1,115 @@
+import { asFsError, FsError } from '../../base/errno.ts';
+import { blockOf, fetchExtents, type Piece } from '../../content/extents.ts';
+import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
+import type { VfsContext } from './context.ts';
+import type { VfsCore } from './core.ts';
+import { type Layout, loadLayout } from './fetch.ts';
+import type { OpenFile } from './handle-table.ts';
+import { VFS_READ_ATTEMPTS_MAX } from './limits.ts';
+import type { Range } from './overlay.ts';
+
+const ZEROS = new Uint8Array(128 * 1024);
+const NOTHING: readonly Uint8Array[] = [];
+
+interface ReadPlan {
+  readonly from: number;
+  readonly to: number;
+  /** Unflushed bytes. */
+  readonly pieces: readonly Piece[];
+  /** Committed bytes. A range in neither list is a hole. */
+  readonly extents: readonly Extent[];
+  readonly dataVersion: number;
+}
+
+/**
+ * read(2): unflushed writes over committed extents over zeros, as views. Never waits for a flush.
+ */
+export async function readFile(
+  ctx: VfsContext,
+  file: OpenFile,
+  offset: number,
+  length: number,
+): Promise<readonly Uint8Array[]> {
+  const { core, signal } = ctx;
+  const ahead = file.readAhead.observe(offset, length);
+  for (let attempt = 1; ; attempt++) {
+    const plan = await planRead(ctx, file, offset, length, ahead);
+    if (plan.from >= plan.to) return NOTHING;
+    try {
+      const pieces = await fetchExtents(core, plan.extents, signal);
+      // The kernel keeps the pages. Nothing would tell it about the next change.
+      if (!core.meta.watches(file.state.ino)) core.kernel.dropPages(file.state.ino);
+      return assemble(plan, pieces);
+    } catch (thrown) {
+      // If the file was rewritten in the meantime, its old blocks may be deleted. Then the read
+      // starts over.
+      const error = asFsError(thrown);
+      if (error.code !== 'EIO' || attempt >= VFS_READ_ATTEMPTS_MAX) throw error;
+      const attr = await core.freshAttr(file.state, signal);
+      if (attr.dataVersion !== plan.dataVersion) continue;
+      // A file moves to another pack without a new version.
+      if (attempt > 1 || !plan.extents.some(({ packable }) => packable)) throw error;
+    }
+  }
+}
+
+async function planRead(
+  ctx: VfsContext,
+  file: OpenFile,
+  offset: number,
+  length: number,
+  ahead: Range | undefined,
+): Promise<ReadPlan> {
+  const { core, signal } = ctx;
+  const { state } = file;
+  await core.freshAttr(state, signal);
+  let layout: Layout | undefined;
+  for (let attempt = 0; attempt < VFS_READ_ATTEMPTS_MAX; attempt++) {
+    // Nothing is awaited from here to the return. So size, overlay and extents are of one moment.
+    const to = Math.min(offset + length, state.size());
+    const { dataVersion, size } = state.attr;
+    if (offset >= to) return { from: offset, to: offset, pieces: [], extents: [], dataVersion };
+    const { pieces, gaps } = state.overlay(offset, to);
+    const committed = gaps
+      .filter((gap) => gap.from < size)
+      .map((gap) => ({ from: gap.from, to: Math.min(gap.to, size) }));
+    if (committed.length === 0) return { from: offset, to, pieces, extents: [], dataVersion };
+    // For a sequential reader, the chunk rows of its read-ahead are loaded too. They are few.
+    // Without them, read-ahead would stop at the end of a chunk.
+    const needed = Math.max(committed.at(-1)!.to, Math.min(ahead?.to ?? 0, size));
+    if (layout?.has(state, offset, needed)) {
+      if (ahead) prefetch(core, layout.find(ahead.from, ahead.to));
+      const extents = committed.flatMap((gap) => layout!.find(gap.from, gap.to));
+      return { from: offset, to, pieces, extents, dataVersion };
+    }
+    layout = await loadLayout(core, state, { from: offset, to: needed }, signal);
+  }
+  throw new FsError('EIO', 'the file changes faster than it can be read');
+}
+
+function prefetch(core: VfsCore, extents: readonly Extent[]): void {
+  let last: string | undefined;
+  for (const block of extents.map(blockOf)) {
+    if (block && block !== last) core.blocks.prefetch(block);
+    last = block;
+  }
+}
+
+function assemble(plan: ReadPlan, committed: readonly Piece[]): Uint8Array[] {
+  const all = [...plan.pieces, ...committed].sort((a, b) => a.offset - b.offset);
+  const out: Uint8Array[] = [];
+  let at = plan.from;
+  for (const { offset, data } of all) {
+    pushZeros(out, offset - at);
+    out.push(data);
+    at = offset + data.length;
+  }
+  pushZeros(out, plan.to - at);
+  return out;
+}
+
+function pushZeros(out: Uint8Array[], length: number): void {
+  for (let left = length; left > 0; left -= ZEROS.length) {
+    out.push(left >= ZEROS.length ? ZEROS : ZEROS.subarray(0, left));
+  }
+}

@@ -1,0 +1,63 @@
+import { forEachLimited } from '../../base/async.ts';
+import { asFsError, FsError } from '../../base/errno.ts';
+import type { VfsContext } from './context.ts';
+import { VFS_FLUSHES_MAX } from './limits.ts';
+import { interruptible } from './wait.ts';
+
+type Parts = Pick<VfsContext, 'core' | 'writeBack'>;
+
+/**
+ * Resolves when nothing that was written or changed before the call is pending any more: it is
+ * durable, or counted in `core.lossCounts`. Throws the error that keeps data here, and ETIMEDOUT if
+ * nothing was stored for the close timeout. The data then stays, and is tried again.
+ */
+export async function storeAll(parts: Parts, signal?: AbortSignal): Promise<void> {
+  const over = new AbortController();
+  const silence = untilNoProgress(parts, over.signal).then(() => {
+    throw new FsError('ETIMEDOUT', `nothing was stored for ${parts.core.options.closeTimeoutMs / 1000} s`);
+  });
+  try {
+    await interruptible(Promise.race([store(parts, over.signal), silence]), signal);
+  } finally {
+    over.abort();
+  }
+}
+
+async function store({ core, writeBack }: Parts, signal: AbortSignal): Promise<void> {
+  let obstacle: FsError | undefined;
+  // A file without a name does not outlive its handles.
+  const named = core.inodes.dirty().filter((state) => !state.unnamed);
+  await forEachLimited(named, VFS_FLUSHES_MAX, async (state) => {
+    if (signal.aborted) return;
+    try {
+      await writeBack.flush(state);
+    } catch (thrown) {
+      if (state.dirty) obstacle ??= asFsError(thrown);
+    } finally {
+      core.inodes.collect(state);
+    }
+  });
+  // One file that does not fit must not keep the others from becoming durable.
+  await changesStored(core, signal);
+  if (obstacle !== undefined) throw obstacle;
+}
+
+async function changesStored(core: Parts['core'], signal: AbortSignal): Promise<void> {
+  const { changes } = core.lossCounts;
+  try {
+    await core.meta.durable(signal);
+  } catch (thrown) {
+    if (core.lossCounts.changes === changes) throw thrown;
+    // The error may be that of the loss, which is counted. Other changes may still be pending.
+    await core.meta.durable(signal);
+  }
+}
+
+/** Resolves once nothing was stored for the close timeout. Rejects when `signal` is aborted. */
+export async function untilNoProgress({ core, writeBack }: Parts, signal: AbortSignal): Promise<void> {
+  const progress = (): number => core.budget.released + writeBack.counters.blocksPut;
+  for (let before = -1; before !== progress(); ) {
+    before = progress();
+    await core.timers.sleep(core.options.closeTimeoutMs, signal);
+  }
+}

@@ -1,0 +1,511 @@
+import { assert } from '../../base/assert.ts';
+import { asFsError, type ErrnoName, FsError } from '../../base/errno.ts';
+import { type Ino, ROOT_INO } from '../../base/ids.ts';
+import { BLOCK_SIZE_BYTES_MAX, CHUNK_SIZE_BYTES, READDIR_ENTRIES_MAX } from '../../base/limits.ts';
+import { checkName, isDirectory, isSymlink, S_IFDIR } from '../../base/posix.ts';
+import { type RequestSnapshot, RequestStats } from '../../base/request-stats.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type {
+  CacheInvalidation,
+  ConditionalFileSystem,
+  CopyFileEnd,
+  DirectoryEntry,
+  ExpectedFile,
+  FileHandle,
+  HeldLock,
+  LockRequest,
+  OpContext,
+  OpenResult,
+  SetAttrRequest,
+  SetXattrOptions,
+  StatFs,
+  WriteOptions,
+} from '../../ports/file-system.ts';
+import type { Expectation, FileChange, WholeContent, WholeFiles } from '../../ports/whole-files.ts';
+import type { WriteBackCounters } from './block-uploads.ts';
+import { Compactor } from './compaction.ts';
+import type { VfsContext } from './context.ts';
+import { type LossCounts, type VfsComponents, VfsCore } from './core.ts';
+import { Locks } from './locks/locks.ts';
+import * as op from './op.ts';
+import { copyRange } from './ops/copy-range.ts';
+import { fallocate } from './ops/fallocate.ts';
+import { lookup, lookupInode, tryLookup } from './ops/lookup.ts';
+import { commitExpected, link, linkOver, makeNode, symlink } from './ops/make.ts';
+import { create, open, tmpfile } from './ops/open.ts';
+import { rename } from './ops/rename.ts';
+import { seekData, seekHole } from './ops/seek.ts';
+import { setattr } from './ops/set-attr.ts';
+import { statfs } from './ops/statfs.ts';
+import { flush, fsync, letGo } from './ops/sync.ts';
+import { transact } from './ops/transact.ts';
+import { write } from './ops/write.ts';
+import { getxattr, lacksXattr, listxattr, removexattr, setxattr } from './ops/xattr.ts';
+import { DEFAULT_VFS_OPTIONS, type VfsOptions } from './options.ts';
+import { DirectoryStream } from './readdir.ts';
+import { readFile } from './reader.ts';
+import { storeAll, untilNoProgress } from './store-all.ts';
+import { interruptible } from './wait.ts';
+import { WholeContents } from './whole-contents.ts';
+import { WriteBack } from './write-back.ts';
+
+export interface VfsStats {
+  readonly operations: readonly RequestSnapshot[];
+  readonly writeBack: Readonly<WriteBackCounters>;
+  readonly dirtyBytes: number;
+  readonly openInodes: number;
+  readonly handles: number;
+  readonly knownInodes: number;
+  readonly windowsCompacted: number;
+}
+
+/** `ino` is the number that the cluster knows. */
+type Operation<T> = (ctx: VfsContext, ino: Ino) => Promise<T>;
+
+/**
+ * Errors that indicate a problem of the system, and not of the request. They are logged as
+ * warnings.
+ */
+const SYSTEM_FAILURES: ReadonlySet<ErrnoName> = new Set(['EIO', 'ETIMEDOUT', 'ENOSPC', 'ENFILE', 'ENOMEM']);
+
+/**
+ * POSIX semantics over the metadata cluster and the block ring. Each operation has one method here;
+ * its code is in `ops/`.
+ *
+ * `close` flushes all data. It does not close the services in `components`, because it did not open
+ * them.
+ */
+export class Vfs implements ConditionalFileSystem, WholeFiles {
+  readonly #core: VfsCore;
+  readonly #compactor: Compactor;
+  readonly #writeBack: WriteBack;
+  readonly #locks: Locks;
+  readonly #contents: WholeContents;
+  readonly #stats = new RequestStats();
+  #closing: Promise<void> | undefined;
+  /** False: `syncfs` fails at once, so that an unmount does not wait for the servers again. */
+  syncWaits = true;
+  /** Losses that `syncfs` has reported. */
+  #lossesReported = 0;
+
+  constructor(components: VfsComponents, options: Partial<VfsOptions> = {}) {
+    const encrypted = components.blocks.encryptedLength !== undefined;
+    const all = { ...DEFAULT_VFS_OPTIONS, ...options, ...(encrypted && { inlineBytesMax: 0 }) };
+    assert(CHUNK_SIZE_BYTES % all.blockSizeBytes === 0, 'a block never crosses a chunk boundary');
+    assert(all.blockSizeBytes <= BLOCK_SIZE_BYTES_MAX, 'the block size is within its limit');
+    this.#core = new VfsCore(components, all);
+    this.#compactor = new Compactor(this.#core);
+    this.#writeBack = new WriteBack(this.#core, this.#compactor);
+    this.#locks = new Locks(this.#core, this.#writeBack);
+    this.#contents = new WholeContents(this.#core);
+    if (!encrypted) components.meta.packInto(components.blocks);
+  }
+
+  /** The kernel calls every root directory 1, also that of a client whose key has a path. */
+  #real(ino: Ino): Ino {
+    return ino === ROOT_INO ? (this.#core.meta.root ?? ino) : ino;
+  }
+
+  /** Runs an operation. Throws EIO once the VFS is closing. Handles can still be released then. */
+  #run<T>(ctx: OpContext, name: string, ino: Ino, work: Operation<T>): Promise<T> {
+    return this.#measure(name, ino, () => {
+      if (this.#closing !== undefined) throw new FsError('EIO', 'closed');
+      const { caller, signal } = ctx;
+      return work({ core: this.#core, writeBack: this.#writeBack, caller, signal }, this.#real(ino));
+    });
+  }
+
+  /** The same for an operation that finds an inode, so that the kernel knows it or has it open. */
+  #find<T>(ctx: OpContext, name: string, ino: Ino, work: Operation<T>): Promise<T> {
+    return this.#core.opening(() => this.#run(ctx, name, ino, work));
+  }
+
+  /**
+   * Counts an operation, measures its duration and logs its failure. All operations go through
+   * here.
+   */
+  async #measure<T>(name: string, ino: Ino, work: () => Promise<T>): Promise<T> {
+    const { timers, logger } = this.#core;
+    const startMs = timers.nowMs();
+    try {
+      const result = await work();
+      this.#stats.note(name, timers.nowMs() - startMs, 'ok');
+      return result;
+    } catch (thrown) {
+      const error = asFsError(thrown);
+      this.#stats.note(name, timers.nowMs() - startMs, error.code);
+      const fields = { op: name, ino, errno: error.code, err: error };
+      if (SYSTEM_FAILURES.has(error.code)) logger.warn(fields, 'operation failed');
+      else logger.debug(fields, 'operation failed');
+      throw error;
+    }
+  }
+
+  stats(): VfsStats {
+    return {
+      operations: this.#stats.snapshot(),
+      writeBack: { ...this.#writeBack.counters },
+      dirtyBytes: this.#core.budget.usedBytes,
+      openInodes: this.#core.inodes.size,
+      handles: this.#core.handles.size,
+      knownInodes: this.#core.kernel.knownInodes,
+      windowsCompacted: this.#compactor.compacted,
+    };
+  }
+
+  lookup(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<Attr> {
+    return this.#find(ctx, 'lookup', parent, (ctx, parent) => lookup(ctx, parent, name));
+  }
+
+  tryLookup(parent: Ino, name: Uint8Array): Attr | null | undefined {
+    const found = this.#closing === undefined ? tryLookup(this.#core, this.#real(parent), name) : undefined;
+    if (found !== undefined) this.#stats.note('lookup', 0, found === null ? 'ENOENT' : 'ok');
+    return found;
+  }
+
+  lookupInode(ctx: OpContext, ino: Ino): Promise<Attr> {
+    return this.#find(ctx, 'lookup', ino, (ctx, ino) => lookupInode(ctx, ino));
+  }
+
+  forget(ino: Ino, count: number): void {
+    this.#core.kernel.forget(this.#real(ino), count);
+  }
+
+  getattr(ctx: OpContext, ino: Ino, _handle?: FileHandle): Promise<Attr> {
+    return this.#run(ctx, 'getattr', ino, async ({ core, signal }, ino) =>
+      core.view(await core.meta.getattr(ino, signal), signal),
+    );
+  }
+
+  setattr(ctx: OpContext, ino: Ino, request: SetAttrRequest, _handle?: FileHandle): Promise<Attr> {
+    return this.#run(ctx, 'setattr', ino, (ctx, ino) => setattr(ctx, ino, request));
+  }
+
+  readlink(ctx: OpContext, ino: Ino): Promise<Uint8Array> {
+    return this.#run(ctx, 'readlink', ino, async ({ core, signal }) => {
+      const attr = await core.meta.getattr(ino, signal);
+      if (!isSymlink(attr)) throw new FsError('EINVAL', 'not a symbolic link');
+      return attr.symlinkTarget;
+    });
+  }
+
+  mknod(ctx: OpContext, parent: Ino, name: Uint8Array, mode: number, rdev: number): Promise<Attr> {
+    return this.#run(ctx, 'mknod', parent, (ctx, parent) => makeNode(ctx, { parent, name, mode, rdev }));
+  }
+
+  mkdir(ctx: OpContext, parent: Ino, name: Uint8Array, mode: number): Promise<Attr> {
+    const node = { name, mode: S_IFDIR | (mode & 0o7777) };
+    return this.#run(ctx, 'mkdir', parent, (ctx, parent) => makeNode(ctx, { ...node, parent }));
+  }
+
+  symlink(ctx: OpContext, parent: Ino, name: Uint8Array, target: Uint8Array): Promise<Attr> {
+    return this.#run(ctx, 'symlink', parent, (ctx, parent) => symlink(ctx, parent, name, target));
+  }
+
+  link(ctx: OpContext, ino: Ino, parent: Ino, name: Uint8Array): Promise<Attr> {
+    return this.#run(ctx, 'link', ino, (ctx) => link(ctx, ino, this.#real(parent), name));
+  }
+
+  linkOver(ctx: OpContext, ino: Ino, parent: Ino, name: Uint8Array, expected?: ExpectedFile): Promise<Attr> {
+    return this.#run(ctx, 'link', ino, (ctx) =>
+      linkOver(ctx, ino, { parent: this.#real(parent), name }, expected),
+    );
+  }
+
+  unlink(ctx: OpContext, parent: Ino, name: Uint8Array, expected?: ExpectedFile): Promise<void> {
+    return this.#run(ctx, 'unlink', parent, async (ctx, parent) => {
+      checkName(name);
+      await commitExpected(ctx, [op.unlink(parent, name)], expected ? [{ parent, name, ...expected }] : []);
+    });
+  }
+
+  readWhole(content: WholeContent, layouts?: Parameters<WholeFiles['readWhole']>[1]): Promise<Uint8Array> {
+    return this.#contents.read(content, layouts);
+  }
+
+  storeAhead(bytes: Uint8Array): Promise<unknown> {
+    return this.#contents.upload(bytes);
+  }
+
+  transact(
+    ctx: OpContext,
+    expected: readonly Expectation[],
+    changes: readonly FileChange[],
+  ): Promise<ReadonlySet<FileChange>> {
+    return this.#run(ctx, 'transact', 0 as Ino, (ctx) => transact(ctx, this.#contents, expected, changes));
+  }
+
+  rmdir(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<void> {
+    return this.#run(ctx, 'rmdir', parent, async ({ core, signal }, parent) => {
+      checkName(name);
+      await core.commit([op.removeDir(parent, name)], { signal });
+    });
+  }
+
+  rename(
+    ctx: OpContext,
+    parent: Ino,
+    name: Uint8Array,
+    newParent: Ino,
+    newName: Uint8Array,
+    flags: number,
+  ): Promise<void> {
+    return this.#run(ctx, 'rename', parent, (ctx, parent) =>
+      rename(ctx, { parent, name }, { parent: this.#real(newParent), name: newName }, flags),
+    );
+  }
+
+  open(ctx: OpContext, ino: Ino, flags: number): Promise<OpenResult> {
+    return this.#find(ctx, 'open', ino, async (ctx, ino) => {
+      const opened = await open(ctx, ino, flags);
+      return this.#locks.wasLocked(ino) ? { ...opened, lockable: true } : opened;
+    });
+  }
+
+  create(
+    ctx: OpContext,
+    parent: Ino,
+    name: Uint8Array,
+    mode: number,
+    flags: number,
+  ): Promise<OpenResult & { attr: Attr }> {
+    return this.#find(ctx, 'create', parent, (ctx, parent) => create(ctx, parent, name, mode, flags));
+  }
+
+  tmpfile(ctx: OpContext, parent: Ino, mode: number, flags: number): Promise<OpenResult & { attr: Attr }> {
+    return this.#find(ctx, 'tmpfile', parent, (ctx, parent) => tmpfile(ctx, parent, mode, flags));
+  }
+
+  read(
+    ctx: OpContext,
+    ino: Ino,
+    handle: FileHandle,
+    offset: number,
+    length: number,
+  ): Promise<readonly Uint8Array[]> {
+    return this.#run(ctx, 'read', ino, (ctx) => readFile(ctx, ctx.core.handles.file(handle), offset, length));
+  }
+
+  write(
+    ctx: OpContext,
+    ino: Ino,
+    handle: FileHandle,
+    offset: number,
+    data: Uint8Array,
+    options?: WriteOptions,
+  ): Promise<number> {
+    return this.#run(ctx, 'write', ino, (ctx) =>
+      write(ctx, ctx.core.handles.file(handle), offset, data, options),
+    );
+  }
+
+  seek(
+    ctx: OpContext,
+    ino: Ino,
+    handle: FileHandle,
+    offset: number,
+    whence: 'data' | 'hole',
+  ): Promise<number> {
+    const seek = whence === 'data' ? seekData : seekHole;
+    return this.#run(ctx, 'seek', ino, (ctx) => seek(ctx, ctx.core.handles.file(handle), offset));
+  }
+
+  fallocate(
+    ctx: OpContext,
+    ino: Ino,
+    handle: FileHandle,
+    mode: number,
+    offset: number,
+    length: number,
+  ): Promise<void> {
+    const range = { mode, offset, length };
+    return this.#run(ctx, 'fallocate', ino, (ctx) => fallocate(ctx, ctx.core.handles.file(handle), range));
+  }
+
+  copyFileRange(ctx: OpContext, from: CopyFileEnd, to: CopyFileEnd, length: number): Promise<number> {
+    return this.#run(ctx, 'copy_file_range', to.ino, (ctx) => {
+      const source = { file: ctx.core.handles.file(from.handle), offset: from.offset };
+      const target = { file: ctx.core.handles.file(to.handle), offset: to.offset };
+      return copyRange(ctx, source, target, length);
+    });
+  }
+
+  flush(ctx: OpContext, ino: Ino, handle: FileHandle, lockOwner?: bigint): Promise<void> {
+    return this.#run(ctx, 'flush', ino, async (ctx) => {
+      const file = ctx.core.handles.fileToClose(handle);
+      // Started before the flush, so that the locks are released even if the flush fails.
+      const unlocked = lockOwner === undefined ? undefined : this.#locks.releaseOwner(file.state, lockOwner);
+      await flush(ctx, file);
+      if (unlocked !== undefined) await interruptible(unlocked, ctx.signal);
+    });
+  }
+
+  getlk(ctx: OpContext, ino: Ino, handle: FileHandle, request: LockRequest): Promise<HeldLock | undefined> {
+    return this.#run(ctx, 'getlk', ino, ({ signal }) => this.#locks.get(handle, request, signal));
+  }
+
+  setlk(ctx: OpContext, ino: Ino, handle: FileHandle, request: LockRequest, wait: boolean): Promise<void> {
+    return this.#run(ctx, 'setlk', ino, ({ signal }) => this.#locks.set(handle, request, wait, signal));
+  }
+
+  fsync(ctx: OpContext, ino: Ino, handle: FileHandle, _dataOnly: boolean): Promise<void> {
+    return this.#run(ctx, 'fsync', ino, (ctx) => fsync(ctx, ctx.core.handles.file(handle)));
+  }
+
+  release(ino: Ino, handle: FileHandle): Promise<void> {
+    return this.#measure('release', ino, async () => {
+      const { state } = this.#core.handles.removeFile(handle);
+      const unlocked = this.#locks.releaseHandle(ino, handle);
+      await letGo({ core: this.#core, writeBack: this.#writeBack }, state);
+      await unlocked;
+    });
+  }
+
+  opendir(ctx: OpContext, ino: Ino): Promise<FileHandle> {
+    return this.#run(ctx, 'opendir', ino, async ({ core, signal }, ino) => {
+      if (!isDirectory(await core.meta.getattr(ino, signal))) throw new FsError('ENOTDIR');
+      const view = (attr: Attr): Attr => core.viewNow(attr);
+      const source = { meta: core.meta, changeCount: () => core.changeCount, view };
+      core.handles.checkRoom();
+      const positions = core.positions.open(ino);
+      return core.handles.addDirectory({
+        ino,
+        positions,
+        stream: new DirectoryStream(source, ino, positions),
+      });
+    });
+  }
+
+  readdir(
+    ctx: OpContext,
+    ino: Ino,
+    handle: FileHandle,
+    cookie: number,
+    limit: number,
+    withAttrs: boolean,
+  ): Promise<readonly DirectoryEntry[]> {
+    return this.#run(ctx, 'readdir', ino, async ({ core, signal }) => {
+      const { stream } = core.handles.directory(handle);
+      const entries = await stream.read(cookie, Math.min(limit, READDIR_ENTRIES_MAX), withAttrs, signal);
+      for (const { attr } of entries) if (attr) core.kernel.lookedUp(attr.ino);
+      return entries;
+    });
+  }
+
+  releasedir(ino: Ino, handle: FileHandle): Promise<void> {
+    return this.#measure('releasedir', ino, async () => {
+      const { stream, positions } = this.#core.handles.removeDirectory(handle);
+      stream.close();
+      this.#core.positions.close(this.#real(ino), positions);
+    });
+  }
+
+  fsyncdir(ctx: OpContext, ino: Ino, handle: FileHandle): Promise<void> {
+    return this.#run(ctx, 'fsyncdir', ino, async ({ core, signal }, ino) => {
+      core.handles.directory(handle);
+      await core.durable(ino, signal);
+    });
+  }
+
+  syncfs(ctx: OpContext): Promise<void> {
+    return this.#run(ctx, 'syncfs', 0 as Ino, async ({ signal }) => {
+      if (!this.syncWaits) throw new FsError('ETIMEDOUT', 'the servers do not answer');
+      await this.storeAll(signal);
+      const { changes, files } = this.lossCounts;
+      if (changes + files === this.#lossesReported) return;
+      this.#lossesReported = changes + files;
+      throw new FsError('EIO', 'something was lost since the last sync');
+    });
+  }
+
+  statfs(ctx: OpContext): Promise<StatFs> {
+    return this.#run(ctx, 'statfs', 0 as Ino, statfs);
+  }
+
+  getxattr(ctx: OpContext, ino: Ino, name: Uint8Array): Promise<Uint8Array> {
+    return this.#run(ctx, 'getxattr', ino, (ctx, ino) => getxattr(ctx, ino, name));
+  }
+
+  lacksXattr(ino: Ino, name: Uint8Array): boolean {
+    const lacks = this.#closing === undefined && lacksXattr(this.#core, this.#real(ino), name);
+    if (lacks) this.#stats.note('getxattr', 0, 'ENODATA');
+    return lacks;
+  }
+
+  listxattr(ctx: OpContext, ino: Ino): Promise<readonly Uint8Array[]> {
+    return this.#run(ctx, 'listxattr', ino, (ctx, ino) => listxattr(ctx, ino));
+  }
+
+  setxattr(
+    ctx: OpContext,
+    ino: Ino,
+    name: Uint8Array,
+    value: Uint8Array,
+    options: SetXattrOptions,
+  ): Promise<void> {
+    return this.#run(ctx, 'setxattr', ino, (ctx, ino) => setxattr(ctx, ino, name, value, options));
+  }
+
+  removexattr(ctx: OpContext, ino: Ino, name: Uint8Array): Promise<void> {
+    return this.#run(ctx, 'removexattr', ino, (ctx, ino) => removexattr(ctx, ino, name));
+  }
+
+  mayKeepNames(directory: Ino): boolean {
+    return this.#core.meta.mayKeepNames(this.#real(directory));
+  }
+
+  onNamesEnd(listener: () => Promise<void>): void {
+    this.#core.meta.onNamesEnd(listener);
+  }
+
+  onInvalidate(
+    listener: (invalidations: readonly CacheInvalidation[]) => void,
+    invalidated?: () => Promise<void>,
+  ): void {
+    this.#core.kernel.onInvalidate(listener, invalidated);
+  }
+
+  /** See store-all.ts. Unlike `syncfs`, it leaves losses to the caller. */
+  storeAll(signal?: AbortSignal): Promise<void> {
+    return storeAll({ core: this.#core, writeBack: this.#writeBack }, signal);
+  }
+
+  /** Whether a named file has writes that are not committed, not even ahead of the cluster. */
+  get hasDirtyFiles(): boolean {
+    return this.#core.inodes.dirty().some((state) => !state.unnamed);
+  }
+
+  get lossCounts(): LossCounts {
+    return { ...this.#core.lossCounts };
+  }
+
+  /** Flushes everything once, and waits until no compaction runs. */
+  async quiesce(): Promise<void> {
+    await this.#writeBack.flushAll();
+    await this.#compactor.idle();
+  }
+
+  /**
+   * Flushes everything. If nothing is stored for the close timeout, gives up and logs the lost
+   * data.
+   */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    const { inodes } = this.#core;
+    this.#locks.close();
+    const work = async (): Promise<void> => {
+      await this.#compactor.close();
+      await this.#writeBack.flushAll();
+      await this.#writeBack.close();
+    };
+    const over = new AbortController();
+    const silence = untilNoProgress({ core: this.#core, writeBack: this.#writeBack }, over.signal);
+    await Promise.race([work(), silence.catch(() => undefined)]);
+    over.abort();
+    for (const state of inodes.dirty()) this.#core.logLoss(state, state.dropAll(), state.lastError);
+  }
+}

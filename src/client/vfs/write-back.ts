@@ -1,0 +1,196 @@
+import { forEachLimited } from '../../base/async.ts';
+import { FsError } from '../../base/errno.ts';
+import type { TimerHandle } from '../../ports/clock.ts';
+import { isStored } from './batch.ts';
+import type { WriteBackCounters } from './block-uploads.ts';
+import type { Compactor } from './compaction.ts';
+import type { Committed, VfsCore } from './core.ts';
+import { Flusher, type FlushRequest } from './flusher.ts';
+import type { InodeState } from './inode-state.ts';
+import { VFS_BATCHES_MAX, VFS_FLUSHES_MAX } from './limits.ts';
+import { interruptible } from './wait.ts';
+
+/**
+ * Decides when the unflushed data of each file is flushed: when a program waits for it, when blocks
+ * are full, after a delay, or when memory is needed.
+ */
+export class WriteBack {
+  readonly #core: VfsCore;
+  readonly #flusher: Flusher;
+  readonly #tasks = new Set<Promise<void>>();
+  #timer: TimerHandle | undefined;
+  #freeing: Promise<void> | undefined;
+  #closed = false;
+
+  constructor(core: VfsCore, compactor: Compactor) {
+    this.#core = core;
+    this.#flusher = new Flusher(core, compactor, {
+      onStored: (state) => this.#commitStoredPrefix(state),
+      onRetry: () => this.#armTimer(),
+    });
+    core.meta.onChange((changes) => {
+      for (const { ino, replayed } of changes ?? []) if (replayed) core.inodes.get(ino)?.forgetVersion();
+    });
+  }
+
+  get counters(): Readonly<WriteBackCounters> {
+    return this.#flusher.counters;
+  }
+
+  /**
+   * Reserves room for `bytes` more of unflushed data. If there is none, waits for flushes. Throws
+   * if they release nothing.
+   */
+  async reserve(state: InodeState, bytes: number, signal?: AbortSignal): Promise<void> {
+    const { budget } = this.#core;
+    while (!budget.tryReserve(bytes)) {
+      const released = budget.released;
+      const freeing = this.#freeMemory();
+      await interruptible(Promise.race([budget.nextRelease(), freeing]), signal);
+      if (budget.released !== released || this.#freeing === freeing) continue;
+      const stuck = state.lastError ?? this.#core.inodes.dirty().find((s) => s.lastError)?.lastError;
+      throw new FsError(stuck?.code ?? 'ETIMEDOUT', 'no room for unflushed data', { cause: stuck });
+    }
+  }
+
+  /**
+   * Must be called after each write to `state`. Starts to upload full blocks. The rest follows
+   * within the write-back delay.
+   */
+  wrote(state: InodeState): void {
+    this.#flusher.upload(state, state.lastSequence);
+    if (state.batches.length > VFS_BATCHES_MAX) this.#flushInBackground(state, state.lastSequence);
+    this.#armTimer();
+  }
+
+  /**
+   * When it resolves, everything written to the file before the call is committed. `extra` is
+   * applied after it, if possible in the same commit. Without unflushed data and `extra`, no
+   * request is sent.
+   *
+   * Throws the error of the commit or upload. Errors of the data are also recorded for the other
+   * handles.
+   */
+  flush(state: InodeState, request: FlushRequest = {}): Promise<Committed | undefined> {
+    state.freezeAll();
+    return this.#flusher.flush(state, state.lastSequence, request);
+  }
+
+  /** Tries to flush everything once. Errors are recorded on their inodes. */
+  async flushAll(): Promise<void> {
+    await forEachLimited(this.#core.inodes.dirty(), VFS_FLUSHES_MAX, (state) => this.#tryFlush(state));
+  }
+
+  /**
+   * Called after the last close of a file. Tries to flush once. If that fails, the background
+   * write-back tries again. Never rejects.
+   */
+  async flushClosed(state: InodeState): Promise<void> {
+    await this.#tryFlush(state);
+  }
+
+  /** Drops the unflushed data of a file that cannot be opened any more. */
+  discard(state: InodeState): void {
+    this.#flusher.discard(state);
+  }
+
+  /** Waits for the work in the background, and starts no more. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    while (this.#tasks.size > 0) await Promise.all(this.#tasks);
+  }
+
+  #armTimer(): void {
+    if (this.#timer || this.#closed) return;
+    this.#timer = this.#core.timers.after(this.#core.options.writeBackDelayMs, () => {
+      this.#timer = undefined;
+      const now = this.#core.timers.nowMs();
+      const dirty = this.#core.inodes.dirty();
+      const due = dirty.filter((s) => !s.flushing && s.retryAtMs <= now && !(s.unnamed && s.handles > 0));
+      // Of a streamed file, only full blocks are committed. The last block stays open until it is
+      // full.
+      const streamed = new Set(due.filter((state) => state.checkStreaming()));
+      for (const state of streamed) this.#flushInBackground(state, state.lastSequence);
+      const rest = due.filter((state) => !streamed.has(state));
+      this.#spawn(forEachLimited(rest, VFS_FLUSHES_MAX, (state) => this.#tryFlush(state)));
+      if (dirty.length > 0) this.#armTimer();
+    });
+  }
+
+  #spawn(task: Promise<void>): void {
+    const tracked = task
+      .catch((thrown: unknown) => this.#core.logger.error({ err: thrown }, 'background work failed'))
+      .finally(() => this.#tasks.delete(tracked));
+    this.#tasks.add(tracked);
+  }
+
+  async #tryFlush(state: InodeState): Promise<void> {
+    state.flushing = true;
+    try {
+      await this.flush(state);
+    } catch {
+      // The flusher has recorded and logged the error.
+    } finally {
+      state.flushing = false;
+      this.#core.inodes.collect(state);
+    }
+  }
+
+  /** Commits the batches up to `through`. Does not freeze the block that is being written. */
+  #flushInBackground(state: InodeState, through: number): void {
+    if (state.flushing || this.#closed) return;
+    state.flushing = true;
+    const work = async (): Promise<void> => {
+      try {
+        await this.#flusher.flush(state, through);
+      } catch {
+        // The flusher has recorded and logged the error.
+      } finally {
+        state.flushing = false;
+        this.#core.inodes.collect(state);
+      }
+    };
+    this.#spawn(work());
+  }
+
+  /**
+   * Flushes files to release memory. Frozen batches are flushed first. Blocks that are still being
+   * written are flushed only if there are no such batches.
+   */
+  #freeMemory(): Promise<void> {
+    if (this.#freeing) return this.#freeing;
+    const states = this.#core.inodes.dirty();
+    const frozen = states.filter((state) => state.batches.length > 0);
+    const freeing = forEachLimited(frozen.length > 0 ? frozen : states, VFS_FLUSHES_MAX, async (state) => {
+      try {
+        if (state.batches.length > 0) await this.#flusher.flush(state, state.lastSequence);
+        else await this.flush(state);
+      } catch {
+        // The flusher has recorded and logged the error.
+      }
+    }).finally(() => {
+      this.#freeing = undefined;
+    });
+    this.#freeing = freeing;
+    return freeing;
+  }
+
+  /**
+   * Commits the stored blocks of a streaming writer once they have enough bytes, or if other writes
+   * wait for memory.
+   */
+  #commitStoredPrefix(state: InodeState): void {
+    let bytes = 0;
+    let through = 0;
+    for (const batch of state.batches) {
+      if (!isStored(batch)) break;
+      bytes += batch.bytes;
+      through = batch.sequence;
+    }
+    if (bytes >= this.#core.options.commitBytesMin || (bytes > 0 && this.#core.budget.contended)) {
+      this.#flushInBackground(state, through);
+    }
+  }
+}

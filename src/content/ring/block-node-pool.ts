@@ -1,0 +1,339 @@
+import { Backoff } from '../../base/backoff.ts';
+import { FsError } from '../../base/errno.ts';
+import type { Random } from '../../base/random.ts';
+import {
+  BlockErrorCode,
+  type BlockHelloReply,
+  type BlockReply,
+  type BlockRequest,
+} from '../../gen/ringfs/v1/block.ts';
+import type { StoreFiles } from '../../ports/block-store.ts';
+import type { Timers } from '../../ports/clock.ts';
+import type { Logger } from '../../ports/logger.ts';
+import {
+  type BodyOf,
+  type RpcCallOptions,
+  type RpcConnection,
+  type RpcConnector,
+  RpcError,
+} from '../../ports/rpc.ts';
+import { NODE_BACKOFF_MS_MAX, NODE_BACKOFF_MS_MIN, NODE_DOWN_MS, NODE_STALLED_MS_MAX } from './limits.ts';
+import { SilenceWatch } from './silence-watch.ts';
+
+type Connection = RpcConnection<BlockRequest, BlockReply>;
+type RequestBody = NonNullable<BodyOf<BlockRequest>>;
+type ReplyBody = NonNullable<BodyOf<BlockReply>>;
+
+const CONNECT_TIMEOUT_MS = 1_000;
+const HELLO_TIMEOUT_MS = 2_000;
+const PROBE_HELLO_TIMEOUT_MS = 1_000;
+
+/**
+ * Each lane has a connection of its own. Block nodes send blocks to each other on the lane `data`.
+ * Behind megabytes of them, a ring message would be late and a busy node would seem dead.
+ */
+type Lane = 'control' | 'data';
+
+export interface BlockNodePoolComponents {
+  readonly connector: RpcConnector<BlockRequest, BlockReply>;
+  readonly timers: Timers;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export interface BlockNodePoolOptions {
+  /** Name of this process in its hello. */
+  readonly name: string;
+  /** Nodes of other clusters are refused. Empty: any cluster. */
+  readonly clusterId: string;
+  /**
+   * The node does not answer, or no connection to it could be opened. With this option, a broken
+   * connection is opened again at once. The attempt tells whether the node lives.
+   */
+  readonly onDown?: (nodeId: string) => void;
+  /** A connection to the node was opened. */
+  readonly onUp?: (nodeId: string) => void;
+}
+
+class Node {
+  readonly address: string;
+  readonly backoff: Backoff;
+  readonly watch: SilenceWatch;
+  readonly connections = new Map<Lane, Connection>();
+  readonly connecting = new Map<Lane, Promise<Connection>>();
+  /** Id of the node that answered the last hello on the control lane. */
+  nodeId: string | undefined;
+  /** The node takes compressed blocks. Older ones do not. */
+  takesCompressed = false;
+  files: StoreFiles | undefined;
+  outstanding = 0;
+  /** Until this time, other nodes are tried first. */
+  downUntilMs = 0;
+  /** The node has stalled, and has not answered since. */
+  stalled = false;
+  /** No new connection is opened before this time. */
+  retryAtMs = 0;
+  refused: FsError | undefined;
+
+  constructor(address: string, backoff: Backoff, watch: SilenceWatch) {
+    this.address = address;
+    this.backoff = backoff;
+    this.watch = watch;
+  }
+}
+
+/**
+ * Connections to block nodes, by address. A connection is opened when it is needed. After a
+ * failure, calls to that node fail at once for a while, so a caller does not wait twice for a dead
+ * node. A node that stalls loses its connections, which ends the calls that wait for it.
+ */
+export class BlockNodePool {
+  readonly #c: BlockNodePoolComponents;
+  readonly #options: BlockNodePoolOptions;
+  /** One entry for each address that the ring has ever named. The size of the cluster bounds it. */
+  readonly #nodes = new Map<string, Node>();
+  #closed = false;
+  /** Times that a node stalled. */
+  nodesStalled = 0;
+
+  constructor(components: BlockNodePoolComponents, options: BlockNodePoolOptions) {
+    this.#c = components;
+    this.#options = options;
+  }
+
+  /** Whether the node has stalled, or was not reachable a moment ago. */
+  down(address: string): boolean {
+    const node = this.#nodes.get(address);
+    return node !== undefined && (node.stalled || node.downUntilMs > this.#c.timers.nowMs());
+  }
+
+  /** Calls to the node that wait for an answer. */
+  outstanding(address: string): number {
+    return this.#nodes.get(address)?.outstanding ?? 0;
+  }
+
+  /** Id of the node that answers calls on the control lane at this address. */
+  nodeAt(address: string): string | undefined {
+    return this.#nodes.get(address)?.nodeId;
+  }
+
+  /** The files of the node's store, as it told them with its last hello. */
+  filesAt(address: string): StoreFiles | undefined {
+    return this.#nodes.get(address)?.files;
+  }
+
+  /** The node at this address has sent a request. So it lives, and the next call may connect. */
+  heardFrom(address: string): void {
+    const node = this.#nodes.get(address);
+    if (node === undefined) return;
+    node.retryAtMs = 0;
+    node.backoff.reset();
+  }
+
+  /**
+   * Sends a request, by default on the lane `control`. It can depend on whether the node takes
+   * compressed blocks. Throws RpcError, and FsError EIO if the node belongs to another cluster.
+   */
+  async call(
+    address: string,
+    body: RequestBody | ((takesCompressed: boolean) => RequestBody),
+    { lane = 'control', ...options }: RpcCallOptions & { readonly lane?: Lane } = {},
+  ): Promise<ReplyBody> {
+    const node = this.#node(address);
+    node.outstanding++;
+    try {
+      const connection = await this.#connection(node, lane);
+      if (options.signal?.aborted) throw new RpcError('cancelled', 'the call was aborted');
+      const onProgress = (): void => {
+        node.watch.heard();
+        options.onProgress?.();
+      };
+      const request = typeof body === 'function' ? body(node.takesCompressed) : body;
+      const reply = await this.#watched(node, () => connection.call(request, { ...options, onProgress }));
+      // A connection keeps the key that it was opened with. The key file may have a newer one.
+      if (reply.$case === 'error' && reply.value.code === BlockErrorCode.DENIED) connection.close();
+      return reply;
+    } catch (error) {
+      if (error instanceof RpcError && (error.code === 'unavailable' || error.code === 'deadline')) {
+        node.downUntilMs = this.#c.timers.nowMs() + NODE_DOWN_MS;
+      }
+      throw error;
+    } finally {
+      node.outstanding--;
+    }
+  }
+
+  /** The node at this address does not answer. Closes its connections, which ends their calls. */
+  giveUp(address: string): void {
+    const node = this.#nodes.get(address);
+    if (node !== undefined && closeConnections(node) > 0) this.#lost(node);
+  }
+
+  close(): void {
+    this.#closed = true;
+    for (const node of this.#nodes.values()) {
+      node.watch.close();
+      closeConnections(node);
+    }
+    this.#nodes.clear();
+  }
+
+  async #watched(node: Node, call: () => Promise<ReplyBody>): Promise<ReplyBody> {
+    let answered = false;
+    node.watch.callBegins();
+    try {
+      const reply = await call();
+      answered = true;
+      node.downUntilMs = 0;
+      node.stalled = false;
+      return reply;
+    } finally {
+      node.watch.callEnds(answered);
+    }
+  }
+
+  /**
+   * The node does not answer, so its calls fail and go to other nodes. It is tried last until it
+   * answers again, or for NODE_STALLED_MS_MAX.
+   */
+  #stalled(node: Node): void {
+    const { logger } = this.#c;
+    logger.warn({ address: node.address, waiting: node.outstanding }, 'a block node does not answer');
+    this.giveUp(node.address);
+    if (node.stalled) return;
+    node.stalled = true;
+    this.nodesStalled++;
+    void this.#probeUntilAlive(node);
+  }
+
+  async #probeUntilAlive(node: Node): Promise<void> {
+    const { logger, timers } = this.#c;
+    const untilMs = timers.nowMs() + NODE_STALLED_MS_MAX;
+    let alive = false;
+    do {
+      await timers.sleep(NODE_DOWN_MS);
+      if (this.#closed || !node.stalled) return;
+      alive = await this.#isAlive(node.address);
+    } while (!alive && timers.nowMs() < untilMs);
+    node.stalled = false;
+    logger.info({ address: node.address, alive }, 'a block node is tried again');
+  }
+
+  /**
+   * Opens a new connection. On an existing one, the probe would wait behind blocks that are being
+   * sent.
+   */
+  async #isAlive(address: string): Promise<boolean> {
+    try {
+      const { connection } = await this.#open(address, () => undefined, PROBE_HELLO_TIMEOUT_MS);
+      connection.close();
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  #node(address: string): Node {
+    let node = this.#nodes.get(address);
+    if (node === undefined) {
+      const backoff = new Backoff(this.#c.random, { minMs: NODE_BACKOFF_MS_MIN, maxMs: NODE_BACKOFF_MS_MAX });
+      const watch = new SilenceWatch(this.#c.timers, {
+        probe: () => this.#isAlive(address),
+        onSilent: () => this.#stalled(made),
+      });
+      const made = new Node(address, backoff, watch);
+      node = made;
+      this.#nodes.set(address, node);
+    }
+    return node;
+  }
+
+  /** Throws RpcError, and FsError EIO if the node belongs to another cluster. */
+  async #connection(node: Node, lane: Lane): Promise<Connection> {
+    if (this.#closed) throw new RpcError('cancelled', 'the connections to block nodes are closed');
+    const existing = node.connections.get(lane);
+    if (existing?.open === true) return existing;
+    let connecting = node.connecting.get(lane);
+    if (connecting === undefined) {
+      if (this.#c.timers.nowMs() < node.retryAtMs) {
+        throw node.refused ?? new RpcError('unavailable', `${node.address} was not reachable a moment ago`);
+      }
+      connecting = this.#connect(node, lane).finally(() => node.connecting.delete(lane));
+      node.connecting.set(lane, connecting);
+    }
+    return await connecting;
+  }
+
+  async #connect(node: Node, lane: Lane): Promise<Connection> {
+    node.connections.delete(lane);
+    try {
+      const opened = await this.#open(node.address, () => this.#onClose(node, lane), HELLO_TIMEOUT_MS);
+      node.connections.set(lane, opened.connection);
+      node.takesCompressed = opened.compressed === true;
+      node.files = opened.files;
+      this.heardFrom(node.address);
+      if (lane === 'control') {
+        node.nodeId = opened.nodeId;
+        this.#options.onUp?.(opened.nodeId);
+      }
+      return opened.connection;
+    } catch (error) {
+      node.refused = error instanceof FsError ? error : undefined;
+      this.#lost(node);
+      throw error;
+    }
+  }
+
+  #lost(node: Node): void {
+    node.retryAtMs = this.#c.timers.nowMs() + node.backoff.nextMs();
+    if (node.nodeId !== undefined && !this.#closed) this.#options.onDown?.(node.nodeId);
+  }
+
+  /** The connection is no longer in the map if this side has closed it. */
+  #onClose(node: Node, lane: Lane): void {
+    if (this.#options.onDown === undefined || node.connections.get(lane)?.open !== false) return;
+    this.#connection(node, lane).catch((error: unknown) => {
+      this.#c.logger.debug({ err: error, address: node.address }, 'a block node is not reachable');
+    });
+  }
+
+  async #open(
+    address: string,
+    onClose: () => void,
+    helloTimeoutMs: number,
+  ): Promise<{ readonly connection: Connection } & BlockHelloReply> {
+    const connection = await this.#c.connector.connect(address, {
+      connectTimeoutMs: CONNECT_TIMEOUT_MS,
+      onClose,
+    });
+    try {
+      const reply = await this.#hello(address, connection, helloTimeoutMs);
+      if (this.#closed) throw new RpcError('cancelled', 'the connections to block nodes are closed');
+      return { connection, ...reply };
+    } catch (error) {
+      connection.close();
+      throw error;
+    }
+  }
+
+  async #hello(address: string, connection: Connection, timeoutMs: number): Promise<BlockHelloReply> {
+    const { clusterId, name } = this.#options;
+    const hello = { $case: 'hello', value: { clusterId, from: name } } as const;
+    const reply = await connection.call(hello, { silenceMs: timeoutMs });
+    if (reply.$case === 'hello') {
+      if (clusterId === '' || reply.value.clusterId === clusterId) return reply.value;
+    } else if (reply.$case === 'error' && reply.value.code !== BlockErrorCode.WRONG_CLUSTER) {
+      throw new RpcError('unavailable', `${address}: ${reply.value.message}`);
+    }
+    this.#c.logger.error({ address, clusterId }, 'block node belongs to another cluster');
+    throw new FsError('EIO', `${address} belongs to another cluster`);
+  }
+}
+
+/** Resolves with the number of connections that were open. */
+function closeConnections(node: Node): number {
+  const connections = [...node.connections.values()];
+  node.connections.clear();
+  for (const connection of connections) connection.close();
+  return connections.length;
+}

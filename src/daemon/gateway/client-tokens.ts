@@ -1,0 +1,83 @@
+import { FsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import { ClientTable, NO_CLIENTS } from '../../core/rules/client-rights.ts';
+import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
+import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
+import type { KeyRing } from '../../io/tls/key-ring.ts';
+import type { Timers } from '../../ports/clock.ts';
+import type { TokenRights, Tokens } from '../../protocols/http/login.ts';
+import { TOKEN_CLIENTS_AGE_MS, TOKEN_CLIENTS_AGE_MS_MAX } from '../limits.ts';
+
+interface ClientTokensComponents {
+  readonly keys: Pick<KeyRing, 'principalOfToken' | 'tokenOf'>;
+  readonly timers: Timers;
+  /** Asks the leader for all clients. Rejects if none answers in time. */
+  readonly list: () => Promise<readonly ClientState[]>;
+}
+
+const tokenRights = ({ name, readOnly, squash, subtree }: ClientRights): TokenRights => ({
+  name,
+  readOnly,
+  owner: squash,
+  root: subtree?.ino as Ino | undefined,
+});
+
+/**
+ * The tokens of the clients of a cluster. The key of the cluster proves a token. The leader has the
+ * rights of its client, and is asked again after TOKEN_CLIENTS_AGE_MS.
+ */
+export class ClientTokens implements Tokens {
+  readonly #c: ClientTokensComponents;
+  #table: ClientTable = NO_CLIENTS;
+  #readMs = Number.NEGATIVE_INFINITY;
+  #reading: Promise<void> | undefined;
+
+  constructor(components: ClientTokensComponents) {
+    this.#c = components;
+  }
+
+  async find(token: string): Promise<TokenRights | undefined> {
+    const principal = this.#c.keys.principalOfToken(token);
+    if (principal === undefined) return undefined;
+    const rights = (await this.#clients()).rightsOf(principal);
+    return rights && tokenRights(rights);
+  }
+
+  /** The token and the rights of the client with this name. Throws FsError EAGAIN. */
+  async named(name: string): Promise<{ readonly token: string; readonly rights: TokenRights } | undefined> {
+    const rights = (await this.#clients()).list.clients.find((client) => client.name === name);
+    if (rights === undefined || rights.suspended === true) return undefined;
+    const token = this.#c.keys.tokenOf({ role: 'client', name, keyId: rights.keyId });
+    return token === undefined ? undefined : { token, rights: tokenRights(rights) };
+  }
+
+  async #clients(): Promise<ClientTable> {
+    if (this.#ageMs > TOKEN_CLIENTS_AGE_MS) await this.#refresh();
+    return this.#table;
+  }
+
+  get #ageMs(): number {
+    return this.#c.timers.nowMs() - this.#readMs;
+  }
+
+  #refresh(): Promise<void> {
+    this.#reading ??= this.#read().finally(() => {
+      this.#reading = undefined;
+    });
+    return this.#reading;
+  }
+
+  /** Without a leader, the last table stays in use for a short time. Throws FsError EAGAIN. */
+  async #read(): Promise<void> {
+    const { list, timers } = this.#c;
+    const startedMs = timers.nowMs();
+    try {
+      const clients = (await list()).flatMap(({ rights }) => rights ?? []);
+      this.#table = new ClientTable({ clients, version: 0 });
+      this.#readMs = startedMs;
+    } catch (cause) {
+      if (this.#ageMs <= TOKEN_CLIENTS_AGE_MS_MAX) return;
+      throw new FsError('EAGAIN', 'no leader of the cluster says who may log in', { cause });
+    }
+  }
+}

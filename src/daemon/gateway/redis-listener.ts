@@ -1,0 +1,129 @@
+import type { Tree } from '../../client/files/tree.ts';
+import type { Certificate } from '../../io/http/http-server.ts';
+import { LuaEngine } from '../../io/lua/lua-engine.ts';
+import { systemRandom } from '../../io/os/system-random.ts';
+import { TcpServer } from '../../io/tcp/tcp-server.ts';
+import type { UserGate } from '../../io/tcp/user-gate.ts';
+import type { Timers } from '../../ports/clock.ts';
+import type { Logger } from '../../ports/logger.ts';
+import type { MetricFamily } from '../../ports/metrics.ts';
+import type { ByteConnection } from '../../ports/tcp.ts';
+import { type Authenticator, NO_AUTHENTICATION } from '../../protocols/redis/authenticator.ts';
+import { REDIS_CONNECTIONS_MAX } from '../../protocols/redis/limits.ts';
+import { redisMetrics } from '../../protocols/redis/redis-metrics.ts';
+import { RedisService } from '../../protocols/redis/redis-service.ts';
+import type { Owner } from '../../protocols/redis/store/databases.ts';
+import { Sweep } from '../../protocols/redis/sweep.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { listenReason } from '../listen-reasons.ts';
+import { passwordsIn } from './password-file.ts';
+import { sameSecret } from './same-secret.ts';
+
+export interface RedisDoorOptions {
+  readonly listen: string;
+  readonly passwordFile: string | undefined;
+  /** Directory of the databases in the tree. */
+  readonly root: string;
+  /** Bytes of the keys and values of each database. Undefined: no limit. */
+  readonly memoryBytesMax: number | undefined;
+  /** Greatest age of the answers to clients that have sent READONLY. */
+  readonly staleMsMax: number;
+}
+
+interface RedisDoorComponents {
+  readonly logger: Logger;
+  readonly timers: Timers;
+  /** Undefined: every user may connect. */
+  readonly gate: UserGate | undefined;
+}
+
+const LOADING = new TextEncoder().encode('-LOADING the gateway is looking for its cluster\r\n');
+
+/** The key-value store of a gateway, with the adapters of this machine. */
+export class RedisDoor {
+  readonly #c: RedisDoorComponents;
+  readonly #options: RedisDoorOptions & { readonly owner: Owner; readonly version: string };
+  readonly #server: TcpServer;
+  readonly #scripts: LuaEngine;
+  #authenticator: Authenticator = NO_AUTHENTICATION;
+  #service: RedisService | undefined;
+  #sweep: Sweep | undefined;
+
+  constructor(
+    components: RedisDoorComponents,
+    options: RedisDoorOptions & { readonly owner: Owner; readonly version: string },
+    certificate: Certificate | undefined,
+  ) {
+    this.#c = components;
+    this.#options = options;
+    this.#scripts = new LuaEngine(components.timers);
+    const handler = (connection: ByteConnection): Promise<void> => this.#accept(connection);
+    this.#server = new TcpServer(components, handler, { connectionsMax: REDIS_CONNECTIONS_MAX, certificate });
+  }
+
+  /** For new connections of a door that was made with a certificate. */
+  setCertificate(certificate: Certificate): void {
+    this.#server.setCertificate(certificate);
+  }
+
+  /** Throws CliError. */
+  async listen(): Promise<void> {
+    const { listen, passwordFile } = this.#options;
+    if (passwordFile !== undefined) this.#authenticator = passwordFrom(passwordFile);
+    try {
+      await this.#server.listen(listen);
+    } catch (error) {
+      throw new CliError(
+        `cannot listen on ${listen} for Redis clients: ${listenReason(error)}`,
+        'choose another address with --redis-listen',
+      );
+    }
+  }
+
+  /** The cluster was found. */
+  serve(tree: Tree): void {
+    const { logger, timers } = this.#c;
+    const components = { tree, logger, random: systemRandom, authenticator: this.#authenticator };
+    const service = new RedisService({ ...components, scripts: this.#scripts }, this.#options);
+    const { queue, listings, store, eviction, counters } = service;
+    this.#service = service;
+    this.#sweep = new Sweep({
+      tree,
+      timers,
+      logger,
+      queue,
+      listings,
+      databases: store.databases,
+      eviction,
+      counters,
+    });
+    this.#sweep.start();
+  }
+
+  metrics(): readonly MetricFamily[] {
+    return redisMetrics(this.#service?.stats());
+  }
+
+  async stop(): Promise<void> {
+    await this.#server.close();
+    await this.#sweep?.stop();
+    await this.#scripts.close();
+  }
+
+  async #accept(connection: ByteConnection): Promise<void> {
+    // Redis refuses with this word in its protected mode.
+    if (connection.refusal !== undefined) {
+      return await connection.write([Buffer.from(`-DENIED ${connection.refusal}\r\n`)]);
+    }
+    if (this.#service === undefined) return await connection.write([LOADING]);
+    await this.#service.serve(connection);
+  }
+}
+
+/** The first line of the file is the password of the user `default`. Throws CliError. */
+function passwordFrom(file: string): Authenticator {
+  const passwords = passwordsIn(file);
+  const check = (user: string, given: Uint8Array): boolean =>
+    passwords.some((password) => sameSecret(given, password)) && user === 'default';
+  return { required: true, check };
+}

@@ -1,0 +1,25 @@
+import type { S3Access, S3Keys } from '../../protocols/s3/access.ts';
+import type { ClientTokens } from './client-tokens.ts';
+
+/**
+ * Clients with tokens as owners of S3 keys. The access key is the name of the client, and the
+ * secret key its token. `others` has the keys of a file.
+ */
+export class S3ClientKeys implements S3Keys {
+  readonly #tokens: Pick<ClientTokens, 'named'>;
+  readonly #others: S3Keys | undefined;
+
+  constructor(tokens: Pick<ClientTokens, 'named'>, others: S3Keys | undefined) {
+    this.#tokens = tokens;
+    this.#others = others;
+  }
+
+  async find(accessKey: string): Promise<S3Access | undefined> {
+    const other = await this.#others?.find(accessKey);
+    if (other !== undefined) return other;
+    const found = await this.#tokens.named(accessKey);
+    if (found === undefined) return undefined;
+    const { readOnly, owner, root } = found.rights;
+    return { secret: found.token, mayRead: () => true, mayWrite: () => !readOnly, owner, root };
+  }
+}

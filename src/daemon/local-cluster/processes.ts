@@ -1,0 +1,72 @@
+import { readFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { processState } from '../../io/os/process-state.ts';
+import { ringfsArguments } from '../../io/os/ringfs-processes.ts';
+
+/** `commandLine` is the content of /proc/PID/cmdline. */
+export const isRingfsCommand = (commandLine: string): boolean => ringfsArguments(commandLine) !== undefined;
+
+/** False if the process belongs to another user. */
+export function maySignal(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== 'EPERM';
+  }
+}
+
+/**
+ * True while `pid` is a ringfs process. The kernel reuses ids; in a container, each start of a role
+ * can get the same one. `startTicks` tells such processes apart.
+ */
+export function isRingfsProcess(pid: number, startTicks?: number): boolean {
+  if (pid <= 0) return false;
+  try {
+    process.kill(pid, 0);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EPERM') return false;
+  }
+  if (process.platform !== 'linux') return true;
+  if (startTicks !== undefined && processState(pid)?.startTicks !== startTicks) return false;
+  try {
+    if (/^State:\s+[ZX]/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'))) return false;
+    return isRingfsCommand(readFileSync(`/proc/${pid}/cmdline`, 'latin1'));
+  } catch {
+    return false; // it has just ended
+  }
+}
+
+/** Waits until each process has ended or `isReleased`. Returns the others after `timeoutMs`. */
+export async function waitForExit(
+  pids: readonly number[],
+  timeoutMs: number,
+  isReleased: (pid: number) => Promise<boolean> = async () => false,
+): Promise<readonly number[]> {
+  const end = performance.now() + timeoutMs;
+  for (;;) {
+    const left: number[] = [];
+    for (const pid of pids) if (isRingfsProcess(pid) && !(await isReleased(pid))) left.push(pid);
+    if (left.length === 0 || performance.now() >= end) return left;
+    await sleep(50);
+  }
+}
+
+export function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
+  for (const pid of pids) {
+    try {
+      process.kill(pid, signal);
+    } catch {
+      // It has already ended.
+    }
+  }
+}
+
+/** True if no process listens on the address. */
+export function isPortFree(host: string, port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const probe = createServer();
+    probe.once('error', () => resolve(false));
+    probe.listen({ host, port, exclusive: true }, () => probe.close(() => resolve(true)));
+  });
+}

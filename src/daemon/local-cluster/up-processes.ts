@@ -1,0 +1,27 @@
+import { readdirSync, statSync } from 'node:fs';
+import path from 'node:path';
+import { ifReadable, type RingfsProcess, ringfsProcesses } from '../../io/os/ringfs-processes.ts';
+import { maySignal } from './processes.ts';
+
+/**
+ * The processes that `ringfs up` has started in `data`, and `ringfs up` itself. They are found even
+ * without run.json: each child has a file in `logs` as its standard error.
+ */
+export function processesOfUp(data: string): RingfsProcess[] {
+  const folder = path.join(data, 'logs');
+  const logs = new Set(ifReadable(() => readdirSync(folder))?.map((name) => fileId(path.join(folder, name))));
+  logs.delete(undefined);
+  const all = ringfsProcesses().filter(({ args }) => ['up', 'server', 'mount'].includes(args[0] ?? ''));
+  // The files of another user's process cannot be seen, but its arguments can.
+  const isForeignServer = ({ pid, args }: RingfsProcess): boolean =>
+    !maySignal(pid) && path.dirname(args[args.indexOf('--data') + 1] ?? '') === data;
+  const writers = all.filter((each) => logs.has(fileId(`/proc/${each.pid}/fd/2`)) || isForeignServer(each));
+  const supervises = ({ pid, args }: RingfsProcess): boolean =>
+    args[0] === 'up' && writers.some(({ parent }) => parent === pid);
+  return all.filter((each) => writers.includes(each) || supervises(each));
+}
+
+function fileId(file: string): string | undefined {
+  const found = ifReadable(() => statSync(file, { bigint: true }));
+  return found?.isFile() === true ? `${found.dev}:${found.ino}` : undefined;
+}

@@ -1,0 +1,33 @@
+import path from 'node:path';
+import type { MountDescription } from '../../../mount/inspection.ts';
+import { VERSION } from '../../base/version.ts';
+import type { TreeClient } from '../../library/tree-client.ts';
+
+/** What a mount tells of itself, to commands of its owner. */
+
+/** Why the operations of a mount fail or wait. Undefined if it has a leader. */
+export function problemOf({ meta }: TreeClient): string | undefined {
+  const refused = meta.refusal.error;
+  if (refused !== undefined) return `the cluster refuses the key: ${refused.reason}`;
+  if (meta.stats().leader !== undefined) return undefined;
+  const cause = meta.connectionProblem;
+  return `no leader of the metadata cluster answers${cause === undefined ? '' : ` (${cause})`}`;
+}
+
+export function describer(
+  client: TreeClient,
+  driver: string,
+  { key, log }: { readonly key?: string | undefined; readonly log?: string | undefined },
+): () => MountDescription {
+  const { meta, blocks, files: vfs } = client;
+  const files = { keyFile: key && path.resolve(key), logFile: log && path.resolve(log) };
+  return () => ({
+    version: VERSION,
+    pid: process.pid,
+    driver,
+    addresses: meta.servers.addresses,
+    ...files,
+    problem: problemOf(client),
+    counters: { vfs: vfs.stats(), meta: meta.stats(), blocks: blocks.stats(), memory: process.memoryUsage() },
+  });
+}

@@ -1,0 +1,41 @@
+import type { MountFlags } from '../../../mount/front-end.ts';
+import type { ChosenDriver } from './mount-driver.ts';
+
+export const FUSE_NATIVE_LOSES =
+  'locks hold on this mount only, appends of two mounts can overwrite each other, tar x loses times, and it is slower';
+
+export interface MountOutcome extends ChosenDriver {
+  readonly isRoot: boolean;
+  /** Other users have access. */
+  readonly allowOther: boolean;
+  /** A mount of the same cluster on this machine that could not be shared. */
+  readonly separateFrom: string | undefined;
+}
+
+/** What a mount lacks of what was asked for, or of a mount by root. Each is a short sentence. */
+export function limitsOfMount(
+  wanted: MountFlags & { readonly allowOther: boolean },
+  { driver, fallback, isRoot, allowOther, separateFrom }: MountOutcome,
+): string[] {
+  const limits: string[] = [];
+  if (driver === 'fuse-native') limits.push(FUSE_NATIVE_LOSES);
+  if (fallback !== undefined) limits.push(fallback.replace('; ', ': '));
+  if (wanted.allowOther && !allowOther) {
+    const need = driver === 'devfuse' ? 'user_allow_other in /etc/fuse.conf' : 'root or the driver devfuse';
+    limits.push(`other users have no access: allow_other needs ${need}`);
+  }
+  if (!isRoot && (wanted.noSuid === false || wanted.noDev === false)) {
+    limits.push('nosuid and nodev stay: only root can lift them');
+  }
+  if (separateFrom !== undefined) {
+    limits.push(
+      `not the same file system as ${separateFrom}: cp or mv of a file onto itself there destroys it`,
+    );
+  }
+  return limits;
+}
+
+/** For a ready line. `limits` comes from another process, which may be of another release. */
+export function driverText(driver: unknown, limits: unknown): string {
+  return `driver ${String(driver)}${Array.isArray(limits) && limits.length > 0 ? ` (${limits.join('; ')})` : ''}`;
+}

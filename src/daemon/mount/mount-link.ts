@@ -1,0 +1,61 @@
+import { ControlClient, type ControlRequest, type StoreReport } from '../../../mount/control-socket.ts';
+import {
+  findMount,
+  isRingfs,
+  isStuck,
+  type MountEntry,
+  resolveMount,
+  runCommand,
+} from '../../../mount/mount-point.ts';
+import { SystemTimers } from '../../io/os/system-timers.ts';
+import { CliError } from '../../text/cli-error.ts';
+
+/** A little more than the time after which a mount fails a call by default. */
+const FSYNC_TIMEOUT_MS = 35_000;
+const STORED: StoreReport = { state: 'stored' };
+
+/** The way to the process that serves a mount. It still answers after the unmount. */
+export interface MountLink {
+  /** Never rejects. */
+  readonly ask: (request: ControlRequest) => Promise<StoreReport>;
+  readonly close: () => void;
+}
+
+/** If no living RingFS is mounted at this path, there is nothing to store. */
+export async function linkToMount(directory: string): Promise<MountLink> {
+  const mounted = await resolveMount(directory);
+  if (mounted === undefined || !isRingfs(mounted) || (await isStuck(mounted))) {
+    return { ask: async () => STORED, close: () => {} };
+  }
+  const client = await ControlClient.connect(mounted, new SystemTimers());
+  if (client !== undefined) return { ask: (request) => client.ask(request), close: () => client.close() };
+  return {
+    ask: async (request) => (request === 'give-up' ? STORED : await fsyncRoot(mounted)),
+    close: () => {},
+  };
+}
+
+/**
+ * For a mount without a control socket: one of an earlier release, or of another container. fsync
+ * of a directory waits for all closed files. A child calls it, because the call may never return.
+ */
+async function fsyncRoot({ mountPoint, device }: MountEntry): Promise<StoreReport> {
+  if ((await findMount(mountPoint))?.device !== device) return STORED;
+  const { failed, timedOut, output } = await runCommand('sync', [mountPoint], {
+    timeoutMs: FSYNC_TIMEOUT_MS,
+  });
+  if (timedOut) return { state: 'pending', reason: 'the mount does not answer' };
+  // Other errors mean that the process is dead, or that this user has no access.
+  const problem = /(Connection timed out|No space left on device|Input\/output error)$/.exec(output)?.[1];
+  return failed && problem !== undefined ? { state: 'pending', reason: problem } : STORED;
+}
+
+export function notStored(report: Exclude<StoreReport, { state: 'stored' }>, directory: string): CliError {
+  const { state, reason, file } = report;
+  const what = state === 'kept' ? 'is in the cluster yet' : 'was stored';
+  return new CliError(
+    `not all data written to ${directory} ${what}: ${reason}`,
+    file &&
+      `closed files are kept in ${file}; to store them, mount the cluster again as this user on this machine`,
+  );
+}

@@ -1,0 +1,295 @@
+import { hostname } from 'node:os';
+import path from 'node:path';
+import { ControlServer, type Conversation, type StoreReport } from '../../../mount/control-socket.ts';
+import { type DevfuseComponents, DevfuseFrontEnd } from '../../../mount/devfuse/front-end.ts';
+import type { FrontEnd, FuseblkChoice, MountFlags } from '../../../mount/front-end.ts';
+import { FuseNativeFrontEnd } from '../../../mount/fuse-native/front-end.ts';
+import { inspection } from '../../../mount/inspection.ts';
+import { findMount, MountError } from '../../../mount/mount-point.ts';
+import { Profiler } from '../../../mount/profile/profiler.ts';
+import type { ServedCache, ServedFileSystem, ServedRecord } from '../../../mount/serving-process.ts';
+import {
+  mountPointOfCluster,
+  oneAtATime,
+  type SharedMount,
+  shareMount,
+  unmountShared,
+  untilSharedEnds,
+} from '../../../mount/shared-mount.ts';
+import { ownUid } from '../../../mount/user-folder.ts';
+import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
+import { SystemTimers } from '../../io/os/system-timers.ts';
+import { unsentFolder } from '../../io/os/unsent-folder.ts';
+import { TreeClient } from '../../library/tree-client.ts';
+import type { Logger } from '../../ports/logger.ts';
+import type { MetricsSource } from '../../ports/metrics.ts';
+import type { DriverChoice } from '../../text/values.ts';
+import { DataKeeper } from './data-keeper.ts';
+import { growHeapSlowly } from './heap-growth.ts';
+import { describer, problemOf } from './mount-description.ts';
+import { chooseDriver, type Driver } from './mount-driver.ts';
+import { limitsOfMount, type MountOutcome } from './mount-limits.ts';
+import { linkToMount, type MountLink } from './mount-link.ts';
+import { mountMetrics } from './mount-metrics.ts';
+import { raisePriority } from './mount-priority.ts';
+import { stopMount } from './stop-mount.ts';
+import { deliverUnsent, localKeeping } from './unsent-changes.ts';
+import { untilStored } from './until-stored.ts';
+
+export interface MountOptions extends MountFlags {
+  /** host:port of meta servers. */
+  readonly addresses: readonly string[];
+  /** The file with the keys of this process. */
+  readonly key?: string | undefined;
+  /** The file of the log. Undefined: standard error. */
+  readonly log?: string | undefined;
+  readonly mountPoint: string;
+  readonly driver: DriverChoice;
+  readonly cacheBytes: number;
+  /** Keep what was read in this folder too, up to the given size. */
+  readonly cacheDirectory?: string | undefined;
+  readonly cacheDirectoryBytes?: number;
+  /** Time limit of an operation while no server answers. */
+  readonly timeoutMs: number;
+  readonly allowOther: boolean;
+  /** Scope of flock and fcntl locks: all mounts, or this one. fuse-native has only `local`. */
+  readonly locks: 'cluster' | 'local';
+  /** Share one file system with other mounts of the cluster on this machine. */
+  readonly shareCache: boolean;
+  /** Shown as the device by mount(8) and df(1). */
+  readonly source: string;
+  /** Reach the leader through other servers while there is no direct connection. */
+  readonly followers: 'on' | 'off';
+  /** always: every call waits for the cluster. fsync: only those that promise durability. */
+  readonly durable: 'always' | 'fsync';
+  readonly fuseblk: FuseblkChoice;
+}
+
+export interface RunningMount extends MetricsSource {
+  readonly driver: Driver;
+  /** See limitsOfMount(). */
+  readonly limits: readonly string[];
+  /** Another mount point of the same file system, if another process serves both. */
+  readonly sharedWith: string | undefined;
+  /** Resolves once the directory is unmounted, by any program, or a command has given it up. */
+  readonly unmounted: Promise<void>;
+  /**
+   * See stopMount(). It calls `servesOthers` if the process must stay for other mounts of the file
+   * system.
+   */
+  stop(servesOthers?: () => void): Promise<StoreReport>;
+}
+
+/**
+ * Mounts the cluster: as a new file system of this process, or as another mount of an existing one
+ * (shared-mount.ts). `signal` ends the search for servers. Rejects with MountError, with
+ * NoServersError, or with the error of the servers.
+ */
+export async function startMount(
+  options: MountOptions,
+  logger: Logger,
+  signal?: AbortSignal,
+): Promise<RunningMount> {
+  const timers = new SystemTimers();
+  const clientName = clientNameOf(options.mountPoint);
+  const chosen = await chooseDriver(options.driver);
+  const { driver } = chosen;
+  const isRoot = ownUid() === 0;
+  if ((driver === 'fuse-native' || !isRoot) && options.fuseblk === 'on') {
+    throw new MountError('failed', 'fuseblk=on needs root and the driver devfuse');
+  }
+  // Nothing is mounted if the cluster is unreachable.
+  const client = await connect(options, clientName, { timers, logger }, signal);
+  const { clusterId } = client;
+  const { allowOther, durable, locks, mountPoint, shareCache } = options;
+  const own = (shared?: ServedFileSystem, separateFrom?: string): Promise<RunningMount> =>
+    serveMount(
+      client,
+      { ...chosen, isRoot, separateFrom },
+      { ...options, served: { shared, cache: cacheOf(options) } },
+      { logger, timers },
+    );
+  try {
+    if (options.readOnly !== true) {
+      // The replay waits until the delegations of the earlier mount have ended.
+      const timeoutMs = Math.max(options.timeoutMs, CLIENT_OPERATION_TIMEOUT_MS_DEFAULT);
+      const courier = (): Promise<TreeClient> =>
+        connect({ ...options, timeoutMs, durable: 'fsync' }, clientName, { timers, logger }, signal);
+      await deliverUnsent({ mount: client, connect: courier, logger, signal }, unsentFolder());
+    }
+    // Another mount may have the rights of another client.
+    const mayShare = shareCache && client.rights === undefined;
+    if (driver === 'fuse-native' || !mayShare) return await own();
+    const served = { clusterId, allowOther, locks, durable };
+    if (!isRoot) return await own(served, await mountPointOfCluster(clusterId));
+    return await oneAtATime(async () => {
+      const shared = await shareMount(served, mountPoint, options);
+      if (shared === undefined) return await own(served);
+      const { directory, sharedWith } = shared;
+      logger.info({ directory, sharedWith }, 'mounted; the file system is shared with another mount');
+      await client.close();
+      return runningShare(shared, timers, logger);
+    });
+  } catch (error) {
+    await client.close();
+    throw error;
+  }
+}
+
+const clientNameOf = (mountPoint: string): string => `${hostname()}:${process.pid}:${mountPoint}`;
+
+/** A mount that this process serves. */
+async function serveMount(
+  client: TreeClient,
+  outcome: Omit<MountOutcome, 'allowOther'>,
+  options: MountOptions & { readonly served: ServedRecord },
+  { logger, timers }: { readonly logger: Logger; readonly timers: SystemTimers },
+): Promise<RunningMount> {
+  const { meta, blocks, files: vfs } = client;
+  const { driver } = outcome;
+  const readOnly = options.readOnly === true || client.rights?.readOnly === true;
+  const profiler = new Profiler(timers);
+  const describe = describer(client, driver, options);
+  const components = { fileSystem: client.files, logger, timers, profiler };
+  const frontEnd = makeFrontEnd(driver, components, { ...options, readOnly });
+  await frontEnd.start();
+  raisePriority(logger);
+  const { mountPoint } = options;
+  const limits = limitsOfMount(options, { ...outcome, allowOther: frontEnd.allowOther });
+  if (limits.length > 0) logger.warn({ limits }, 'the mount has limits');
+  return {
+    driver,
+    limits,
+    sharedWith: undefined,
+    ...(await stopping(client, frontEnd, () => inspection(profiler, describe), { logger, timers })),
+    metrics: async () =>
+      mountMetrics({ mountPoint, driver, vfs: vfs.stats(), meta: meta.stats(), blocks: blocks.stats() }),
+    async health() {
+      const detail = problemOf(client);
+      return detail === undefined ? { status: 'ok', detail: '' } : { status: 'degraded', detail };
+    },
+  };
+}
+
+/** How a mount of this process ends. Commands learn the fate of its data on the control socket. */
+async function stopping(
+  client: TreeClient,
+  frontEnd: FrontEnd,
+  converse: () => Conversation,
+  { logger, timers }: { readonly logger: Logger; readonly timers: SystemTimers },
+): Promise<Pick<RunningMount, 'unmounted' | 'stop'>> {
+  const keeper = new DataKeeper(
+    client.files,
+    localKeeping(client, clientNameOf(frontEnd.directory), logger),
+    timers,
+  );
+  const ask = keeper.ask.bind(keeper);
+  const control = new ControlServer(timers, ask, converse);
+  try {
+    const mounted = await findMount(frontEnd.directory);
+    if (mounted !== undefined) await control.listen(mounted);
+  } catch (error) {
+    logger.warn({ err: error }, 'there is no control socket: ringfs umount waits only for closed files');
+  }
+  void frontEnd.unmounted.then(() => {
+    control.withdraw();
+    keeper.unmounted();
+  });
+  const store = (leave?: () => boolean): Promise<StoreReport> =>
+    untilStored({ ask, leave, wake: keeper.givenUp, timers, logger });
+  const close = (): Promise<void> => client.close();
+  return {
+    unmounted: Promise.race([frontEnd.unmounted, keeper.givenUp]),
+    async stop(servesOthers) {
+      const parts = { frontEnd, store, keeper, close, timers, logger };
+      const report = await stopMount({ ...parts, ...(servesOthers && { servesOthers }) });
+      await control.close(report);
+      return report;
+    },
+  };
+}
+
+/** A mount that another process serves. The metrics are there, too. */
+function runningShare(shared: SharedMount, timers: SystemTimers, logger: Logger): RunningMount {
+  return {
+    driver: 'devfuse',
+    limits: [],
+    sharedWith: shared.sharedWith,
+    unmounted: untilSharedEnds(shared, timers),
+    async stop() {
+      const link = await linkToMount(shared.directory);
+      // The data belongs to the other process, so this one can only stop waiting for it.
+      const ask: MountLink['ask'] = async (request) =>
+        request === 'store'
+          ? await link.ask(request)
+          : { state: 'pending', reason: 'the wait was interrupted' };
+      const report = await untilStored({ ask, timers, logger });
+      link.close();
+      await unmountShared(shared);
+      return report;
+    },
+    metrics: async () => [],
+    health: async () => ({ status: 'ok', detail: '' }),
+  };
+}
+
+async function connect(
+  mount: MountOptions,
+  clientName: string,
+  components: { readonly timers: SystemTimers; readonly logger: Logger },
+  signal: AbortSignal | undefined,
+): Promise<TreeClient> {
+  growHeapSlowly();
+  const { addresses, timeoutMs, cacheBytes, followers, durable } = mount;
+  const options = {
+    addresses,
+    clientName,
+    timeoutMs,
+    diskCache: cacheOf(mount),
+    cacheBytes,
+    followers: followers === 'on',
+    worksAhead: durable === 'fsync',
+  };
+  return await TreeClient.connect(components, options, signal);
+}
+
+function cacheOf({
+  addresses,
+  key,
+  cacheDirectory,
+  cacheDirectoryBytes = 0,
+}: MountOptions): ServedCache | undefined {
+  if (cacheDirectory === undefined) return undefined;
+  return {
+    addresses,
+    key: key && path.resolve(key),
+    directory: cacheDirectory,
+    bytesMax: cacheDirectoryBytes,
+  };
+}
+
+function makeFrontEnd(
+  driver: Driver,
+  components: DevfuseComponents,
+  options: MountOptions & { readonly served: ServedRecord },
+): FrontEnd {
+  const { mountPoint: directory, allowOther, readOnly = false, served, fuseblk, source: fsName } = options;
+  const { noSuid = false, noDev = false, noExec = false } = options;
+  const flags: MountFlags = { readOnly, noSuid, noDev, noExec };
+  if (driver === 'devfuse') {
+    return new DevfuseFrontEnd(components, {
+      directory,
+      allowOther,
+      fsName,
+      fuseblk,
+      remoteLocks: options.locks === 'cluster',
+      served,
+      ...flags,
+    });
+  }
+  return new FuseNativeFrontEnd(components, {
+    directory,
+    allowOther: allowOther && ownUid() === 0,
+    ...flags,
+  });
+}

@@ -1,0 +1,254 @@
+import path from 'node:path';
+import { GC_GRACE_MS_DEFAULT, GC_PACE_MS_MAX, RECONCILE_INTERVAL_GRACES } from '../../base/limits.ts';
+import { KnownServers } from '../../client/meta/connection/known-servers.ts';
+import { MetaObserver, ReportRefused } from '../../client/meta/meta-observer.ts';
+import { LEVEL_MAX } from '../../core/namespace/level.ts';
+import { ClientTable } from '../../core/rules/client-rights.ts';
+import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
+import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
+import { type BlockCopy, BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
+import { blockConnector, metaConnector } from '../../io/grpc/connectors.ts';
+import { systemRandom } from '../../io/os/system-random.ts';
+import { QUARANTINE_FOLDER } from '../../io/segments/files.ts';
+import { openBlockStore } from '../../io/segments/open-block-store.ts';
+import type { BlockStore } from '../../ports/block-store.ts';
+import type { TimerHandle } from '../../ports/clock.ts';
+import { BlockServer } from '../../server/block/block-server.ts';
+import { ClusterPin } from '../../server/block/cluster-pin.ts';
+import { numbered } from '../../text/output.ts';
+import { openPinFile } from './pin-file.ts';
+import type { RoleComponents } from './role-components.ts';
+import type { ServerOptions } from './server-options.ts';
+
+const REMOVED_MESSAGE =
+  'this block node was removed from the cluster; it serves no blocks until an operator adds it again';
+
+/**
+ * Interval of the reports of a block node to the metadata cluster. Each answer has the registry of
+ * nodes.
+ */
+const REPORT_INTERVAL_MS = 1_000;
+
+/**
+ * An error if a block node has another number of copies than the cluster. It would place copies
+ * where other nodes do not look for them.
+ */
+export function replicasMismatch(own: number, cluster: number): string | undefined {
+  // 0: the cluster is not initialised yet.
+  if (cluster === 0 || own === cluster) return undefined;
+  return `--replicas is ${own}, but the cluster has ${numbered(cluster, 'copy', 'copies')} of each block: start this server with --replicas ${cluster}`;
+}
+
+/**
+ * A block node, composed with the disk and network of this machine. It joins and leaves the ring as
+ * the registry of the metadata cluster says.
+ */
+export class BlockRole {
+  readonly #components: RoleComponents;
+  readonly #options: ServerOptions;
+  readonly #store: BlockStore;
+  readonly #pin: ClusterPin;
+  readonly #metaServers: KnownServers;
+  readonly #observer: MetaObserver;
+  /** A separate connection, so that a walk over all blocks does not delay reports. */
+  readonly #reconciler: MetaObserver;
+  /** Replaced when a removed node is added again. */
+  #server: BlockServer;
+  /** An operator has removed this node, so it serves no blocks. */
+  #removed = false;
+  #reportTimer: TimerHandle | undefined;
+  #knownNodes: readonly string[] = [];
+  #clients: ClientTable | undefined;
+  #stopping = false;
+  readonly #startId = systemRandom.below(2 ** 31);
+
+  private constructor(
+    components: RoleComponents,
+    options: ServerOptions,
+    store: BlockStore,
+    pin: ClusterPin,
+  ) {
+    this.#components = components;
+    this.#options = options;
+    this.#store = store;
+    this.#pin = pin;
+    // The other servers may have moved. The role meta of this process knows where they are.
+    const own = options.roles.includes('meta') ? [options.advertise] : [];
+    this.#metaServers = new KnownServers([...options.contacts, ...own]);
+    this.#observer = this.#makeObserver(`block node ${options.id}`);
+    this.#reconciler = this.#makeObserver(`copies of block node ${options.id}`);
+    this.#server = this.#makeServer();
+  }
+
+  /**
+   * Opens the store. The node serves after start(). Throws the store's error for a damaged
+   * directory.
+   */
+  static async open(components: RoleComponents, options: ServerOptions): Promise<BlockRole> {
+    const { timers, logger, fail, blockDisk } = components;
+    const { id, clusterId, data, capacityBytes } = options;
+    const onIndexDamaged = (reason: string): void =>
+      fail(`the index of the blocks is damaged; the next start rebuilds it: ${reason}`);
+    const store = await openBlockStore(
+      path.join(data, 'block'),
+      { timers, random: systemRandom, logger, onIndexDamaged },
+      {
+        clusterId,
+        nodeId: id,
+        keptBytes: blockDisk.keptBytes,
+        ...(capacityBytes === undefined ? {} : { capacityBytes }),
+      },
+    );
+    const pinFile = await openPinFile(path.join(data, 'block'), logger);
+    const pin = new ClusterPin({ store: pinFile, timers, logger }, { blocks: (await store.stats()).blocks });
+    return new BlockRole(components, options, store, pin);
+  }
+
+  /** Clients with keys of their own. Undefined until the first answer of the cluster. */
+  get clients(): ClientTable | undefined {
+    return this.#clients;
+  }
+
+  get server(): BlockServer {
+    return this.#server;
+  }
+
+  start(): void {
+    this.#server.start();
+    this.#reportSoon(0);
+  }
+
+  /** A problem that needs an operator; undefined if there is none. */
+  problem(info: NodeInfo): string | undefined {
+    const { id, data } = this.#options;
+    if (this.#removed) {
+      return `block node ${id} was removed and serves no blocks: stop it, or add it again with: ringfs node add ${id}`;
+    }
+    if (this.#pin.problem !== undefined) return this.#pin.problem;
+    const { readOnly, badCopies = 0, quarantinedSegments = 0 } = info;
+    if (readOnly) return 'the disk is full, and no new blocks are accepted: free or add space';
+    if (badCopies > 0) {
+      return `${numbered(badCopies, 'copy of a block is', 'copies of blocks are')} damaged, and no other node had a good one: run ringfs fsck`;
+    }
+    if (quarantinedSegments === 0) return undefined;
+    const folder = path.join(data, 'block', QUARANTINE_FOLDER);
+    return `${numbered(quarantinedSegments, 'damaged segment was', 'damaged segments were')} moved to ${folder}: check the disk, then delete them`;
+  }
+
+  /** Stops the reports, and ignores further changes of the registry. */
+  quiesce(): void {
+    this.#stopping = true;
+    this.#reportTimer?.cancel();
+    this.#observer.close();
+    this.#reconciler.close();
+  }
+
+  async stop(): Promise<void> {
+    await this.#server.stop();
+  }
+
+  async close(): Promise<void> {
+    await this.#pin.save();
+    await this.#store.close();
+  }
+
+  #makeObserver(name: string): MetaObserver {
+    const { timers, random, logger } = this.#components;
+    const { clusterId } = this.#options;
+    return new MetaObserver(
+      { connector: metaConnector(), timers, random, logger },
+      { addresses: this.#metaServers, name, clusterId },
+    );
+  }
+
+  #makeServer(): BlockServer {
+    const { timers, random, logger } = this.#components;
+    const { id, clusterId, contacts, advertise, replicas, virtualNodes, domain } = this.#options;
+    const { gcGraceMs = GC_GRACE_MS_DEFAULT, scrubIntervalMs, scrubBytesPerSecond } = this.#options;
+    const seeds = (): readonly string[] =>
+      [...new Set([...this.#knownNodes, ...contacts])].filter((address) => address !== advertise);
+    const reconcile = (copies: readonly BlockCopy[]): Promise<number> => this.#reconciler.reconcile(copies);
+    return new BlockServer(
+      { store: this.#store, connector: blockConnector(), reconcile, timers, random, logger },
+      {
+        nodeId: id,
+        address: advertise,
+        clusterId,
+        replicas,
+        virtualNodes,
+        domain,
+        seeds,
+        reconcileIntervalMs: RECONCILE_INTERVAL_GRACES * Math.min(gcGraceMs, GC_PACE_MS_MAX),
+        scrubIntervalMs,
+        scrubBytesPerSecond,
+        awaitRegistry: true,
+      },
+    );
+  }
+
+  #reportSoon(delayMs: number): void {
+    this.#reportTimer = this.#components.timers.after(delayMs, () => {
+      this.#report()
+        .catch((error: unknown) => {
+          if (error instanceof ReportRefused) this.#pin.refused(error.message);
+          else if (!this.#stopping) {
+            this.#components.logger.debug({ err: error }, 'no leader accepted the report of this block node');
+          }
+        })
+        .finally(() => {
+          if (!this.#stopping) this.#reportSoon(REPORT_INTERVAL_MS);
+        });
+    });
+  }
+
+  async #report(): Promise<void> {
+    const { id, advertise, virtualNodes, replicas, domain } = this.#options;
+    const { blocks, fileBytes, capacityBytes, availableBytes, diskAvailableBytes } =
+      await this.#store.stats();
+    const disk = { id: this.#components.blockDisk.id, availableBytes: diskAvailableBytes ?? availableBytes };
+    const reply = await this.#observer.report(
+      {
+        id,
+        address: advertise,
+        virtualNodes,
+        capacityBytes,
+        usedBytes: fileBytes,
+        availableBytes,
+        domain,
+      },
+      {
+        ...(await this.#server.registryDetails()),
+        ...this.#pin.claim(blocks),
+        levelMax: LEVEL_MAX,
+        disk,
+        startId: this.#startId,
+        clientsVersion: this.#clients?.list.version,
+      },
+    );
+    if (!(await this.#pin.accepted(reply.cluster, blocks > 0))) return;
+    if (reply.clients !== undefined) this.#clients = new ClientTable(reply.clients);
+    const mismatch = replicasMismatch(replicas, reply.replicas);
+    if (mismatch !== undefined) return this.#components.fail(mismatch);
+    const serving = reply.nodes.filter((node) => node.mode !== BlockNodeMode.REMOVED);
+    this.#knownNodes = serving.flatMap((node) => (node.info === undefined ? [] : [node.info.address]));
+    await this.#followRegistry(reply.nodes);
+  }
+
+  /** Applies the registry: the placement of blocks, and whether this node is in the ring. */
+  async #followRegistry(nodes: readonly BlockNodeState[]): Promise<void> {
+    const { id } = this.#options;
+    if (this.#stopping) return;
+    const removed = nodes.find((node) => node.info?.id === id)?.mode === BlockNodeMode.REMOVED;
+    if (removed && !this.#removed) {
+      this.#removed = true;
+      this.#components.logger.error({ id }, REMOVED_MESSAGE);
+      await this.#server.stop();
+    } else if (!removed && this.#removed) {
+      this.#removed = false;
+      this.#server = this.#makeServer();
+      this.#server.start();
+      this.#components.logger.info({ id }, 'this block node was added again and joins the ring');
+    }
+    this.#server.setRegistry(nodes);
+  }
+}

@@ -1,0 +1,195 @@
+import {
+  chmodSync,
+  closeSync,
+  existsSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs';
+import path from 'node:path';
+import { z } from 'zod';
+import { toHex } from '../../base/bytes.ts';
+import { crc32 } from '../../base/checksum.ts';
+import type { ReadableVersions } from '../../base/format-version.ts';
+import type { InitialMembers } from '../../core/bootstrap/decide.ts';
+import { systemRandom } from '../../io/os/system-random.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { refuseVersion } from '../../text/versions.ts';
+import { IDENTITY_FILE, migrationRefusal } from '../old-release.ts';
+
+/**
+ * ringfs.json in the data directory of a server. It keeps other servers and clusters from using the
+ * data.
+ */
+
+/** The next format is 3: RingFS 0.1.0 has used 2 for what came before this one. */
+const FORMAT = 1;
+const VERSIONS: ReadableVersions = { oldest: FORMAT, newest: FORMAT };
+const INSTANCE_BYTES = 16;
+const PRIVATE_MODE = 0o700;
+/** Folders of the roles. */
+const CONTENTS = ['meta', 'block'];
+
+export interface Identity {
+  readonly clusterId: string;
+  readonly serverId: string;
+}
+
+export interface StoredIdentity extends Identity {
+  /** Id of this instance of the directory. */
+  readonly instanceId: string;
+  /**
+   * Recorded before this server first takes part in Raft, and undefined until then. Empty if the
+   * server joined or was loaded from a dump.
+   */
+  readonly initialMembers: InitialMembers | undefined;
+}
+
+const schema = z.strictObject({
+  format: z.literal(FORMAT),
+  clusterId: z.string(),
+  serverId: z.string(),
+  instanceId: z.string().min(1),
+  initialMembers: z.record(z.string(), z.string()).optional(),
+  checksum: z.string(),
+});
+
+/** The owner of `dir`; undefined if it is unclaimed. Throws CliError. */
+export function storedIdentity(dir: string): StoredIdentity | undefined {
+  const file = path.join(dir, IDENTITY_FILE);
+  return existsSync(file) ? read(file) : undefined;
+}
+
+export function holdsMetadata(data: string): boolean {
+  return existsSync(path.join(data, 'meta', 'log'));
+}
+
+/** This server has taken part in Raft and still has its metadata. */
+export function isMember(dir: string, found: StoredIdentity | undefined): boolean {
+  return found?.initialMembers !== undefined && holdsMetadata(dir);
+}
+
+/** `dir` was claimed but never had data, so another server may claim it. */
+export function isUnused(dir: string, found: StoredIdentity): boolean {
+  return found.initialMembers === undefined && !holdsMetadata(dir) && !holds(dir, 'block');
+}
+
+const holds = (dir: string, name: string): boolean => existsSync(path.join(dir, name));
+
+/** Claims an empty directory, or checks that it belongs to this server. Throws CliError. */
+export function claimDataDirectory(dir: string, { clusterId, serverId }: Identity): StoredIdentity {
+  const file = path.join(dir, IDENTITY_FILE);
+  makePrivate(dir);
+  if (!existsSync(file)) {
+    if (CONTENTS.some((name) => holds(dir, name))) {
+      throw new CliError(
+        `${dir} has the data of a server, but ${file} is missing, so its owner is unknown`,
+        'restore the file from a backup; only a new server may use another --data directory',
+      );
+    }
+    return createInstance(dir, { clusterId, serverId });
+  }
+  const found = read(file);
+  if (found.clusterId === clusterId && found.serverId === serverId) return found;
+  if (isUnused(dir, found)) return createInstance(dir, { clusterId, serverId });
+  if (found.clusterId !== clusterId) {
+    throw new CliError(
+      `${dir} belongs to the cluster '${found.clusterId}', not to '${clusterId}'`,
+      'use that cluster with --cluster-id, or another --data directory',
+    );
+  }
+  throw new CliError(
+    `${dir} belongs to the server '${found.serverId}', not to '${serverId}'`,
+    'use another --data directory',
+  );
+}
+
+/** The directory has the content of all files, whatever their permissions in the mount are. */
+function makePrivate(dir: string): void {
+  mkdirSync(dir, { recursive: true, mode: PRIVATE_MODE });
+  try {
+    chmodSync(dir, PRIVATE_MODE);
+  } catch (error) {
+    // The directory has another owner, such as a volume of a container. That owner sets its
+    // permissions.
+    if ((error as NodeJS.ErrnoException).code !== 'EPERM') throw error;
+  }
+}
+
+/** Starts a new instance, which no cluster knows. The directory must not have metadata. */
+export function createInstance(dir: string, { clusterId, serverId }: Identity): StoredIdentity {
+  const claimed = { clusterId, serverId, instanceId: newInstanceId(), initialMembers: undefined };
+  storeIdentity(dir, claimed);
+  return claimed;
+}
+
+/** Makes this instance a member. From now on it must not start without its metadata. */
+export function recordInitialMembers(
+  dir: string,
+  claimed: StoredIdentity,
+  initialMembers: InitialMembers,
+): StoredIdentity {
+  const recorded = { ...claimed, initialMembers };
+  storeIdentity(dir, recorded);
+  return recorded;
+}
+
+export const newInstanceId = (): string => toHex(systemRandom.bytes(INSTANCE_BYTES));
+
+/** Durable when it returns, so that data never lies in an unclaimed directory. */
+export function storeIdentity(
+  dir: string,
+  { clusterId, serverId, instanceId, initialMembers }: StoredIdentity,
+): void {
+  const file = path.join(dir, IDENTITY_FILE);
+  const content = {
+    format: FORMAT,
+    clusterId,
+    serverId,
+    instanceId,
+    ...(initialMembers && { initialMembers }),
+  };
+  const sealed = { ...content, checksum: checksumOf(content) };
+  writeFileSync(`${file}.tmp`, `${JSON.stringify(sealed, null, 2)}\n`, { flush: true });
+  renameSync(`${file}.tmp`, file);
+  const fd = openSync(dir, 'r');
+  try {
+    fsyncSync(fd);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/** Without a checksum, a damaged instance id would look like another instance. */
+export function checksumOf(content: object): string {
+  const text = new TextEncoder().encode(JSON.stringify(content));
+  return crc32(text).toString(16).padStart(8, '0');
+}
+
+function read(file: string): StoredIdentity {
+  const unmigrated = migrationRefusal(path.dirname(file));
+  if (unmigrated !== undefined) throw unmigrated;
+  let text: string;
+  try {
+    text = readFileSync(file, 'utf8');
+  } catch (error) {
+    throw new CliError(`cannot read ${file}: ${(error as Error).message}`, 'check its owner and permissions');
+  }
+  try {
+    const raw: unknown = JSON.parse(text);
+    refuseVersion(file, raw, VERSIONS);
+    const { checksum, ...content } = schema.parse(raw);
+    if (checksum !== checksumOf(content)) throw new Error('its checksum is wrong');
+    const { clusterId, serverId, instanceId, initialMembers } = content;
+    return { clusterId, serverId, instanceId, initialMembers };
+  } catch (error) {
+    if (error instanceof CliError) throw error;
+    throw new CliError(
+      `${file} is damaged: ${(error as Error).message}`,
+      'restore it from a backup; do not start this server with an empty --data directory, because it would forget its votes',
+    );
+  }
+}

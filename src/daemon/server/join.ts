@@ -1,0 +1,63 @@
+import { askServers, leaderAmong, membersKnownTo, type StatusCalls } from '../../admin/server-statuses.ts';
+import type { ServerStatus } from '../../gen/ringfs/v1/admin.ts';
+import { CliError } from '../../text/cli-error.ts';
+
+/**
+ * Asks `contacts` for the id of the cluster that a new server joins. Throws CliError if none
+ * answers, or if `id` is a member already. Such a member has lost its data and forgotten its votes,
+ * and the cluster could lose acknowledged changes.
+ */
+export async function clusterToJoin(
+  id: string,
+  contacts: readonly string[],
+  calls?: StatusCalls,
+): Promise<string> {
+  const { statuses, failures } = await askServers(contacts, calls);
+  const first = statuses[0];
+  if (first === undefined) {
+    throw new CliError(
+      `no server of --join answers (${failures.join('; ')})`,
+      'name servers of the cluster that are running, as host:port[,host:port...]',
+    );
+  }
+  const other = statuses.find((status) => status.clusterId !== first.clusterId);
+  if (other !== undefined) {
+    throw new CliError(
+      `--join names servers of two clusters: '${first.clusterId}' (${first.address}) and '${other.clusterId}' (${other.address})`,
+      'name servers of one cluster',
+    );
+  }
+  if (statuses.some((status) => status.raft?.voters.includes(id) === true)) throw taken(id);
+  if (statuses.some((status) => status.raft?.learners.includes(id) === true)) {
+    await refuseUsedLearner(id, statuses, calls);
+  }
+  return first.clusterId;
+}
+
+function taken(id: string): CliError {
+  return new CliError(
+    `the cluster has a member ${id} already, but this data directory is empty`,
+    `start the server with its own data; if that is lost, run ringfs cluster remove ${id}, then start it again`,
+  );
+}
+
+/**
+ * A learner may be added before its first start. But if it has stored entries before, the leader
+ * would never send those again.
+ */
+async function refuseUsedLearner(
+  id: string,
+  statuses: readonly ServerStatus[],
+  calls?: StatusCalls,
+): Promise<void> {
+  const leader =
+    leaderAmong(statuses) ?? leaderAmong((await askServers(membersKnownTo(statuses), calls)).statuses);
+  const progress = leader?.raft?.peers.find((peer) => peer.id === id);
+  if (progress === undefined) {
+    throw new CliError(
+      `${id} is a learner of the cluster, and its leader does not answer`,
+      'start it again once the cluster has a leader, see: ringfs cluster list',
+    );
+  }
+  if (progress.matchIndex > 0) throw taken(id);
+}

@@ -1,0 +1,171 @@
+import path from 'node:path';
+import { isWildcard } from '../../base/address.ts';
+import type { ServerId } from '../../base/ids.ts';
+import { GC_GRACE_MS_DEFAULT } from '../../base/limits.ts';
+import { ReadPoints } from '../../client/meta/read-points.ts';
+import { BlockNodePool } from '../../content/ring/block-node-pool.ts';
+import type { InitialMembers } from '../../core/bootstrap/decide.ts';
+import { diskBudget } from '../../core/space/budget.ts';
+import { blockConnector, metaConnector } from '../../io/grpc/connectors.ts';
+import { GrpcRaftTransport } from '../../io/grpc/raft-transport.ts';
+import { openMetaStorage } from '../../io/rocksdb/meta-storage.ts';
+import type { BlockService } from '../../ports/block-service.ts';
+import type { Logger } from '../../ports/logger.ts';
+import { Dumps, dumpOf } from '../../server/meta/maintenance/dumps.ts';
+import { MetaServer } from '../../server/meta/meta-server.ts';
+import { logLimitsOf } from '../../server/meta/raft/compactor.ts';
+import type { Failpoint } from '../../server/meta/raft/failpoint.ts';
+import { RaftReplica } from '../../server/meta/raft/raft-replica.ts';
+import type { Retention } from '../../server/meta/retention.ts';
+import { asksBy, deletesBy, packsClient } from './copies-by-rpc.ts';
+import { failpointOf } from './failpoint.ts';
+import type { FirstStart } from './first-start.ts';
+import { retentionOf } from './retention-of.ts';
+import type { RoleComponents } from './role-components.ts';
+import type { ServerOptions } from './server-options.ts';
+
+interface Parts {
+  readonly replica: RaftReplica;
+  readonly server: MetaServer;
+  readonly transport: GrpcRaftTransport;
+  readonly blockNodes: BlockNodePool;
+  readonly blocks: BlockService;
+  readonly readPoints: ReadPoints;
+  readonly retention: Retention;
+}
+
+/** A replica of the metadata and its server, composed with the disk and network of this machine. */
+export class MetaRole {
+  readonly replica: RaftReplica;
+  readonly server: MetaServer;
+  readonly dumps: Dumps;
+  readonly retention: Retention;
+  readonly #parts: Parts;
+  readonly #options: ServerOptions;
+
+  private constructor(parts: Parts, options: ServerOptions) {
+    this.replica = parts.replica;
+    this.server = parts.server;
+    this.dumps = new Dumps(dumpOf(parts.replica, parts.server.unleased));
+    this.retention = parts.retention;
+    this.#parts = parts;
+    this.#options = options;
+  }
+
+  /**
+   * Opens the stores. Raft starts with start(). Throws the stores' errors for a damaged directory.
+   */
+  static async open(
+    { timers, random, logger, audit, fail }: RoleComponents,
+    options: ServerOptions,
+    firstStart: FirstStart,
+    initialMembers: InitialMembers,
+  ): Promise<MetaRole> {
+    const { id, clusterId, peers, advertise, data, replicas, rootOwner, contentKey } = options;
+    const serverId = id as ServerId;
+    let replica: RaftReplica | undefined;
+    const transport = new GrpcRaftTransport(
+      { logger, onUnreachable: (peer) => replica?.reportUnreachable(peer) },
+      { id: serverId, address: advertise, clusterId },
+    );
+    const storage = await openMetaStorage(path.join(data, 'meta'), {
+      onDamaged: (error) => replica?.damaged(error.message),
+    });
+    replica = new RaftReplica(
+      {
+        timers,
+        random,
+        logger,
+        transport,
+        storage,
+        onFailed: (reason) => fail(`the metadata replica ${reason}`),
+        ...(!firstStart.restarts && { beforeTakingPart: () => firstStart.record(initialMembers) }),
+        ...failpoint(options, logger, () => replica?.isLeader() === true),
+      },
+      {
+        id: serverId,
+        address: advertise,
+        clusterId,
+        replicas,
+        rootOwner,
+        contentKey,
+        restarts: firstStart.restarts,
+        logLimits: logLimitsOf(diskBudget((await storage.use()).totalBytes)),
+        members: peers.map((peer) => ({ id: peer.id as ServerId, address: peer.address })),
+      },
+    );
+    const blockNodes = new BlockNodePool(
+      { connector: blockConnector(), timers, random, logger },
+      { name: `meta server ${id}`, clusterId },
+    );
+    const connector = metaConnector();
+    const readPoints = new ReadPoints(
+      { connector, timers, random, logger },
+      { name: `reads at ${id}`, clusterId },
+    );
+    const blocks = packsClient(
+      { replica, timers, random, logger },
+      { clientName: `packs at ${id}`, clusterId, replicas },
+    );
+    const retention = await retentionOf(replica, { timers, logger }, options);
+    const server = new MetaServer({
+      blocks,
+      replica,
+      askLeader: readPoints.ask,
+      connector,
+      timers,
+      random,
+      logger,
+      audit,
+      garbage: { graceMs: GC_GRACE_MS_DEFAULT, retention, deleteCopies: deletesBy(blockNodes) },
+      hasCopies: asksBy(blockNodes),
+    });
+    return new MetaRole({ replica, server, transport, blockNodes, blocks, readPoints, retention }, options);
+  }
+
+  async start(): Promise<void> {
+    this.server.start();
+    await this.replica.start();
+    this.retention.start();
+  }
+
+  /** The reason why this server accepts no changes; undefined if it does. */
+  withoutLeader(holdsBlocks: boolean): string | undefined {
+    if (this.replica.leader() !== undefined) return undefined;
+    const { id, advertise, listen } = this.#options;
+    const { role } = this.replica.status();
+    if (role === 'joining') {
+      return `not in the cluster yet; add it with: ringfs cluster add ${id}=${advertise}`;
+    }
+    if (role === 'removed') {
+      const blocks = `it is still a block node: restart it with --roles block, or run: ringfs node drain ${id}`;
+      return `removed from the metadata cluster; ${holdsBlocks ? blocks : 'stop it'}`;
+    }
+    if (listen === advertise || isWildcard(listen)) return 'no leader is known';
+    return `no leader is known; it tells others the address ${advertise}: if it has moved, start it with --advertise ${listen}`;
+  }
+
+  /** Stops answering clients and calling other servers. */
+  quiesce(): void {
+    this.server.stop();
+    this.#parts.blockNodes.close();
+    void this.#parts.blocks.close();
+    this.#parts.readPoints.close();
+  }
+
+  async close(): Promise<void> {
+    await this.retention.stop();
+    await this.replica.stop();
+    await this.#parts.transport.close();
+  }
+}
+
+function failpoint(
+  { failpoint: spec }: ServerOptions,
+  logger: Logger,
+  isLeader: () => boolean,
+): { readonly failpoint?: Failpoint } {
+  if (spec === undefined) return {};
+  logger.warn(spec, 'RINGFS_FAILPOINT is set: this process will kill itself');
+  return { failpoint: failpointOf(spec, isLeader, () => process.kill(process.pid, 'SIGKILL')) };
+}

@@ -1,0 +1,44 @@
+import type { KeyRing } from '../../io/tls/key-ring.ts';
+import type { Peer, Role } from '../../text/values.ts';
+import type { FailpointSpec } from './failpoint.ts';
+
+/** Checked options of the roles meta and block. */
+export interface ServerOptions {
+  readonly id: string;
+  readonly roles: readonly Role[];
+  /** Address to bind. */
+  readonly listen: string;
+  /** Address for other servers and clients. */
+  readonly advertise: string;
+  readonly data: string;
+  /**
+   * Initial meta servers of a new cluster, this one included if it has the role. Empty with --join.
+   */
+  readonly peers: readonly Peer[];
+  /** Known servers of the cluster. */
+  readonly contacts: readonly string[];
+  readonly clusterId: string;
+  readonly replicas: number;
+  /** False if `replicas` is the default. */
+  readonly replicasChosen: boolean;
+  /** Owner of the root directory of a new cluster. */
+  readonly rootOwner: { readonly uid: number; readonly gid: number } | undefined;
+  /** Names the content key of a new cluster. Undefined: content is not encrypted. */
+  readonly contentKey?: string | undefined;
+  readonly capacityBytes: number | undefined;
+  readonly virtualNodes: number;
+  /** Failure domain: nodes with the same name can fail together. */
+  readonly domain?: string | undefined;
+  /** Time until an unreferenced block is deleted. Undefined: the operator has chosen none. */
+  readonly gcGraceMs: number | undefined;
+  /** Pause between two passes of the scrubber. */
+  readonly scrubIntervalMs: number;
+  readonly scrubBytesPerSecond: number;
+  readonly version: string;
+  /** Undefined: everybody who reaches the port may do everything. */
+  readonly keys?: KeyRing | undefined;
+  /** Take connections without keys too, while the cluster gets its keys. */
+  readonly acceptsPlain?: boolean;
+  /** For tests: the process kills itself there. */
+  readonly failpoint?: FailpointSpec;
+}

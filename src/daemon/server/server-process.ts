@@ -1,0 +1,365 @@
+import { hostname } from 'node:os';
+import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
+import type { RequestSnapshot } from '../../base/request-stats.ts';
+import type { InitialMembers } from '../../core/bootstrap/decide.ts';
+import { stampOf } from '../../core/namespace/identity.ts';
+import { LEVEL_MAX } from '../../core/namespace/level.ts';
+import { readClients, readCluster, readCounters } from '../../core/namespace/read.ts';
+import { blockRefusal } from '../../core/rules/client-rights.ts';
+import type {
+  ContentTotals,
+  GarbageReply,
+  GarbageRequest,
+  KeyStatus,
+  RequestCount,
+  ServerChoices,
+  ServerStatus,
+} from '../../gen/ringfs/v1/admin.ts';
+import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
+import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
+import { type AdminHandlers, GrpcServer, ListenError } from '../../io/grpc/server.ts';
+import { AuditLog } from '../../io/log/audit-log.ts';
+import { jitterRandom } from '../../io/os/system-random.ts';
+import { SystemTimers } from '../../io/os/system-timers.ts';
+import type { Logger } from '../../ports/logger.ts';
+import type { Health, MetricFamily, MetricsSource } from '../../ports/metrics.ts';
+import { afterHello } from '../../server/block/greeting.ts';
+import { changeMembers } from '../../server/meta/change-members.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { BlockRole } from './block-role.ts';
+import { FirstStart } from './first-start.ts';
+import { MetaRole } from './meta-role.ts';
+import type { RoleComponents } from './role-components.ts';
+import { ServerDisks } from './server-disks.ts';
+import { keyProblem, noteKeys } from './server-keys.ts';
+import { serverMetrics } from './server-metrics.ts';
+import type { ServerOptions } from './server-options.ts';
+
+const requestCounts = (role: 'meta' | 'block', requests: readonly RequestSnapshot[] = []): RequestCount[] =>
+  requests.map(({ kind, latency }) => ({
+    role,
+    kind,
+    count: latency.counts.reduce((sum, count) => sum + count, 0),
+    totalMs: latency.sumMs,
+  }));
+
+/** A server process: its roles, composed with the adapters of this machine. */
+export class ServerProcess implements MetricsSource {
+  readonly #options: ServerOptions;
+  readonly #logger: Logger;
+  readonly #timers = new SystemTimers();
+  readonly #audit: AuditLog;
+  readonly #random = jitterRandom();
+  readonly #eventLoop: IntervalHistogram = monitorEventLoopDelay({ resolution: 10 });
+  readonly #grpc: GrpcServer;
+  readonly #disks: ServerDisks;
+  readonly #startedMs: number;
+  #firstStart: FirstStart | undefined;
+  #listening = false;
+  #meta: MetaRole | undefined;
+  #block: BlockRole | undefined;
+  #state: 'starting' | 'running' | 'stopping' = 'starting';
+  /** Resolves with a reason if the process can do nothing useful any more and should end. */
+  readonly failed: Promise<string>;
+  #fail: (reason: string) => void = () => undefined;
+
+  /** `auditLogger` gets the lines of the audit log. */
+  constructor(options: ServerOptions, logger: Logger, auditLogger: Logger) {
+    this.#options = options;
+    this.#logger = logger;
+    this.#audit = new AuditLog({ timers: this.#timers, logger: auditLogger });
+    this.#disks = new ServerDisks({
+      timers: this.#timers,
+      logger,
+      isStalled: () => this.#meta?.replica.waitsForSpace === true,
+    });
+    this.failed = new Promise((resolve) => {
+      this.#fail = resolve;
+    });
+    const { keys, acceptsPlain = false } = options;
+    if (keys !== undefined) noteKeys(keys, this.#audit);
+    this.#grpc = new GrpcServer({ logger, keys, audit: this.#audit }, { acceptsPlain });
+    this.#startedMs = this.#timers.nowMs();
+  }
+
+  /**
+   * Recovers from disk and serves. Throws CliError, StartStoppedError, and the stores' errors for a
+   * damaged directory.
+   */
+  async start(): Promise<void> {
+    const { id, clusterId, data, peers, roles } = this.#options;
+    const firstStart = new FirstStart(
+      { timers: this.#timers, logger: this.#logger },
+      { id, clusterId, data, peers, meta: roles.includes('meta') },
+    );
+    this.#firstStart = firstStart;
+    this.#eventLoop.enable();
+    this.#grpc.addAdmin(this.#adminHandlers(firstStart));
+    const initialMembers = await firstStart.initialMembers(() => this.#listen());
+    await this.#openRoles(firstStart, initialMembers);
+    await this.#listen();
+    await this.#meta?.start();
+    this.#block?.start();
+    this.#state = 'running';
+  }
+
+  /**
+   * Interrupts a start that waits for other servers or for space. It then rejects with
+   * StartStoppedError.
+   */
+  stopWaiting(): void {
+    this.#firstStart?.stop();
+    this.#disks.stopWaiting();
+  }
+
+  async #openRoles(firstStart: FirstStart, initialMembers: InitialMembers): Promise<void> {
+    const { roles, data } = this.#options;
+    const disks = this.#disks;
+    await disks.start(data, roles, () => this.#listen());
+    const components: RoleComponents = {
+      timers: this.#timers,
+      random: this.#random,
+      logger: this.#logger,
+      audit: this.#audit,
+      blockDisk: {
+        id: disks.blockDiskId,
+        keptBytes: () => (disks.blocksShareMetadataDisk ? (this.#meta?.replica.disk?.keptBytes ?? 0) : 0),
+      },
+      fail: (reason) => this.#fail(reason),
+    };
+    if (roles.includes('meta')) {
+      this.#meta = await MetaRole.open(components, this.#options, firstStart, initialMembers);
+    }
+    if (roles.includes('block')) this.#block = await BlockRole.open(components, this.#options);
+    if (this.#meta !== undefined) {
+      this.#grpc.addMeta(this.#meta.server.accept);
+      this.#grpc.addRaft(this.#meta.replica);
+    }
+    const block = this.#block;
+    if (block === undefined) return;
+    const { clusterId } = this.#options;
+    // Streams outlive the block server, which is replaced when a removed node is added again.
+    this.#grpc.addBlock(({ principal, remote }) =>
+      afterHello(
+        clusterId,
+        (body, progress) => block.server.serve(body, progress),
+        (body) => {
+          const reason = blockRefusal(body, principal, block.clients);
+          if (reason !== undefined) {
+            const refusal = { action: 'access', outcome: 'refused', target: body.$case, reason } as const;
+            this.#audit.note({ ...refusal, who: principal, from: remote });
+          }
+          return reason;
+        },
+      ),
+    );
+  }
+
+  async #listen(): Promise<void> {
+    if (this.#listening) return;
+    try {
+      await this.#grpc.listen(this.#options.listen);
+    } catch (error) {
+      if (!(error instanceof ListenError)) throw error;
+      throw new CliError(
+        error.message,
+        'another process uses the port, or this machine does not have the address; choose another with --listen',
+      );
+    }
+    this.#listening = true;
+  }
+
+  #adminHandlers(firstStart: FirstStart): AdminHandlers {
+    return {
+      status: () => this.status(),
+      changeMembers: async (request) => {
+        if (this.#meta !== undefined) return await changeMembers(this.#meta.replica, request);
+        return { result: { $case: 'refused', value: this.#withoutMetadata() } };
+      },
+      upgrade: async (request) => {
+        if (this.#meta !== undefined) return await this.#meta.server.upgrade(request);
+        return { result: { $case: 'refused', value: this.#withoutMetadata() } };
+      },
+      dump: async () => {
+        if (this.#meta === undefined) throw new Error(this.#withoutMetadata());
+        return await this.#meta.dumps.open();
+      },
+      garbage: (request) => this.#garbage(request),
+      manageBlockNodes: async (request) => {
+        if (this.#meta !== undefined) return await this.#meta.server.blockNodes(request);
+        const reason = this.#withoutMetadata();
+        return { result: { $case: 'refused', value: { reason, hint: 'ask a server with the role meta' } } };
+      },
+      clients: async (request) => {
+        if (this.#meta !== undefined) return await this.#meta.server.clients(request);
+        return { result: { $case: 'refused', value: this.#withoutMetadata() } };
+      },
+      sessions: async (request, { who }) => {
+        if (this.#meta !== undefined) return await this.#meta.server.sessions(request, who);
+        return { result: { $case: 'refused', value: this.#withoutMetadata() } };
+      },
+      bootstrap: async (request) => firstStart.answer(request),
+    };
+  }
+
+  #withoutMetadata(): string {
+    const { id, roles } = this.#options;
+    if (roles.includes('meta')) return `${id} has not started yet`;
+    return `${id} has no metadata; ask a server with the role meta`;
+  }
+
+  async status(): Promise<ServerStatus> {
+    const { id, advertise, roles, clusterId, version } = this.#options;
+    // The replica has no status before it has started.
+    const raft = this.#meta?.replica.started === true ? this.#meta.replica.status() : undefined;
+    const block = await this.#block?.server.info(true);
+    const health = this.#health(block);
+    return {
+      id,
+      pid: process.pid,
+      host: hostname(),
+      address: advertise,
+      roles: [...roles],
+      health: health.status,
+      healthDetail: health.detail,
+      clusterId,
+      version,
+      uptimeMs: Math.round(this.#timers.nowMs() - this.#startedMs),
+      rssBytes: process.memoryUsage.rss(),
+      eventLoopP99Ms: this.#eventLoop.percentile(99) / 1e6,
+      raft: raft === undefined ? undefined : { ...raft, sessions: this.#meta?.server.stats().sessions ?? 0 },
+      block,
+      metaMembers: (this.#meta?.replica.members() ?? []).map((member) => ({
+        id: member.id,
+        address: member.address,
+      })),
+      keys: this.#keyStatus(),
+      requests: [
+        ...requestCounts('meta', this.#meta?.server.requestsByKind()),
+        ...requestCounts('block', this.#block?.server.requests()),
+      ],
+      content: await this.#content(),
+      metadataRoomBytes: this.#meta?.replica.disk?.ownBytes,
+      clients: this.#meta?.server.clientCounts(),
+      silentClients: this.#meta?.server.silentClients(),
+      choices: this.#choices(),
+      suspendedClients: await this.#suspendedClients(),
+      levelMax: LEVEL_MAX,
+      cluster: await this.#stamp(),
+      // A leader that has just stepped down has no grace period to tell.
+      grace: await this.#meta?.server.grace().catch(() => undefined),
+    };
+  }
+
+  async #stamp(): Promise<ClusterStamp | undefined> {
+    const replica = this.#meta?.replica;
+    if (replica?.started !== true) return undefined;
+    const cluster = await readCluster(replica.state);
+    return cluster && stampOf(cluster, replica.appliedIndex());
+  }
+
+  async #suspendedClients(): Promise<number | undefined> {
+    const replica = this.#meta?.replica;
+    if (replica?.isLeader() !== true) return undefined;
+    return (await readClients(replica.state)).clients.filter(({ suspended }) => suspended === true).length;
+  }
+
+  #choices(): ServerChoices {
+    const { gcGraceMs, replicas, replicasChosen, peers } = this.#options;
+    return { gcGraceMs, replicas: replicasChosen ? replicas : undefined, peers: peers.length };
+  }
+
+  async #content(): Promise<ContentTotals | undefined> {
+    const replica = this.#meta?.replica;
+    if (replica?.started !== true) return undefined;
+    const { inodes, allocatedBytes, blockBytes } = await readCounters(replica.state);
+    return { inodes, fileBytes: allocatedBytes, blockBytes };
+  }
+
+  #keyStatus(): KeyStatus | undefined {
+    const { keys, acceptsPlain = false } = this.#options;
+    return (
+      keys && {
+        fingerprint: keys.fingerprint,
+        certificateExpiresSec: Math.floor(keys.identity().expiresMs / 1000),
+        acceptsPlain,
+        plainConnections: this.#grpc.plainConnections,
+      }
+    );
+  }
+
+  async health(): Promise<Health> {
+    return this.#health(await this.#block?.server.info());
+  }
+
+  async metrics(): Promise<readonly MetricFamily[]> {
+    const [meta, block] = [this.#meta, this.#block];
+    const status = await this.status();
+    return serverMetrics({
+      status,
+      ...(meta && {
+        meta: {
+          server: meta.server.stats(),
+          requests: meta.server.requestsByKind(),
+          raft: meta.replica.counters.snapshot(),
+        },
+      }),
+      ...(block && { blockRequests: block.server.requests() }),
+    });
+  }
+
+  async #garbage({ dryRun, olderThanMs, release }: GarbageRequest): Promise<GarbageReply> {
+    if (!dryRun && release === true) await this.#meta?.server.releaseGarbage();
+    const releases = !dryRun && olderThanMs !== undefined && this.#meta?.replica.isLeader() === true;
+    if (releases) await this.#meta?.retention.release(olderThanMs);
+    const cluster = await this.#meta?.server.garbage(!dryRun);
+    const block = this.#block;
+    if (block === undefined) return { cluster, node: undefined };
+    if (!dryRun) await block.server.reclaim();
+    const { nodeId, blocks, storedBytes, fileBytes, deadBytes, deletedBlocks, deletedBytes } =
+      await block.server.info();
+    const node = {
+      id: nodeId,
+      blocks,
+      storedBytes,
+      fileBytes: fileBytes ?? 0,
+      deadBytes: deadBytes ?? 0,
+      deletedBlocks: deletedBlocks ?? 0,
+      deletedBytes: deletedBytes ?? 0,
+    };
+    return { cluster, node };
+  }
+
+  #health(block: NodeInfo | undefined): Health {
+    const waiting = this.#firstStart?.waiting ?? [];
+    if (waiting.length > 0) {
+      return { status: this.#state, detail: `waiting for ${waiting.join(', ')}: see the log of this server` };
+    }
+    if (this.#state !== 'running') return { status: this.#state, detail: this.#disks.waiting ?? '' };
+    const meta = this.#meta?.replica.health();
+    if (meta !== undefined && meta.status !== 'ok') return meta;
+    const problem = block === undefined ? undefined : this.#block?.problem(block);
+    const detail =
+      problem ??
+      this.#meta?.server.doubt() ??
+      this.#meta?.withoutLeader(block !== undefined) ??
+      keyProblem(this.#options.keys, this.#timers);
+    return detail === undefined ? { status: 'ok', detail: '' } : { status: 'degraded', detail };
+  }
+
+  /** Completes running writes. Idempotent. */
+  async stop(): Promise<void> {
+    if (this.#state === 'stopping') return;
+    this.#state = 'stopping';
+    this.stopWaiting();
+    this.#block?.quiesce();
+    this.#meta?.quiesce();
+    await this.#block?.stop();
+    await this.#meta?.close();
+    await this.#block?.close();
+    await this.#disks.stop();
+    this.#grpc.close();
+    this.#audit.close();
+    this.#eventLoop.disable();
+  }
+}

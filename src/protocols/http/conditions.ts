@@ -1,0 +1,103 @@
+import { versionOf } from '../../client/files/file-info.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import { GatewayError } from './errors.ts';
+
+/** A strong tag: the version of the content. */
+export const etagOf = (attr: Pick<Attr, 'ino' | 'dataVersion'>): string => `"${versionOf(attr)}"`;
+
+export const lastModified = (attr: Pick<Attr, 'mtimeSec'>): string =>
+  new Date(attr.mtimeSec * 1000).toUTCString();
+
+/** What conditions of a request look at. */
+export interface FileState {
+  /** A strong tag, in quotes. */
+  readonly etag: string;
+  readonly mtimeSec: number;
+}
+
+export const stateOf = (attr: Attr): FileState => ({ etag: etagOf(attr), mtimeSec: attr.mtimeSec });
+
+export interface Conditions {
+  readonly ifMatch?: string | undefined;
+  readonly ifNoneMatch?: string | undefined;
+  readonly ifModifiedSince?: string | undefined;
+  readonly ifUnmodifiedSince?: string | undefined;
+  readonly ifRange?: string | undefined;
+}
+
+type Headers = Readonly<Record<string, string | undefined>>;
+
+export const conditionsOf = (headers: Headers): Conditions => ({
+  ifMatch: headers['if-match'],
+  ifNoneMatch: headers['if-none-match'],
+  ifModifiedSince: headers['if-modified-since'],
+  ifUnmodifiedSince: headers['if-unmodified-since'],
+  ifRange: headers['if-range'],
+});
+
+/**
+ * True if a list of tags, or `*`, matches this tag. `weak`: tags with W/ match, too (RFC 9110,
+ * 8.8.3.2).
+ */
+function names(list: string, etag: string, weak: boolean): boolean {
+  if (list.trim() === '*') return true;
+  const tags = list.match(/(?:W\/)?"[^"]*"/g) ?? [];
+  return tags.some((tag) => tag === etag || (weak && tag === `W/${etag}`));
+}
+
+/** Seconds of an HTTP date. Undefined if the date is invalid; its header is then ignored. */
+function secondsOf(date: string | undefined): number | undefined {
+  if (date === undefined) return undefined;
+  const ms = Date.parse(date);
+  return Number.isNaN(ms) ? undefined : Math.floor(ms / 1000);
+}
+
+const failed = (message: string): never => {
+  throw new GatewayError('PRECONDITION_FAILED', message);
+};
+
+/**
+ * For a read: true if the client already has this version (RFC 9110, 13.2.2). Throws
+ * PRECONDITION_FAILED.
+ */
+export function isNotModified(conditions: Conditions, file: FileState): boolean {
+  const { ifMatch, ifNoneMatch, ifModifiedSince, ifUnmodifiedSince } = conditions;
+  if (ifMatch !== undefined) {
+    if (!names(ifMatch, file.etag, false)) failed('the file does not match If-Match');
+  } else {
+    const limit = secondsOf(ifUnmodifiedSince);
+    if (limit !== undefined && file.mtimeSec > limit) failed('the file was modified since');
+  }
+  if (ifNoneMatch !== undefined) return names(ifNoneMatch, file.etag, true);
+  const since = secondsOf(ifModifiedSince);
+  return since !== undefined && file.mtimeSec <= since;
+}
+
+/**
+ * True if `Range` applies. With `If-Range`, the file must be unchanged. A date in `If-Range` is no
+ * strong validator: two changes in one second look the same (RFC 9110, 13.1.5).
+ */
+export const rangeApplies = ({ ifRange }: Conditions, file: FileState): boolean =>
+  ifRange === undefined || ifRange === file.etag;
+
+/**
+ * Checks the conditions of a change. `file` is undefined if there is none. Throws
+ * PRECONDITION_FAILED.
+ */
+export function checkChange(conditions: Conditions, file: FileState | undefined): void {
+  const { ifMatch, ifNoneMatch, ifUnmodifiedSince } = conditions;
+  if (ifMatch !== undefined && (file === undefined || !names(ifMatch, file.etag, false))) {
+    failed(file === undefined ? 'there is no file' : 'the file does not match If-Match');
+  }
+  if (ifNoneMatch !== undefined && file !== undefined && names(ifNoneMatch, file.etag, true)) {
+    failed('the file exists already');
+  }
+  const limit = ifMatch === undefined ? secondsOf(ifUnmodifiedSince) : undefined;
+  if (limit !== undefined && file !== undefined && file.mtimeSec > limit) {
+    failed('the file was modified since');
+  }
+}
+
+/** True if a change depends on the current state of the file. */
+export const isConditional = ({ ifMatch, ifNoneMatch, ifUnmodifiedSince }: Conditions): boolean =>
+  ifMatch !== undefined || ifNoneMatch !== undefined || ifUnmodifiedSince !== undefined;

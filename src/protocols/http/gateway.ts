@@ -1,0 +1,241 @@
+import { FsError } from '../../base/errno.ts';
+import type { Tree } from '../../client/files/tree.ts';
+import type { Audit } from '../../ports/audit.ts';
+import type { Timers } from '../../ports/clock.ts';
+import type { HttpMethod, HttpReply, HttpRequest, HttpRoute, HttpService } from '../../ports/http.ts';
+import type { Logger } from '../../ports/logger.ts';
+import type { Health } from '../../ports/metrics.ts';
+import { GatewayContext } from './context.ts';
+import { failureOf, GatewayError } from './errors.ts';
+import { checkOrigin } from './guard.ts';
+import { hasToken, logIn, logOut, rightsOf, type TokenRights, type Tokens } from './login.ts';
+import { keepRemovingUploads } from './parts.ts';
+import { failureReply, json, numberOf } from './replies.ts';
+import { deleteFile, makeDirectory, renameFile } from './routes/change.ts';
+import { putFile } from './routes/put-file.ts';
+import { getFile, listDirectory, statFile } from './routes/read.ts';
+import { archiveTree, searchTree } from './routes/tree.ts';
+import { deleteUpload, listUpload, putPart, removeIdle } from './routes/uploads.ts';
+import { repeatingStale } from './send-file.ts';
+import { Slots } from './slots.ts';
+
+export interface GatewayComponents {
+  readonly logger: Logger;
+  /** The report of `ringfs status --json`. */
+  readonly cluster: () => Promise<unknown>;
+  /** Load and events of the cluster after a time. Undefined until the servers were asked once. */
+  readonly activity: (afterUnixMs: number) => unknown;
+  /** Whether the cluster is usable. */
+  readonly health: () => Promise<Health>;
+  /** Undefined: there is no login, and every client may do everything. */
+  readonly tokens?: Tokens | undefined;
+  /** Undefined: nothing is noted. */
+  readonly audit?: Audit | undefined;
+}
+
+/** A file of the web page. */
+export interface Asset {
+  readonly path: string;
+  readonly type: string;
+  readonly text: string;
+}
+
+export interface GatewayOptions {
+  readonly uid: number;
+  readonly gid: number;
+  /** Host names that browsers may use, besides addresses and `localhost`. */
+  readonly hosts: readonly string[];
+  /** Browsers reach it by HTTPS. */
+  readonly encrypted?: boolean;
+  readonly uploadsMax: number;
+  readonly downloadsMax: number;
+  readonly assets: readonly Asset[];
+}
+
+type Handler = (context: GatewayContext, request: HttpRequest) => Promise<HttpReply>;
+
+/**
+ * The page may run its own scripts, connect to its own origin and show its files, and nothing else.
+ * Its scripts cannot turn text into HTML.
+ */
+const PAGE_HEADERS: Readonly<Record<string, string>> = {
+  'content-security-policy': [
+    "default-src 'none'",
+    "script-src 'self'",
+    "style-src 'self'",
+    "connect-src 'self'",
+    // Previews. The files have a policy of their own.
+    "img-src 'self' data:",
+    "media-src 'self'",
+    "frame-src 'self'",
+    "base-uri 'none'",
+    "form-action 'none'",
+    "frame-ancestors 'none'",
+    "require-trusted-types-for 'script'",
+    "trusted-types 'none'",
+  ].join('; '),
+  'x-content-type-options': 'nosniff',
+  'referrer-policy': 'no-referrer',
+  'cross-origin-opener-policy': 'same-origin',
+  'cross-origin-resource-policy': 'same-origin',
+  'cache-control': 'no-cache',
+};
+
+/** Maps HTTP requests to operations on the tree of a cluster. */
+export class Gateway implements HttpService {
+  readonly context: GatewayContext;
+  readonly routes: readonly HttpRoute[];
+  readonly #components: GatewayComponents;
+  readonly #hosts: readonly string[];
+  /** The current request for the cluster report. Clients that ask meanwhile share it. */
+  #report: Promise<unknown> | undefined;
+
+  constructor(components: GatewayComponents, options: GatewayOptions) {
+    this.#components = components;
+    this.#hosts = options.hosts.map((host) => host.toLowerCase());
+    this.context = new GatewayContext(
+      { owner: options },
+      {
+        uploads: new Slots(options.uploadsMax, 'uploads'),
+        downloads: new Slots(options.downloadsMax, 'downloads'),
+        tree: undefined,
+      },
+    );
+    this.routes = [
+      ...this.#routes(),
+      ...this.#login(options.encrypted === true),
+      ...options.assets.map(assetRoute),
+    ];
+  }
+
+  /** Sets the tree to serve. Undefined until the cluster is found. */
+  serve(tree: Tree | undefined): void {
+    this.context.setTree(tree);
+  }
+
+  /** Removes uploads that were given up, until `signal` is aborted. */
+  async removeAbandonedUploads(timers: Timers, signal: AbortSignal): Promise<void> {
+    const { logger } = this.#components;
+    await keepRemovingUploads({ logger, timers }, () => removeIdle(this.context, signal), signal);
+  }
+
+  #routes(): HttpRoute[] {
+    const route = (path: string, methods: readonly HttpMethod[], handler: Handler): HttpRoute => ({
+      path,
+      methods,
+      handle: async (request) => handler(await this.#contextOf(request), request),
+    });
+    return [
+      route('/v1/files/', ['GET', 'HEAD'], repeating(getFile)),
+      route('/v1/files/', ['PUT'], putFile),
+      route('/v1/files/', ['DELETE'], deleteFile),
+      route('/v1/list/', ['GET', 'HEAD'], repeating(listDirectory)),
+      route('/v1/stat/', ['GET', 'HEAD'], repeating(statFile)),
+      route('/v1/mkdir/', ['POST'], makeDirectory),
+      route('/v1/rename', ['POST'], renameFile),
+      route('/v1/search/', ['GET'], repeating(searchTree)),
+      route('/v1/archive/', ['GET'], repeating(archiveTree)),
+      route('/v1/uploads/', ['GET'], listUpload),
+      route('/v1/uploads/', ['PUT'], putPart),
+      route('/v1/uploads/', ['DELETE'], deleteUpload),
+      route('/v1/cluster', ['GET', 'HEAD'], () => this.#cluster()),
+      route('/v1/activity', ['GET', 'HEAD'], (_context, request) => this.#activity(request)),
+      { path: '/healthz', methods: ['GET', 'HEAD'], forEverybody: true, handle: () => this.#health() },
+    ];
+  }
+
+  #login(encrypted: boolean): HttpRoute[] {
+    const { tokens } = this.#components;
+    if (tokens === undefined) return [];
+    const path = '/v1/login';
+    const show = async (request: HttpRequest): Promise<HttpReply> =>
+      json(200, { name: (await this.#rightsOf(tokens, request)).name });
+    return [
+      { path, methods: ['GET'], handle: show },
+      {
+        path,
+        methods: ['POST'],
+        handle: async (request) => {
+          await this.#rightsOf(tokens, { ...request, method: 'GET' });
+          return logIn(request, encrypted);
+        },
+      },
+      { path, methods: ['DELETE'], handle: () => Promise.resolve(logOut()) },
+    ];
+  }
+
+  /** Throws UNAUTHENTICATED, FORBIDDEN. */
+  async #contextOf(request: HttpRequest): Promise<GatewayContext> {
+    const { tokens } = this.#components;
+    if (tokens === undefined) return this.context;
+    const { owner, root } = await this.#rightsOf(tokens, request);
+    return this.context.of({ ...(owner && { owner }), root });
+  }
+
+  /** Notes a token that is refused. A browser without one is only asked to log in. */
+  async #rightsOf(tokens: Tokens, request: HttpRequest): Promise<TokenRights> {
+    try {
+      return await rightsOf(tokens, request);
+    } catch (error) {
+      if (error instanceof GatewayError && hasToken(request)) {
+        const { remote: from } = request;
+        const refusal = { action: 'login', outcome: 'refused', reason: error.message } as const;
+        this.#components.audit?.note({ ...refusal, who: undefined, from });
+      }
+      throw error;
+    }
+  }
+
+  admit(request: Pick<HttpRequest, 'method' | 'headers'>): void {
+    checkOrigin(request, this.#hosts);
+  }
+
+  failure(thrown: unknown, path: string | undefined): HttpReply {
+    const { status, code } = failureOf(thrown);
+    if (status >= 500 && !(thrown instanceof GatewayError)) {
+      this.#components.logger.warn({ path, code, err: thrown }, 'a request failed');
+    }
+    return failureReply(thrown, path);
+  }
+
+  notFound(path: string, methods: readonly HttpMethod[]): HttpReply {
+    const error =
+      methods.length === 0
+        ? new GatewayError('NOT_FOUND', 'nothing is served at this address; see docs/gateway.md')
+        : new GatewayError('METHOD_NOT_ALLOWED', `use ${methods.join(', ')}`, { allow: methods.join(', ') });
+    return failureReply(error, path);
+  }
+
+  async #cluster(): Promise<HttpReply> {
+    this.#report ??= this.#components.cluster().finally(() => {
+      this.#report = undefined;
+    });
+    return json(200, await this.#report);
+  }
+
+  async #activity({ query }: HttpRequest): Promise<HttpReply> {
+    const after = numberOf(query['after'], 'after', 0, Number.MAX_SAFE_INTEGER);
+    const activity = this.#components.activity(after);
+    if (activity === undefined) throw new FsError('EAGAIN', 'the gateway is still asking the servers');
+    return json(200, activity);
+  }
+
+  async #health(): Promise<HttpReply> {
+    const { status, detail } = await this.#components.health();
+    return {
+      status: status === 'ok' ? 200 : 503,
+      headers: { 'content-type': 'text/plain; charset=utf-8', 'cache-control': 'no-store' },
+      body: `${detail === '' ? status : `${status}: ${detail}`}\n`,
+    };
+  }
+}
+
+const repeating =
+  (handler: Handler): Handler =>
+  (context, request) =>
+    repeatingStale(() => handler(context, request));
+
+function assetRoute({ path, type, text }: Asset): HttpRoute {
+  const reply = { status: 200, headers: { ...PAGE_HEADERS, 'content-type': type }, body: text };
+  return { path, methods: ['GET', 'HEAD'], handle: () => Promise.resolve(reply) };
+}

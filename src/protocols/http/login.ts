@@ -1,0 +1,62 @@
+import type { Ino } from '../../base/ids.ts';
+import type { HttpReply, HttpRequest } from '../../ports/http.ts';
+import { GatewayError } from './errors.ts';
+import { empty } from './replies.ts';
+
+/** Rights of the client that owns a token. */
+export interface TokenRights {
+  readonly name: string;
+  readonly readOnly: boolean;
+  /** Owner of new files. Undefined: that of the gateway. */
+  readonly owner: { readonly uid: number; readonly gid: number } | undefined;
+  /** The directory at which its paths begin. Undefined: that of the gateway. */
+  readonly root: Ino | undefined;
+}
+
+/** Knows the tokens of clients. */
+export interface Tokens {
+  /** Undefined if the token is wrong, or if its client was revoked. Throws FsError EAGAIN. */
+  find(token: string): Promise<TokenRights | undefined>;
+}
+
+const COOKIE = 'ringfs-token';
+const COOKIE_SECONDS = 12 * 3600;
+const BEARER = /^Bearer +([^\s]+)$/i;
+/** Only these characters are in tokens, so a cookie needs no quotes. */
+const IN_COOKIE = new RegExp(`(?:^|;\\s*)${COOKIE}=([\\w.-]+)`);
+
+/** Programs send the token in each request, and browsers as a cookie after a login. */
+function tokenOf({ authorization, cookie }: HttpRequest['headers']): string | undefined {
+  if (authorization !== undefined) return BEARER.exec(authorization)?.[1];
+  return IN_COOKIE.exec(cookie ?? '')?.[1];
+}
+
+export const hasToken = ({ headers }: HttpRequest): boolean => tokenOf(headers) !== undefined;
+
+/** The rights of the client that sends `request`. Throws UNAUTHENTICATED, FORBIDDEN. */
+export async function rightsOf(tokens: Tokens, request: HttpRequest): Promise<TokenRights> {
+  const token = tokenOf(request.headers);
+  const rights = token === undefined ? undefined : await tokens.find(token);
+  if (rights === undefined) {
+    const reason = token === undefined ? 'log in with a token' : 'this token is not valid, or was revoked';
+    throw new GatewayError('UNAUTHENTICATED', reason, { 'www-authenticate': 'Bearer' });
+  }
+  if (rights.readOnly && request.method !== 'GET' && request.method !== 'HEAD') {
+    throw new GatewayError('FORBIDDEN', `client ${rights.name} may only read`);
+  }
+  return rights;
+}
+
+/**
+ * Gives a browser its valid token as a cookie. Scripts cannot read it, and requests of other sites
+ * do not carry it.
+ */
+export const logIn = ({ headers }: HttpRequest, encrypted: boolean): HttpReply =>
+  cookieReply(tokenOf(headers) ?? '', COOKIE_SECONDS, encrypted);
+
+export const logOut = (): HttpReply => cookieReply('', 0, false);
+
+const cookieReply = (token: string, seconds: number, encrypted: boolean): HttpReply =>
+  empty(204, {
+    'set-cookie': `${COOKIE}=${token}; Path=/; HttpOnly; SameSite=Strict; Max-Age=${seconds}${encrypted ? '; Secure' : ''}`,
+  });

@@ -1,0 +1,117 @@
+import { z } from 'zod';
+import { concatBytes } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { isDirectory, RENAME_NOREPLACE } from '../../../base/posix.ts';
+import { makeDirectoryAt } from '../../../client/files/make-directory.ts';
+import { removeChecked } from '../../../client/files/remove-file.ts';
+import { removeTree } from '../../../client/files/remove-tree.ts';
+import { type Entry, find, type Place, resolve } from '../../../client/files/resolve.ts';
+import type { TreePath } from '../../../client/files/tree-path.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
+import { conditionsOf, isConditional } from '../conditions.ts';
+import type { GatewayContext } from '../context.ts';
+import { describe } from '../describe.ts';
+import { GatewayError } from '../errors.ts';
+import { GATEWAY_DELETE_ENTRIES_MAX, GATEWAY_JSON_BYTES_MAX } from '../limits.ts';
+import { encodePath, parsePath, parseRooted } from '../path.ts';
+import { empty, flagOf, json } from '../replies.ts';
+import { checkFile } from './put-file.ts';
+
+/** POST /v1/mkdir/PATH. */
+export async function makeDirectory(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
+  const { signal } = request;
+  const path = parsePath(request.rest);
+  const parents = flagOf(request.query['parents'], 'parents');
+  const { tree, caller } = context;
+  const { attr, created } = await makeDirectoryAt({ caller, signal }, tree, path, { parents });
+  return described(created ? 201 : 200, path, attr);
+}
+
+const described = (status: number, { names }: TreePath, attr: Attr): HttpReply =>
+  json(status, { path: encodePath(names), ...describe(names.at(-1) ?? new Uint8Array(0), attr) });
+
+/**
+ * DELETE /v1/files/PATH: deletes a file, a symbolic link, an empty directory, or with `recursive` a
+ * directory tree.
+ */
+export async function deleteFile(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
+  const { query, signal } = request;
+  const { tree, caller } = context;
+  const ctx = { caller, signal };
+  const path = parsePath(request.rest);
+  const conditions = conditionsOf(request.headers);
+  const { entry, attr } = await find(tree, path, { followLast: false }, signal);
+  if (entry === undefined) throw new FsError('EBUSY');
+  if (!isDirectory(attr)) {
+    if (!isConditional(conditions)) await tree.files.unlink(ctx, entry.parent, entry.name);
+    else await removeChecked(ctx, tree, entry, attr, (found) => checkFile(conditions, found));
+    return empty(204);
+  }
+  if (isConditional(conditions)) throw new GatewayError('BAD_REQUEST', 'conditions apply only to files');
+  if (!flagOf(query['recursive'], 'recursive')) {
+    await tree.files.rmdir(ctx, entry.parent, entry.name);
+    return empty(204);
+  }
+  const root = { ...entry, ino: attr.ino as Ino };
+  const { removed, done } = await removeTree(ctx, tree, root, GATEWAY_DELETE_ENTRIES_MAX);
+  return json(done ? 200 : 202, { removed, done });
+}
+
+const renameSchema = z.strictObject({ from: z.string(), to: z.string(), noReplace: z.boolean().optional() });
+
+/** POST /v1/rename: atomic, like rename(2). The paths are percent-encoded, as in a URL. */
+export async function renameFile(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
+  const { signal } = request;
+  const wanted = renameSchema.safeParse(await jsonBody(request));
+  if (!wanted.success) {
+    throw new GatewayError(
+      'BAD_REQUEST',
+      'the body must be {"from": PATH, "to": PATH, "noReplace": BOOLEAN}',
+    );
+  }
+  const { from, to, noReplace } = wanted.data;
+  const source = await find(context.tree, parseRooted(from), { followLast: false }, signal);
+  const [old, target] = [entryOf(source), entryOf(await newPlace(context, to, source.attr, signal))];
+  const flags = noReplace === true ? RENAME_NOREPLACE : 0;
+  const ctx = { caller: context.caller, signal };
+  await context.tree.files.rename(ctx, old.parent, old.name, target.parent, target.name, flags);
+  return empty(204);
+}
+
+/**
+ * A slash at the end of `to` requires that a directory is moved. The new name need not exist
+ * (rename(2)).
+ */
+async function newPlace(
+  context: GatewayContext,
+  to: string,
+  moved: Attr,
+  signal: AbortSignal,
+): Promise<Place> {
+  const path = parseRooted(to);
+  if (path.directory && !isDirectory(moved)) throw new FsError('ENOTDIR');
+  return await resolve(context.tree, { ...path, directory: false }, { followLast: false }, signal);
+}
+
+function entryOf({ entry }: Pick<Place, 'entry'>): Entry {
+  if (entry === undefined) throw new FsError('EBUSY');
+  return entry;
+}
+
+/** Throws TOO_LARGE, BAD_REQUEST. */
+async function jsonBody({ body }: HttpRequest): Promise<unknown> {
+  const parts: Uint8Array[] = [];
+  let length = 0;
+  for await (const part of body) {
+    length += part.length;
+    if (length > GATEWAY_JSON_BYTES_MAX) throw new GatewayError('TOO_LARGE', 'the body is too long');
+    parts.push(part);
+  }
+  try {
+    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(concatBytes(parts)));
+  } catch {
+    throw new GatewayError('BAD_REQUEST', 'the body is not JSON');
+  }
+}

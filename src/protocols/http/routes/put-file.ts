@@ -1,0 +1,67 @@
+import { FsError } from '../../../base/errno.ts';
+import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
+import type { OpenFile } from '../../../client/files/open-file.ts';
+import { writeFileAt } from '../../../client/files/replace-file.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
+import { type Conditions, checkChange, conditionsOf, etagOf, isConditional, stateOf } from '../conditions.ts';
+import type { GatewayContext } from '../context.ts';
+import { DigestCheck } from '../digest.ts';
+import { GatewayError } from '../errors.ts';
+import { parsePath } from '../path.ts';
+import { empty, flagOf, numberOf } from '../replies.ts';
+import { checkedBody } from '../upload.ts';
+import { checkId, dropUpload, joinParts } from './uploads.ts';
+
+export const checkFile = (conditions: Conditions, attr: Attr | undefined): void =>
+  checkChange(conditions, attr && stateOf(attr));
+
+/** PUT /v1/files/PATH: the content is the body, or the parts of the upload that `upload` names. */
+export async function putFile(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
+  const { headers, query, signal } = request;
+  const path = parsePath(request.rest);
+  if (path.directory) throw new FsError('EISDIR', 'the path of a file must not end with a slash');
+  if (headers['content-range'] !== undefined) {
+    throw new GatewayError('BAD_REQUEST', 'upload the whole file, without Content-Range');
+  }
+  if (Number(headers['content-length'] ?? 0) > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
+  const digest = new DigestCheck(headers['content-digest']);
+  const conditions = conditionsOf(headers);
+  const prepare = preparationOf(context, request);
+  const release = context.uploads.take();
+  try {
+    const uploaded = await writeFileAt(context.tree, path, {
+      parents: flagOf(query['parents'], 'parents'),
+      content: checkedBody(request, digest),
+      caller: context.caller,
+      check: isConditional(conditions) ? (old) => checkFile(conditions, old) : undefined,
+      prepare,
+      signal,
+    }).catch((thrown: unknown) => {
+      throw thrown instanceof FsError && thrown.code === 'EBUSY' ? new FsError('EISDIR') : thrown;
+    });
+    // The file is complete. If its parts cannot be removed now, they are removed after a week.
+    if (query['upload'] !== undefined) await dropUpload(context, query['upload']).catch(() => undefined);
+    return empty(uploaded.created ? 201 : 204, { etag: etagOf(uploaded.attr) });
+  } finally {
+    release();
+  }
+}
+
+/** Gives a new file the parts of an upload and a modification time, before it has a name. */
+function preparationOf(context: GatewayContext, request: HttpRequest): (file: OpenFile) => Promise<void> {
+  const { headers, query, signal } = request;
+  const { upload, size, modified } = query;
+  if (upload !== undefined) checkId(upload);
+  if (upload !== undefined && Number(headers['content-length'] ?? 0) > 0) {
+    throw new GatewayError('BAD_REQUEST', 'a file that is made of an upload has no body');
+  }
+  const length = numberOf(size, 'size', 0, FILE_SIZE_BYTES_MAX);
+  const ms = numberOf(modified, 'modified', 0, Number.MAX_SAFE_INTEGER);
+  return async (file) => {
+    if (upload !== undefined) await joinParts(context, upload, length, file, signal);
+    if (ms > 0) {
+      await file.setAttributes({ mtime: { sec: Math.floor(ms / 1000), nsec: (ms % 1000) * 1e6 } });
+    }
+  };
+}

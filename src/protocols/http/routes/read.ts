@@ -1,0 +1,99 @@
+import { contentType } from 'mime-types';
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
+import { isDirectory, isRegular } from '../../../base/posix.ts';
+import { textOf } from '../../../client/files/file-info.ts';
+import { find } from '../../../client/files/resolve.ts';
+import { type ListingPosition, listEntries, withAttributes } from '../../../client/vfs/listing.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
+import { stateOf } from '../conditions.ts';
+import { type ContentReply, contentReply } from '../content-reply.ts';
+import type { GatewayContext } from '../context.ts';
+import { describe } from '../describe.ts';
+import { decodeName, encodeName, encodePath, parsePath } from '../path.ts';
+import { CONTENT_HEADERS, disposition, flagOf, json, numberOf } from '../replies.ts';
+import { sendFile } from '../send-file.ts';
+import { sortedPage } from './sorted-list.ts';
+
+/**
+ * GET and HEAD /v1/files/PATH: the content of a file. If the path ends with a slash, the entries of
+ * a directory.
+ */
+export async function getFile(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
+  const { signal } = request;
+  const path = parsePath(request.rest);
+  if (path.directory) return await listDirectory(context, request);
+  const { attr } = await find(context.tree, path, { followLast: true }, signal);
+  if (isDirectory(attr)) throw new FsError('EISDIR', 'add a slash to the path to list a directory');
+  if (!isRegular(attr)) throw new FsError('EOPNOTSUPP', 'only regular files can be read');
+  const name = path.names.at(-1) ?? EMPTY_BYTES;
+  const download = flagOf(request.query['download'], 'download');
+  if (request.method === 'HEAD') return headerReply(request, attr, name, download);
+  return await sendFile(context, attr.ino as Ino, signal, (opened) =>
+    answer(request, opened, name, download),
+  );
+}
+
+function headerReply(request: HttpRequest, attr: Attr, name: Uint8Array, download: boolean): HttpReply {
+  // `Range` applies only to GET (RFC 9110, 14.2).
+  return answer({ headers: { ...request.headers, range: undefined } }, attr, name, download).reply;
+}
+
+function answer(
+  { headers }: Pick<HttpRequest, 'headers'>,
+  attr: Attr,
+  name: Uint8Array,
+  download: boolean,
+): ContentReply {
+  return contentReply(headers, { ...stateOf(attr), size: attr.size }, CONTENT_HEADERS, {
+    'content-type': typeOf(name),
+    ...(download ? { 'content-disposition': disposition(name) } : {}),
+  });
+}
+
+/** The type that the extension of a name stands for. */
+export function typeOf(name: Uint8Array): string {
+  const extension = /\.[A-Za-z0-9]+$/.exec(textOf(name))?.[0];
+  return (extension !== undefined && contentType(extension)) || 'application/octet-stream';
+}
+
+/** GET /v1/list/PATH: a page of entries, in the byte order of their names or by `sort`. */
+export async function listDirectory(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
+  const { query, signal } = request;
+  const { meta } = context.tree;
+  const path = parsePath(request.rest);
+  const limit = numberOf(query['limit'], 'limit', READDIR_ENTRIES_MAX, READDIR_ENTRIES_MAX);
+  const from = query['sort'] === undefined ? positionOf(query['after']) : undefined;
+  const { attr } = await find(context.tree, { ...path, directory: true }, { followLast: true }, signal);
+  if (from === undefined) {
+    const page = await sortedPage(context, attr.ino as Ino, limit, request);
+    const entries = page.entries.map((entry) => describe(entry.name, entry.attr));
+    return json(200, { path: encodePath(path.names), ...page, entries });
+  }
+  const { entries, end, next } = await listEntries(meta, attr.ino as Ino, from, limit, true, signal);
+  return json(200, {
+    path: encodePath(path.names),
+    entries: (await withAttributes(meta, entries, signal)).map(({ name, attr }) => describe(name, attr)),
+    next: end ? null : `${encodeName(next.after)}/${next.startVersion}`,
+  });
+}
+
+/** `after` is `next` of the previous page, or a name after which a new listing starts. */
+function positionOf(after: string | undefined): ListingPosition {
+  if (after === undefined) return { after: EMPTY_BYTES, startVersion: undefined };
+  const [, name, startVersion] = /^(.*?)(?:\/(\d{1,15}))?$/s.exec(after) ?? [];
+  return {
+    after: decodeName(name ?? ''),
+    startVersion: startVersion === undefined ? undefined : Number(startVersion),
+  };
+}
+
+/** GET /v1/stat/PATH: lstat(2). */
+export async function statFile(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
+  const path = parsePath(request.rest);
+  const { attr } = await find(context.tree, path, { followLast: false }, request.signal);
+  return json(200, { path: encodePath(path.names), ...describe(path.names.at(-1) ?? EMPTY_BYTES, attr) });
+}

@@ -1,0 +1,123 @@
+import { makeZip } from 'client-zip';
+import { concatBytes } from '../../../base/bytes.ts';
+import { type FileInfo, nameTest } from '../../../client/files/file-info.ts';
+import { Files } from '../../../client/files/files.ts';
+import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
+import { find } from '../../../client/files/resolve.ts';
+import { splitNames } from '../../../client/files/tree-path.ts';
+import type { WalkedFile } from '../../../client/files/walk-tree.ts';
+import type { HttpReply, HttpRequest, HttpStream } from '../../../ports/http.ts';
+import type { GatewayContext } from '../context.ts';
+import { describeInfo } from '../describe.ts';
+import { GatewayError } from '../errors.ts';
+import { GATEWAY_FOUND_MAX, GATEWAY_SEARCH_PROGRESS_ENTRIES } from '../limits.ts';
+import { encodePath, parsePath } from '../path.ts';
+import { disposition, numberOf } from '../replies.ts';
+
+const SLASH = Uint8Array.of(0x2f);
+const encoder = new TextEncoder();
+
+/** The answer to a request that walks a tree. It ends when the client disconnects. */
+function streamed(
+  context: GatewayContext,
+  headers: Readonly<Record<string, string>>,
+  body: AsyncIterable<Uint8Array>,
+): HttpReply {
+  const release = context.downloads.take();
+  const stream: HttpStream = {
+    [Symbol.asyncIterator]: () => body[Symbol.asyncIterator](),
+    close: () => Promise.resolve(release()),
+  };
+  const common = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
+  return { status: 200, headers: { ...common, ...headers }, body: stream };
+}
+
+const pathOf = (names: readonly Uint8Array[]): Uint8Array =>
+  concatBytes(names.flatMap((name) => [SLASH, name]));
+
+/**
+ * GET /v1/search/PATH?name=TEXT: entries below a directory whose names contain a text, as lines of
+ * JSON. They are sent as soon as they are found.
+ */
+export async function searchTree(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
+  const { query, signal } = request;
+  const { name = '' } = query;
+  if (name === '') throw new GatewayError('BAD_REQUEST', 'say what to look for: ?name=TEXT');
+  const limit = numberOf(query['limit'], 'limit', GATEWAY_FOUND_MAX, GATEWAY_FOUND_MAX);
+  const { names } = parsePath(request.rest);
+  const { tree } = context;
+  await find(tree, { names, directory: true }, { followLast: true }, signal);
+  const files = new Files(tree, context.caller).walk(pathOf(names), {
+    signal,
+    directoriesAhead: DIRECTORIES_AHEAD,
+  });
+  return streamed(context, { 'content-type': 'application/x-ndjson' }, found(files, name, limit));
+}
+
+async function* found(
+  files: AsyncIterable<WalkedFile>,
+  text: string,
+  limit: number,
+): AsyncGenerator<Uint8Array, void> {
+  const line = (value: object): Uint8Array => encoder.encode(`${JSON.stringify(value)}\n`);
+  const matches = nameTest(text);
+  let looked = 0;
+  let count = 0;
+  for await (const file of files) {
+    if (++looked % GATEWAY_SEARCH_PROGRESS_ENTRIES === 0) yield line({ looked });
+    if (!matches(file)) continue;
+    if (count++ === limit) {
+      yield line({ looked, complete: false });
+      return;
+    }
+    yield line({ path: encodePath(splitNames(file.path)), ...describeInfo(file.rawName, file) });
+  }
+  yield line({ looked, complete: true });
+}
+
+/**
+ * GET /v1/archive/PATH: a directory as a ZIP file. `path` may be repeated, and then only these
+ * entries below the directory are in it. Symbolic links and special files are left out.
+ */
+export async function archiveTree(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
+  const { signal, search } = request;
+  const { names } = parsePath(request.rest);
+  const { tree, caller } = context;
+  const asked = new URLSearchParams(search).getAll('path').map((path) => parsePath(path).names);
+  await find(tree, { names, directory: true }, { followLast: true }, signal);
+  const title = [names.at(-1) ?? encoder.encode('files'), encoder.encode('.zip')];
+  const headers = {
+    'content-type': 'application/zip',
+    'content-disposition': disposition(concatBytes(title)),
+  };
+  const files = new Files(tree, caller);
+  const members = archived(files, pathOf(names), asked.length === 0 ? [[]] : asked, signal);
+  return streamed(context, headers, makeZip(members));
+}
+
+/** A file or a directory of a ZIP file, as client-zip takes it. */
+type Member = Parameters<typeof makeZip>[0] extends AsyncIterable<infer M> | Iterable<unknown> ? M : never;
+
+async function* archived(
+  files: Files,
+  root: Uint8Array,
+  asked: readonly (readonly Uint8Array[])[],
+  signal: AbortSignal,
+): AsyncGenerator<Member, void> {
+  const members = (path: Uint8Array, info: FileInfo): Member[] => {
+    const name = path.subarray(root.length + 1);
+    const lastModified = info.modified;
+    if (info.type === 'directory') return [{ name: concatBytes([name, SLASH]), lastModified }];
+    if (info.type !== 'file') return [];
+    return [{ name, lastModified, size: info.size, input: files.read(path, { signal }) }];
+  };
+  for (const names of asked) {
+    const path = concatBytes([root, pathOf(names)]);
+    const info = await files.stat(path, { signal, followLinks: names.length === 0 });
+    if (names.length > 0) yield* members(path, info);
+    if (info.type !== 'directory') continue;
+    for await (const file of files.walk(path, { signal, directoriesAhead: DIRECTORIES_AHEAD })) {
+      yield* members(file.path, file);
+    }
+  }
+}

@@ -1,0 +1,159 @@
+import { asFsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import { textOf } from '../../../client/files/file-info.ts';
+import type { OpenFile } from '../../../client/files/open-file.ts';
+import { replaceFile } from '../../../client/files/replace-file.ts';
+import type { Entry } from '../../../client/files/resolve.ts';
+import { clientRoot } from '../../../client/files/tree.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Caller } from '../../../ports/file-system.ts';
+import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
+import type { GatewayContext } from '../context.ts';
+import { DigestCheck } from '../digest.ts';
+import { GatewayError } from '../errors.ts';
+import { UPLOAD_PARTS_MAX } from '../limits.ts';
+import {
+  copyRange,
+  listPartFiles,
+  privateDirectory,
+  removeIdleUploads,
+  removeUpload,
+  type Work,
+} from '../parts.ts';
+import { empty, json } from '../replies.ts';
+import { checkedBody } from '../upload.ts';
+
+/** Has the directories of all uploads in parts. Only root can look into it on a mount. */
+const UPLOADS = new TextEncoder().encode('.uploads');
+const ROOT: Caller = { uid: 0, gid: 0, pid: 0 };
+/** Digits of an offset in the name of a part, so that names sort like numbers. */
+const OFFSET_DIGITS = String(FILE_SIZE_BYTES_MAX).length;
+
+/** Gives a new file the parts of an upload, by reference. Throws INCOMPLETE if one is missing. */
+export async function joinParts(
+  context: GatewayContext,
+  id: string,
+  size: number,
+  file: OpenFile,
+  signal: AbortSignal,
+): Promise<void> {
+  const work = workOf(context, signal);
+  const parts = await partsOf(work, id);
+  if (parts.length > UPLOAD_PARTS_MAX) {
+    throw new GatewayError('TOO_LARGE', `the upload has more than ${UPLOAD_PARTS_MAX} parts`);
+  }
+  let end = 0;
+  for (const { offset, attr } of parts) {
+    if (offset !== end) break;
+    await copyRange(work, attr, { start: 0, end: attr.size }, { file, offset });
+    end += attr.size;
+  }
+  if (end !== size) {
+    throw new GatewayError('INCOMPLETE', `the upload has no part at ${end}, and the file has ${size} bytes`);
+  }
+}
+
+const workOf = ({ tree, caller }: GatewayContext, signal?: AbortSignal): Work => ({
+  tree,
+  ctx: { caller, signal },
+});
+
+export function checkId(id: string): void {
+  if (!/^[0-9a-f]{32}$/.test(id)) {
+    throw new GatewayError('BAD_REQUEST', 'the id of an upload has 32 hexadecimal digits');
+  }
+}
+
+/** Undefined if the upload has no part yet. */
+async function findUpload(
+  { tree, ctx }: Work,
+  id: string,
+): Promise<{ readonly entry: Entry; readonly ino: Ino } | undefined> {
+  const all = await tree.meta.lookup(clientRoot(tree.meta), UPLOADS, ctx.signal);
+  if (all === undefined) return undefined;
+  const entry = { parent: all.ino as Ino, name: Buffer.from(id) };
+  const found = await tree.meta.lookup(entry.parent, entry.name, ctx.signal);
+  return found && isDirectory(found) ? { entry, ino: found.ino as Ino } : undefined;
+}
+
+async function partsOf(work: Work, id: string): Promise<{ readonly offset: number; readonly attr: Attr }[]> {
+  const upload = await findUpload(work, id);
+  const files = upload === undefined ? [] : await listPartFiles(work, upload.ino);
+  return files.map(({ name, attr }) => ({ offset: Number(textOf(name)), attr }));
+}
+
+/**
+ * PUT /v1/uploads/ID/OFFSET: one part of a file, whole or not at all. The client chooses the id. A
+ * part that is sent again replaces the first one.
+ */
+export async function putPart(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
+  const [id = '', offset = '', ...rest] = request.rest.split('/');
+  checkId(id);
+  if (!/^\d{1,16}$/.test(offset) || Number(offset) > FILE_SIZE_BYTES_MAX || rest.length > 0) {
+    throw new GatewayError('BAD_REQUEST', 'send a part to /v1/uploads/ID/OFFSET');
+  }
+  const digest = new DigestCheck(request.headers['content-digest']);
+  const work = workOf(context, request.signal);
+  const name = Buffer.from(offset.padStart(OFFSET_DIGITS, '0'));
+  const place = async (): Promise<Entry> => {
+    const asRoot = { ...work, ctx: { ...work.ctx, caller: ROOT } };
+    const all = await privateDirectory(asRoot, clientRoot(work.tree.meta), UPLOADS);
+    return { parent: (await privateDirectory(work, all.ino as Ino, Buffer.from(id))).ino as Ino, name };
+  };
+  const release = context.uploads.take();
+  try {
+    await replaceFile(context.tree, await place(), undefined, {
+      content: checkedBody(request, digest),
+      caller: context.caller,
+      mode: 0o600,
+      place,
+      signal: request.signal,
+    });
+    return empty(204);
+  } finally {
+    release();
+  }
+}
+
+/** GET /v1/uploads/ID: the parts that have arrived. */
+export async function listUpload(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
+  checkId(request.rest);
+  const parts = await partsOf(workOf(context, request.signal), request.rest);
+  return json(200, { parts: parts.map(({ offset, attr }) => ({ offset, size: attr.size })) });
+}
+
+/** DELETE /v1/uploads/ID: gives an upload up. */
+export async function deleteUpload(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
+  checkId(request.rest);
+  await dropUpload(context, request.rest);
+  return empty(204);
+}
+
+export async function dropUpload(context: GatewayContext, id: string): Promise<void> {
+  const work = workOf(context);
+  const upload = await findUpload(work, id);
+  if (upload !== undefined) await removeUpload(work, upload.entry, upload.ino);
+  await removeEmptyDirectory(work);
+}
+
+/** The directory of all uploads exists only while there are some. */
+async function removeEmptyDirectory({ tree, ctx }: Work): Promise<void> {
+  try {
+    await tree.files.rmdir(ctx, clientRoot(tree.meta), UPLOADS);
+  } catch (thrown) {
+    const { code } = asFsError(thrown);
+    if (code !== 'ENOTEMPTY' && code !== 'ENOENT') throw thrown;
+  }
+}
+
+/** Removes uploads that have had no new part for a week. Returns their number. */
+export async function removeIdle(context: GatewayContext, signal: AbortSignal): Promise<number> {
+  const work = workOf(context, signal);
+  const all = await work.tree.meta.lookup(clientRoot(work.tree.meta), UPLOADS, signal);
+  if (all === undefined) return 0;
+  const removed = await removeIdleUploads(work, all.ino as Ino);
+  await removeEmptyDirectory(work);
+  return removed;
+}

@@ -1,0 +1,203 @@
+import { msOfInstant } from '../../base/instant.ts';
+import type { Random } from '../../base/random.ts';
+import type { Tree } from '../../client/files/tree.ts';
+import type { Logger } from '../../ports/logger.ts';
+import type { ScriptEngine } from '../../ports/script-engine.ts';
+import type { ByteConnection } from '../../ports/tcp.ts';
+import type { Authenticator } from './authenticator.ts';
+import { commandInfo } from './commands/command-info.ts';
+import type { ServerFacts } from './commands/connection.ts';
+import { Eviction } from './eviction.ts';
+import { Counters, info, REDIS_VERSION } from './info.ts';
+import {
+  BUFFERED_BYTES_MAX,
+  COMMANDS_PER_RUN_MAX,
+  DATABASES,
+  HTTP_WARNING_INTERVAL_MS,
+  REQUEST_BYTES_MAX,
+  REQUEST_BYTES_MAX_UNKNOWN,
+} from './limits.ts';
+import { Listings } from './listings.ts';
+import type { RedisStats } from './redis-metrics.ts';
+import { isHttp } from './resp/http-words.ts';
+import { encodeReply, ReplyError } from './resp/reply.ts';
+import { ProtocolError, type Request, RequestParser } from './resp/request-parser.ts';
+import { ScriptCache } from './scripts/script-cache.ts';
+import { type Answer, Session, type SessionComponents } from './session.ts';
+import { CommandQueue } from './store/command-queue.ts';
+import { Databases, type Owner } from './store/databases.ts';
+import { OwnChanges } from './store/own-changes.ts';
+import type { ViewComponents } from './store/view.ts';
+
+export interface RedisServiceOptions {
+  /** Directory of the databases in the file tree. */
+  readonly root: string;
+  readonly owner: Owner;
+  readonly version: string;
+  /** Bytes of the keys and values of each database. Undefined: no limit. */
+  readonly memoryBytesMax?: number | undefined;
+}
+
+export interface RedisServiceComponents {
+  readonly tree: Tree;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly authenticator: Authenticator;
+  readonly scripts: ScriptEngine;
+}
+
+/**
+ * The key-value store: files of the cluster behind the Redis protocol. A key is a file, and its
+ * value the content. So every other door to the cluster sees the same data.
+ */
+export class RedisService {
+  readonly #c: RedisServiceComponents;
+  readonly #options: RedisServiceOptions;
+  readonly #session: SessionComponents;
+  /** For the search for expired keys. */
+  readonly store: ViewComponents;
+  readonly queue: CommandQueue;
+  readonly listings: Listings;
+  readonly eviction: Eviction | undefined;
+  readonly counters = new Counters();
+  #connections = 0;
+  #bufferedBytes = 0;
+  #warnedOfHttpMs = Number.NEGATIVE_INFINITY;
+
+  constructor(components: RedisServiceComponents, options: RedisServiceOptions) {
+    const { tree, random } = components;
+    this.#c = components;
+    this.#options = options;
+    const databases = new Databases(tree, options.root, options.owner);
+    const { memoryBytesMax } = options;
+    if (memoryBytesMax !== undefined) this.eviction = new Eviction(memoryBytesMax);
+    const own = new OwnChanges();
+    this.store = { tree, databases, own, eviction: this.eviction };
+    this.queue = new CommandQueue(this.store);
+    this.listings = new Listings(this.store, random);
+    const { queue, listings, counters } = this;
+    const scripts = new ScriptCache(components.scripts);
+    this.#session = {
+      queue,
+      files: tree.files,
+      own,
+      listings,
+      counters,
+      scripts,
+      server: this.#facts(scripts),
+    };
+  }
+
+  stats(): RedisStats {
+    return { ...this.queue.stats(), connections: this.#connections, bufferedBytes: this.#bufferedBytes };
+  }
+
+  /** The commands of a new connection. */
+  open(): Session {
+    return new Session(this.#session, ++this.counters.connections);
+  }
+
+  /** Serves one connection until it ends. */
+  async serve(connection: ByteConnection): Promise<void> {
+    const session = this.open();
+    const parser = new RequestParser();
+    this.#connections++;
+    let buffered = 0;
+    try {
+      for await (const data of connection.input) {
+        const requests = parser.push(data, session.allowed ? REQUEST_BYTES_MAX : REQUEST_BYTES_MAX_UNKNOWN);
+        this.#bufferedBytes += parser.bufferedBytes - buffered;
+        buffered = parser.bufferedBytes;
+        if (this.#bufferedBytes > BUFFERED_BYTES_MAX && buffered > REQUEST_BYTES_MAX_UNKNOWN) {
+          throw new ProtocolError('the gateway has no memory for more large requests; try again later');
+        }
+        const http = requests.findIndex(isHttp);
+        await this.#answer(connection, session, http < 0 ? requests : requests.slice(0, http));
+        if (session.ended) return;
+        if (http >= 0) return this.#warnOfHttp(connection);
+      }
+    } catch (thrown) {
+      if (!(thrown instanceof ProtocolError)) throw thrown;
+      this.#c.logger.info(
+        { peer: connection.peer, reason: thrown.message },
+        'a client broke the Redis protocol',
+      );
+      const error = new ReplyError(`ERR Protocol error: ${thrown.message}`);
+      await connection.write(encoded([{ reply: error, protocol: 2 }]));
+    } finally {
+      session.close();
+      this.#connections--;
+      this.#bufferedBytes -= buffered;
+    }
+  }
+
+  #warnOfHttp({ peer }: ByteConnection): void {
+    const nowMs = msOfInstant(this.#c.tree.meta.now());
+    if (Math.abs(nowMs - this.#warnedOfHttpMs) < HTTP_WARNING_INTERVAL_MS) return;
+    this.#warnedOfHttpMs = nowMs;
+    this.#c.logger.warn(
+      { peer },
+      'an HTTP request to the Redis port was refused; a web page may have sent it',
+    );
+  }
+
+  async #answer(connection: ByteConnection, session: Session, requests: readonly Request[]): Promise<void> {
+    for (let i = 0; i < requests.length && !session.ended; i += COMMANDS_PER_RUN_MAX) {
+      const answers = await session.run(requests.slice(i, i + COMMANDS_PER_RUN_MAX));
+      await connection.write(encoded(answers));
+    }
+  }
+
+  #facts(scripts: ScriptCache): ServerFacts {
+    const { authenticator, tree } = this.#c;
+    const commands = commandInfo();
+    const nowMs = (): number => msOfInstant(tree.meta.now());
+    const startedMs = nowMs();
+    const settings = {
+      databases: String(DATABASES),
+      appendonly: 'yes',
+      appendfsync: 'always',
+      save: '',
+      maxmemory: String(this.#options.memoryBytesMax ?? 0),
+      'maxmemory-policy': this.eviction === undefined ? 'noeviction' : 'allkeys-lru',
+    };
+    const lasting = {
+      version: this.#options.version,
+      counters: this.counters,
+      settings,
+      keyspace: (database: number) => this.listings.keyspace(database),
+    };
+    return {
+      version: REDIS_VERSION,
+      authenticationRequired: () => authenticator.required,
+      authenticate: (user, password) => authenticator.check(user, password),
+      nowMs,
+      info: (sections) =>
+        info(
+          { ...lasting, uptimeMs: nowMs() - startedMs, stats: this.stats(), scripts: scripts.size },
+          sections,
+        ),
+      settings: () => settings,
+      commands: () => commands,
+    };
+  }
+}
+
+/** Small parts are joined, because each part costs the socket more than its bytes. */
+function encoded(answers: readonly Answer[]): Uint8Array[] {
+  const parts: Uint8Array[] = [];
+  for (const { reply, protocol } of answers) encodeReply(reply, protocol, parts);
+  const joined: Uint8Array[] = [];
+  let small: Uint8Array[] = [];
+  for (const part of parts) {
+    if (part.length <= JOINED_BYTES_MAX) {
+      small.push(part);
+      continue;
+    }
+    joined.push(Buffer.concat(small), part);
+    small = [];
+  }
+  return small.length > 0 ? [...joined, Buffer.concat(small)] : joined;
+}
+
+const JOINED_BYTES_MAX = 16 * 1024;

@@ -1,0 +1,126 @@
+import { concatBytes } from '../../../base/bytes.ts';
+import { ARGUMENTS_MAX, LINE_BYTES_MAX } from '../limits.ts';
+import { splitInline } from './inline.ts';
+
+/** The bytes are no request. The connection cannot go on, because the next request is not found. */
+export class ProtocolError extends Error {
+  override readonly name = 'ProtocolError';
+}
+
+/** The name of a command and its arguments. */
+export type Request = readonly Uint8Array[];
+
+const CR = 0x0d;
+const LF = 0x0a;
+const STAR = 0x2a;
+const DOLLAR = 0x24;
+
+/** Parses requests of clients: arrays of bulk strings, and lines that people type. */
+export class RequestParser {
+  #parts: Uint8Array[] = [];
+  #length = 0;
+  /** With fewer bytes, the unfinished part of the request cannot be complete. */
+  #wanted = 1;
+  #buffer: Uint8Array = new Uint8Array(0);
+  #at = 0;
+  #arguments: Uint8Array[] = [];
+  #argumentBytes = 0;
+  #argumentsLeft = 0;
+  /** Length of the next argument; undefined if its header has not arrived. */
+  #bulkLength: number | undefined;
+
+  /** Bytes that wait for the rest of a request. */
+  get bufferedBytes(): number {
+    return this.#length + this.#argumentBytes;
+  }
+
+  /**
+   * Returns the requests that `data` completes. `requestBytesMax` limits the arguments of one
+   * request. Throws ProtocolError.
+   */
+  push(data: Uint8Array, requestBytesMax: number): Request[] {
+    this.#parts.push(data);
+    this.#length += data.length;
+    if (this.#length < this.#wanted) return [];
+    this.#buffer = this.#parts.length === 1 ? data : concatBytes(this.#parts);
+    this.#at = 0;
+    this.#wanted = 1;
+    const requests: Request[] = [];
+    while (this.#step(requests, requestBytesMax)) {
+      // Each step consumes a line or an argument.
+    }
+    const rest = this.#buffer.subarray(this.#at);
+    this.#parts = rest.length === 0 ? [] : [rest];
+    this.#length = rest.length;
+    this.#buffer = rest;
+    return requests;
+  }
+
+  /** False if more bytes are needed. */
+  #step(requests: Request[], bytesMax: number): boolean {
+    if (this.#bulkLength !== undefined) return this.#argument(requests, this.#bulkLength);
+    const line = this.#line();
+    if (line === undefined) return false;
+    if (this.#argumentsLeft > 0) {
+      if (line[0] !== DOLLAR) throw new ProtocolError("expected '$' and the length of an argument");
+      const length = lengthOf(line, Math.max(0, bytesMax - this.#argumentBytes));
+      if (length === undefined) throw new ProtocolError('invalid bulk length');
+      this.#bulkLength = length;
+    } else if (line[0] === STAR) {
+      const count = lengthOf(line, ARGUMENTS_MAX);
+      if (count === undefined) throw new ProtocolError('invalid multibulk length');
+      this.#argumentsLeft = count;
+    } else {
+      const words = splitInline(line);
+      if (words === undefined) throw new ProtocolError('unbalanced quotes in request');
+      if (words.length > 0) requests.push(words);
+    }
+    return true;
+  }
+
+  #argument(requests: Request[], length: number): boolean {
+    const end = this.#at + length;
+    if (this.#buffer.length < end + 2) {
+      this.#wanted = length + 2;
+      return false;
+    }
+    if (this.#buffer[end] !== CR || this.#buffer[end + 1] !== LF) {
+      throw new ProtocolError('an argument is longer than its length says');
+    }
+    // A copy, so that a short argument does not keep the whole buffer in memory.
+    this.#arguments.push(new Uint8Array(this.#buffer.subarray(this.#at, end)));
+    this.#argumentBytes += length;
+    this.#at = end + 2;
+    this.#bulkLength = undefined;
+    if (--this.#argumentsLeft === 0) {
+      requests.push(this.#arguments);
+      this.#arguments = [];
+      this.#argumentBytes = 0;
+    }
+    return true;
+  }
+
+  #line(): Uint8Array | undefined {
+    const end = this.#buffer.indexOf(LF, this.#at);
+    const length = (end < 0 ? this.#buffer.length : end) - this.#at;
+    if (length > LINE_BYTES_MAX) throw new ProtocolError('too big request line');
+    if (end < 0) return undefined;
+    const line = this.#buffer.subarray(
+      this.#at,
+      this.#buffer[end - 1] === CR && end > this.#at ? end - 1 : end,
+    );
+    this.#at = end + 1;
+    return line;
+  }
+}
+
+/** The decimal number after the first byte; undefined if it is none or greater than `max`. */
+function lengthOf(line: Uint8Array, max: number): number | undefined {
+  if (line.length < 2 || line.length > 11) return undefined;
+  let value = 0;
+  for (const byte of line.subarray(1)) {
+    if (byte < 0x30 || byte > 0x39) return undefined;
+    value = value * 10 + byte - 0x30;
+  }
+  return value <= max ? value : undefined;
+}

@@ -1,0 +1,189 @@
+import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { INLINE_BYTES_MAX } from '../../base/limits.ts';
+import type { WholeFiles } from '../../ports/whole-files.ts';
+import { wordOf } from './commands/arguments.ts';
+import { acceptsCount, type KeyCommand } from './commands/command.ts';
+import type { ConnectionState } from './commands/connection.ts';
+import { COMMANDS, type Command } from './commands/table.ts';
+import { KEYS_PER_COMMIT_MAX } from './limits.ts';
+import type { Listings } from './listings.ts';
+import { type Protocol, type Reply, ReplyError } from './resp/reply.ts';
+import type { Request } from './resp/request-parser.ts';
+import { replyOf, type Work } from './store/command-queue.ts';
+import { Transaction, type TransactionComponents } from './transaction.ts';
+import { commandWork } from './work.ts';
+
+export interface SessionComponents extends TransactionComponents {
+  readonly files: WholeFiles;
+  readonly listings: Listings;
+}
+
+export interface Answer {
+  readonly reply: Reply;
+  /** HELLO changes the protocol between two replies. */
+  readonly protocol: Protocol;
+}
+
+type KeyRequest = Extract<Command, { kind: 'keys' }>;
+
+/**
+ * The commands of one connection. They take effect in their order. Those that arrive together are
+ * executed together: reads at one moment, and changes in one commit as far as they fit.
+ */
+export class Session {
+  readonly #c: SessionComponents;
+  readonly #state: ConnectionState;
+  readonly #transaction: Transaction;
+  /** Replies of changes, and of the reads after them, that are under way. */
+  #pending: Promise<unknown>[] = [];
+  /** Reads that wait for the end of the pipeline, to be executed together. */
+  #reads: { readonly work: Work; readonly resolve: (reply: Reply) => void }[] = [];
+
+  constructor(components: SessionComponents, id: number) {
+    this.#c = components;
+    const allowed = !components.server.authenticationRequired();
+    this.#state = { id, database: 0, protocol: 2, name: EMPTY_BYTES, allowed, readOnly: false, ended: false };
+    this.#transaction = new Transaction(components, this.#state);
+  }
+
+  /** The client has given a password, or needs none. */
+  get allowed(): boolean {
+    return this.#state.allowed;
+  }
+
+  /** The connection has to be closed after the last reply. */
+  get ended(): boolean {
+    return this.#state.ended;
+  }
+
+  /** The connection has ended. */
+  close(): void {
+    this.#transaction.end();
+  }
+
+  /** Executes commands that arrived together. */
+  async run(requests: readonly Request[]): Promise<Answer[]> {
+    for (const [name = EMPTY_BYTES, ...args] of this.#state.allowed ? requests : []) {
+      const command = COMMANDS.get(wordOf(name));
+      // All large values of the pipeline go to the block ring at the same time.
+      if (command?.kind === 'keys') {
+        this.#storeAhead(command, args).catch(() => undefined);
+      }
+    }
+    const answers: { reply: Promise<Reply>; protocol: Protocol }[] = [];
+    for (const request of requests) {
+      if (this.#state.ended) break;
+      const reply = await this.#begin(request);
+      answers.push({ reply: reply.done, protocol: this.#state.protocol });
+    }
+    await this.#settle();
+    return await Promise.all(answers.map(async ({ reply, protocol }) => ({ reply: await reply, protocol })));
+  }
+
+  /** Resolves when the next command may begin. The reply may come later. */
+  async #begin([name = EMPTY_BYTES, ...args]: Request): Promise<{ readonly done: Promise<Reply> }> {
+    try {
+      const command = this.#commandOf(name, args);
+      this.#c.counters.commands++;
+      if (this.#transaction.isOpen && command.kind !== 'transaction' && command.name !== 'QUIT') {
+        return { done: Promise.resolve(this.#transaction.queue(command, args)) };
+      }
+      if (command.kind === 'keys') return await this.#onKeys(command, args);
+      if (command.kind === 'connection') {
+        return { done: Promise.resolve(await command.command.run(this.#state, this.#c.server, args)) };
+      }
+      await this.#settle();
+      if (command.kind === 'listing') {
+        return {
+          done: Promise.resolve(
+            await command.command.run(this.#c.listings, this.#state.database, args, this.#state.id),
+          ),
+        };
+      }
+      return { done: Promise.resolve(await this.#transaction.run(command.name, args)) };
+    } catch (thrown) {
+      return { done: Promise.resolve(replyOf(thrown)) };
+    }
+  }
+
+  /** Throws ReplyError if the client may not use the command, or uses it wrongly. */
+  #commandOf(name: Uint8Array, args: Request): Command {
+    const word = wordOf(name);
+    const command = COMMANDS.get(word);
+    const open = command?.kind === 'connection' && command.command.open === true;
+    if (!this.#state.allowed && !open) throw new ReplyError('NOAUTH Authentication required.');
+    try {
+      if (command === undefined) throw unknownCommand(word);
+      if (!acceptsCount(command.arity, args.length + 1)) {
+        throw new ReplyError(`ERR wrong number of arguments for '${word.toLowerCase()}' command`);
+      }
+      return command;
+    } catch (thrown) {
+      this.#transaction.spoil();
+      throw thrown;
+    }
+  }
+
+  async #onKeys(request: KeyRequest, args: Request): Promise<{ readonly done: Promise<Reply> }> {
+    const { command } = request;
+    if (command.writes) {
+      // Reads that came before must not see this change.
+      if (this.#reads.length > 0) await this.#runReads();
+      await this.#storeAhead(request, args);
+    }
+    const divided = command.divisible === true && args.length > KEYS_PER_COMMIT_MAX;
+    return { done: divided ? this.#divided(command, args) : this.#submit(command, args) };
+  }
+
+  #submit(command: KeyCommand, args: Request): Promise<Reply> {
+    const work = commandWork(this.#c, command, this.#state.database, args);
+    if (!command.writes && this.#pending.length === 0) {
+      return new Promise((resolve) => this.#reads.push({ work, resolve }));
+    }
+    const reply = this.#c.queue.submit(work);
+    this.#pending.push(reply);
+    return reply;
+  }
+
+  async #divided(command: KeyCommand, args: Request): Promise<Reply> {
+    const replies: Promise<Reply>[] = [];
+    for (let i = 0; i < args.length; i += KEYS_PER_COMMIT_MAX) {
+      replies.push(this.#submit(command, args.slice(i, i + KEYS_PER_COMMIT_MAX)));
+    }
+    let sum = 0;
+    for (const reply of await Promise.all(replies)) {
+      if (typeof reply !== 'number') return reply;
+      sum += reply;
+    }
+    return sum;
+  }
+
+  async #runReads(): Promise<void> {
+    const reads = this.#reads.splice(0);
+    const works = reads.map(({ work }) => work);
+    const { queue } = this.#c;
+    const replies = await (this.#state.readOnly ? queue.readStale(works) : queue.read(works));
+    for (const [i, { resolve }] of reads.entries()) resolve(replies[i] as Reply);
+  }
+
+  /** Waits for all commands that have begun. */
+  async #settle(): Promise<void> {
+    if (this.#reads.length > 0) await this.#runReads();
+    await Promise.all(this.#pending);
+    this.#pending = [];
+  }
+
+  /** Values that do not fit into a commit are stored before the command waits for its turn. */
+  async #storeAhead({ command }: KeyRequest, args: Request): Promise<void> {
+    const large =
+      command.storesArguments === true ? args.filter(({ length }) => length > INLINE_BYTES_MAX) : [];
+    await Promise.all(large.map((bytes) => this.#c.files.storeAhead(bytes)));
+  }
+}
+
+function unknownCommand(word: string): ReplyError {
+  let reason = 'RingFS stores strings, and has no other types';
+  if (/^(FUNCTION|FCALL)/.test(word)) reason = 'RingFS has no functions; send the script with EVAL';
+  if (/PUBLISH|SUBSCRIBE|PUBSUB/.test(word)) reason = 'RingFS has no publish/subscribe';
+  return new ReplyError(`ERR unknown command '${word.slice(0, 128)}': ${reason}`);
+}

@@ -1,0 +1,222 @@
+import type { Ino } from '../../../base/ids.ts';
+import { msOfInstant } from '../../../base/instant.ts';
+import { isRegular } from '../../../base/posix.ts';
+import type { Tree } from '../../../client/files/tree.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { WholeContent } from '../../../ports/whole-files.ts';
+import type { Eviction } from '../eviction.ts';
+import { nameOfKey } from '../key-name.ts';
+import { READ_BYTES_MAX, VALUE_BYTES_MAX } from '../limits.ts';
+import { ReplyError } from '../resp/reply.ts';
+import type { Databases, Directory } from './databases.ts';
+import { deadlineOf } from './expiry.ts';
+import type { OwnChanges } from './own-changes.ts';
+import type { TreeReads } from './past-reads.ts';
+
+export interface Value {
+  readonly content: WholeContent;
+  /** In the cluster's time, in milliseconds. Undefined: the key does not expire. */
+  readonly deadlineMs: number | undefined;
+}
+
+/** A key as a view found it, and as its commands have left it. */
+export interface KeyState {
+  /** See `idOfKey`. */
+  readonly id: string;
+  readonly database: number;
+  readonly directory: Directory | undefined;
+  readonly name: Uint8Array;
+  /** The file that has the name; undefined if there is none. */
+  readonly file: Attr | undefined;
+  /** The value of that file; undefined if it has expired. */
+  readonly found: Value | undefined;
+  /** Undefined if the key does not exist, or has expired. */
+  value: Value | undefined;
+  changed: boolean;
+  /** A command has given it a value, even if a later one has removed that. */
+  written: boolean;
+}
+
+export interface ViewComponents {
+  readonly tree: Tree;
+  readonly databases: Databases;
+  readonly own: OwnChanges;
+  /** Undefined: no key is ever evicted. */
+  readonly eviction?: Pick<Eviction, 'used'> | undefined;
+}
+
+/**
+ * Keys as a batch of commands sees them. A key is read once. Changes stay in memory until they are
+ * committed, so later commands of the batch see those of earlier ones.
+ */
+export class View {
+  readonly #c: ViewComponents;
+  readonly #reads: TreeReads;
+  readonly #directories = new Map<number, Promise<Directory | undefined>>();
+  readonly #loading = new Map<string, Promise<KeyState>>();
+  readonly #states: KeyState[] = [];
+  readonly #undo: {
+    readonly state: KeyState;
+    readonly value: Value | undefined;
+    readonly changed: boolean;
+    readonly written: boolean;
+  }[] = [];
+  readonly #pinned = new Set<number>();
+  #heldBytes = 0;
+  /** All commands of a view run at this moment of the cluster's time. */
+  readonly nowMs: number;
+
+  constructor(components: ViewComponents, reads: TreeReads = components.tree.meta) {
+    this.#c = components;
+    this.#reads = reads;
+    this.nowMs = msOfInstant(components.tree.meta.now());
+  }
+
+  /** All keys that were touched. */
+  get states(): readonly KeyState[] {
+    return this.#states;
+  }
+
+  get changed(): boolean {
+    return this.#states.some((state) => state.changed);
+  }
+
+  /** Starts to read keys that will be needed. A failure is thrown when the key is used. */
+  prefetch(database: number, key: Uint8Array): void {
+    this.state(database, key).catch(() => undefined);
+  }
+
+  /** Throws ReplyError, and FsError. */
+  async state(database: number, key: Uint8Array): Promise<KeyState> {
+    const name = nameOfKey(key);
+    const id = idOfName(database, name);
+    let state = this.#loading.get(id);
+    if (state === undefined) {
+      state = this.#load(id, database, name);
+      this.#loading.set(id, state);
+    }
+    return await state;
+  }
+
+  directory(database: number): Promise<Directory | undefined> {
+    let directory = this.#directories.get(database);
+    if (directory === undefined) {
+      directory = this.#c.databases.find(database, this.#reads);
+      this.#directories.set(database, directory);
+    }
+    return directory;
+  }
+
+  async #load(id: string, database: number, name: Uint8Array): Promise<KeyState> {
+    const directory = await this.directory(database);
+    const file = directory && (await this.#reads.lookup(directory.ino, name));
+    const found = file && valueIn(file);
+    if (file !== undefined) this.#c.eviction?.used(file.ino, this.nowMs);
+    const value = found === undefined || isPast(found.deadlineMs, this.nowMs) ? undefined : found;
+    const state = {
+      id,
+      database,
+      directory,
+      name,
+      file,
+      found: value,
+      value,
+      changed: false,
+      written: false,
+    };
+    this.#states.push(state);
+    return state;
+  }
+
+  /** Throws ReplyError if the commands of this view read too much. */
+  async read({ content }: Value): Promise<Uint8Array> {
+    if (content.bytes === undefined) this.hold(content.size);
+    return await this.#c.tree.files.readWhole(content, this.#reads);
+  }
+
+  /** Counts bytes that stay in memory until the commit. Throws ReplyError if they are too many. */
+  hold(bytes: number): void {
+    if (this.#heldBytes + bytes > READ_BYTES_MAX) {
+      throw new ReplyError(
+        `ERR the replies and values would have more than ${READ_BYTES_MAX} bytes; ask for fewer keys`,
+      );
+    }
+    this.#heldBytes += bytes;
+  }
+
+  /** The view holds only as long as no key of the database comes or goes. */
+  pin(database: number): void {
+    this.#pinned.add(database);
+  }
+
+  isPinned(database: number): boolean {
+    return this.#pinned.has(database);
+  }
+
+  change(state: KeyState, value: Value | undefined): void {
+    if (value !== undefined && value.content.size > VALUE_BYTES_MAX) {
+      throw new ReplyError(`ERR string exceeds maximum allowed size (${VALUE_BYTES_MAX} bytes)`);
+    }
+    this.#undo.push({ state, value: state.value, changed: state.changed, written: state.written });
+    state.value = isPast(value?.deadlineMs, this.nowMs) ? undefined : value;
+    state.changed = true;
+    state.written ||= value !== undefined;
+  }
+
+  /** A point to which `undo` can return. */
+  mark(): number {
+    return this.#undo.length;
+  }
+
+  /** Undoes all changes after `mark`, because their command has failed. */
+  undo(mark: number): void {
+    for (const { state, ...before } of this.#undo.splice(mark).reverse()) {
+      Object.assign(state, before);
+    }
+  }
+
+  /**
+   * Whether there was a moment at which all keys were as this view saw them. Reads all of them
+   * again. An inode never has a version twice, so an unchanged key kept its state in between. Of
+   * absent keys, only the version of their directory tells.
+   */
+  async isSnapshot(): Promise<boolean> {
+    if (this.#states.length < 2 && this.#pinned.size === 0) return true;
+    const same = await Promise.all(
+      this.#states.map(async ({ directory, name, file }) => {
+        if (directory === undefined) return true;
+        const now = await this.#c.tree.meta.lookup(directory.ino, name);
+        return now?.ino === file?.ino && now?.version === file?.version;
+      }),
+    );
+    if (same.includes(false)) return false;
+    const absent = this.#states.filter(({ file }) => file === undefined).length;
+    for (const [database, before] of this.#directories) {
+      const [was, now] = await Promise.all([before, this.#c.databases.find(database)]);
+      const sameNames = was?.dataVersion === now?.dataVersion;
+      if (was?.ino !== now?.ino || (!sameNames && (absent > 1 || this.isPinned(database)))) return false;
+    }
+    return true;
+  }
+}
+
+const idOfName = (database: number, name: Uint8Array): string =>
+  `${database}/${Buffer.from(name.buffer, name.byteOffset, name.length).toString('latin1')}`;
+
+/** Names a key among those of all databases. Throws ReplyError if the key is too long. */
+export const idOfKey = (database: number, key: Uint8Array): string => idOfName(database, nameOfKey(key));
+
+const isPast = (deadlineMs: number | undefined, nowMs: number): boolean =>
+  deadlineMs !== undefined && deadlineMs <= nowMs;
+
+/** Throws ReplyError if the name leads to something that is no value. */
+export function valueIn(file: Attr): Value {
+  if (!isRegular(file)) throw new ReplyError('WRONGTYPE the file of this key is not a regular file');
+  if (file.size > VALUE_BYTES_MAX) {
+    throw new ReplyError(
+      `ERR the file of this key has more than ${VALUE_BYTES_MAX} bytes; read it as a file`,
+    );
+  }
+  const content = { size: file.size, file: { ino: file.ino as Ino, version: file.version } };
+  return { content, deadlineMs: deadlineOf(file) };
+}

@@ -1,0 +1,68 @@
+import { assert } from '../../../base/assert.ts';
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { type Expectation, type FileChange, FileChanged } from '../../../ports/whole-files.ts';
+import { KEYS_PER_COMMIT_MAX } from '../limits.ts';
+import { deadlineOf, marksOf } from './expiry.ts';
+import type { KeyState, View, ViewComponents } from './view.ts';
+
+/** Only the owner reads values through a mount, until an administrator changes the mode. */
+const FILE_MODE = 0o600;
+
+/**
+ * Commits the changes of a view, if all of its keys are still as it found them. Throws FileChanged
+ * and FsError. Without changes, this checks that there was a moment with all the states that the
+ * view has read.
+ */
+export async function writeView(components: ViewComponents, view: View): Promise<void> {
+  const changes = view.states.map(changeOf);
+  const some = changes.filter((change) => change !== undefined);
+  const made =
+    some.length > 0 || !(await view.isSnapshot()) ? await commit(components, view, some) : undefined;
+  for (const [i, state] of view.states.entries()) {
+    const change = changes[i];
+    const added = change !== undefined && made?.has(change) === true;
+    const removed = change?.type === 'remove' || (added && state.file !== undefined);
+    components.own.committed(state, { added: Number(added), removed: Number(removed) });
+  }
+}
+
+async function commit(
+  { tree, databases }: ViewComponents,
+  view: View,
+  changes: readonly FileChange[],
+): Promise<ReadonlySet<FileChange>> {
+  // Scripts may use keys that they have not named. A key that is only read needs no operation.
+  if (changes.length > KEYS_PER_COMMIT_MAX || view.states.length > 2 * KEYS_PER_COMMIT_MAX) {
+    throw new FsError('E2BIG', `too many keys for one atomic command; use at most ${KEYS_PER_COMMIT_MAX}`);
+  }
+  const expected: Expectation[] = [];
+  for (const database of new Set(view.states.map((state) => state.database))) {
+    const directory = await view.directory(database);
+    if (directory === undefined) {
+      await databases.create(database);
+      throw new FileChanged();
+    }
+    const { entry, ino, version } = directory;
+    expected.push({ ...entry, ino, version: view.isPinned(database) ? version : undefined });
+  }
+  for (const { directory, name, file } of view.states) {
+    assert(directory !== undefined, 'all databases of the view exist');
+    expected.push({ parent: directory.ino, name, ino: (file?.ino ?? 0) as Ino, version: file?.version });
+  }
+  return await tree.files.transact(databases.ctx, expected, changes);
+}
+
+/** Without a directory, the change is not used: the database is made, and the batch runs again. */
+function changeOf({ directory, name, file: old, found, value, changed }: KeyState): FileChange | undefined {
+  if (!changed) return undefined;
+  const entry = { parent: (directory?.ino ?? 0) as Ino, name };
+  if (value === undefined) return old && { type: 'remove', entry };
+  const { content, deadlineMs } = value;
+  const oldMarks =
+    old === undefined || deadlineMs === deadlineOf(old) ? undefined : marksOf(old.mode, deadlineMs);
+  if (old !== undefined && content === found?.content) {
+    return oldMarks && { type: 'mark', entry, old, marks: oldMarks };
+  }
+  return { type: 'write', entry, old, content, oldMarks, newMarks: marksOf(FILE_MODE, deadlineMs) };
+}

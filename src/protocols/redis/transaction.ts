@@ -1,0 +1,144 @@
+import { EMPTY_BYTES } from '../../base/bytes.ts';
+import type { KeyCommand } from './commands/command.ts';
+import type { ConnectionState, ServerFacts } from './commands/connection.ts';
+import type { Command, TransactionWord } from './commands/table.ts';
+import { QUEUED_COMMANDS_MAX } from './limits.ts';
+import { NullArray, type Reply, ReplyError } from './resp/reply.ts';
+import { attempt, type CommandQueue, replyOf, type Work } from './store/command-queue.ts';
+import type { OwnChanges } from './store/own-changes.ts';
+import type { View } from './store/view.ts';
+import { Watches } from './watches.ts';
+import { commandWork, type WorkComponents } from './work.ts';
+
+export interface TransactionComponents extends WorkComponents {
+  readonly queue: CommandQueue;
+  readonly own: OwnChanges;
+  readonly server: ServerFacts;
+}
+
+interface Queued {
+  readonly command: Exclude<Command, { kind: 'transaction' | 'listing' }>;
+  readonly args: readonly Uint8Array[];
+}
+
+/** One command of a transaction: its work on keys, or the reply of one that needs no keys. */
+type Step = { readonly work: Work; readonly command: KeyCommand } | { readonly reply: Reply };
+
+const NOTHING: Queued['command'] = {
+  kind: 'connection',
+  name: 'UNWATCH',
+  arity: 1,
+  command: { arity: 1, run: () => 'OK' },
+};
+
+/** MULTI, EXEC and WATCH of one connection. */
+export class Transaction {
+  readonly #c: TransactionComponents;
+  readonly #state: ConnectionState;
+  #queued: Queued[] | undefined;
+  #spoiled = false;
+  readonly #watches: Watches;
+
+  constructor(components: TransactionComponents, state: ConnectionState) {
+    this.#c = components;
+    this.#watches = new Watches(components.queue, components.own);
+    this.#state = state;
+  }
+
+  get isOpen(): boolean {
+    return this.#queued !== undefined;
+  }
+
+  /** A command was refused, so EXEC must not execute the others. */
+  spoil(): void {
+    this.#spoiled = true;
+  }
+
+  queue(command: Exclude<Command, { kind: 'transaction' }>, args: readonly Uint8Array[]): Reply {
+    const full = (this.#queued?.length ?? 0) >= QUEUED_COMMANDS_MAX;
+    if (command.kind === 'listing' || full) {
+      this.spoil();
+      const what = full ? `more than ${QUEUED_COMMANDS_MAX} commands` : command.name;
+      throw new ReplyError(`ERR ${what} cannot be part of a transaction`);
+    }
+    this.#queued?.push({ command, args });
+    return 'QUEUED';
+  }
+
+  /** Throws ReplyError. */
+  async run(word: TransactionWord, args: readonly Uint8Array[]): Promise<Reply> {
+    switch (word) {
+      case 'MULTI':
+        if (this.isOpen) throw new ReplyError('ERR MULTI calls can not be nested');
+        this.#queued = [];
+        this.#spoiled = false;
+        return 'OK';
+      case 'EXEC':
+        if (this.#queued === undefined) throw new ReplyError('ERR EXEC without MULTI');
+        return await this.#execute(this.#queued).finally(() => this.end());
+      case 'DISCARD':
+        if (!this.isOpen) throw new ReplyError('ERR DISCARD without MULTI');
+        this.end();
+        return 'OK';
+      case 'WATCH':
+        if (this.isOpen) throw new ReplyError('ERR WATCH inside MULTI is not allowed');
+        return await this.#watches.add(this.#state.database, args);
+      case 'UNWATCH':
+        // EXEC ends all watches anyway.
+        if (this.#queued !== undefined) return this.queue(NOTHING, []);
+        this.#watches.end();
+        return 'OK';
+      case 'RESET': {
+        this.end();
+        const allowed = !this.#c.server.authenticationRequired();
+        Object.assign(this.#state, { database: 0, protocol: 2, name: EMPTY_BYTES, allowed, readOnly: false });
+        return 'RESET';
+      }
+    }
+  }
+
+  /** Forgets the queued commands and the watched keys. */
+  end(): void {
+    this.#queued = undefined;
+    this.#watches.end();
+  }
+
+  async #execute(queued: readonly Queued[]): Promise<Reply> {
+    const watches = this.#watches;
+    if (this.#spoiled) throw new ReplyError('EXECABORT Transaction discarded because of previous errors.');
+    const steps: Step[] = [];
+    for (const each of queued) steps.push(await this.#step(each));
+    const works = steps.flatMap((step) => ('work' in step ? [step.work] : []));
+    const work: Work = {
+      keys: [...watches.keys, ...works.flatMap(({ keys }) => keys)],
+      bytes: works.reduce((sum, { bytes }) => sum + bytes, 0),
+      run: async (view) =>
+        (await watches.areUnchanged(view)) ? await runSteps(view, steps) : new NullArray(),
+    };
+    const writes = steps.some((step) => 'command' in step && step.command.writes);
+    if (writes || watches.hasAbsent) return await this.#c.queue.submit(work);
+    return (await this.#c.queue.read([work]))[0] ?? null;
+  }
+
+  async #step({ command, args }: Queued): Promise<Step> {
+    if (command.kind === 'keys') {
+      return {
+        work: commandWork(this.#c, command.command, this.#state.database, args),
+        command: command.command,
+      };
+    }
+    try {
+      return { reply: await command.command.run(this.#state, this.#c.server, args) };
+    } catch (thrown) {
+      return { reply: replyOf(thrown) };
+    }
+  }
+}
+
+async function runSteps(view: View, steps: readonly Step[]): Promise<Reply> {
+  const replies: Reply[] = [];
+  for (const step of steps) {
+    replies.push('reply' in step ? step.reply : await attempt(view, () => step.work.run(view)));
+  }
+  return replies;
+}

@@ -1,0 +1,95 @@
+import { z } from 'zod';
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import { textOf } from '../../../client/files/file-info.ts';
+import type { OpenFile } from '../../../client/files/open-file.ts';
+import type { TreeMeta } from '../../../client/files/tree.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import { etagOf } from '../../http/conditions.ts';
+import { jsonIn, readXattr, type TextXattrs } from './text-xattrs.ts';
+
+/** Extended attribute that describes the content that S3 has written. */
+const CONTENT = 'user.s3.content';
+/** The ETag of an object without content, which a directory is. */
+const EMPTY_ETAG = '"d41d8cd98f00b204e9800998ecf8427e"';
+/** Data versions begin at 1. */
+const NO_VERSION = 0;
+
+const contentSchema = z.object({
+  /** Without quotes. Missing in a copy of a file that a mount has written. */
+  etag: z
+    .string()
+    .regex(/^[0-9a-f]{32}(-\d{1,5})?$/)
+    .optional(),
+  /** Data version of the file that this describes. After a change of the content it is another. */
+  version: z.number(),
+  /** Editors and `cp -a` carry the attribute to other files, whose versions can be the same. */
+  ino: z.number().optional(),
+  checksums: z.record(z.string().regex(/^[a-z0-9]+$/), z.string().regex(/^[\w+/=-]+$/)).optional(),
+  /** The multipart upload that made the object. */
+  upload: z.string().optional(),
+});
+
+/** What S3 knows of the present content of a file. */
+export interface StoredContent extends Omit<z.infer<typeof contentSchema>, 'version' | 'ino'> {
+  /** S3 has written the file, but its content has changed since. Nothing else is known then. */
+  readonly changed?: boolean | undefined;
+}
+
+function contentIn(value: string | undefined, attr: Attr): StoredContent {
+  const parsed = contentSchema.safeParse(jsonIn(value));
+  if (!parsed.success) return {};
+  const { version, ino = attr.ino, ...content } = parsed.data;
+  return version === attr.dataVersion && ino === attr.ino ? content : { changed: true };
+}
+
+export async function storedContent(
+  meta: TreeMeta,
+  attr: Attr,
+  signal?: AbortSignal,
+): Promise<StoredContent> {
+  return isDirectory(attr) ? {} : contentIn(await readXattr(meta, attr, CONTENT, signal), attr);
+}
+
+/** The same for a page of files, in their order. They take one request. */
+export async function storedContents(
+  meta: TreeMeta,
+  attrs: readonly Attr[],
+  signal?: AbortSignal,
+): Promise<StoredContent[]> {
+  const inos = attrs.filter((attr) => attr.hasXattrs && !isDirectory(attr)).map(({ ino }) => ino as Ino);
+  const values = await meta.getxattrs(inos, Buffer.from(CONTENT), signal);
+  const byIno = new Map<number, string>(inos.map((ino, i) => [ino, textOf(values[i] ?? EMPTY_BYTES)]));
+  return attrs.map((attr) => contentIn(byIno.get(attr.ino), attr));
+}
+
+/**
+ * The MD5 of the content, or of a multipart upload the MD5 of its parts and their number. If a
+ * mount has written the file, its version. That has a hyphen, which tells clients that it is no
+ * MD5.
+ */
+export const etagFrom = (attr: Attr, { etag }: StoredContent): string => {
+  if (isDirectory(attr)) return EMPTY_ETAG;
+  return etag === undefined ? etagOf(attr) : `"${etag}"`;
+};
+
+export const objectEtag = async (meta: TreeMeta, attr: Attr, signal?: AbortSignal): Promise<string> =>
+  etagFrom(attr, await storedContent(meta, attr, signal));
+
+/** Stores what S3 knows of a new file, after its content and before it gets its name. */
+export async function describeFile(
+  file: OpenFile,
+  xattrs: TextXattrs,
+  { changed = false, ...content }: StoredContent,
+): Promise<void> {
+  const set = (name: string, value: string): Promise<void> =>
+    file.setXattr(name, Buffer.from(value, 'latin1'));
+  const stored = async (): Promise<void> => {
+    // The version of the content is final only when all of it is written.
+    await file.sync();
+    const { ino, dataVersion } = await file.attributes();
+    await set(CONTENT, JSON.stringify({ ...content, version: changed ? NO_VERSION : dataVersion, ino }));
+  };
+  await Promise.all([stored(), ...Object.entries(xattrs).map(([name, value]) => set(name, value))]);
+}

@@ -1,0 +1,111 @@
+import { asFsError, FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import { REPLACE_TRIES_MAX } from '../../../client/files/limits.ts';
+import { ensureDirectory } from '../../../client/files/make-directory.ts';
+import type { Entry } from '../../../client/files/resolve.ts';
+import type { TreeMeta } from '../../../client/files/tree.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Work } from '../../http/parts.ts';
+import { isDescription } from './description.ts';
+import { removeXattrs, type TextXattrs, writeXattrs, xattrNames } from './text-xattrs.ts';
+
+/**
+ * Marks a directory that exists only because a key has a slash. It goes with its last object, as
+ * the prefix does at S3. A directory that somebody has made stays.
+ */
+const IMPLICIT = 'user.s3.implicit';
+/** Marks a directory that was uploaded as `dir/`. It is an object even while it has entries. */
+const FOLDER = 'user.s3.folder';
+
+/** Whether a listing shows the directory as the object `dir/`. */
+export async function isFolderObject(meta: TreeMeta, attr: Attr, signal?: AbortSignal): Promise<boolean> {
+  if (attr.size === 0) return true;
+  try {
+    const names = await xattrNames(meta, attr, signal);
+    return names.includes(FOLDER) && !names.includes(IMPLICIT);
+  } catch (thrown) {
+    if (isRemoved(thrown)) return false;
+    throw thrown;
+  }
+}
+
+/** Whether another client has removed a directory on the way. */
+function isRemoved(thrown: unknown): boolean {
+  const { code } = asFsError(thrown);
+  return code === 'ENOENT' || code === 'ESTALE';
+}
+
+/** Repeats `work` if another client has removed one of its directories meanwhile. */
+export async function repeatingRemoved<T>(work: () => Promise<T>): Promise<T> {
+  for (let tries = 1; ; tries++) {
+    try {
+      return await work();
+    } catch (thrown) {
+      if (!isRemoved(thrown) || tries === REPLACE_TRIES_MAX) throw thrown;
+    }
+  }
+}
+
+/** What exists of a path. The last entry may be no directory. */
+export async function existingPath(
+  { tree, ctx }: Work,
+  bucket: Attr,
+  names: readonly Uint8Array[],
+): Promise<(Entry & { readonly attr: Attr })[]> {
+  const path: (Entry & { readonly attr: Attr })[] = [];
+  for (const name of names) {
+    const parent = (path.at(-1)?.attr ?? bucket).ino as Ino;
+    const attr = await tree.meta.lookup(parent, name, ctx.signal);
+    if (attr === undefined) break;
+    path.push({ parent, name, attr });
+    if (!isDirectory(attr)) break;
+  }
+  return path;
+}
+
+/** The directory of a path. Creates what is missing. Throws ENOTDIR, and ENOENT or ESTALE. */
+export async function makeImplicit(work: Work, bucket: Attr, names: readonly Uint8Array[]): Promise<Attr> {
+  // Without a signal: a directory that does not get its mark would stay.
+  const [tree, ctx] = [work.tree, { caller: work.ctx.caller }];
+  let directory = bucket;
+  for (const name of names) {
+    const { attr, created } = await ensureDirectory(ctx, tree, { parent: directory.ino as Ino, name });
+    if (created) await writeXattrs({ tree, ctx }, attr, { [IMPLICIT]: '' });
+    if (!isDirectory(attr)) throw new FsError('ENOTDIR');
+    directory = attr;
+  }
+  return directory;
+}
+
+/** Makes a directory the object `dir/` with this description. It stays without entries, too. */
+export async function markFolder(work: Work, { ino }: Attr, described: TextXattrs): Promise<void> {
+  const { tree, ctx } = work;
+  const attr = await tree.meta.getattr(ino as Ino, ctx.signal);
+  const names = await xattrNames(tree.meta, attr, ctx.signal);
+  const old = names.filter((name) => name === IMPLICIT || (isDescription(name) && !(name in described)));
+  await Promise.all([removeXattrs(work, attr, old), writeXattrs(work, attr, { ...described, [FOLDER]: '' })]);
+}
+
+/** Deletes the object `dir/` of a directory with entries. The directory goes with the last one. */
+export async function unmarkFolder(work: Work, attr: Attr): Promise<void> {
+  const names = await xattrNames(work.tree.meta, attr, work.ctx.signal);
+  const old = names.filter((name) => name === FOLDER || isDescription(name));
+  await Promise.all([removeXattrs(work, attr, old), writeXattrs(work, attr, { [IMPLICIT]: '' })]);
+}
+
+/** Removes the directories of a path that are empty and exist only for their objects. */
+export async function removeImplicit(work: Work, bucket: Attr, names: readonly Uint8Array[]): Promise<void> {
+  const { tree, ctx } = work;
+  try {
+    for (const { parent, name, attr: found } of (await existingPath(work, bucket, names)).reverse()) {
+      const attr = await tree.meta.getattr(found.ino as Ino, ctx.signal);
+      if (!isDirectory(attr) || attr.size > 0) return;
+      if (!(await xattrNames(tree.meta, attr, ctx.signal)).includes(IMPLICIT)) return;
+      await tree.files.rmdir(ctx, parent, name);
+    }
+  } catch (thrown) {
+    // Another client has used or removed one of the directories. It goes on from there.
+    if (asFsError(thrown).code !== 'ENOTEMPTY' && !isRemoved(thrown)) throw thrown;
+  }
+}

@@ -1,0 +1,118 @@
+import { z } from 'zod';
+import { asFsError } from '../../../base/errno.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import { DELETES_IN_FLIGHT_MAX } from '../../../client/files/limits.ts';
+import { removeChecked } from '../../../client/files/remove-file.ts';
+import type { Entry } from '../../../client/files/resolve.ts';
+import type { TreePath } from '../../../client/files/tree-path.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { HttpReply } from '../../../ports/http.ts';
+import { encodeName } from '../../http/path.ts';
+import type { S3Call } from '../call.ts';
+import { S3Error, s3FailureOf } from '../errors.ts';
+import { S3_KEYS_PER_PAGE_MAX } from '../limits.ts';
+import { removeImplicit, unmarkFolder } from '../objects/directories.ts';
+import { changeCheck } from '../request/conditions.ts';
+import { readXml } from '../request/xml-body.ts';
+import { xml } from '../xml.ts';
+
+/** DeleteObject. An object that does not exist is no error. */
+export async function deleteObject(call: S3Call): Promise<HttpReply> {
+  await remove(call, await call.bucket(), call.path(), changeCheck(call));
+  return { status: 204 };
+}
+
+async function remove(
+  call: S3Call,
+  bucket: Attr,
+  path: TreePath,
+  check: ReturnType<typeof changeCheck>,
+): Promise<void> {
+  const { tree, ctx } = call;
+  const found = await call.object(bucket, path);
+  if (found?.entry === undefined) {
+    await check?.(undefined);
+    return;
+  }
+  const { entry, attr } = found;
+  try {
+    if (isDirectory(attr)) {
+      await check?.(attr);
+      await removeFolder(call, entry, attr);
+    } else if (check === undefined) await tree.files.unlink(ctx, entry.parent, entry.name);
+    else await removeChecked(ctx, tree, entry, attr, check);
+  } catch (thrown) {
+    const { code } = asFsError(thrown);
+    if (code !== 'ENOENT' && code !== 'ESTALE') throw thrown;
+  }
+  // The last entry of a directory may have gone while the directory was still an object.
+  const directories = path.directory ? path.names : path.names.slice(0, -1);
+  await removeImplicit({ tree, ctx: { caller: ctx.caller } }, bucket, directories);
+}
+
+async function removeFolder(call: S3Call, { parent, name }: Entry, attr: Attr): Promise<void> {
+  try {
+    await call.tree.files.rmdir(call.ctx, parent, name);
+  } catch (thrown) {
+    if (asFsError(thrown).code !== 'ENOTEMPTY') throw thrown;
+    await unmarkFolder(call, attr);
+  }
+}
+
+const deleteSchema = z.object({
+  Quiet: z.string().optional(),
+  Object: z
+    .array(
+      z.object({
+        Key: z.string(),
+        VersionId: z.string().optional(),
+        ETag: z.string().optional(),
+        LastModifiedTime: z.string().optional(),
+        Size: z.string().optional(),
+      }),
+    )
+    .max(S3_KEYS_PER_PAGE_MAX),
+});
+
+type DeletedObject = z.infer<typeof deleteSchema>['Object'][number];
+
+/** Throws NoSuchVersion, and NotImplemented for the conditions of directory buckets. */
+function checkDeleted({ VersionId = 'null', LastModifiedTime, Size }: DeletedObject): void {
+  if (VersionId !== 'null') throw new S3Error('NoSuchVersion', 'objects have only the version null');
+  if (LastModifiedTime === undefined && Size === undefined) return;
+  throw new S3Error('NotImplemented', 'only ETag can be a condition; see docs/s3.md');
+}
+
+/** DeleteObjects: up to 1,000 keys. Each has its own outcome. */
+export async function deleteObjects(call: S3Call): Promise<HttpReply> {
+  const release = call.context.xmlRequests.take();
+  try {
+    const bucket = await call.bucket();
+    const { Quiet, Object: objects } = await readXml(call.http, call.signer, 'Delete', deleteSchema);
+    const errors: object[] = [];
+    const deleted: object[] = [];
+    const one = async (object: DeletedObject): Promise<void> => {
+      const { Key, ETag } = object;
+      try {
+        checkDeleted(object);
+        await remove(call, bucket, call.path(encodedKey(Key)), changeCheck(call, { 'if-match': ETag }));
+        deleted.push({ Key, VersionId: object.VersionId });
+      } catch (thrown) {
+        const { code, message } = s3FailureOf(thrown);
+        errors.push({ Key, Code: code, Message: message });
+      }
+    };
+    for (let i = 0; i < objects.length; i += DELETES_IN_FLIGHT_MAX) {
+      await Promise.all(objects.slice(i, i + DELETES_IN_FLIGHT_MAX).map(one));
+    }
+    return xml(200, 'DeleteResult', { Deleted: Quiet?.trim() === 'true' ? [] : deleted, Error: errors });
+  } finally {
+    release();
+  }
+}
+
+const encodedKey = (key: string): string =>
+  key
+    .split('/')
+    .map((part) => encodeName(Buffer.from(part)))
+    .join('/');

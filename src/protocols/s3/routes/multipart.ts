@@ -1,0 +1,135 @@
+import { createHash } from 'node:crypto';
+import { asFsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import { type NewContent, replaceFile } from '../../../client/files/replace-file.ts';
+import type { HttpReply } from '../../../ports/http.ts';
+import { copyRange, removeUpload } from '../../http/parts.ts';
+import type { S3Call } from '../call.ts';
+import { S3Error } from '../errors.ts';
+import { S3_PARTS_MAX } from '../limits.ts';
+import { describeFile } from '../objects/content.ts';
+import { describedBy } from '../objects/description.ts';
+import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
+import { askedChecksum, checksumXattr } from '../objects/upload-checksum.ts';
+import {
+  checksumOfUpload,
+  createUpload,
+  findUpload,
+  noUpload,
+  partName,
+  type Upload,
+} from '../objects/uploads.ts';
+import { checksumElements, checksumHeaders } from '../request/checksums.ts';
+import { ObjectBody } from '../request/object-body.ts';
+import { queryNumber } from '../request/query-number.ts';
+import { isoTime, xml } from '../xml.ts';
+import { copySource } from './copy-object.ts';
+
+/** CreateMultipartUpload. */
+export async function createMultipart(call: S3Call): Promise<HttpReply> {
+  const { headers } = call.http;
+  if (call.path().directory) {
+    throw new S3Error('InvalidArgument', 'the key of this object must not end with a slash');
+  }
+  await call.bucket();
+  const checksum = askedChecksum(headers);
+  const id = await createUpload(call, { ...describedBy(headers), ...checksumXattr(checksum) });
+  return xml(
+    200,
+    'InitiateMultipartUploadResult',
+    { Bucket: call.bucketName, Key: call.keyText, UploadId: id },
+    checksum && {
+      'x-amz-checksum-algorithm': checksum.algorithm.toUpperCase(),
+      'x-amz-checksum-type': checksum.type,
+    },
+  );
+}
+
+/** UploadPart, and UploadPartCopy if the request names a source. */
+export async function uploadPart(call: S3Call): Promise<HttpReply> {
+  const { http, context } = call;
+  const number = queryNumber(http, 'partNumber', S3_PARTS_MAX);
+  const upload = await findUpload(call);
+  if (http.headers['x-amz-copy-source'] !== undefined) return await copyPart(call, upload, number);
+  const body = new ObjectBody(http, call.signer, (await checksumOfUpload(call, upload))?.algorithm);
+  const release = context.gateway.uploads.take();
+  try {
+    await storePart(call, upload, number, {
+      content: body,
+      prepare: (file) => describeFile(file, {}, body.found),
+    });
+    const { etag, checksums } = body.found;
+    return { status: 200, headers: { etag: `"${etag}"`, ...checksumHeaders(checksums) } };
+  } finally {
+    release();
+  }
+}
+
+async function storePart(
+  call: S3Call,
+  upload: Upload,
+  number: number,
+  content: Pick<NewContent, 'content' | 'prepare'>,
+): Promise<void> {
+  const { tree, ctx } = call;
+  const entry = { parent: upload.attr.ino as Ino, name: partName(number) };
+  try {
+    const old = await tree.meta.lookup(entry.parent, entry.name, ctx.signal);
+    await replaceFile(tree, entry, old, { ...content, caller: ctx.caller, mode: 0o600, signal: ctx.signal });
+  } catch (thrown) {
+    const { code } = asFsError(thrown);
+    // Throws NoSuchUpload if the upload was aborted meanwhile.
+    if (code === 'ENOENT' || code === 'ESTALE') await findUpload(call);
+    throw thrown;
+  }
+}
+
+/** The bytes [start, end) that `x-amz-copy-source-range` names. */
+function sourceRange(header: string | undefined, size: number): { start: number; end: number } {
+  if (header === undefined) return { start: 0, end: size };
+  const [, first, last] = /^bytes=(\d+)-(\d+)$/.exec(header) ?? [];
+  if (last === undefined) {
+    throw new S3Error('InvalidArgument', 'write the range of the source as bytes=FIRST-LAST');
+  }
+  const [start, end] = [Number(first), Number(last) + 1];
+  if (start < end && end <= size) return { start, end };
+  throw new S3Error('InvalidRange', `the source object has ${size} bytes`);
+}
+
+async function copyPart(call: S3Call, upload: Upload, number: number): Promise<HttpReply> {
+  const { attr: source } = await copySource(call);
+  if (isDirectory(source)) throw new S3Error('InvalidRequest', 'a directory has no content for a part');
+  const range = sourceRange(call.http.headers['x-amz-copy-source-range'], source.size);
+  // The bytes are read only for a checksum, so their MD5 is unknown. The upload's ETag uses this.
+  const etag = createHash('md5')
+    .update(`${source.ino} ${source.dataVersion} ${range.start} ${range.end}`)
+    .digest('hex');
+  const algorithm = (await checksumOfUpload(call, upload))?.algorithm;
+  const checksums =
+    algorithm === undefined
+      ? {}
+      : { [algorithm]: (await readChecksum(call, source, algorithm, range)) ?? changedMeanwhile() };
+  await storePart(call, upload, number, {
+    content: [],
+    prepare: async (file) => {
+      await copyRange(call, source, range, { file, offset: 0 });
+      await describeFile(file, {}, { etag, checksums });
+    },
+  });
+  return xml(200, 'CopyPartResult', {
+    ETag: `"${etag}"`,
+    LastModified: isoTime(source.mtimeSec),
+    ...checksumElements(checksums),
+  });
+}
+
+/** AbortMultipartUpload. */
+export async function abortMultipart(call: S3Call): Promise<HttpReply> {
+  const { entry, attr } = await findUpload(call);
+  await removeUpload(call, entry, attr.ino as Ino).catch((thrown: unknown) => {
+    const { code } = asFsError(thrown);
+    throw code === 'ENOENT' || code === 'ESTALE' ? noUpload() : thrown;
+  });
+  return { status: 204 };
+}

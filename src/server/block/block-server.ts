@@ -1,0 +1,249 @@
+import { Semaphore } from '../../base/async.ts';
+import {
+  GC_GRACE_MS_DEFAULT,
+  RECONCILE_INTERVAL_GRACES,
+  REPLICAS_DEFAULT,
+  SCRUB_BYTES_PER_SECOND_DEFAULT,
+  SCRUB_INTERVAL_MS_DEFAULT,
+  VIRTUAL_NODES_DEFAULT,
+} from '../../base/limits.ts';
+import type { Random } from '../../base/random.ts';
+import { type RequestSnapshot, RequestStats } from '../../base/request-stats.ts';
+import { BlockNodePool } from '../../content/ring/block-node-pool.ts';
+import { virtualPositions } from '../../content/ring/virtual-positions.ts';
+import { blockRequest } from '../../core/rules/block.ts';
+import { textOf } from '../../core/rules/rule.ts';
+import {
+  BlockErrorCode,
+  type BlockReply,
+  type BlockRequest,
+  type NodeInfo,
+} from '../../gen/ringfs/v1/block.ts';
+import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
+import { BlockNodeMode, type DrainProgress } from '../../gen/ringfs/v1/namespace.ts';
+import type { BlockStore } from '../../ports/block-store.ts';
+import type { Timers } from '../../ports/clock.ts';
+import type { Logger } from '../../ports/logger.ts';
+import type { RpcAcceptor, RpcConnector } from '../../ports/rpc.ts';
+import type { BlockContext } from './context.ts';
+import { ExcessReplicas } from './excess-replicas.ts';
+import { afterHello } from './greeting.ts';
+import { nodeInfo } from './handlers/info.ts';
+import { handle } from './handlers/table.ts';
+import {
+  BLOCK_GETS_IN_FLIGHT_MAX,
+  BLOCK_PUT_BYTES_IN_FLIGHT_MAX,
+  BLOCK_REQUESTS_WAITING_MAX,
+  EXCESS_GRACE_MS_DEFAULT,
+} from './limits.ts';
+import { LocalBlocks } from './local-blocks.ts';
+import { RateLimiter } from './rate-limiter.ts';
+import { Reconcile, type ReconcileComponents } from './reconcile.ts';
+import { RegistryView } from './registry-view.ts';
+import { Repair } from './repair.ts';
+import { Replication } from './replication.ts';
+import { RingDriver } from './ring-driver.ts';
+import { Scrub } from './scrub.ts';
+import { errorReply, expectedErrorReply, outcomeOf, type ReplyBody, type RequestBody } from './wire.ts';
+
+export interface BlockServerComponents {
+  /** The caller closes it after `stop`. */
+  readonly store: BlockStore;
+  readonly connector: RpcConnector<BlockRequest, BlockReply>;
+  /** Reports copies to the metadata leader, see Reconcile. Without it, unreferenced copies stay. */
+  readonly reconcile?: ReconcileComponents['report'];
+  readonly timers: Timers;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export interface BlockServerOptions {
+  readonly nodeId: string;
+  /** host:port at which other nodes and clients reach this node. */
+  readonly address: string;
+  readonly clusterId: string;
+  /** Addresses where other nodes may be, perhaps with this node's own. They can change. */
+  readonly seeds: () => readonly string[];
+  readonly replicas?: number;
+  readonly virtualNodes?: number;
+  /** Failure domain: nodes with the same name can fail together. */
+  readonly domain?: string | undefined;
+  /** Pause between two passes of the scrubber. */
+  readonly scrubIntervalMs?: number;
+  /** Rate at which the scrubber reads. */
+  readonly scrubBytesPerSecond?: number;
+  /** Pause between two walks that look for unreferenced copies. */
+  readonly reconcileIntervalMs?: number;
+  /** Refuse puts until the first `setRegistry`. Default false, for tests without a registry. */
+  readonly awaitRegistry?: boolean;
+  /** Excess replicas stay for at least this long. */
+  readonly excessGraceMs?: number;
+}
+
+/** One node of the block ring. */
+export class BlockServer {
+  readonly #components: BlockServerComponents;
+  readonly #pool: BlockNodePool;
+  readonly #reconcile: Reconcile | undefined;
+  readonly #context: BlockContext;
+  readonly #requests = new RequestStats();
+  #state: 'new' | 'running' | 'stopped' = 'new';
+
+  constructor(components: BlockServerComponents, options: BlockServerOptions) {
+    this.#components = components;
+    const { store, connector, timers, random, logger } = components;
+    const { nodeId, address, clusterId, domain, seeds } = options;
+    const replicas = options.replicas ?? REPLICAS_DEFAULT;
+    const positions = virtualPositions(nodeId, options.virtualNodes ?? VIRTUAL_NODES_DEFAULT);
+    const local = new LocalBlocks({ store, logger });
+    const pool = new BlockNodePool(
+      { connector, timers, random, logger },
+      {
+        name: nodeId,
+        clusterId,
+        onDown: (other) => ring.nodeDown(other),
+        onUp: (other) => ring.nodeUp(other),
+      },
+    );
+    const ring = new RingDriver(
+      { pool, timers, logger },
+      { nodeId, address, positions, replicas, seeds, onChange: () => this.#ringChanged() },
+    );
+    const rateLimiter = new RateLimiter({ timers });
+    const registry = new RegistryView({ logger }, { nodeId, replicas });
+    const repair = new Repair({ ring, pool, local, rateLimiter, timers, logger }, { nodeId, replicas });
+    const excess = new ExcessReplicas(
+      { ring, registry, pool, local, rateLimiter, timers, logger },
+      { nodeId, replicas, graceMs: options.excessGraceMs ?? EXCESS_GRACE_MS_DEFAULT },
+    );
+    const scrub = new Scrub(
+      { local, repair, timers, random, logger, joined: () => ring.joined },
+      {
+        intervalMs: options.scrubIntervalMs ?? SCRUB_INTERVAL_MS_DEFAULT,
+        bytesPerSecond: options.scrubBytesPerSecond ?? SCRUB_BYTES_PER_SECOND_DEFAULT,
+      },
+    );
+    this.#reconcile =
+      components.reconcile &&
+      new Reconcile(
+        { store, report: components.reconcile, timers, logger },
+        { intervalMs: options.reconcileIntervalMs ?? RECONCILE_INTERVAL_GRACES * GC_GRACE_MS_DEFAULT },
+      );
+    const replication = new Replication(
+      { ring, registry, pool, local, logger, onMissingCopy: (id) => repair.missingCopy(id) },
+      { nodeId, replicas, awaitRegistry: options.awaitRegistry ?? false },
+    );
+    const queue = { waitersMax: BLOCK_REQUESTS_WAITING_MAX };
+    const own = { nodeId, address, clusterId, domain, replicas };
+    const parts = { ring, local, registry, replication, repair, excess, scrub, rateLimiter };
+    this.#context = {
+      ...own,
+      ...parts,
+      gets: new Semaphore(BLOCK_GETS_IN_FLIGHT_MAX, queue),
+      copyBytes: new Semaphore(BLOCK_PUT_BYTES_IN_FLIGHT_MAX, queue),
+    };
+    this.#pool = pool;
+  }
+
+  /** The service that other nodes and clients connect to. */
+  readonly acceptor: RpcAcceptor<BlockRequest, BlockReply> = () =>
+    afterHello(this.#context.clusterId, (body, progress) => this.serve(body, progress));
+
+  /** Begins to join the ring and returns at once. `joined` turns true later. */
+  start(): void {
+    this.#state = 'running';
+    const { ring, repair, excess, scrub } = this.#context;
+    for (const part of [ring, repair, excess, scrub, this.#reconcile]) part?.start();
+  }
+
+  /**
+   * Takes the rows of all block nodes, with which the metadata leader answered a report. They
+   * decide where blocks belong. The caller sends the next report only after this call:
+   * ExcessReplicas relies on that.
+   */
+  setRegistry(nodes: readonly BlockNodeState[]): void {
+    if (this.#state !== 'running') return;
+    const { ring, registry, repair, excess } = this.#context;
+    const { known } = registry;
+    const placement = registry.update(nodes);
+    if (placement !== undefined) ring.place(placement);
+    if (registry.takeRestarts() || (known && placement !== undefined)) repair.copiesInDoubt();
+    excess.registryUpdated(placement !== undefined);
+    const { own, ownersExpected } = registry;
+    const draining = own?.mode === BlockNodeMode.DRAINING;
+    repair.setDrain(draining, own?.agreed === true, ownersExpected);
+  }
+
+  /** Details for this node's next report to the registry. */
+  async registryDetails(): Promise<{ readonly placedAt: number; readonly drain: DrainProgress | undefined }> {
+    const { registry, repair } = this.#context;
+    const drain = await repair.drainProgress();
+    return { placedAt: registry.placedAt, drain };
+  }
+
+  /** Frees the space of deleted blocks, looks for unreferenced copies. Throws BlockStoreError. */
+  async reclaim(): Promise<void> {
+    this.#reconcile?.kick();
+    await this.#components.store.reclaim();
+  }
+
+  /** Leaves the ring and ends all work. The blocks stay on the disk. */
+  async stop(): Promise<void> {
+    if (this.#state !== 'running') return;
+    this.#state = 'stopped';
+    const { ring, repair, excess, scrub } = this.#context;
+    await Promise.all([repair.stop(), excess.stop(), scrub.stop(), this.#reconcile?.stop()]);
+    await ring.leave();
+    ring.stop();
+    this.#pool.close();
+  }
+
+  #ringChanged(): void {
+    this.#context.repair.ringChanged();
+    this.#context.excess.ringChanged();
+  }
+
+  /** True once this node is part of a ring, until it is stopped. */
+  get joined(): boolean {
+    return this.#state === 'running' && this.#context.ring.joined;
+  }
+
+  /** Names of the nodes that this one knows in the ring, its own included, in order. */
+  ringNodes(): string[] {
+    return [...new Set([...this.#context.ring.core.machines, this.#context.nodeId])].sort();
+  }
+
+  async info(withRing = false): Promise<NodeInfo> {
+    const info = await nodeInfo(this.#context, { withRing });
+    // A node that leaves still has its place in the ring, but serves nothing.
+    return { ...info, joined: this.joined };
+  }
+
+  /** Counts and latencies of requests since the start, by request and outcome. */
+  requests(): readonly RequestSnapshot[] {
+    return this.#requests.snapshot();
+  }
+
+  /** Serves one request of a stream that has said hello. Never rejects. */
+  async serve(body: RequestBody, progress?: () => void): Promise<ReplyBody> {
+    const { timers } = this.#components;
+    const startMs = timers.nowMs();
+    const reply = await this.#answer(body, progress);
+    this.#requests.note(body.$case, timers.nowMs() - startMs, outcomeOf(reply));
+    return reply;
+  }
+
+  async #answer(body: RequestBody, progress?: () => void): Promise<ReplyBody> {
+    if (this.#state !== 'running') return errorReply(BlockErrorCode.UNAVAILABLE, 'block node is not running');
+    const wrong = blockRequest(body);
+    if (wrong !== undefined) return errorReply(BlockErrorCode.INVALID, textOf(wrong));
+    try {
+      return await handle(this.#context, body, progress);
+    } catch (error) {
+      const reply = expectedErrorReply(error);
+      if (reply !== undefined) return reply;
+      this.#components.logger.error({ err: error, request: body.$case }, 'block request failed');
+      return errorReply(BlockErrorCode.IO, 'internal error');
+    }
+  }
+}

@@ -1,0 +1,36 @@
+import type { Semaphore } from '../../base/async.ts';
+import type { ExcessReplicas } from './excess-replicas.ts';
+import type { LocalBlocks } from './local-blocks.ts';
+import type { RateLimiter } from './rate-limiter.ts';
+import type { RegistryView } from './registry-view.ts';
+import type { Repair } from './repair.ts';
+import type { Replication } from './replication.ts';
+import type { RingDriver } from './ring-driver.ts';
+import type { Scrub } from './scrub.ts';
+
+/** The parts of a block node that request handlers use. */
+export interface BlockContext {
+  readonly nodeId: string;
+  readonly address: string;
+  readonly clusterId: string;
+  readonly ring: RingDriver;
+  readonly local: LocalBlocks;
+  readonly replication: Replication;
+  readonly repair: Repair;
+  readonly excess: ExcessReplicas;
+  readonly scrub: Scrub;
+  readonly registry: RegistryView;
+  readonly rateLimiter: RateLimiter;
+  /** Copies of each block. */
+  readonly replicas: number;
+  /** Failure domain of this node. */
+  readonly domain: string | undefined;
+  /** Limits the blocks that are read for replies at one time. */
+  readonly gets: Semaphore;
+  /**
+   * Limits the bytes that are stored for other nodes at one time. Puts of clients have a budget of
+   * their own. They wait for this budget on other nodes, so with a shared one, nodes could wait for
+   * each other without end.
+   */
+  readonly copyBytes: Semaphore;
+}

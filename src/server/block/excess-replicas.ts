@@ -1,0 +1,322 @@
+import type { BlockId } from '../../base/ids.ts';
+import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
+import type { Member } from '../../core/chord/types.ts';
+import { takesBlocks } from '../../core/namespace/block-nodes.ts';
+import type { RepairProgress } from '../../gen/ringfs/v1/block.ts';
+import type { BlockEntry } from '../../ports/block-store.ts';
+import type { Timers } from '../../ports/clock.ts';
+import type { Logger } from '../../ports/logger.ts';
+import {
+  EXCESS_DROP_PAUSE_BUSY_MS,
+  EXCESS_DROP_PAUSE_MS,
+  EXCESS_INTERVAL_MS,
+  EXCESS_PAGE_BLOCKS,
+  EXCESS_PAGE_BYTES,
+  EXCESS_PAGE_PAUSE_MS,
+  EXCESS_REGISTRY_WAIT_MS,
+  RING_TICK_MS,
+} from './limits.ts';
+import type { LocalBlocks } from './local-blocks.ts';
+import { OwnersInOrder } from './owners-in-order.ts';
+import type { RateLimiter } from './rate-limiter.ts';
+import type { RegistryView } from './registry-view.ts';
+import type { RingDriver } from './ring-driver.ts';
+import { Sleeper } from './sleeper.ts';
+import { blockIdToWire } from './wire.ts';
+
+export interface ExcessReplicasComponents {
+  readonly ring: RingDriver;
+  readonly registry: RegistryView;
+  readonly pool: BlockNodePool;
+  readonly local: LocalBlocks;
+  readonly rateLimiter: RateLimiter;
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+export interface ExcessReplicasOptions {
+  readonly nodeId: string;
+  readonly replicas: number;
+  /** Drops begin when the ring and the placement have been unchanged for this long. */
+  readonly graceMs: number;
+}
+
+/** A block that this node has and does not own. */
+interface Candidate {
+  readonly id: BlockId;
+  readonly owners: readonly Member[];
+}
+
+/** The blocks about which one owner is asked. */
+interface Question {
+  readonly member: Member;
+  readonly entries: BlockEntry[];
+  /** For each block, whether this owner reads and hashes its copy first. */
+  readonly read: boolean[];
+}
+
+/** A walk cannot go on, because this node's view of the owners has changed or may be old. */
+class Interrupted extends Error {
+  override readonly name = 'Interrupted';
+}
+
+/**
+ * Drops copies of blocks that this node does not own, once all R owners have confirmed theirs.
+ * docs/internals/garbage.md proves that R copies stay. The proof rests on the order of the steps in
+ * #dropPage.
+ */
+export class ExcessReplicas {
+  readonly #c: ExcessReplicasComponents;
+  readonly #options: ExcessReplicasOptions;
+  readonly #abort = new AbortController();
+  #running: Promise<void> | undefined;
+  readonly #sleeper: Sleeper;
+  #dueMs: number;
+  #changedAtMs: number;
+  #placementChanges = 0;
+  #registryUpdates = 0;
+  #dropped = { blocks: 0, bytes: 0 };
+  /** Excess replicas that the last complete walk kept. */
+  #left = 0;
+
+  constructor(components: ExcessReplicasComponents, options: ExcessReplicasOptions) {
+    this.#c = components;
+    this.#options = options;
+    this.#sleeper = new Sleeper(components.timers);
+    this.#changedAtMs = components.timers.nowMs();
+    this.#dueMs = this.#changedAtMs + options.graceMs;
+  }
+
+  start(): void {
+    this.#running = this.#run();
+  }
+
+  async stop(): Promise<void> {
+    this.#abort.abort();
+    this.#sleeper.wake();
+    await this.#running;
+  }
+
+  progress(): Pick<RepairProgress, 'droppedBlocks' | 'droppedBytes' | 'excessReplicas'> {
+    return {
+      droppedBlocks: this.#dropped.blocks,
+      droppedBytes: this.#dropped.bytes,
+      excessReplicas: this.#left,
+    };
+  }
+
+  /** Blocks may have new owners. */
+  ringChanged(): void {
+    this.#changedAtMs = this.#c.timers.nowMs();
+    this.#dueMs = this.#changedAtMs + this.#options.graceMs;
+    this.#sleeper.wake();
+  }
+
+  /** The registry has answered a report. The next one is sent only after this call. */
+  registryUpdated(placementChanged: boolean): void {
+    this.#registryUpdates++;
+    if (!placementChanged) return;
+    this.#placementChanges++;
+    this.ringChanged();
+  }
+
+  async #run(): Promise<void> {
+    const { timers, logger } = this.#c;
+    const { signal } = this.#abort;
+    while (!signal.aborted) {
+      const waitMs = this.#dueMs - timers.nowMs();
+      if (waitMs > 0) {
+        await this.#sleeper.sleep(waitMs);
+        continue;
+      }
+      this.#dueMs = Number.POSITIVE_INFINITY;
+      const startMs = timers.nowMs();
+      try {
+        await this.#walk();
+        this.#schedule(Math.max(EXCESS_INTERVAL_MS, 10 * (timers.nowMs() - startMs)));
+      } catch (error) {
+        if (signal.aborted) return;
+        if (error instanceof Interrupted) {
+          logger.debug({ reason: error.message }, 'excess replicas stay for now');
+        } else logger.warn({ err: error }, 'the walk over excess replicas was interrupted');
+        this.#schedule(EXCESS_INTERVAL_MS / 4);
+      }
+    }
+  }
+
+  /** Plans the next walk, unless an earlier one is planned. */
+  #schedule(delayMs: number): void {
+    this.#dueMs = Math.min(this.#dueMs, this.#c.timers.nowMs() + delayMs);
+  }
+
+  async #walk(): Promise<void> {
+    const { rateLimiter, timers, logger } = this.#c;
+    const view = this.#view;
+    let dropped = 0;
+    let left = 0;
+    for await (const candidates of this.#candidates()) {
+      const gone = await this.#dropPage(candidates, view);
+      dropped += gone;
+      left += candidates.length - gone;
+      const pauseMs = rateLimiter.busy ? EXCESS_DROP_PAUSE_BUSY_MS : EXCESS_DROP_PAUSE_MS;
+      await timers.sleep(pauseMs, this.#abort.signal);
+    }
+    this.#left = left;
+    if (dropped > 0) logger.info({ dropped, left }, 'dropped copies of blocks that other nodes own');
+  }
+
+  /** All excess replicas of this node, in pages of limited size. Throws Interrupted. */
+  async *#candidates(): AsyncGenerator<readonly Candidate[], void> {
+    const { ring, local, timers } = this.#c;
+    const owners = new OwnersInOrder(ring, this.#options.replicas);
+    let page: Candidate[] = [];
+    let bytes = 0;
+    for (let after: BlockId | undefined; ; ) {
+      this.#checkStable();
+      const entries = await local.store.list(after, undefined, EXCESS_PAGE_BLOCKS);
+      if (entries.length === 0) break;
+      after = entries.at(-1)!.id;
+      for (const { id, length } of entries) {
+        const candidate = { id, owners: await owners.of(id) };
+        if (!this.#isExcess(candidate)) continue;
+        page.push(candidate);
+        bytes += length;
+        if (page.length < EXCESS_PAGE_BLOCKS && bytes < EXCESS_PAGE_BYTES) continue;
+        yield page;
+        page = [];
+        bytes = 0;
+      }
+      await timers.sleep(EXCESS_PAGE_PAUSE_MS, this.#abort.signal);
+    }
+    if (page.length > 0) yield page;
+  }
+
+  #isExcess({ owners }: Candidate): boolean {
+    const { nodeId, replicas } = this.#options;
+    return owners.length === replicas && owners.every((member) => member.nodeId !== nodeId);
+  }
+
+  /** Throws Interrupted unless this node's view of the owners is stable enough for drops. */
+  #checkStable(): void {
+    const { ring, registry, timers } = this.#c;
+    if (this.#abort.signal.aborted) throw new Interrupted('this node stops');
+    if (!ring.joined || !ring.core.settled) throw new Interrupted('the ring is not settled');
+    if (timers.nowMs() - this.#changedAtMs < this.#options.graceMs) {
+      throw new Interrupted('the ring has changed');
+    }
+    // An operator may take a drained or removed node back, together with its copies.
+    const { own } = registry;
+    if (own === undefined || !takesBlocks(own)) throw new Interrupted('this node owns nothing');
+  }
+
+  /** A number that changes with this node's view of the owners. */
+  get #view(): number {
+    return this.#c.ring.core.version + this.#placementChanges;
+  }
+
+  /**
+   * Drops the candidates that all R owners confirm. The order of the steps makes this safe:
+   *
+   * 1. The drops begin. From now on, this node confirms none of these copies itself. A put, or an
+   *    answer that the copy is here, ends the drop.
+   * 2. The registry answers a report that was sent after step 1. An operator may have removed an
+   *    owner because this node had reported its copies. The answer shows that.
+   * 3. The owners are asked.
+   * 4. The view of the owners must still be `view`, by which the candidates were chosen. Then the
+   *    deletes start synchronously.
+   *
+   * Resolves with the number of dropped copies. Throws Interrupted.
+   */
+  async #dropPage(candidates: readonly Candidate[], view: number): Promise<number> {
+    const { local } = this.#c;
+    const ids = candidates.map(({ id }) => id);
+    try {
+      await local.drops.begin(ids);
+      await this.#awaitRegistry();
+      const entries = await local.store.stat(ids);
+      const confirmed = await this.#askOwners(candidates, entries);
+      if (this.#view !== view) throw new Interrupted('the ring has changed');
+      this.#checkStable();
+      const drops = candidates.flatMap(({ id, owners }, i) => {
+        const entry = entries[i];
+        const confirming = owners.filter(({ nodeId }) => confirmed.get(nodeId)?.has(id) === true);
+        const nodes = new Set(confirming.map(({ nodeId }) => nodeId));
+        return entry !== undefined && nodes.size === this.#options.replicas ? [this.#drop(entry)] : [];
+      });
+      const outcomes = await Promise.allSettled(drops);
+      const failed = outcomes.find((outcome) => outcome.status === 'rejected');
+      if (failed !== undefined) throw failed.reason;
+      return outcomes.filter((outcome) => outcome.status === 'fulfilled' && outcome.value).length;
+    } finally {
+      local.drops.end(ids);
+    }
+  }
+
+  async #drop(entry: BlockEntry): Promise<boolean> {
+    const gone = await this.#c.local.drop(entry);
+    if (gone) this.#dropped = { blocks: this.#dropped.blocks + 1, bytes: this.#dropped.bytes + entry.length };
+    return gone;
+  }
+
+  /**
+   * Waits until the registry has answered a report that was sent after this call. The next answer
+   * may belong to an earlier report, so it takes two answers. Throws Interrupted.
+   */
+  async #awaitRegistry(): Promise<void> {
+    const { timers } = this.#c;
+    const wanted = this.#registryUpdates + 2;
+    const endMs = timers.nowMs() + EXCESS_REGISTRY_WAIT_MS;
+    while (this.#registryUpdates < wanted) {
+      if (timers.nowMs() >= endMs) throw new Interrupted('the registry does not answer');
+      await timers.sleep(RING_TICK_MS, this.#abort.signal);
+    }
+  }
+
+  /** Resolves with the blocks that each owner confirms, by node. */
+  async #askOwners(
+    candidates: readonly Candidate[],
+    entries: readonly (BlockEntry | undefined)[],
+  ): Promise<ReadonlyMap<string, ReadonlySet<BlockId>>> {
+    const questions = new Map<string, Question>();
+    candidates.forEach(({ owners }, i) => {
+      const entry = entries[i];
+      if (entry === undefined || !owners.every(({ nodeId }) => this.#c.registry.serves(nodeId))) return;
+      owners.forEach((member, k) => {
+        const question = questions.get(member.nodeId) ?? { member, entries: [], read: [] };
+        questions.set(member.nodeId, question);
+        question.entries.push(entry);
+        // One owner of each block reads its copy, each owner in its turn.
+        question.read.push(k === i % owners.length);
+      });
+    });
+    const confirmed = new Map<string, ReadonlySet<BlockId>>();
+    await Promise.all(
+      [...questions].map(async ([nodeId, question]) => {
+        confirmed.set(nodeId, await this.#askOwner(question));
+      }),
+    );
+    return confirmed;
+  }
+
+  /** Resolves with the blocks that this owner confirms: none if it does not answer. */
+  async #askOwner({ member, entries, read }: Question): Promise<ReadonlySet<BlockId>> {
+    const { pool, logger } = this.#c;
+    try {
+      const value = {
+        blockIds: entries.map(({ id }) => blockIdToWire(id)),
+        uploadedAt: entries.map(({ uploadedAt }) => uploadedAt),
+        read: [...read],
+      };
+      const request = { $case: 'confirm', value } as const;
+      const reply = await pool.call(member.address, request, { signal: this.#abort.signal });
+      // Another node may have taken over the address. Its answer does not count.
+      const isOwner = pool.nodeAt(member.address) === member.nodeId;
+      if (reply.$case === 'confirm' && isOwner && reply.value.confirmed.length === entries.length) {
+        return new Set(entries.filter((_, i) => reply.value.confirmed[i]).map(({ id }) => id));
+      }
+    } catch (error) {
+      logger.debug({ err: error, to: member.nodeId }, 'an owner does not confirm its copies');
+    }
+    return new Set();
+  }
+}

@@ -1,0 +1,28 @@
+import { BlockErrorCode, type BlockReply, type BlockRequest } from '../../gen/ringfs/v1/block.ts';
+import type { RpcStreamHandler } from '../../ports/rpc.ts';
+import { errorReply, type ReplyBody, type RequestBody } from './wire.ts';
+
+/**
+ * Handles one stream. Until it brings a hello of this cluster, all other requests are refused.
+ * `refusal` says why the peer may not send a request.
+ */
+export function afterHello(
+  clusterId: string,
+  serve: (body: RequestBody, progress?: () => void) => Promise<ReplyBody>,
+  refusal: (body: RequestBody) => string | undefined = () => undefined,
+): RpcStreamHandler<BlockRequest, BlockReply> {
+  let greeted = false;
+  return {
+    onRequest: async (body, progress) => {
+      // Set before the first await: a client may send requests right behind its hello.
+      if (body.$case === 'hello') greeted = body.value.clusterId === clusterId;
+      else if (!greeted) {
+        return errorReply(BlockErrorCode.WRONG_CLUSTER, 'the first request must be a hello of this cluster');
+      }
+      const refused = refusal(body);
+      if (refused !== undefined) return errorReply(BlockErrorCode.DENIED, refused);
+      return await serve(body, progress);
+    },
+    onClose: () => undefined,
+  };
+}

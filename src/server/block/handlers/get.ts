@@ -1,0 +1,74 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import type { BlockId } from '../../../base/ids.ts';
+import { decompressed } from '../../../content/compressed-block.ts';
+import { BlockErrorCode, type GetBlock } from '../../../gen/ringfs/v1/block.ts';
+import { BlockStoreError, type LeafRange, type StoredContent } from '../../../ports/block-store.ts';
+import type { BlockContext } from '../context.ts';
+import { BlockRequestError, blockIdFromWire, type ReplyBody } from '../wire.ts';
+
+/** The reader checks the hashes. A check here too would cost a second pass over every byte. */
+export async function get(context: BlockContext, request: GetBlock): Promise<ReplyBody> {
+  const id = blockIdFromWire(request.blockId);
+  // No healing here: it asks other nodes with this same request, and nodes without a good copy
+  // would ask each other without end. The scrubber tries again.
+  if (context.local.isBad(id)) throw new BlockStoreError('corrupt', `block ${id} is damaged`);
+  // Other nodes ask for the upload index, clients do not.
+  const withUploadedAt = request.withUploadedAt === true;
+  if (!withUploadedAt) context.rateLimiter.clientServed();
+  if (request.place === true) return await placeOf(context, id);
+  const { leaves, compressed } = request;
+  return await context.gets.run(() =>
+    healing(context, id, () => read(context, id, { withUploadedAt, leaves, compressed })),
+  );
+}
+
+async function placeOf({ local }: BlockContext, id: BlockId): Promise<ReplyBody> {
+  const place = await local.store.place(id);
+  if (place === undefined) throw noCopy();
+  return { $case: 'get', value: { data: EMPTY_BYTES, place } };
+}
+
+const noCopy = (): Error =>
+  new BlockRequestError(BlockErrorCode.NOT_FOUND, 'this node has no copy of the block');
+
+interface Wanted {
+  readonly withUploadedAt: boolean;
+  readonly leaves: LeafRange | undefined;
+  readonly compressed: boolean | undefined;
+}
+
+async function read(
+  { local }: BlockContext,
+  id: BlockId,
+  { withUploadedAt, leaves, compressed }: Wanted,
+): Promise<ReplyBody> {
+  if (leaves !== undefined) {
+    const part = await local.store.getLeaves(id, leaves);
+    if (part !== undefined) return { $case: 'get', value: part };
+  } else {
+    const [entry] = withUploadedAt ? await local.store.stat([id]) : [];
+    const stored = await local.store.get(id);
+    if (stored !== undefined) {
+      const { bytes, length } = compressed === true ? stored : plain(id, stored);
+      return { $case: 'get', value: { data: bytes, length, uploadedAt: entry?.uploadedAt } };
+    }
+  }
+  throw noCopy();
+}
+
+/** For readers of an older version. Throws BlockStoreError. */
+function plain(id: BlockId, stored: StoredContent): StoredContent {
+  const bytes = decompressed(stored);
+  if (bytes === undefined) throw new BlockStoreError('corrupt', `block ${id} cannot be decompressed`);
+  return { bytes, length: stored.length };
+}
+
+/** If the copy turns out to be damaged, begins to replace it. */
+async function healing<T>({ repair }: BlockContext, id: BlockId, action: () => Promise<T>): Promise<T> {
+  try {
+    return await action();
+  } catch (error) {
+    if (error instanceof BlockStoreError && error.code === 'corrupt') void repair.heal(id);
+    throw error;
+  }
+}

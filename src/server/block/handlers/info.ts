@@ -1,0 +1,48 @@
+import { BLOCK_SIZE_BYTES_MAX } from '../../../base/limits.ts';
+import type { NodeInfo, NodeInfoRequest } from '../../../gen/ringfs/v1/block.ts';
+import { BlockNodeMode } from '../../../gen/ringfs/v1/namespace.ts';
+import type { BlockContext } from '../context.ts';
+import { memberToWire, type ReplyBody } from '../wire.ts';
+
+export async function info(context: BlockContext, request: NodeInfoRequest): Promise<ReplyBody> {
+  return { $case: 'info', value: await nodeInfo(context, request) };
+}
+
+export async function nodeInfo(context: BlockContext, request: NodeInfoRequest): Promise<NodeInfo> {
+  const { nodeId, address, clusterId, domain, replicas } = context;
+  const { ring, local, repair, excess, scrub, registry } = context;
+  const stats = await local.store.stats();
+  return {
+    nodeId,
+    address,
+    clusterId,
+    joined: ring.joined,
+    blocks: stats.blocks,
+    storedBytes: stats.storedBytes,
+    capacityBytes: stats.capacityBytes,
+    availableBytes: stats.availableBytes,
+    ringShare: ring.core.ringShare(),
+    positions: ring.core.ownMembers.map(memberToWire),
+    ring: request.withRing ? ring.core.knownMembers().map(memberToWire) : [],
+    corruptFound: local.corruptFound,
+    repaired: repair.repaired + local.replaced,
+    underReplicated: repair.underReplicated,
+    fileBytes: stats.fileBytes,
+    deadBytes: stats.deadBytes,
+    deletedBlocks: local.deleted.blocks,
+    deletedBytes: local.deleted.bytes,
+    badCopies: local.badCopies,
+    scrub: scrub.status(),
+    quarantinedSegments: stats.quarantinedSegments,
+    quarantinedBytes: stats.quarantinedBytes,
+    liveBytes: stats.liveBytes,
+    domain,
+    mode: registry.own?.mode ?? BlockNodeMode.UNSPECIFIED,
+    drain: await repair.drainProgress(),
+    // A node without blocks has no copies to make.
+    repair: { ...repair.progress(), ...excess.progress(), ...(stats.blocks === 0 && { unsettled: false }) },
+    domains: registry.domains,
+    replicas,
+    readOnly: stats.availableBytes < BLOCK_SIZE_BYTES_MAX,
+  };
+}

@@ -1,0 +1,30 @@
+import { receivedBlock } from '../../../content/compressed-block.ts';
+import { BlockErrorCode, type PutBlock } from '../../../gen/ringfs/v1/block.ts';
+import type { BlockContext } from '../context.ts';
+import { BlockRequestError, blockIdFromWire, type ReplyBody } from '../wire.ts';
+
+/** Stores a block. For a client (`replicate`), this node also sends it to the other owners. */
+export async function put(
+  context: BlockContext,
+  request: PutBlock,
+  progress?: () => void,
+): Promise<ReplyBody> {
+  const id = blockIdFromWire(request.blockId);
+  const { uploadedAt = 0 } = request;
+  const block = receivedBlock(request);
+  if (block?.id !== id) {
+    throw new BlockRequestError(BlockErrorCode.INVALID, 'the content does not have this hash');
+  }
+  if (request.replicate) {
+    context.rateLimiter.clientServed();
+    if (!context.ring.joined) {
+      throw new BlockRequestError(BlockErrorCode.UNAVAILABLE, 'this node has not joined the ring');
+    }
+    return { $case: 'put', value: await context.replication.put({ block, uploadedAt, progress }) };
+  }
+  const { existed } = await context.copyBytes.run(
+    () => context.local.put(block, uploadedAt),
+    block.data.length,
+  );
+  return { $case: 'put', value: { durableCopies: 1, existed } };
+}

@@ -1,0 +1,187 @@
+import type { BlockId } from '../../base/ids.ts';
+import { blockOf } from '../../content/compressed-block.ts';
+import type { DeleteReply } from '../../gen/ringfs/v1/block.ts';
+import {
+  type BlockEntry,
+  type BlockStore,
+  BlockStoreError,
+  type DeleteOutcome,
+  type HashedBlock,
+} from '../../ports/block-store.ts';
+import type { Logger } from '../../ports/logger.ts';
+import { DropGuard } from './drop-guard.ts';
+import { BAD_COPIES_MAX } from './limits.ts';
+
+/** This node's copies. Checks their hashes, and keeps bad copies from being counted. */
+export class LocalBlocks {
+  readonly #store: BlockStore;
+  readonly #logger: Logger;
+  #corruptFound = 0;
+  #replaced = 0;
+  #deleted = { blocks: 0, bytes: 0 };
+  /** Copies known to be bad. They do not count, but their bytes stay until they are replaced. */
+  readonly #bad = new Set<BlockId>();
+  readonly drops = new DropGuard();
+
+  constructor(components: { readonly store: BlockStore; readonly logger: Logger }) {
+    this.#store = components.store;
+    this.#logger = components.logger;
+  }
+
+  get store(): BlockStore {
+    return this.#store;
+  }
+
+  /** Copies that did not match their hash, since the start. */
+  get corruptFound(): number {
+    return this.#corruptFound;
+  }
+
+  /** Copies that are known to be bad and not replaced yet. */
+  get badCopies(): number {
+    return this.#bad.size;
+  }
+
+  badIds(): BlockId[] {
+    return [...this.#bad];
+  }
+
+  isBad(id: BlockId): boolean {
+    return this.#bad.has(id);
+  }
+
+  /**
+   * For each block, whether this node has a copy that is not known to be bad. With `uploadedAt`,
+   * these copies durably get at least this upload index.
+   */
+  has(ids: readonly BlockId[], uploadedAt = 0): Promise<boolean[]> {
+    return this.drops.use(ids, async () => {
+      const present = await (uploadedAt === 0 ? this.#store.has(ids) : this.#store.touch(ids, uploadedAt));
+      return present.map((there, i) => there && !this.#bad.has(ids[i]!));
+    });
+  }
+
+  /**
+   * For each copy, whether this node has it and keeps it. That is true if the copy is not known to
+   * be bad, no drop of it has begun, and its upload index is durably at least the given one.
+   */
+  async confirm(copies: readonly Omit<BlockEntry, 'length'>[]): Promise<boolean[]> {
+    const keeps = ({ id }: { readonly id: BlockId }): boolean => !this.drops.has(id);
+    const asked = copies.filter(keeps);
+    const there = await this.drops.use(
+      asked.map(({ id }) => id),
+      async () => {
+        const raised = await Promise.all(asked.map((copy) => this.#raiseIndex(copy)));
+        return new Set(asked.filter((_, i) => raised[i]).map(({ id }) => id));
+      },
+    );
+    return copies.map((copy) => there.has(copy.id) && !this.#bad.has(copy.id) && keeps(copy));
+  }
+
+  /** Resolves with false if there is no copy, or no space for the new index. */
+  async #raiseIndex({ id, uploadedAt }: Omit<BlockEntry, 'length'>): Promise<boolean> {
+    try {
+      return (await this.#store.touch([id], uploadedAt))[0] === true;
+    } catch (error) {
+      if (error instanceof BlockStoreError && error.code === 'no-space') return false;
+      throw error;
+    }
+  }
+
+  /**
+   * Deletes the copy of a drop that has begun, unless the drop was given up or the upload index has
+   * been raised. The delete starts synchronously. Resolves with whether the copy was deleted.
+   */
+  drop({ id, uploadedAt }: BlockEntry): Promise<boolean> {
+    return this.drops.finish(id, async () => {
+      const outcome = await this.#store.delete(id, uploadedAt + 1);
+      if (outcome !== 'kept') this.#bad.delete(id);
+      return outcome === 'deleted';
+    });
+  }
+
+  /** Bad copies that were replaced because the block was put again. */
+  get replaced(): number {
+    return this.#replaced;
+  }
+
+  /**
+   * Stores a block, durably when resolved. An existing copy is read and hashed first: a reader that
+   * finds a bad copy puts the block again, and this put must replace it.
+   */
+  put(block: HashedBlock, uploadedAt = 0): Promise<{ existed: boolean }> {
+    return this.drops.use([block.id], () => this.#put(block, uploadedAt));
+  }
+
+  async #put(block: HashedBlock, uploadedAt: number): Promise<{ existed: boolean }> {
+    const { existed } = await this.#store.put(block, uploadedAt);
+    if (!existed) return { existed };
+    if ((await this.verify(block.id)) === 'good') return { existed };
+    await this.#replace(block, uploadedAt);
+    this.#replaced++;
+    return { existed: false };
+  }
+
+  /** Replaces the copy. The new one gets the higher upload index of the two. */
+  replace(block: HashedBlock, uploadedAt: number): Promise<void> {
+    return this.drops.use([block.id], () => this.#replace(block, uploadedAt));
+  }
+
+  async #replace(block: HashedBlock, uploadedAt: number): Promise<void> {
+    const { id } = block;
+    const [entry] = await this.#store.stat([id]);
+    await this.#store.delete(id);
+    await this.#store.put(block, Math.max(uploadedAt, entry?.uploadedAt ?? 0));
+    this.#bad.delete(id);
+  }
+
+  /**
+   * Deletes copies of blocks that garbage collection marked at log index `before`. Copies with this
+   * upload index or more stay.
+   */
+  async collect(ids: readonly BlockId[], before: number): Promise<DeleteReply> {
+    const entries = await this.#store.stat(ids);
+    const outcomes = await Promise.all(ids.map((id) => this.#store.delete(id, before)));
+    ids.forEach((id, i) => {
+      if (outcomes[i] !== 'kept') this.#bad.delete(id);
+    });
+    const bytes = entries.reduce((sum, e, i) => sum + (outcomes[i] === 'deleted' ? (e?.length ?? 0) : 0), 0);
+    const count = (what: DeleteOutcome): number => outcomes.filter((outcome) => outcome === what).length;
+    this.#deleted.blocks += count('deleted');
+    this.#deleted.bytes += bytes;
+    return { deleted: count('deleted'), deletedBytes: bytes, kept: count('kept') };
+  }
+
+  /** Copies that `collect` has deleted since the start. */
+  get deleted(): { readonly blocks: number; readonly bytes: number } {
+    return this.#deleted;
+  }
+
+  /** Reads and hashes the copy. */
+  async verify(id: BlockId): Promise<'good' | 'missing' | 'corrupt'> {
+    const found = await this.getVerified(id);
+    return typeof found === 'string' ? found : 'good';
+  }
+
+  /** The copy, if it matches its hash. */
+  async getVerified(id: BlockId): Promise<HashedBlock | 'missing' | 'corrupt'> {
+    try {
+      const stored = await this.#store.get(id);
+      const block = stored && blockOf(stored);
+      if (stored === undefined || block?.id === id) {
+        this.#bad.delete(id);
+        return block ?? 'missing';
+      }
+    } catch (error) {
+      if (!(error instanceof BlockStoreError) || error.code !== 'corrupt') throw error;
+    }
+    if (!this.#bad.has(id)) this.#noteCorrupt(id);
+    return 'corrupt';
+  }
+
+  #noteCorrupt(id: BlockId): void {
+    this.#corruptFound++;
+    if (this.#bad.size < BAD_COPIES_MAX) this.#bad.add(id);
+    this.#logger.error({ block: id }, 'stored block is corrupt');
+  }
+}

@@ -1,0 +1,109 @@
+import { virtualPositions } from '../../content/ring/virtual-positions.ts';
+import { type Placement, placementOf } from '../../core/chord/placement.ts';
+import { takesBlocks } from '../../core/namespace/block-nodes.ts';
+import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
+import type { Logger } from '../../ports/logger.ts';
+
+export interface RegistryViewOptions {
+  readonly nodeId: string;
+  readonly replicas: number;
+}
+
+/** The registry of block nodes, as the metadata leader sent it last. */
+export class RegistryView {
+  readonly #logger: Logger;
+  readonly #options: RegistryViewOptions;
+  /** The last placement, as text to compare with. */
+  #placed = '';
+  #nodes: readonly BlockNodeState[] = [];
+  /** The last start of each node that a leader has told. */
+  readonly #startIds = new Map<string, number>();
+  /** There are fewer failure domains than copies. */
+  #domainsShared = false;
+
+  constructor(components: { readonly logger: Logger }, options: RegistryViewOptions) {
+    this.#logger = components.logger;
+    this.#options = options;
+  }
+
+  /** Returns the new placement if it has changed. */
+  update(nodes: readonly BlockNodeState[]): Placement | undefined {
+    this.#nodes = nodes;
+    this.#checkDomains();
+    const placed = nodes.flatMap((node) => {
+      if (node.info === undefined) return [];
+      const { id, virtualNodes } = node.info;
+      return [{ nodeId: id, domain: domainOf(node), takesBlocks: takesBlocks(node), virtualNodes }];
+    });
+    placed.sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
+    const text = JSON.stringify(placed.map((node) => Object.values(node)));
+    if (text === this.#placed) return undefined;
+    this.#placed = text;
+    const located = placed.map(({ virtualNodes, ...node }) => ({
+      ...node,
+      positions: virtualPositions(node.nodeId, virtualNodes),
+    }));
+    return placementOf(located, this.#options.replicas);
+  }
+
+  /** Whether a node has restarted since the last call. Its disk may be older or empty now. */
+  takeRestarts(): boolean {
+    let restarted = false;
+    for (const { info, startId } of this.#nodes) {
+      if (info === undefined || startId === undefined) continue;
+      restarted ||= startId !== (this.#startIds.get(info.id) ?? startId);
+      this.#startIds.set(info.id, startId);
+    }
+    return restarted;
+  }
+
+  /** The highest `placed_at` of the rows. It tells the leader which rows this node uses. */
+  get placedAt(): number {
+    return this.#nodes.reduce((max, node) => Math.max(max, node.placedAt ?? 0), 0);
+  }
+
+  get own(): BlockNodeState | undefined {
+    return this.#nodes.find((node) => node.info?.id === this.#options.nodeId);
+  }
+
+  /** True if the node was alive and its copies counted when the leader answered the last report. */
+  serves(nodeId: string): boolean {
+    const node = this.#nodes.find(({ info }) => info?.id === nodeId);
+    return node?.alive === true && takesBlocks(node);
+  }
+
+  /** True once the registry has been received since the start. */
+  get known(): boolean {
+    return this.#nodes.length > 0;
+  }
+
+  /** Owners of each block when the ring is whole. */
+  get ownersExpected(): number {
+    return Math.min(this.#options.replicas, this.#taking().length);
+  }
+
+  /** Failure domains of the living nodes that take blocks. Undefined if none of them has a name. */
+  get domains(): number | undefined {
+    const taking = this.#taking();
+    if (!taking.some((node) => domainOf(node) !== undefined)) return undefined;
+    return new Set(taking.map((node) => domainOf(node) ?? `\n${node.info?.id}`)).size;
+  }
+
+  #taking(): BlockNodeState[] {
+    return this.#nodes.filter((node) => node.alive && takesBlocks(node));
+  }
+
+  #checkDomains(): void {
+    const { domains } = this;
+    const shared = domains !== undefined && domains < this.#options.replicas;
+    if (shared === this.#domainsShared) return;
+    this.#domainsShared = shared;
+    const fields = { domains, replicas: this.#options.replicas };
+    if (shared) this.#logger.warn(fields, 'fewer failure domains than copies: some copies share a domain');
+    else this.#logger.info(fields, 'copies are in different failure domains');
+  }
+}
+
+function domainOf({ info }: BlockNodeState): string | undefined {
+  return info?.domain === '' ? undefined : info?.domain;
+}

@@ -1,0 +1,502 @@
+import { Semaphore } from '../../base/async.ts';
+import type { BlockId } from '../../base/ids.ts';
+import { putRequest, receivedBlock } from '../../content/compressed-block.ts';
+import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
+import { toPosition } from '../../core/chord/identifiers.ts';
+import type { Member } from '../../core/chord/types.ts';
+import type { RepairProgress } from '../../gen/ringfs/v1/block.ts';
+import { BlockErrorCode } from '../../gen/ringfs/v1/block.ts';
+import type { DrainProgress } from '../../gen/ringfs/v1/namespace.ts';
+import type { HashedBlock } from '../../ports/block-store.ts';
+import { BlockStoreError } from '../../ports/block-store.ts';
+import type { Timers } from '../../ports/clock.ts';
+import type { Logger } from '../../ports/logger.ts';
+import { type Amount, WalkProgress } from './drain.ts';
+import {
+  DRAIN_WALK_INTERVAL_MS,
+  REPAIR_COPIES_IN_FLIGHT_MAX,
+  REPAIR_DEBOUNCE_MS,
+  REPAIR_INTERVAL_MS,
+  REPAIR_PAGE_BLOCKS,
+  REPAIR_PAGE_PAUSE_MS,
+  REPAIR_QUEUE_MAX,
+  REPAIR_RETRY_MS,
+} from './limits.ts';
+import type { LocalBlocks } from './local-blocks.ts';
+import { OwnersInOrder } from './owners-in-order.ts';
+import type { RateLimiter } from './rate-limiter.ts';
+import type { RingDriver } from './ring-driver.ts';
+import { Sleeper } from './sleeper.ts';
+import { blockIdToWire } from './wire.ts';
+
+export interface RepairComponents {
+  readonly ring: RingDriver;
+  readonly pool: BlockNodePool;
+  readonly local: LocalBlocks;
+  readonly rateLimiter: RateLimiter;
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+export interface RepairOptions {
+  readonly nodeId: string;
+  readonly replicas: number;
+}
+
+/** For each block, whether a node has it. Undefined if the node does not answer. */
+type Presence = ReadonlyMap<BlockId, boolean> | undefined;
+
+interface FetchedCopy {
+  readonly block: HashedBlock;
+  readonly uploadedAt: number;
+}
+
+interface Copy {
+  readonly id: BlockId;
+  readonly length: number;
+}
+
+interface PageBlock extends Copy {
+  readonly owners: readonly Member[];
+}
+
+interface Outcome {
+  /** An owner lacks a copy that this node should have made and could not. */
+  readonly failed: boolean;
+  /** All owners have the block now. */
+  readonly everywhere: boolean;
+}
+
+interface PageOutcome {
+  /** Blocks with copies that this node should have made and could not. */
+  readonly failed: number;
+  /** Blocks that are not on all of their owners. */
+  readonly left: Amount;
+}
+
+/**
+ * Brings each block of this node to all of its owners. It walks over the blocks of this node every
+ * minute, and after a change of the ring. It asks the other owners which of the blocks they have,
+ * and sends what they lack. It also replaces bad copies of this node by good ones from other nodes.
+ */
+export class Repair {
+  readonly #components: RepairComponents;
+  readonly #options: RepairOptions;
+  readonly #abort = new AbortController();
+  readonly #copying = new Semaphore(REPAIR_COPIES_IN_FLIGHT_MAX);
+  /** Blocks that an owner lacks after a put. */
+  readonly #reported = new Set<BlockId>();
+  /** Blocks with copies that this node should have made and could not. It tries again soon. */
+  readonly #failed = new Set<BlockId>();
+  /** Such blocks of the last walk that found no room in `#failed`. */
+  #failedMore = 0;
+  readonly #healing = new Map<BlockId, Promise<boolean>>();
+  #running: Promise<void> | undefined;
+  readonly #sleeper: Sleeper;
+  #walkDueMs: number;
+  /** Owners that have refused a copy for lack of space. They get none before this time. */
+  readonly #fullUntilMs = new Map<string, number>();
+  #retryDueMs = Number.POSITIVE_INFINITY;
+  #repaired = 0;
+  #sent = { blocks: 0, bytes: 0 };
+  readonly #progress = new WalkProgress();
+  /** Owners of each block in a whole ring. A block with fewer owners may lack a copy elsewhere. */
+  #ownersExpected = 1;
+  /** Reasons to doubt the copies so far, and those that a walk has looked into since. */
+  #doubts = 0;
+  #doubtsSettled = 0;
+  /** The walk that is under way has met missing copies, so it may meet more. */
+  #walkRepairs = false;
+  /** When the leader first answered a report of this node. */
+  #registeredMs: number | undefined;
+
+  constructor(components: RepairComponents, options: RepairOptions) {
+    this.#components = components;
+    this.#options = options;
+    this.#sleeper = new Sleeper(components.timers);
+    this.#walkDueMs = components.timers.nowMs() + REPAIR_DEBOUNCE_MS;
+  }
+
+  /** Copies made since the start, on this node or on others. */
+  get repaired(): number {
+    return this.#repaired;
+  }
+
+  /** Blocks known to lack a copy. */
+  get underReplicated(): number {
+    return this.#reported.size + this.#failed.size + this.#failedMore;
+  }
+
+  /**
+   * `draining`: this node has to hand over its blocks. `agreed`: all living nodes place blocks
+   * without it. `ownersExpected`: owners of each block in a whole ring.
+   */
+  setDrain(draining: boolean, agreed: boolean, ownersExpected: number): void {
+    this.#ownersExpected = Math.max(1, ownersExpected);
+    this.#registeredMs ??= this.#components.timers.nowMs();
+    if (this.#progress.set(draining, agreed)) this.#scheduleWalk(0);
+  }
+
+  /** Undefined unless this node drains. */
+  async drainProgress(): Promise<DrainProgress | undefined> {
+    if (!this.#progress.draining) return undefined;
+    const { blocks, storedBytes } = await this.#components.local.store.stats();
+    return this.#progress.progress({ blocks, bytes: storedBytes });
+  }
+
+  progress(): Omit<RepairProgress, 'droppedBlocks' | 'droppedBytes' | 'excessReplicas'> {
+    const { walking, checked, total } = this.#progress;
+    return {
+      walking,
+      checkedBlocks: checked,
+      totalBlocks: total,
+      copiedBlocks: this.#sent.blocks,
+      copiedBytes: this.#sent.bytes,
+      bytesPerSecondMax: this.#components.rateLimiter.bytesPerSecond,
+      // The others report every second, and so hear of this start within the debounce time.
+      justStarted:
+        this.#components.timers.nowMs() - (this.#registeredMs ?? Number.POSITIVE_INFINITY) <
+        REPAIR_DEBOUNCE_MS,
+      unsettled: this.#doubts > this.#doubtsSettled || (walking && this.#walkRepairs),
+    };
+  }
+
+  start(): void {
+    this.#running = this.#run();
+  }
+
+  async stop(): Promise<void> {
+    this.#abort.abort();
+    this.#sleeper.wake();
+    await this.#running;
+    await Promise.all([...this.#healing.values()]);
+  }
+
+  /** Blocks may have new owners. Repeated changes put the walk off. */
+  ringChanged(): void {
+    this.#walkDueMs = this.#components.timers.nowMs() + REPAIR_DEBOUNCE_MS;
+    this.#sleeper.wake();
+  }
+
+  /** Owners may lack copies: a node has restarted, or the registry has other owners. */
+  copiesInDoubt(): void {
+    const doubts = ++this.#doubts;
+    this.#scheduleWalk(REPAIR_DEBOUNCE_MS);
+    // An empty node has nothing to doubt. So the first files of a new cluster do not look at risk.
+    this.#components.local.store.stats().then(
+      ({ blocks }) => {
+        if (blocks === 0) this.#doubtsSettled = Math.max(this.#doubtsSettled, doubts);
+      },
+      () => undefined,
+    );
+  }
+
+  /** Reports a block that one of its owners lacks. */
+  missingCopy(id: BlockId): void {
+    if (this.#reported.size >= REPAIR_QUEUE_MAX) {
+      this.#scheduleWalk(REPAIR_DEBOUNCE_MS);
+      return;
+    }
+    this.#failed.delete(id);
+    this.#reported.add(id);
+    this.#scheduleRetry(REPAIR_DEBOUNCE_MS);
+  }
+
+  /**
+   * Replaces a missing or bad copy by one from another node. Resolves with whether this node has a
+   * good copy now. Never rejects.
+   */
+  heal(id: BlockId): Promise<boolean> {
+    let healing = this.#healing.get(id);
+    if (healing === undefined) {
+      healing = this.#copying
+        .run(() => this.#heal(id))
+        .catch((error: unknown) => {
+          // The status tells of a full disk, on which the log may lie too.
+          const level = error instanceof BlockStoreError && error.code === 'no-space' ? 'debug' : 'warn';
+          this.#components.logger[level]({ err: error, block: id }, 'healing a block failed');
+          return false;
+        })
+        .finally(() => this.#healing.delete(id));
+      this.#healing.set(id, healing);
+    }
+    return healing;
+  }
+
+  #scheduleWalk(delayMs: number): void {
+    this.#walkDueMs = Math.min(this.#walkDueMs, this.#components.timers.nowMs() + delayMs);
+    this.#sleeper.wake();
+  }
+
+  #scheduleRetry(delayMs: number): void {
+    this.#retryDueMs = Math.min(this.#retryDueMs, this.#components.timers.nowMs() + delayMs);
+    this.#sleeper.wake();
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#abort;
+    while (!signal.aborted) {
+      await this.#untilDue();
+      if (signal.aborted) return;
+      try {
+        if (this.#components.timers.nowMs() >= this.#retryDueMs) await this.#retry();
+        if (this.#components.timers.nowMs() >= this.#walkDueMs) await this.#walk();
+      } catch (error) {
+        if (signal.aborted) return;
+        this.#progress.abandon();
+        this.#components.logger.warn({ err: error }, 'block repair was interrupted');
+        this.#walkDueMs = this.#components.timers.nowMs() + REPAIR_INTERVAL_MS / 4;
+        this.#planRetry(0);
+      }
+    }
+  }
+
+  /** Sleeps until a walk or a retry is due. */
+  async #untilDue(): Promise<void> {
+    for (;;) {
+      const waitMs = Math.min(this.#walkDueMs, this.#retryDueMs) - this.#components.timers.nowMs();
+      if (this.#abort.signal.aborted || waitMs <= 0) return;
+      await this.#sleeper.sleep(waitMs);
+    }
+  }
+
+  /** Repairs the blocks that are known to lack a copy. */
+  async #retry(): Promise<void> {
+    const { local, timers } = this.#components;
+    const startMs = timers.nowMs();
+    this.#retryDueMs = Number.POSITIVE_INFINITY;
+    const ids = [...new Set([...this.#reported, ...this.#failed])].sort();
+    for (let i = 0; i < ids.length; i += REPAIR_PAGE_BLOCKS) {
+      const page = ids.slice(i, i + REPAIR_PAGE_BLOCKS);
+      const reported = new Set(page.filter((id) => this.#reported.delete(id)));
+      for (const id of reported) this.#failed.add(id);
+      const good = await local.has(page);
+      const held = await local.store.stat(page.filter((_, k) => good[k]));
+      const absent = page.filter((_, k) => !good[k]);
+      // Only reported blocks are fetched. The others were here before, so they were deleted since
+      // or have other owners now.
+      await Promise.all(absent.filter((id) => reported.has(id)).map((id) => this.heal(id)));
+      for (const id of absent) this.#failed.delete(id);
+      await this.#repairPage(held.filter((entry) => entry !== undefined));
+      await this.#pause();
+    }
+    this.#planRetry(timers.nowMs() - startMs);
+  }
+
+  /** `tookMs`: duration of the last retry. */
+  #planRetry(tookMs: number): void {
+    const known = this.#reported.size + this.#failed.size;
+    if (known > 0) this.#scheduleRetry(Math.max(REPAIR_RETRY_MS, 4 * tookMs));
+    else if (this.#failedMore > 0) this.#scheduleWalk(0);
+  }
+
+  async #walk(): Promise<void> {
+    const { local, timers, logger } = this.#components;
+    const startMs = timers.nowMs();
+    this.#walkDueMs = Number.POSITIVE_INFINITY;
+    const doubts = this.#doubts;
+    this.#walkRepairs = false;
+    let failedBlocks = 0;
+    const repairedBefore = this.#repaired;
+    const stats = await local.store.stats();
+    this.#progress.begin({ blocks: stats.blocks, bytes: stats.storedBytes });
+    let after: BlockId | undefined;
+    let blocks = 0;
+    for (;;) {
+      const page = await local.store.list(after, undefined, REPAIR_PAGE_BLOCKS);
+      if (page.length === 0) break;
+      blocks += page.length;
+      after = page.at(-1)!.id;
+      const { failed, left } = await this.#repairPage(page);
+      failedBlocks += failed;
+      const bytes = page.reduce((sum, { length }) => sum + length, 0);
+      this.#progress.page({ blocks: page.length, bytes }, left);
+      await this.#pause();
+    }
+    this.#progress.end();
+    this.#doubtsSettled = Math.max(this.#doubtsSettled, doubts);
+    const full = this.#failed.size >= REPAIR_QUEUE_MAX;
+    this.#failedMore = full ? Math.max(0, failedBlocks - this.#failed.size) : 0;
+    this.#planRetry(0);
+    const tookMs = timers.nowMs() - startMs;
+    const repaired = this.#repaired - repairedBefore;
+    logger.info({ blocks, repaired, failed: failedBlocks, tookMs }, 'walked over all blocks');
+    // Walks take at most a tenth of the time, or half of it while this node drains.
+    const watched = this.#progress.draining && !this.#progress.done;
+    const delayMs = watched
+      ? Math.max(DRAIN_WALK_INTERVAL_MS, tookMs)
+      : Math.max(REPAIR_INTERVAL_MS, 10 * tookMs);
+    this.#walkDueMs = Math.min(this.#walkDueMs, timers.nowMs() + delayMs);
+  }
+
+  async #pause(): Promise<void> {
+    await this.#components.timers.sleep(REPAIR_PAGE_PAUSE_MS, this.#abort.signal);
+  }
+
+  /** `copies` are in the order of their identifiers. */
+  async #repairPage(copies: readonly Copy[]): Promise<PageOutcome> {
+    const { nodeId } = this.#options;
+    const blocks: PageBlock[] = [];
+    const owners = new OwnersInOrder(this.#components.ring, this.#options.replicas);
+    for (const { id, length } of copies) blocks.push({ id, length, owners: await owners.of(id) });
+    const asked = new Map<string, { readonly member: Member; readonly ids: BlockId[] }>();
+    for (const { id, owners } of blocks) {
+      for (const member of owners) {
+        if (member.nodeId === nodeId) continue;
+        const entry = asked.get(member.nodeId) ?? { member, ids: [] };
+        asked.set(member.nodeId, entry);
+        entry.ids.push(id);
+      }
+    }
+    const presence = new Map<string, Presence>();
+    await Promise.all(
+      [...asked].map(async ([other, entry]) => presence.set(other, await this.#ask(entry.member, entry.ids))),
+    );
+    const outcomes = await Promise.all(blocks.map((block) => this.#repairBlock(block, presence)));
+    const left = blocks.filter((_, i) => !outcomes[i]!.everywhere);
+    blocks.forEach(({ id }, i) => {
+      if (!outcomes[i]!.failed) this.#failed.delete(id);
+      else if (this.#failed.size < REPAIR_QUEUE_MAX) this.#failed.add(id);
+    });
+    return {
+      failed: outcomes.filter(({ failed }) => failed).length,
+      left: { blocks: left.length, bytes: left.reduce((sum, { length }) => sum + length, 0) },
+    };
+  }
+
+  async #ask(member: Member, ids: readonly BlockId[]): Promise<Presence> {
+    const { pool, logger } = this.#components;
+    try {
+      const has = { $case: 'has', value: { blockIds: ids.map(blockIdToWire) } } as const;
+      const reply = await pool.call(member.address, has, { signal: this.#abort.signal });
+      if (reply.$case !== 'has' || reply.value.present.length !== ids.length) return undefined;
+      return new Map(ids.map((id, i) => [id, reply.value.present[i]!]));
+    } catch (error) {
+      logger.debug({ err: error, to: member.nodeId }, 'an owner did not answer repair');
+      return undefined;
+    }
+  }
+
+  async #repairBlock(
+    { id, length, owners }: PageBlock,
+    presence: ReadonlyMap<string, Presence>,
+  ): Promise<Outcome> {
+    const { nodeId } = this.#options;
+    // The first owner that has the block sends it. If none has it, each node with a copy does.
+    const has = (member: Member): boolean =>
+      member.nodeId === nodeId || presence.get(member.nodeId)?.get(id) === true;
+    const sender = owners.find(has);
+    const missing = owners.filter((member) => !has(member));
+    if (sender !== undefined && sender.nodeId !== nodeId && missing.length > 0) {
+      return { failed: false, everywhere: false };
+    }
+    let failed = false;
+    for (const member of missing) {
+      this.#walkRepairs = true;
+      const answered = presence.get(member.nodeId) !== undefined;
+      if (!answered || this.#abort.signal.aborted || !(await this.#copyTo(member, id, length))) failed = true;
+    }
+    return { failed, everywhere: !failed && owners.length >= this.#ownersExpected };
+  }
+
+  /** Resolves with whether the owner lacks nothing now. Never rejects. */
+  async #copyTo(member: Member, id: BlockId, length: number): Promise<boolean> {
+    try {
+      return await this.#copying.run(() => this.#send(member, id, length));
+    } catch (error) {
+      const { logger } = this.#components;
+      logger.debug({ err: error, block: id, to: member.nodeId }, 'repair could not send a copy');
+      return false;
+    }
+  }
+
+  async #send(member: Member, id: BlockId, length: number): Promise<boolean> {
+    const { local, pool, rateLimiter, logger, timers } = this.#components;
+    const { signal } = this.#abort;
+    if (signal.aborted) return false;
+    if (timers.nowMs() < (this.#fullUntilMs.get(member.nodeId) ?? 0)) {
+      return !(await local.store.has([id]))[0];
+    }
+    await rateLimiter.take(length, signal);
+    // Another node may have sent the block while this copy waited for its turn.
+    if ((await this.#ask(member, [id]))?.get(id) === true) return true;
+    // The new copy gets the upload index of this one.
+    const [entry] = await local.store.stat([id]);
+    const block = await local.getVerified(id);
+    // Garbage collection has deleted the block since it was listed, so no copy is missing.
+    if (block === 'missing') return true;
+    if (block === 'corrupt') {
+      void this.heal(id);
+      return false;
+    }
+    const rest = { blockId: blockIdToWire(id), replicate: false, uploadedAt: entry?.uploadedAt };
+    const reply = await pool.call(member.address, putRequest(block, rest), { lane: 'data', signal });
+    if (reply.$case === 'error' && reply.value.code === BlockErrorCode.NO_SPACE) {
+      if (!this.#fullUntilMs.has(member.nodeId)) {
+        logger.warn({ to: member.nodeId }, 'an owner is full: repair waits');
+      }
+      this.#fullUntilMs.set(member.nodeId, timers.nowMs() + REPAIR_RETRY_MS / 2);
+      return false;
+    }
+    if (reply.$case !== 'put') {
+      logger.warn(
+        { block: id, to: member.nodeId, reply: reply.$case },
+        'an owner refused a copy from repair',
+      );
+      return false;
+    }
+    this.#fullUntilMs.delete(member.nodeId);
+    this.#repaired++;
+    this.#sent = { blocks: this.#sent.blocks + 1, bytes: this.#sent.bytes + length };
+    return true;
+  }
+
+  async #heal(id: BlockId): Promise<boolean> {
+    const { local, ring, logger } = this.#components;
+    if (this.#abort.signal.aborted) return false;
+    const state = await local.verify(id);
+    if (state === 'good') return true;
+    const { owners } = await ring.lookup(toPosition(id), this.#options.replicas + 1);
+    const copy = (await this.#fetch(id, owners)) ?? (await this.#fetch(id, this.#otherNodes(owners)));
+    if (this.#abort.signal.aborted) return false;
+    if (copy === undefined) {
+      // The bad copy stays. Its disk may become readable again, and no node has a better one.
+      logger.error({ block: id, state }, 'no good copy of a block was found');
+      return false;
+    }
+    if (state === 'corrupt') await local.replace(copy.block, copy.uploadedAt);
+    else await local.put(copy.block, copy.uploadedAt);
+    this.#repaired++;
+    logger.info({ block: id, state }, 'fetched a good copy of a block');
+    return true;
+  }
+
+  /**
+   * All other nodes, by one member each. After a change of the ring, the last good copy may be on a
+   * node that is no owner.
+   */
+  #otherNodes(asked: readonly Member[]): Member[] {
+    const others = new Map(this.#components.ring.core.knownMembers().map((m) => [m.nodeId, m]));
+    for (const { nodeId } of asked) others.delete(nodeId);
+    return [...others.values()];
+  }
+
+  /** The first good copy from one of these nodes. */
+  async #fetch(id: BlockId, nodes: readonly Member[]): Promise<FetchedCopy | undefined> {
+    const { pool, logger } = this.#components;
+    for (const member of nodes) {
+      if (member.nodeId === this.#options.nodeId) continue;
+      try {
+        const value = { blockId: blockIdToWire(id), withUploadedAt: true, compressed: true };
+        const get = { $case: 'get', value } as const;
+        const reply = await pool.call(member.address, get, { lane: 'data', signal: this.#abort.signal });
+        if (reply.$case !== 'get') continue;
+        const block = receivedBlock(reply.value);
+        if (block?.id === id) return { block, uploadedAt: reply.value.uploadedAt ?? 0 };
+      } catch (error) {
+        logger.debug({ err: error, block: id, from: member.nodeId }, 'a copy could not be fetched');
+      }
+    }
+    return undefined;
+  }
+}

@@ -1,0 +1,342 @@
+import { fromHex } from '../../base/bytes.ts';
+import { RING_EXCHANGES_PER_CALL_MAX } from '../../base/limits.ts';
+import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
+import { ChordNode } from '../../core/chord/chord-node.ts';
+import type { Position } from '../../core/chord/identifiers.ts';
+import type { Placement } from '../../core/chord/placement.ts';
+import type { ChordMessage, ChordReply, ChordRequest, Member, OwnersAnswer } from '../../core/chord/types.ts';
+import { BlockErrorCode } from '../../gen/ringfs/v1/block.ts';
+import type { TimerHandle, Timers } from '../../ports/clock.ts';
+import type { Logger } from '../../ports/logger.ts';
+import { RpcError } from '../../ports/rpc.ts';
+import {
+  RING_ALONE_AFTER_MS,
+  RING_ALONE_WITHOUT_SEEDS_MS,
+  RING_CALL_TIMEOUT_MS,
+  RING_CONTACTS_MAX,
+  RING_LOOKUP_HOPS_MAX,
+  RING_RECENT_MS,
+  RING_SETTLE_MS,
+  RING_STALL_MS,
+  RING_TICK_MS,
+} from './limits.ts';
+import {
+  BlockRequestError,
+  chordReplyFromWire,
+  chordRequestToWire,
+  memberFromWire,
+  positionFromWire,
+} from './wire.ts';
+
+export interface RingDriverComponents {
+  readonly pool: BlockNodePool;
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+export interface RingDriverOptions {
+  readonly nodeId: string;
+  readonly address: string;
+  readonly positions: readonly Position[];
+  readonly replicas: number;
+  /** Addresses where other nodes may be. Called often, because they can change. */
+  readonly seeds: () => readonly string[];
+  /** The ring around this node has changed. Called at most once per tick. */
+  readonly onChange: () => void;
+}
+
+export type DoneAnswer = Extract<OwnersAnswer, { done: true }>;
+
+/**
+ * Ticks between two attempts to find another part of the ring. A young node tries often. Later,
+ * addresses without a known member are tried more often than the others.
+ */
+const CONTACT_TICKS_YOUNG = 3;
+const CONTACT_TICKS_AWAY = 20;
+const CONTACT_TICKS = 100;
+const YOUNG_TICKS = 50;
+
+/** Runs the Chord core: gives it ticks and carries its messages. */
+export class RingDriver {
+  readonly #components: RingDriverComponents;
+  readonly #options: RingDriverOptions;
+  readonly #core: ChordNode;
+  /** Addresses at which members of the ring were seen, the least recently seen first. */
+  readonly #contacts = new Map<string, true>();
+  /** Nodes in the ring when it changed last. */
+  #present: ReadonlySet<string> = new Set();
+  /** Nodes that have dropped out of the ring, and when. */
+  readonly #lost = new Map<string, number>();
+  #lastTickMs = 0;
+  /** When this process was last found to have stalled. */
+  #stalledAtMs = Number.NEGATIVE_INFINITY;
+  #timer: TimerHandle | undefined;
+  #ticks = 0;
+  #nextContact = 0;
+  #seenVersion = -1;
+  #joined = false;
+  #startedAtMs = 0;
+  #running = false;
+
+  constructor(components: RingDriverComponents, options: RingDriverOptions) {
+    this.#components = components;
+    this.#options = options;
+    const { nodeId, address, positions, replicas } = options;
+    this.#core = new ChordNode({ nodeId, address, positions, replicas });
+  }
+
+  /** True once this node has found its ring, or has waited long enough to begin one. */
+  get joined(): boolean {
+    return this.#joined;
+  }
+
+  get core(): ChordNode {
+    return this.#core;
+  }
+
+  start(): void {
+    this.#running = true;
+    this.#startedAtMs = this.#components.timers.nowMs();
+    this.#lastTickMs = this.#startedAtMs;
+    this.#tick();
+  }
+
+  /** Tells the neighbours that this node leaves. A dead one delays it by RING_CALL_TIMEOUT_MS. */
+  async leave(): Promise<void> {
+    if (!this.#running) return;
+    this.#core.leave();
+    await this.#flush();
+  }
+
+  stop(): void {
+    this.#running = false;
+    this.#joined = false;
+    this.#timer?.cancel();
+  }
+
+  nodeDown(nodeId: string): void {
+    if (!this.#running) return;
+    this.#core.nodeDown(nodeId);
+    void this.#flush();
+  }
+
+  nodeUp(nodeId: string): void {
+    this.#core.nodeHeard(nodeId);
+  }
+
+  /** Sets which nodes take blocks, and their failure domains. */
+  place(placement: Placement): void {
+    this.#core.place(placement);
+  }
+
+  /** Answers messages of the ring. Undefined for one whose virtual node is not here. */
+  handle(requests: readonly ChordRequest[]): (ChordReply | undefined)[] {
+    const replies = requests.map((request) => {
+      if (!this.#running) return undefined;
+      this.#components.pool.heardFrom(request.sender.address);
+      return this.#core.handle(request);
+    });
+    void this.#flush();
+    return replies;
+  }
+
+  /** The owners of a key, or the next node to ask, as far as this node knows. */
+  owners(key: Position, count: number): OwnersAnswer {
+    return this.#core.owners(key, count);
+  }
+
+  /**
+   * The owners for a put. If the ring has just lost so many nodes that a majority of the owners may
+   * be missing, this waits up to RING_SETTLE_MS: two rings may be merging, or stalled nodes may
+   * come back. Otherwise a node that is cut off would take itself for the only owner. Throws
+   * BlockRequestError UNAVAILABLE.
+   */
+  async settledOwners(key: Position, count: number): Promise<DoneAnswer> {
+    const { timers } = this.#components;
+    const deadline = timers.nowMs() + RING_SETTLE_MS;
+    for (;;) {
+      const answer = await this.lookup(key, count);
+      const expected = Math.min(count, this.#recentNodes());
+      if (answer.owners.length > expected / 2 || timers.nowMs() >= deadline) return answer;
+      await timers.sleep(RING_TICK_MS);
+    }
+  }
+
+  /** The owners of a key. Asks other nodes if necessary. Throws BlockRequestError UNAVAILABLE. */
+  async lookup(key: Position, count: number): Promise<DoneAnswer> {
+    let answer = this.#core.owners(key, count);
+    for (let hops = 0; !answer.done; hops++) {
+      if (hops >= RING_LOOKUP_HOPS_MAX) {
+        throw new BlockRequestError(BlockErrorCode.UNAVAILABLE, 'ring lookup takes too many hops');
+      }
+      answer = await this.#ask(answer.nextHop, key, count);
+    }
+    return answer;
+  }
+
+  async #ask(member: Member, key: Position, count: number): Promise<OwnersAnswer> {
+    const body = { $case: 'findOwners', value: { key: fromHex(key), count } } as const;
+    try {
+      const reply = await this.#components.pool.call(member.address, body, {
+        silenceMs: RING_CALL_TIMEOUT_MS,
+      });
+      if (reply.$case === 'owners') {
+        const { done, owners, nextHop, rangeStart, rangeEnd } = reply.value;
+        if (!done && nextHop !== undefined) return { done: false, nextHop: memberFromWire(nextHop) };
+        if (done && owners.length > 0) {
+          return {
+            done: true,
+            owners: owners.map(memberFromWire),
+            rangeStart: positionFromWire(rangeStart),
+            rangeEnd: positionFromWire(rangeEnd),
+          };
+        }
+      }
+    } catch (error) {
+      this.#components.logger.debug({ err: error, address: member.address }, 'ring lookup failed');
+    }
+    throw new BlockRequestError(BlockErrorCode.UNAVAILABLE, `${member.nodeId} did not answer a ring lookup`);
+  }
+
+  /** Number of nodes that take blocks and were in the ring in the last RING_RECENT_MS. */
+  #recentNodes(): number {
+    const now = this.#components.timers.nowMs();
+    for (const [nodeId, lostAtMs] of this.#lost) {
+      if (now - lostAtMs > RING_RECENT_MS) this.#lost.delete(nodeId);
+    }
+    const known = this.#core.knownMembers().map((m) => m.nodeId);
+    const recent = new Set([...known, ...this.#present, ...this.#lost.keys()]);
+    return [...recent].filter((nodeId) => this.#core.placement.takesBlocks(nodeId)).length;
+  }
+
+  /** True if this process has just stalled. A missing answer then says nothing about a node. */
+  #hasStalled(): boolean {
+    this.#noteStall();
+    return this.#components.timers.nowMs() - this.#stalledAtMs < RING_CALL_TIMEOUT_MS;
+  }
+
+  /** A late tick means that this process has stalled. */
+  #noteStall(): void {
+    const now = this.#components.timers.nowMs();
+    if (now - this.#lastTickMs > RING_STALL_MS) this.#stalledAtMs = now;
+  }
+
+  #tick(): void {
+    if (!this.#running) return;
+    this.#noteStall();
+    this.#lastTickMs = this.#components.timers.nowMs();
+    this.#timer = this.#components.timers.after(RING_TICK_MS, () => this.#tick());
+    this.#ticks++;
+    this.#core.tick();
+    const young = this.#ticks < YOUNG_TICKS || !this.#joined;
+    if (this.#ticks % (young ? CONTACT_TICKS_YOUNG : CONTACT_TICKS) === 1) this.#contact(this.#addresses());
+    else if (this.#ticks % CONTACT_TICKS_AWAY === 1) this.#contact(this.#awayAddresses());
+    void this.#flush();
+    if (this.#core.version !== this.#seenVersion) {
+      this.#seenVersion = this.#core.version;
+      this.#remember();
+      this.#options.onChange();
+    }
+    this.#checkJoined();
+  }
+
+  #addresses(): string[] {
+    const all = new Set([...this.#options.seeds(), ...this.#contacts.keys()]);
+    all.delete(this.#options.address);
+    return [...all];
+  }
+
+  /** Addresses without a member of this ring: a dead node, or the other side of a partition. */
+  #awayAddresses(): string[] {
+    const present = new Set(this.#core.knownMembers().map((m) => m.address));
+    return this.#addresses().filter((address) => !present.has(address));
+  }
+
+  /** Looks for another part of the ring at one of these addresses, each time at the next one. */
+  #contact(addresses: readonly string[]): void {
+    if (addresses.length > 0) this.#core.contact(addresses[this.#nextContact++ % addresses.length]!);
+  }
+
+  #remember(): void {
+    const members = this.#core.knownMembers();
+    for (const { address } of members) {
+      this.#contacts.delete(address);
+      this.#contacts.set(address, true);
+    }
+    const present = new Set(members.map((m) => m.nodeId));
+    const now = this.#components.timers.nowMs();
+    for (const nodeId of this.#present) if (!present.has(nodeId)) this.#lost.set(nodeId, now);
+    for (const nodeId of present) this.#lost.delete(nodeId);
+    this.#present = present;
+    for (const address of this.#contacts.keys()) {
+      if (this.#contacts.size <= RING_CONTACTS_MAX) break;
+      this.#contacts.delete(address);
+    }
+  }
+
+  #checkJoined(): void {
+    if (this.#joined) return;
+    const { timers, logger } = this.#components;
+    const { nodeId, address } = this.#options;
+    const others = [...this.#core.machines].some((other) => other !== nodeId);
+    const seeds = this.#options.seeds().some((seed) => seed !== address);
+    // With incomplete successor lists, this node would name too few owners.
+    if (others && this.#core.settled) this.#joined = true;
+    const patienceMs = seeds || others ? RING_ALONE_AFTER_MS : RING_ALONE_WITHOUT_SEEDS_MS;
+    if (!this.#joined && timers.nowMs() - this.#startedAtMs < patienceMs) return;
+    this.#joined = true;
+    logger.info({ nodeId, alone: !others }, 'joined the ring');
+  }
+
+  /** Never rejects. Resolves when all waiting messages of the core have an outcome. */
+  async #flush(): Promise<void> {
+    const byAddress = new Map<string, ChordMessage[]>();
+    for (const message of this.#core.takeMessages()) {
+      const messages = byAddress.get(message.address);
+      if (messages === undefined) byAddress.set(message.address, [message]);
+      else messages.push(message);
+    }
+    const calls: Promise<void>[] = [];
+    for (const [address, messages] of byAddress) {
+      for (let i = 0; i < messages.length; i += RING_EXCHANGES_PER_CALL_MAX) {
+        calls.push(this.#send(address, messages.slice(i, i + RING_EXCHANGES_PER_CALL_MAX)));
+      }
+    }
+    await Promise.all(calls);
+  }
+
+  /** Never rejects. The core learns the outcome of each message. */
+  async #send(address: string, messages: readonly ChordMessage[]): Promise<void> {
+    const { pool, logger } = this.#components;
+    let replies: (ChordReply | undefined)[] | undefined;
+    try {
+      const exchanges = messages.map(({ request }) => chordRequestToWire(request));
+      const body = { $case: 'ring', value: { exchanges } } as const;
+      const reply = await pool.call(address, body, { silenceMs: RING_CALL_TIMEOUT_MS });
+      if (reply.$case === 'ring') replies = reply.value.replies.map(chordReplyFromWire);
+      // The node is stopping or belongs to another cluster, so it is no member of this ring.
+      else this.#receiversDown(messages);
+    } catch (error) {
+      logger.debug({ err: error, address, messages: messages.length }, 'ring messages failed');
+      const late = error instanceof RpcError && error.code === 'deadline';
+      if (!late || !this.#hasStalled()) {
+        pool.giveUp(address);
+        this.#receiversDown(messages);
+      }
+    }
+    const answeredBy = pool.nodeAt(address);
+    messages.forEach(({ id, nodeId }, i) => {
+      // Another node may have taken over the address. Its answer does not count.
+      const reply = nodeId === undefined || nodeId === answeredBy ? replies?.[i] : undefined;
+      if (reply !== undefined) this.#core.reply(id, reply);
+      else this.#core.failed(id, replies === undefined ? 'unreachable' : 'member-unknown');
+    });
+    void this.#flush();
+  }
+
+  #receiversDown(messages: readonly ChordMessage[]): void {
+    for (const nodeId of new Set(messages.map((message) => message.nodeId))) {
+      if (nodeId !== undefined) this.#core.nodeDown(nodeId);
+    }
+  }
+}

@@ -1,0 +1,215 @@
+import type { BlockId } from '../../base/ids.ts';
+import type { Random } from '../../base/random.ts';
+import type { ScrubStatus } from '../../gen/ringfs/v1/block.ts';
+import type { BlockEntry } from '../../ports/block-store.ts';
+import type { Timers } from '../../ports/clock.ts';
+import type { Logger } from '../../ports/logger.ts';
+import {
+  SCRUB_INSPECT_INTERVAL_MS,
+  SCRUB_LOST_BLOCKS_MAX,
+  SCRUB_PAGE_BLOCKS,
+  SCRUB_START_DELAY_MS,
+} from './limits.ts';
+import type { LocalBlocks } from './local-blocks.ts';
+import type { Repair } from './repair.ts';
+import { blockIdFromWire } from './wire.ts';
+
+export interface ScrubComponents {
+  readonly local: LocalBlocks;
+  readonly repair: Pick<Repair, 'heal'>;
+  readonly timers: Timers;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** False while no other node can be asked for a good copy. */
+  readonly joined: () => boolean;
+}
+
+export interface ScrubOptions {
+  /** Pause before each pass over all blocks. */
+  readonly intervalMs: number;
+  readonly bytesPerSecond: number;
+}
+
+interface Pass {
+  blocks: number;
+  bytes: number;
+  bad: number;
+  /** Part of all identifiers that the pass has covered, 0 to 1. */
+  position: number;
+}
+
+const ID_BYTES = 32;
+const NO_PASS: Readonly<Pass> = { blocks: 0, bytes: 0, bad: 0, position: 0 };
+
+/**
+ * Finds damaged copies that no reader meets, and has them replaced from other nodes. Every minute
+ * it lets the store inspect its files. In a pass it reads and hashes all blocks, slowly. A pass
+ * begins at a random identifier. So even if the process restarts before a pass ends, each block has
+ * its turn in the long run.
+ */
+export class Scrub {
+  readonly #c: ScrubComponents;
+  readonly #options: ScrubOptions;
+  readonly #abort = new AbortController();
+  #running: Promise<void> | undefined;
+  #pass: Pass | undefined;
+  #last = { ...NO_PASS, tookMs: 0, endedSec: 0 };
+  #passes = 0;
+  #found = 0;
+  #healed = 0;
+  /** Bad copies that the scrubber has found and could not heal yet. */
+  readonly #unhealed = new Set<BlockId>();
+  #passDueMs = 0;
+  #inspectDueMs = 0;
+
+  constructor(components: ScrubComponents, options: ScrubOptions) {
+    this.#c = components;
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#running = this.#run();
+  }
+
+  async stop(): Promise<void> {
+    this.#abort.abort();
+    await this.#running;
+  }
+
+  status(): ScrubStatus {
+    const pass = this.#pass ?? NO_PASS;
+    return {
+      running: this.#pass !== undefined,
+      position: pass.position,
+      passBlocks: pass.blocks,
+      passBytes: pass.bytes,
+      passes: this.#passes,
+      found: this.#found,
+      healed: this.#healed,
+      lastPassBlocks: this.#last.blocks,
+      lastPassBad: this.#last.bad,
+      lastPassTookMs: Math.round(this.#last.tookMs),
+      lastPassEndedSec: this.#last.endedSec,
+      rateBytesPerSecond: this.#options.bytesPerSecond,
+    };
+  }
+
+  async #run(): Promise<void> {
+    const { timers, logger } = this.#c;
+    const { signal } = this.#abort;
+    const { intervalMs } = this.#options;
+    const startMs = timers.nowMs();
+    this.#passDueMs = startMs + intervalMs;
+    // The first inspection comes before the first pass. It heals the blocks of a damaged file
+    // together, not one by one.
+    this.#inspectDueMs = startMs + Math.min(SCRUB_START_DELAY_MS, intervalMs);
+    while (!signal.aborted) {
+      try {
+        const due = Math.min(this.#passDueMs, this.#inspectDueMs);
+        await timers.sleep(Math.max(0, due - timers.nowMs()), signal);
+        await this.#inspectIfDue();
+        if (timers.nowMs() >= this.#passDueMs) {
+          await this.#passOver();
+          this.#passDueMs = timers.nowMs() + intervalMs;
+        }
+      } catch (error) {
+        if (signal.aborted) return;
+        logger.warn({ err: error }, 'scrub was interrupted');
+        this.#passDueMs = Math.max(this.#passDueMs, timers.nowMs() + SCRUB_INSPECT_INTERVAL_MS);
+      } finally {
+        this.#pass = undefined;
+      }
+    }
+  }
+
+  /** Tries again to heal known bad copies, then heals blocks that were lost with their files. */
+  async #inspectIfDue(): Promise<void> {
+    const { local, timers, joined } = this.#c;
+    if (timers.nowMs() < this.#inspectDueMs) return;
+    this.#inspectDueMs = timers.nowMs() + SCRUB_INSPECT_INTERVAL_MS;
+    if (!joined()) {
+      this.#inspectDueMs = timers.nowMs() + SCRUB_START_DELAY_MS;
+      return;
+    }
+    for (const id of local.badIds()) {
+      await this.#c.repair.heal(id);
+      this.#abort.signal.throwIfAborted();
+    }
+    for (const id of this.#unhealed) {
+      if (local.isBad(id)) continue;
+      this.#unhealed.delete(id);
+      // A reader or another node has replaced it. A copy that is gone was garbage.
+      if ((await local.store.has([id]))[0] === true) this.#healed++;
+    }
+    // A round without success ends the loop: the other lost blocks wait for the next inspection.
+    for (let healed = 1, more = true; more && healed > 0; ) {
+      const inspection = await local.store.inspect(SCRUB_LOST_BLOCKS_MAX);
+      // The index was rebuilt without a look at the content: read it all now.
+      if (inspection.unread) this.#passDueMs = timers.nowMs();
+      const unknown = inspection.lost.filter((id) => !local.isBad(id));
+      if (unknown.length > 0) {
+        this.#c.logger.error({ blocks: unknown.length }, 'blocks were lost with their files');
+      }
+      healed = 0;
+      for (const id of unknown) healed += await this.#heal(id);
+      more = inspection.more;
+    }
+  }
+
+  async #passOver(): Promise<void> {
+    const { local, timers, random, logger } = this.#c;
+    const pass: Pass = { ...NO_PASS };
+    this.#pass = pass;
+    const startMs = timers.nowMs();
+    const start = blockIdFromWire(random.bytes(ID_BYTES));
+    const halves = [
+      { after: start, until: undefined },
+      { after: undefined, until: start },
+    ];
+    for (const { after: first, until } of halves) {
+      for (let after: BlockId | undefined = first; ; ) {
+        const page = await local.store.list(after, until, SCRUB_PAGE_BLOCKS);
+        for (const entry of page) await this.#check(entry, pass, start);
+        after = page.at(-1)?.id;
+        if (after === undefined) break;
+      }
+    }
+    const tookMs = timers.nowMs() - startMs;
+    this.#passes++;
+    this.#last = { ...pass, tookMs, endedSec: timers.wallTime().sec };
+    const { blocks, bytes, bad } = pass;
+    logger.info({ blocks, bytes, bad, tookMs }, 'scrubbed all blocks');
+  }
+
+  async #check({ id, length }: BlockEntry, pass: Pass, start: BlockId): Promise<void> {
+    const { local, timers } = this.#c;
+    // Inspections take care of known bad copies.
+    if (!local.isBad(id) && (await local.verify(id)) === 'corrupt') {
+      pass.bad++;
+      await this.#heal(id);
+    }
+    pass.blocks++;
+    pass.bytes += length;
+    pass.position = (fractionOf(id) - fractionOf(start) + 1) % 1;
+    // 64 KiB on top of each block, because a small one costs a seek too.
+    await timers.sleep(((length + 64 * 1024) * 1000) / this.#options.bytesPerSecond, this.#abort.signal);
+    await this.#inspectIfDue();
+  }
+
+  /** Resolves with the number of healed copies, 0 or 1. */
+  async #heal(id: BlockId): Promise<0 | 1> {
+    this.#abort.signal.throwIfAborted();
+    this.#found++;
+    if (await this.#c.repair.heal(id)) {
+      this.#healed++;
+      return 1;
+    }
+    if (this.#c.local.isBad(id)) this.#unhealed.add(id);
+    return 0;
+  }
+}
+
+/** Place of an identifier among all identifiers, 0 to 1. */
+function fractionOf(id: BlockId): number {
+  return Number.parseInt(id.slice(0, 12), 16) / 2 ** 48;
+}

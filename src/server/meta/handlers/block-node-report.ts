@@ -1,0 +1,34 @@
+import { FsError } from '../../../base/errno.ts';
+import type { BlockNodeReport, BlockNodeReportReply } from '../../../gen/ringfs/v1/meta.ts';
+import { type LeaderContext, memberAddresses } from '../context.ts';
+
+/**
+ * Takes the report of a block node, and answers with the state of all nodes. Throws FsError EINVAL,
+ * ENOSPC, WrongClusterError, and what propose throws.
+ */
+export async function blockNodeReport(
+  ctx: LeaderContext,
+  report: BlockNodeReport,
+): Promise<BlockNodeReportReply> {
+  const { node, placedAt, drain, disk, startId, clientsVersion } = report;
+  if (node === undefined) throw new FsError('EINVAL', 'no block node');
+  const cluster = await ctx.cluster();
+  const stamp = cluster && (await ctx.lead.nodeGate.admit(node.id, report, cluster));
+  ctx.lead.check();
+  const isNew = await ctx.lead.registry.report(node, { placedAt: placedAt ?? 0, drain, disk, startId });
+  const { id, address } = node;
+  if (isNew) ctx.noteDone?.({ action: 'node.register', target: id, details: { address } });
+  ctx.lead.check();
+  await ctx.clients.refresh();
+  const nodes = await ctx.lead.registry.states();
+  ctx.lead.check();
+  const { list } = ctx.clients.table;
+  return {
+    nodes,
+    cluster: stamp,
+    clusterId: cluster?.clusterId ?? '',
+    replicas: cluster?.replicas ?? 0,
+    clients: list.version === clientsVersion ? undefined : list,
+    members: memberAddresses(ctx.replica),
+  };
+}

@@ -1,0 +1,133 @@
+import { FsError } from '../../../base/errno.ts';
+import { F_UNLCK } from '../../../base/posix.ts';
+import { editsForAnswer } from '../../../core/namespace/change-set.ts';
+import { hasSubject, lockRequestedBy } from '../../../core/namespace/operations.ts';
+import { batch as batchRule, commit as commitRule } from '../../../core/rules/commit.ts';
+import { check } from '../../../core/rules/rule.ts';
+import { inodesOf } from '../../../core/rules/subtree.ts';
+import type { CommitRequest } from '../../../gen/ringfs/v1/meta.ts';
+import {
+  type ChangeFailure,
+  Command,
+  type Commit,
+  type CommitResult,
+  LockOutcome,
+} from '../../../gen/ringfs/v1/namespace.ts';
+import type { SessionContext } from '../context.ts';
+import { recallCreators } from '../leased-read.ts';
+import { type Changes, type PermittedCommand, permitted, withRefusals } from '../permission.ts';
+import type { Applied } from '../replica.ts';
+
+/**
+ * Puts a commit or a batch into the log, as the client encoded it. Answers once it is applied and
+ * no other client uses the state before it. Throws FsError EINVAL, ENOSPC, AccessError, and what
+ * Replica.propose throws.
+ */
+export async function commit(ctx: SessionContext, request: CommitRequest): Promise<CommitResult> {
+  const decoded = checkCommand(request.command, ctx.session.id);
+  return await ctx.lead.space.admit(request, decoded.value, () => commitAdmitted(ctx, request, decoded));
+}
+
+async function commitAdmitted(
+  ctx: SessionContext,
+  request: CommitRequest,
+  decoded: Changes,
+): Promise<CommitResult> {
+  const { lead, session } = ctx;
+  const first = await permitted(ctx, decoded, request.command);
+  if (decoded.$case === 'commit') {
+    const { ops, preconditions } = decoded.value;
+    await recallCreators(ctx, [...inodesOf(ops, preconditions)]);
+  }
+  const { applied, refused } = await decideUndelegated(ctx, first, () =>
+    permitted(ctx, decoded, request.command),
+  );
+  // A batch changes only delegated directories, which no other client has in its cache.
+  if (decoded.$case === 'commit') {
+    const ino = inodeLocked(decoded.value, applied);
+    if (ino !== undefined) void lead.grants.used(session.id, ino);
+    await untilAcknowledgeable(ctx, decoded.value, applied);
+  }
+  // If leadership has ended, the recalls may be unconfirmed. Then only the new leader may answer.
+  lead.check();
+  const { result, changes } = applied.outcome;
+  if (changes === undefined || decoded.$case === 'batch') return withRefusals(result, refused);
+  return { ...result, edits: editsForAnswer(changes.edits) };
+}
+
+/** Proposes a command until no delegation of another session is in its way. */
+async function decideUndelegated(
+  { lead, replica }: SessionContext,
+  first: PermittedCommand,
+  checkAgain: () => Promise<PermittedCommand>,
+): Promise<{ readonly applied: Applied; readonly refused: readonly ChangeFailure[] }> {
+  for (let next = first; ; ) {
+    const { command, refused } = next;
+    await lead.delegations.ready();
+    lead.check();
+    const applied = await replica.decide(command);
+    lead.check();
+    const { body } = applied.outcome.result;
+    if (body?.$case !== 'delegated') return { applied, refused };
+    await lead.delegations.recall(body.value.inos);
+    lead.check();
+    // A recall can take seconds, in which an inode may have left the subtree of the client.
+    next = await checkAgain();
+  }
+}
+
+/** The inode in which a commit has taken a lock. */
+function inodeLocked({ ops: [op] }: Commit, { outcome: { result } }: Applied): number | undefined {
+  const lock = op && lockRequestedBy(op);
+  if (lock === undefined || lock.type === F_UNLCK) return undefined;
+  const outcome = result.body?.$case === 'ok' ? result.body.value.results[0]?.lock : undefined;
+  return outcome === LockOutcome.GRANTED ? lock.ino : undefined;
+}
+
+/** Resolves when the answer to a commit reveals nothing that another client may not see yet. */
+async function untilAcknowledgeable(
+  { lead, session }: SessionContext,
+  { ops, preconditions }: Commit,
+  applied: Applied,
+): Promise<void> {
+  const { result, changes, duplicate } = applied.outcome;
+  if (result.body?.$case !== 'ok') {
+    // A refusal reveals the state, like the answer to a read. Example: it says EEXIST because of a
+    // new name, while a third client still has a cache without that name. So it waits for recalls.
+    await lead.leases.allSettled(session.id);
+    return;
+  }
+  // Success also reveals the state of inodes that it does not change. Renaming a hard link onto its
+  // sibling reveals that both names exist.
+  const revealing = ops.filter(({ body }) => !hasSubject(body, 'locks'));
+  const inos = inodesOf(revealing, preconditions);
+  for (const { attr } of changes?.inodes ?? []) inos.add(attr.ino);
+  // The answer to a duplicate is that of the first copy, whose recalls may not be confirmed yet.
+  const settled = duplicate ? lead.leases.allSettled(session.id) : lead.leases.settled(inos, session.id);
+  await Promise.all([settled, lead.gracePeriod.wait()]);
+}
+
+/**
+ * Decodes and checks a command before it enters the log. `core/rules` has the rules. Throws FsError
+ * EINVAL.
+ */
+function checkCommand(bytes: Uint8Array, session: number): Changes {
+  const decoded = decodeChanges(bytes);
+  if (decoded === undefined) throw new FsError('EINVAL', 'not an encoded commit');
+  const { value } = decoded;
+  if (value.session !== session) {
+    throw new FsError('EINVAL', `a commit of session ${value.session} on the stream of ${session}`);
+  }
+  if (decoded.$case === 'commit') check(commitRule, decoded.value);
+  else check(batchRule, decoded.value);
+  return decoded;
+}
+
+function decodeChanges(bytes: Uint8Array): Changes | undefined {
+  try {
+    const { body } = Command.decode(bytes);
+    return body?.$case === 'commit' || body?.$case === 'batch' ? body : undefined;
+  } catch {
+    return undefined; // the bytes are no command; the decoder throws errors of several classes
+  }
+}

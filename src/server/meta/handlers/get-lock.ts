@@ -1,0 +1,24 @@
+import { FsError } from '../../../base/errno.ts';
+import { conflictingLock, requestOf } from '../../../core/namespace/ops/lock.ts';
+import { readLocks } from '../../../core/namespace/read.ts';
+import type { GetLockReply, GetLockRequest } from '../../../gen/ringfs/v1/meta.ts';
+import type { SessionContext } from '../context.ts';
+import { plainRead } from '../leased-read.ts';
+
+/**
+ * Finds a lock that conflicts with `wanted`, for F_GETLK (fcntl(2)). Also tells the client whether
+ * it is alone with its locks. Throws FsError EINVAL.
+ */
+export async function getLock(ctx: SessionContext, { wanted }: GetLockRequest): Promise<GetLockReply> {
+  if (wanted === undefined) throw new FsError('EINVAL', 'the request names no lock');
+  const { ino } = wanted;
+  const { id } = ctx.session;
+  const { held, waiting } = await plainRead(ctx, [ino], () => readLocks(ctx.replica.state, ino));
+  const lock = conflictingLock(held, id, wanted);
+  const shared = waiting.length > 0 || held.some(({ session }) => session !== id);
+  return {
+    held: lock && { ...requestOf(ino, lock), owner: 0 },
+    ownSession: lock?.session === id,
+    alone: shared ? undefined : { locks: held.map((entry) => requestOf(ino, entry)) },
+  };
+}

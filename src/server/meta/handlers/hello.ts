@@ -1,0 +1,136 @@
+import { equalBytes } from '../../../base/bytes.ts';
+import { errnoName, FsError } from '../../../base/errno.ts';
+import { SESSION_NONCE_BYTES, SESSION_TTL_MS } from '../../../base/limits.ts';
+import { type Mismatch, relationOf, stampOf } from '../../../core/namespace/identity.ts';
+import type { Principal } from '../../../core/rules/access.ts';
+import type { Hello, HelloReply } from '../../../gen/ringfs/v1/meta.ts';
+import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
+import { clusterTime, type LeaderContext, type ServerContext } from '../context.ts';
+import { LEASE_TTL_MS } from '../limits.ts';
+import { proposeCommand } from '../propose.ts';
+import { readSession, sessionExists } from '../session-rows.ts';
+import { WrongClusterError } from '../wrong-cluster-error.ts';
+
+/** Throws FsError EINVAL if the client expects another cluster. */
+export function checkCluster(hello: Hello, cluster: ClusterRow | undefined): void {
+  if (hello.clusterId === '' || cluster === undefined || hello.clusterId === cluster.clusterId) return;
+  throw new FsError('EINVAL', `this is cluster ${cluster.clusterId}, not ${hello.clusterId}`);
+}
+
+/** `host:pid:what`, the name of a mount or gateway of any release. */
+const PROCESS_NAME = /^[^:]*:\d+:/;
+
+/**
+ * The answer to all requests of a mount or gateway of commit bfeb8cb, which names blocks by another
+ * hash. Undefined for those of later releases, which all send `worksAhead`.
+ *
+ * Its hello is accepted, because it shows the user only why its first request has failed.
+ */
+export function releaseRefusal({ observer, worksAhead, client }: Hello): FsError | undefined {
+  if (observer || worksAhead !== undefined || !PROCESS_NAME.test(client)) return undefined;
+  return new FsError(
+    'EPROTO',
+    'this client is RingFS 0.1.0 (commit bfeb8cb), and cannot use servers of RingFS 0.2.0 or later: upgrade the client',
+  );
+}
+
+const MISMATCHES: Readonly<Record<Mismatch, string>> = {
+  foreign:
+    'this is another cluster of the same name; its metadata server may have started with an empty folder',
+  superseded: 'this server has the metadata of before a recovery that the client has followed',
+  setBack:
+    'the metadata is older than what the client has seen; its disk was set back. Start the server with its latest disk, or run: ringfs meta recover',
+};
+
+/**
+ * Throws WrongClusterError if this metadata does not continue what the client knows, or if the
+ * leader is fenced. Throws NotLeaderError.
+ */
+export async function checkHistory(
+  { lead, replica }: LeaderContext,
+  { known }: Hello,
+  cluster: ClusterRow,
+): Promise<void> {
+  // The log of an old disk may have passed the client's index. Only the block nodes notice that.
+  if (known !== undefined) await lead.nodeGate.firstReports();
+  const fence = lead.nodeGate.fence();
+  if (fence !== undefined) throw new WrongClusterError(fence);
+  if (known === undefined) return;
+  // A leader that was deposed has fewer entries too.
+  if (known.index > replica.appliedIndex()) await replica.readBarrier();
+  lead.check();
+  const relation = relationOf(known, stampOf(cluster, replica.appliedIndex()));
+  if (relation !== 'same' && relation !== 'recovered') throw new WrongClusterError(MISMATCHES[relation]);
+}
+
+export function helloReply(ctx: ServerContext, session: number, cluster: ClusterRow | undefined): HelloReply {
+  return {
+    session,
+    clusterId: cluster?.clusterId ?? '',
+    time: clusterTime(ctx.timers),
+    sessionTtlMs: SESSION_TTL_MS,
+    leaseTtlMs: LEASE_TTL_MS,
+    replicas: cluster?.replicas ?? 0,
+    appliedIndex: ctx.replica.appliedIndex(),
+    cluster: cluster && stampOf(cluster, ctx.replica.appliedIndex()),
+  };
+}
+
+/**
+ * Opens a new session for `principal`, or finds the one that the hello names. The caller must
+ * attach it without another await, because it could expire meanwhile. Throws FsError ESTALE if the
+ * session does not exist, EAGAIN, ENFILE, EINVAL, and what propose throws.
+ */
+export async function sessionOf(
+  ctx: LeaderContext,
+  hello: Hello,
+  principal: Principal | undefined,
+): Promise<number> {
+  const { lead, replica } = ctx;
+  if (hello.session === 0) {
+    const id = await openSession(ctx, hello, principal);
+    lead.check();
+    return id;
+  }
+  await replica.readBarrier();
+  const [row, cluster] = await Promise.all([readSession(replica.state, hello.session), ctx.cluster()]);
+  lead.check();
+  // A session of an earlier epoch may have had answers that this history lacks.
+  if (hello.session < (cluster?.epoch?.index ?? 0)) throw unknownSession(hello.session);
+  // A session id is a log index, so other clients can guess it. Only the client that opened the
+  // session knows its nonce.
+  if (row === undefined || !equalBytes(row.nonce, hello.nonce)) throw unknownSession(hello.session);
+  const known = lead.sessions.get(hello.session);
+  if (known?.expiring === true) throw new FsError('EAGAIN', 'the session is being expired');
+  if (known === undefined) {
+    // The session has expired since the read, or is missing in the table. A session that is missing
+    // there is not being expired, so a second read is certain.
+    const still = await sessionExists(replica.state, hello.session);
+    lead.check();
+    if (!still) throw unknownSession(hello.session);
+  }
+  return hello.session;
+}
+
+/** If the hello is sent again, its nonce finds the session that the first one opened. */
+async function openSession(
+  ctx: LeaderContext,
+  hello: Hello,
+  principal: Principal | undefined,
+): Promise<number> {
+  if (hello.nonce.length !== SESSION_NONCE_BYTES) {
+    throw new FsError('EINVAL', `a nonce has ${SESSION_NONCE_BYTES} bytes`);
+  }
+  ctx.lead.sessions.checkRoom(principal);
+  const { outcome } = await proposeCommand(ctx.replica, {
+    $case: 'openSession',
+    value: { nonce: hello.nonce, client: hello.client, time: clusterTime(ctx.timers) },
+  });
+  const body = outcome.result.body;
+  if (body?.$case === 'rejected') throw new FsError(errnoName(body.value.errno), body.value.detail);
+  return outcome.value;
+}
+
+function unknownSession(id: number): FsError {
+  return new FsError('ESTALE', `session ${id} has expired or never existed`);
+}

@@ -1,0 +1,30 @@
+import type { Ping, PingReply } from '../../../gen/ringfs/v1/meta.ts';
+import { clusterTime, memberAddresses, type ServerContext, type SessionContext } from '../context.ts';
+
+/**
+ * Keeps the session alive. While no other leader can exist, it also extends the lease time by
+ * LEASE_TTL_MS.
+ */
+export function pingSession(ctx: SessionContext, { counts }: Ping): PingReply {
+  const { lead, session, replica, timers } = ctx;
+  lead.sessions.counted(session, counts);
+  const leaseValid =
+    lead.active &&
+    replica.isLeader() &&
+    replica.leaseValid() &&
+    session.holder !== undefined &&
+    session.link !== undefined &&
+    !session.expiring;
+  if (leaseValid && session.holder !== undefined) lead.leases.grant(session.holder);
+  return {
+    time: clusterTime(timers),
+    leaseValid,
+    appliedIndex: replica.appliedIndex(),
+    members: memberAddresses(replica),
+  };
+}
+
+/** An observer has no cache, so it needs no lease. Every member answers it. */
+export function pingObserver(ctx: ServerContext): PingReply {
+  return { time: clusterTime(ctx.timers), leaseValid: false };
+}

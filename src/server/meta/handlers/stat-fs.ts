@@ -1,0 +1,32 @@
+import { addSaturating } from '../../../base/saturate.ts';
+import { readCounters } from '../../../core/namespace/read.ts';
+import type { StatFsReply } from '../../../gen/ringfs/v1/meta.ts';
+import type { LeaderContext } from '../context.ts';
+
+/** Room of the metadata that the rows of one empty file take, and those of one block of 1 MiB. */
+const ROOM_BYTES_PER_INODE = 1024;
+const CONTENT_BYTES_PER_ROOM_BYTE = 1024;
+
+/**
+ * Inodes and bytes of the whole tree, and what still fits on the block nodes and in the metadata.
+ */
+export async function statFs(ctx: LeaderContext): Promise<StatFsReply> {
+  const { replica, lead } = ctx;
+  await replica.readBarrier();
+  const cluster = await ctx.cluster();
+  const [counters, blocks] = await Promise.all([
+    readCounters(replica.state),
+    lead.registry.capacity(cluster?.replicas ?? 1),
+  ]);
+  lead.check();
+  const { roomBytes } = lead.space;
+  const availableBytes = Math.min(blocks.availableBytes, roomBytes * CONTENT_BYTES_PER_ROOM_BYTE);
+  return {
+    inodes: counters.inodes,
+    logicalBytes: counters.allocatedBytes,
+    capacityBytes: addSaturating(blocks.usedBytes, availableBytes),
+    availableBytes,
+    possibleBytes: roomBytes > 0 ? blocks.possibleBytes : 0,
+    inodesFree: Number.isFinite(roomBytes) ? Math.floor(roomBytes / ROOM_BYTES_PER_INODE) : undefined,
+  };
+}

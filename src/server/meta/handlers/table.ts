@@ -1,0 +1,84 @@
+import { inodesRead } from '../../../core/rules/subtree.ts';
+import type { MetaReply, MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
+import type { LeaderContext, ReplyBody, RequestBody, ServerContext, SessionContext } from '../context.ts';
+import { checkInside } from '../permission.ts';
+import { blockNodeReport } from './block-node-report.ts';
+import { commit } from './commit.ts';
+import { getAttr } from './get-attr.ts';
+import { getChunks } from './get-chunks.ts';
+import { getLock } from './get-lock.ts';
+import { getXattr } from './get-xattr.ts';
+import { getXattrs } from './get-xattrs.ts';
+import { goodbye } from './goodbye.ts';
+import { knownBlocks } from './known-blocks.ts';
+import { listXattr } from './list-xattr.ts';
+import { lockWait } from './lock-wait.ts';
+import { lookup } from './lookup.ts';
+import { readDir } from './read-dir.ts';
+import { readPoint } from './read-point.ts';
+import { reconcileBlocks } from './reconcile-blocks.ts';
+import { statFs } from './stat-fs.ts';
+import { topology } from './topology.ts';
+
+type ValueOf<Body extends { readonly $case: string; readonly value: unknown }, C extends string> = Extract<
+  Body,
+  { readonly $case: C }
+>['value'];
+
+/** The context that a handler needs: any member, the leader, or a session at the leader. */
+interface Contexts {
+  readonly member: ServerContext;
+  readonly leader: LeaderContext;
+  readonly session: SessionContext;
+}
+
+/** The handler of request `C`. Its reply has the same `$case`. */
+type Handler<C extends string> = {
+  readonly [N in keyof Contexts]: {
+    readonly needs: N;
+    run(
+      ctx: Contexts[N],
+      request: ValueOf<NonNullable<MetaRequest['body']>, C>,
+    ): Promise<ValueOf<NonNullable<MetaReply['body']>, C>>;
+  };
+}[keyof Contexts];
+
+/** Requests that ClientStream handles, because they open the session or keep it alive. */
+type StreamRequest = 'hello' | 'ping' | 'recallAck' | 'openInodesReply';
+
+const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: Handler<C> } = {
+  topology: { needs: 'member', run: topology },
+  statFs: { needs: 'leader', run: statFs },
+  blockNodeReport: { needs: 'leader', run: blockNodeReport },
+  reconcileBlocks: { needs: 'leader', run: reconcileBlocks },
+  knownBlocks: { needs: 'leader', run: knownBlocks },
+  readPoint: { needs: 'leader', run: readPoint },
+  lookup: { needs: 'session', run: lookup },
+  getAttr: { needs: 'session', run: getAttr },
+  readDir: { needs: 'session', run: readDir },
+  getChunks: { needs: 'session', run: getChunks },
+  getXattr: { needs: 'session', run: getXattr },
+  getXattrs: { needs: 'session', run: getXattrs },
+  listXattr: { needs: 'session', run: listXattr },
+  commit: { needs: 'session', run: commit },
+  getLock: { needs: 'session', run: getLock },
+  lockWait: { needs: 'session', run: lockWait },
+  goodbye: { needs: 'session', run: goodbye },
+};
+
+/** Runs the handler of a request. `contexts` throws if the client may not make this request. */
+export async function handle(
+  body: Exclude<RequestBody, { readonly $case: StreamRequest }>,
+  contexts: { readonly [N in keyof Contexts]: () => Contexts[N] },
+): Promise<ReplyBody> {
+  const { needs, run } = HANDLERS[body.$case];
+  // The type of HANDLERS ensures that request, handler and context fit together.
+  const untyped = run as (ctx: ServerContext, request: unknown) => Promise<unknown>;
+  const context: ServerContext = contexts[needs]();
+  const inos = context.rights?.subtree === undefined ? [] : inodesRead(body);
+  if (inos.length > 0) await checkInside(context as SessionContext, inos);
+  const value = await untyped(context, body.value);
+  // An inode may have left the subtree before its state was read.
+  if (inos.length > 0) await checkInside(context as SessionContext, inos);
+  return { $case: body.$case, value } as ReplyBody;
+}

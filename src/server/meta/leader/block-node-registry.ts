@@ -1,0 +1,200 @@
+import { FsError } from '../../../base/errno.ts';
+import { BLOCK_NODES_MAX, VIRTUAL_NODES_MAX, VIRTUAL_NODES_OF_ALL_MAX } from '../../../base/limits.ts';
+import { decidedRow, reportedRow, takesBlocks } from '../../../core/namespace/block-nodes.ts';
+import type { RegistryRow } from '../../../core/namespace/read.ts';
+import type { BlockNodeDisk, BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
+import { type BlockNodeInfo, BlockNodeMode, type DrainProgress } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import { BLOCK_NODE_ALIVE_MS, BLOCK_NODE_USED_CHANGE_BYTES } from '../limits.ts';
+import { proposeCommand } from '../propose.ts';
+import type { Replica } from '../replica.ts';
+import { availableBytes, type Capacity, CapacityMeter } from './capacity.ts';
+
+export interface BlockNodeRegistryComponents {
+  readonly replica: Replica;
+  readonly timers: Timers;
+  /** The rows of all registered block nodes. */
+  readonly listBlockNodes: () => Promise<readonly RegistryRow[]>;
+}
+
+/** The part of a report that is not stored in the row. */
+export interface ReportDetails {
+  /** Highest `placed_at` of the registry rows that the node places blocks by. */
+  readonly placedAt: number;
+  readonly drain: DrainProgress | undefined;
+  readonly startId?: number | undefined;
+  readonly disk?: BlockNodeDisk | undefined;
+}
+
+interface Report extends ReportDetails {
+  readonly info: BlockNodeInfo;
+  readonly atMs: number;
+}
+
+/**
+ * The state of all block nodes: the latest report of each node in this term, on top of its row.
+ *
+ * Reports come every second, and rewriting a row costs a log entry. So a row is rewritten only if
+ * `mustRewrite` says so.
+ */
+export class BlockNodeRegistry {
+  readonly #c: BlockNodeRegistryComponents;
+  readonly #reports = new Map<string, Report>();
+  /** The rows. They are read once per term, because only the leader changes them. */
+  #rows: Promise<Map<string, RegistryRow>> | undefined;
+  /** Nodes whose row is being rewritten. */
+  readonly #registering = new Map<string, Promise<void>>();
+  readonly #sinceMs: number;
+  readonly #meter = new CapacityMeter();
+
+  constructor(components: BlockNodeRegistryComponents) {
+    this.#c = components;
+    this.#sinceMs = components.timers.nowMs();
+  }
+
+  /**
+   * Takes a report. Resolves once the row is rewritten, if that is necessary, with whether the node
+   * was unknown. Throws FsError ENOSPC and what propose throws.
+   */
+  async report(
+    info: BlockNodeInfo,
+    details: ReportDetails = { placedAt: 0, drain: undefined },
+  ): Promise<boolean> {
+    const rows = await this.#load();
+    const row = rows.get(info.id);
+    if (row === undefined && rows.size >= BLOCK_NODES_MAX) {
+      throw new FsError('ENOSPC', `there are ${BLOCK_NODES_MAX} block nodes already, removed ones included`);
+    }
+    if (row?.node.virtualNodes !== info.virtualNodes) checkVirtualNodes(rows, info);
+    this.#reports.set(info.id, { info, ...details, atMs: this.#c.timers.nowMs() });
+    if (row !== undefined && !mustRewrite(row.node, info)) return false;
+    await this.#register(rows, info);
+    return row === undefined;
+  }
+
+  /**
+   * Lets a node take blocks, drains or removes it. Throws FsError ENOENT and what propose throws.
+   */
+  async setMode(id: string, mode: BlockNodeMode): Promise<void> {
+    const rows = await this.#load();
+    const row = rows.get(id);
+    if (row === undefined) throw new FsError('ENOENT', `there is no block node ${id}`);
+    if (row.mode === mode) return;
+    const { index } = await proposeCommand(this.#c.replica, {
+      $case: 'setBlockNodeMode',
+      value: { id, mode },
+    });
+    // A registration may have been applied meanwhile.
+    const current = rows.get(id) ?? row;
+    rows.set(id, { ...decidedRow(current, mode, index), node: current.node });
+  }
+
+  /** All registered nodes, also removed ones, with their latest reports. */
+  async states(): Promise<BlockNodeState[]> {
+    const rows = await this.#load();
+    return [...rows.values()].map((row) => {
+      const report = this.#reports.get(row.node.id);
+      const alive = this.#isAlive(report);
+      const started = report?.startId === undefined ? {} : { startId: report.startId };
+      const state = { ...stateOf(row), info: report?.info ?? row.node, alive, ...started };
+      if (row.mode !== BlockNodeMode.DRAINING) return state;
+      return { ...state, agreed: this.#isAgreed(rows, row.placedAt ?? 0), drain: report?.drain };
+    });
+  }
+
+  #isAlive(report: Report | undefined): boolean {
+    return report !== undefined && this.#c.timers.nowMs() - report.atMs <= BLOCK_NODE_ALIVE_MS;
+  }
+
+  /**
+   * Whether all living nodes place blocks by a registry at least as new as `placedAt`. False while
+   * a new leader does not know yet which nodes are alive.
+   */
+  #isAgreed(rows: ReadonlyMap<string, RegistryRow>, placedAt: number): boolean {
+    if (this.#c.timers.nowMs() - this.#sinceMs <= BLOCK_NODE_ALIVE_MS) return false;
+    const living = [...this.#reports.values()].filter(
+      (report) => this.#isAlive(report) && rows.get(report.info.id)?.mode !== BlockNodeMode.REMOVED,
+    );
+    return living.every((report) => report.placedAt >= placedAt);
+  }
+
+  /** What fits on the block nodes, if each block is stored `replicas` times. */
+  async capacity(replicas: number): Promise<Capacity> {
+    // A new leader uses the rows until all nodes have had time to report.
+    const fresh = this.#c.timers.nowMs() - this.#sinceMs <= BLOCK_NODE_ALIVE_MS;
+    const nodes = (await this.states()).filter(takesBlocks).flatMap(({ info, alive }) => {
+      if (info === undefined) return [];
+      const report = this.#reports.get(info.id);
+      return [{ info, alive: alive || (fresh && report === undefined), disk: report?.disk }];
+    });
+    return this.#meter.measure(nodes, replicas);
+  }
+
+  #load(): Promise<Map<string, RegistryRow>> {
+    this.#rows ??= this.#c.listBlockNodes().then(
+      (rows) => new Map(rows.map((row) => [row.node.id, row])),
+      (error: unknown) => {
+        this.#rows = undefined;
+        throw error;
+      },
+    );
+    return this.#rows;
+  }
+
+  async #register(rows: Map<string, RegistryRow>, info: BlockNodeInfo): Promise<void> {
+    const running = this.#registering.get(info.id);
+    if (running !== undefined) return running; // the next report rewrites the row if it must
+    const registering = proposeCommand(this.#c.replica, {
+      $case: 'registerBlockNode',
+      value: { node: info },
+    }).then(
+      ({ index }) => {
+        this.#registering.delete(info.id);
+        rows.set(info.id, { ...reportedRow(rows.get(info.id), info, index), node: info });
+      },
+      (error: unknown) => {
+        this.#registering.delete(info.id);
+        throw error;
+      },
+    );
+    this.#registering.set(info.id, registering);
+    return registering;
+  }
+}
+
+/**
+ * Limits the virtual nodes of all block nodes together, because each block node computes all
+ * positions whenever the registry changes. Throws FsError ENOSPC.
+ */
+function checkVirtualNodes(rows: ReadonlyMap<string, RegistryRow>, info: BlockNodeInfo): void {
+  let sum = info.virtualNodes;
+  for (const { node } of rows.values()) {
+    if (node.id !== info.id) sum += Math.min(node.virtualNodes, VIRTUAL_NODES_MAX);
+  }
+  if (sum > VIRTUAL_NODES_OF_ALL_MAX) {
+    throw new FsError(
+      'ENOSPC',
+      `${sum} virtual nodes; all block nodes have at most ${VIRTUAL_NODES_OF_ALL_MAX}`,
+    );
+  }
+}
+
+/** The state of a node according to its row. */
+export function stateOf({ node, mode, placedAt }: RegistryRow): Omit<BlockNodeState, 'alive'> {
+  return { info: node, mode: mode ?? BlockNodeMode.UNSPECIFIED, placedAt: placedAt ?? 0 };
+}
+
+/** Whether `info` differs from the row in a value that readers of the row need. */
+function mustRewrite(row: BlockNodeInfo, info: BlockNodeInfo): boolean {
+  const used = Math.abs(row.usedBytes - info.usedBytes);
+  const available = Math.abs(availableBytes(row) - availableBytes(info));
+  return (
+    row.address !== info.address ||
+    row.capacityBytes !== info.capacityBytes ||
+    row.virtualNodes !== info.virtualNodes ||
+    row.domain !== info.domain ||
+    used > BLOCK_NODE_USED_CHANGE_BYTES ||
+    available > BLOCK_NODE_USED_CHANGE_BYTES ||
+    used > row.usedBytes * 0.05
+  );
+}

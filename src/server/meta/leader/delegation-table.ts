@@ -1,0 +1,366 @@
+import { assert } from '../../../base/assert.ts';
+import { type Deferred, deferred } from '../../../base/async.ts';
+import { count } from '../../../base/counts.ts';
+import { DELEGATIONS_PER_SESSION_MAX, RESERVED_INO_RANGES_MAX } from '../../../base/limits.ts';
+import { LruMap } from '../../../base/lru-map.ts';
+import { SetMap } from '../../../base/set-map.ts';
+import { RESERVED_INOS_MIN } from '../../../core/namespace/limits.ts';
+import type { SessionGrants } from '../../../core/namespace/read.ts';
+import type { Granted } from '../../../core/namespace/types.ts';
+import type { InoRange } from '../../../gen/ringfs/v1/namespace.ts';
+import type { TimerHandle, Timers } from '../../../ports/clock.ts';
+import type { Logger } from '../../../ports/logger.ts';
+import {
+  DELEGATION_CHECK_MS,
+  DELEGATION_MEMORY_MAX,
+  DELEGATION_PATIENCE_MS,
+  DELEGATION_RECALL_MS_MAX,
+  LEASE_MARGIN_MS,
+  LEASE_TTL_MS,
+} from '../limits.ts';
+import { proposeCommand } from '../propose.ts';
+import { isTransient, type Replica } from '../replica.ts';
+import type { LeaseTable } from './leases.ts';
+import type { SessionTable } from './sessions.ts';
+
+export interface DelegationComponents {
+  readonly replica: Replica;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly leases: LeaseTable;
+  readonly sessions: SessionTable;
+  /** Whether the disks have room for changes that mounts answer ahead. */
+  readonly hasRoom: () => boolean;
+  readonly listGrants: () => Promise<readonly SessionGrants[]>;
+  /** The recall of a directory begins. */
+  readonly onRecall: (directory: number) => void;
+}
+
+interface PendingRecall {
+  readonly session: number;
+  readonly sinceMs: number;
+  readonly done: Deferred<void>;
+  timer: TimerHandle | undefined;
+  revoking: boolean;
+}
+
+/**
+ * The delegations of all sessions, and their recalls. The rows are in the state machine, so a new
+ * leader reads the grants of former leaders and can recall them. `core/namespace/delegations.ts`
+ * defines what a delegation covers. GrantPolicy chooses the directories.
+ *
+ * Two rules keep other sessions from seeing an old state:
+ *
+ * - A read waits until the delegations that cover it have ended. It is repeated if one of them
+ *   ended while the rows were read.
+ * - The state machine refuses a commit if a delegation of another session covers what it needs.
+ */
+export class DelegationTable {
+  readonly #c: DelegationComponents;
+  /** Session by delegated directory. */
+  readonly #holders = new Map<number, number>();
+  /** Number of delegated directories by session. */
+  readonly #held = new Map<number, number>();
+  /**
+   * Reserved inode numbers by session. An inode that the cluster does not have yet may have one.
+   */
+  readonly #reserved = new LruMap<number, readonly InoRange[]>(DELEGATION_MEMORY_MAX);
+  /** The lowest number that the next new inode of each session can have. */
+  readonly #nextInos = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
+  /** That number at the grant of each delegation. Unknown for the grants of former leaders. */
+  readonly #firstInos = new Map<number, number>();
+  /** Recalls under way, by directory. */
+  readonly #recalls = new Map<number, PendingRecall>();
+  /** The value of `ends` when the last delegation of a directory ended. */
+  readonly #endedAt = new LruMap<number, number>();
+  /** `#endedAt` may lack values up to this one. */
+  #endsForgotten = 0;
+  #ends = 0;
+  /** Directories whose grant is proposed and not applied yet. */
+  readonly #grantsProposed = new Set<number>();
+  readonly #loaded: Deferred<void> = deferred();
+  #isLoaded = false;
+  #closed = false;
+
+  constructor(components: DelegationComponents) {
+    this.#c = components;
+  }
+
+  get size(): number {
+    return this.#holders.size;
+  }
+
+  get recallsPending(): number {
+    return this.#recalls.size;
+  }
+
+  /** Reads the delegations that former leaders granted. All reads wait for it. */
+  async load(): Promise<void> {
+    const before = this.#ends;
+    const grants = await this.#c.listGrants();
+    if (this.#endsForgotten > before) throw new Error('too many delegations have ended during the read');
+    for (const { session, delegated, inos } of grants) {
+      for (const range of inos) this.#reserve(session, range);
+      for (const directory of delegated) {
+        // Skips a delegation that ended, or was granted again, while the rows were read.
+        if ((this.#endedAt.peek(directory) ?? 0) > before || this.#holders.has(directory)) continue;
+        this.#hold(directory, session);
+      }
+    }
+    this.#isLoaded = true;
+    this.#loaded.resolve();
+  }
+
+  /** Resolves when `load` is done. Undefined: it is done. */
+  ready(): Promise<void> | undefined {
+    return this.#isLoaded ? undefined : this.#loaded.promise;
+  }
+
+  /** Number of delegations that have ended in this term. */
+  get ends(): number {
+    return this.#ends;
+  }
+
+  /**
+   * Whether another session holds a delegation, or any delegation has ended since `ends` was
+   * `mark`.
+   */
+  mayAffect(session: number, mark: number): boolean {
+    if (this.#ends !== mark) return true;
+    for (const holder of this.#holders.values()) if (holder !== session) return true;
+    return false;
+  }
+
+  /** The elements of `directories` that are delegated to another session. */
+  heldByOthers(session: number, directories: readonly number[]): number[] {
+    return directories.filter((directory) => (this.#holders.get(directory) ?? session) !== session);
+  }
+
+  /**
+   * Directories in which another session may have created the inode `ino` without the cluster
+   * knowing it yet. A client can know the number of such an inode from a file handle.
+   */
+  possibleParents(session: number, ino: number): number[] {
+    const out: number[] = [];
+    for (const [directory, holder] of this.#holders) {
+      const ranges = holder === session ? [] : (this.#reserved.peek(holder) ?? []);
+      if (ranges.some(({ next, end }) => next <= ino && ino < end)) out.push(directory);
+    }
+    return out;
+  }
+
+  /**
+   * Delegations of other sessions under which `directory` may have been made, as far as its number
+   * tells. Such a delegation covers it too.
+   */
+  possibleCovers(session: number, directory: number): number[] {
+    const out: number[] = [];
+    for (const [root, holder] of this.#holders) {
+      if (holder === session || directory < (this.#firstInos.get(root) ?? 0)) continue;
+      const ranges = this.#reserved.peek(holder) ?? [];
+      // Numbers before the first range may have been reserved too.
+      if (ranges.some(({ next, end }, at) => (at === 0 || next <= directory) && directory < end)) {
+        out.push(root);
+      }
+    }
+    return out;
+  }
+
+  /** Whether a delegation of one of `directories` may have ended since `ends` was `mark`. */
+  endedSince(mark: number, directories: Iterable<number>): boolean {
+    if (this.#ends === mark) return false;
+    if (mark < this.#endsForgotten) return true;
+    for (const directory of directories) if ((this.#endedAt.peek(directory) ?? 0) > mark) return true;
+    return false;
+  }
+
+  /**
+   * Resolves when the present delegations of `directories` have ended. The rows have all accepted
+   * changes of their holders then.
+   */
+  async recall(directories: readonly number[]): Promise<void> {
+    const { sessions } = this.#c;
+    const bySession = new SetMap<number, number>();
+    const waits: Promise<void>[] = [];
+    for (const directory of directories) {
+      const session = this.#holders.get(directory);
+      if (session === undefined) continue;
+      if (!this.#recalls.has(directory)) bySession.add(session, directory);
+      const pending = this.#recalls.get(directory) ?? this.#begin(directory, session);
+      assert(pending.session === session, 'a recall ends with its delegation');
+      waits.push(pending.done.promise);
+    }
+    for (const [session, [...inos]] of bySession) sessions.get(session)?.link?.recallDelegations({ inos });
+    await Promise.all(waits);
+  }
+
+  /** Begins to recall all delegations. */
+  recallAll(): void {
+    if (!this.#closed && this.#holders.size > this.#recalls.size) void this.recall([...this.#holders.keys()]);
+  }
+
+  /** Whether the session may get a further delegation now. */
+  accepts(session: number): boolean {
+    if (this.#closed || !this.#isLoaded || this.#c.sessions.get(session)?.worksAhead !== true) return false;
+    return (this.#held.get(session) ?? 0) < DELEGATIONS_PER_SESSION_MAX && this.#c.hasRoom();
+  }
+
+  /** Whether the directory is not delegated, and no grant of it is under way. */
+  isFree(directory: number): boolean {
+    return !this.#holders.has(directory) && !this.#grantsProposed.has(directory);
+  }
+
+  /** A batch of the session has made the inode `ino`. Reserves more numbers if few are left. */
+  made(session: number, ino: number): void {
+    this.#nextInos.set(session, ino + 1);
+    const last = this.#reserved.peek(session)?.at(-1);
+    if (last !== undefined && last.end - ino <= RESERVED_INOS_MIN) void this.propose(session, []);
+  }
+
+  /** The state machine passes over directories that are delegated by then. Never rejects. */
+  async propose(session: number, inos: number[]): Promise<void> {
+    try {
+      for (const ino of inos) this.#grantsProposed.add(ino);
+      await proposeCommand(this.#c.replica, { $case: 'delegate', value: { session, inos } });
+    } catch (error) {
+      if (!isTransient(error)) {
+        this.#c.logger.error({ err: error, directories: inos }, 'delegations were not granted');
+      }
+    } finally {
+      for (const ino of inos) this.#grantsProposed.delete(ino);
+    }
+  }
+
+  /**
+   * A grant was applied. Its session is told once no other session caches what the delegations
+   * cover.
+   */
+  granted({ session, delegations, inos }: Granted): void {
+    if (inos !== undefined) this.#reserve(session, inos);
+    // Before `load` is done, the session may have lower numbers than the known ones.
+    const firstReserved = this.#isLoaded ? this.#reserved.peek(session)?.[0]?.next : undefined;
+    const firstIno = this.#nextInos.peek(session) ?? firstReserved ?? 0;
+    for (const { ino } of delegations) {
+      assert((this.#holders.get(ino) ?? session) === session, 'a directory is delegated to one session');
+      this.#hold(ino, session);
+      this.#firstInos.set(ino, firstIno);
+    }
+    const mark = this.#ends;
+    const announce = (): void => {
+      if (this.#closed) return;
+      // A recall may have begun meanwhile. The session then gives back a delegation that it never
+      // used, and must not begin to use it.
+      const held = delegations.filter(({ ino }) => !this.#recalls.has(ino) && !this.endedSince(mark, [ino]));
+      const lastInos = this.#reserved.peek(session)?.at(-1);
+      this.#c.sessions.get(session)?.link?.granted({ delegations: held, inos, lastInos });
+    };
+    const settled = this.#c.leases.recallDirectories(
+      delegations.map(({ ino }) => ino),
+      session,
+    );
+    if (settled === undefined) announce();
+    else void settled.then(announce);
+  }
+
+  /** A command ended these delegations. */
+  ended(directories: readonly number[]): void {
+    for (const directory of directories) {
+      if (!this.#release(directory) && this.#isLoaded) continue;
+      this.#endedAt.set(directory, ++this.#ends);
+      if (this.#endedAt.size > DELEGATION_MEMORY_MAX) this.#endsForgotten = this.#endedAt.takeOldest()!;
+      const pending = this.#recalls.get(directory);
+      this.#recalls.delete(directory);
+      pending?.timer?.cancel();
+      pending?.done.resolve();
+    }
+    assert(this.#recalls.size <= this.#holders.size, 'only a delegated directory is being recalled');
+    assert(this.#firstInos.size <= this.#holders.size, 'only a delegated directory has a first number');
+    assert(this.#held.size <= this.#holders.size, 'only a session with a delegation has a count');
+  }
+
+  /**
+   * Ends all waits, because leadership is over. After a wait, callers must check that this server
+   * still leads.
+   */
+  close(): void {
+    this.#closed = true;
+    this.#loaded.resolve();
+    for (const { timer, done } of this.#recalls.values()) {
+      timer?.cancel();
+      done.resolve();
+    }
+    this.#recalls.clear();
+  }
+
+  #hold(directory: number, session: number): void {
+    this.#release(directory);
+    this.#holders.set(directory, session);
+    count(this.#held, session, 1);
+  }
+
+  /** Returns false if the directory was not delegated. */
+  #release(directory: number): boolean {
+    const session = this.#holders.get(directory);
+    if (session === undefined) return false;
+    this.#holders.delete(directory);
+    this.#firstInos.delete(directory);
+    count(this.#held, session, -1);
+    return true;
+  }
+
+  #reserve(session: number, range: InoRange): void {
+    const ranges = [...(this.#reserved.peek(session) ?? []), range].sort((a, b) => a.next - b.next);
+    this.#reserved.set(session, ranges.slice(-RESERVED_INO_RANGES_MAX));
+  }
+
+  #begin(directory: number, session: number): PendingRecall {
+    this.#c.onRecall(directory);
+    const pending: PendingRecall = {
+      session,
+      sinceMs: this.#c.timers.nowMs(),
+      done: deferred(),
+      timer: undefined,
+      revoking: false,
+    };
+    this.#recalls.set(directory, pending);
+    this.#watch(directory, pending);
+    return pending;
+  }
+
+  /**
+   * Revokes the delegations of a holder that is silent for DELEGATION_PATIENCE_MS, or does not give
+   * back within DELEGATION_RECALL_MS_MAX.
+   */
+  #watch(directory: number, pending: PendingRecall): void {
+    const { timers, logger, sessions } = this.#c;
+    pending.timer = timers.after(DELEGATION_CHECK_MS, () => {
+      const now = timers.nowMs();
+      const contactMs = sessions.get(pending.session)?.lastContactMs ?? pending.sinceMs;
+      const silent = now - contactMs >= DELEGATION_PATIENCE_MS;
+      this.#watch(directory, pending);
+      if (pending.revoking || (!silent && now - pending.sinceMs < DELEGATION_RECALL_MS_MAX)) return;
+      pending.revoking = true;
+      const client = sessions.get(pending.session)?.name;
+      logger.warn(
+        { session: pending.session, client, directory, silent },
+        'revoking the delegations of a session',
+      );
+      // The client gets no more lease time without its stream. Once the lease time is over, it does
+      // not answer from its cache.
+      sessions.get(pending.session)?.link?.close();
+      timers.after(LEASE_TTL_MS + LEASE_MARGIN_MS, () => this.#revoke(directory, pending));
+    });
+  }
+
+  #revoke(directory: number, pending: PendingRecall): void {
+    const { logger, replica } = this.#c;
+    // The recall has ended if the client has given the directory back meanwhile.
+    if (this.#closed || this.#recalls.get(directory) !== pending) return;
+    assert(this.#holders.get(directory) === pending.session, 'only the holder loses its delegations');
+    const value = { session: pending.session };
+    proposeCommand(replica, { $case: 'revokeDelegations', value }).catch((error: unknown) => {
+      pending.revoking = false;
+      if (!isTransient(error)) logger.error({ err: error }, 'delegations were not revoked');
+    });
+  }
+}

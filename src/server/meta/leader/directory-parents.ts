@@ -1,0 +1,54 @@
+import { isDirectory } from '../../../base/posix.ts';
+import type { ChangedInode } from '../../../core/namespace/types.ts';
+import type { Parents } from '../../../core/rules/subtree.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import { DIRECTORY_PARENTS_MAX } from '../limits.ts';
+
+/**
+ * The parents of the directories that clients with a path use. A move of a directory changes its
+ * entry when it is applied. So this costs nothing as long as no client has a path.
+ */
+export class DirectoryParents {
+  readonly #getattr: (ino: number) => Promise<Attr | undefined>;
+  readonly #parents = new Map<number, number>();
+  /** Reads in progress. A change of the directory removes its read, whose result may be older. */
+  readonly #reads = new Map<number, Promise<void>>();
+
+  constructor(getattr: (ino: number) => Promise<Attr | undefined>) {
+    this.#getattr = getattr;
+  }
+
+  get known(): Parents {
+    return this.#parents;
+  }
+
+  /** Reads the parent of a directory. It is known afterwards, unless the directory has changed. */
+  load(directory: number): Promise<void> {
+    const running = this.#reads.get(directory);
+    if (running !== undefined) return running;
+    const read = this.#getattr(directory).then(
+      (attr) => {
+        if (this.#reads.get(directory) !== read) return;
+        this.#reads.delete(directory);
+        if (this.#parents.size >= DIRECTORY_PARENTS_MAX) this.#parents.clear();
+        this.#parents.set(directory, attr?.parent ?? 0);
+      },
+      (error: unknown) => {
+        if (this.#reads.get(directory) === read) this.#reads.delete(directory);
+        throw error;
+      },
+    );
+    this.#reads.set(directory, read);
+    return read;
+  }
+
+  /** A command was applied that changed these inodes. */
+  changed(inodes: readonly ChangedInode[]): void {
+    if (this.#parents.size === 0 && this.#reads.size === 0) return;
+    for (const { attr } of inodes) {
+      if (!isDirectory(attr)) continue;
+      this.#reads.delete(attr.ino);
+      if (this.#parents.has(attr.ino)) this.#parents.set(attr.ino, attr.parent);
+    }
+  }
+}

@@ -1,0 +1,192 @@
+import { LruMap } from '../../../base/lru-map.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import { hasNewData } from '../../../core/namespace/change-set.ts';
+import { coveringDirectory } from '../../../core/namespace/delegations.ts';
+import type { ChangeSet } from '../../../core/namespace/types.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import type { Logger } from '../../../ports/logger.ts';
+import {
+  DELEGATION_MEMORY_MAX,
+  DELEGATION_PAUSE_MS_MAX,
+  DELEGATION_PAUSE_MS_MIN,
+  DELEGATION_STRIDE_MS,
+  DELEGATION_WALK_MIN,
+  DELEGATIONS_PER_WALK_MAX,
+} from '../limits.ts';
+import type { DelegationTable } from './delegation-table.ts';
+import type { LeaseTable } from './leases.ts';
+
+export interface GrantPolicyComponents {
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly leases: Pick<LeaseTable, 'isUsedByOthers'>;
+  readonly delegations: Pick<DelegationTable, 'accepts' | 'isFree' | 'propose'>;
+  readonly listSubdirectories: (directory: number) => Promise<readonly number[]>;
+  /** The directory whose delegation would cover the inode. */
+  readonly readCovering: (ino: number) => Promise<Attr | undefined>;
+}
+
+/** A session changes the subdirectories of one directory, one after another. */
+interface Walk {
+  readonly session: number;
+  readonly changed: number;
+}
+
+/** The directories that are delegated together with another one. */
+interface Around {
+  /** The parent, if the siblings are among them. */
+  readonly siblingsOf: number | undefined;
+  readonly withBelow: boolean;
+}
+
+/** A session changes one directory soon after another. */
+interface Stride {
+  readonly directories: number;
+  readonly lastMs: number;
+}
+
+interface Pause {
+  readonly untilMs: number;
+  readonly lengthMs: number;
+}
+
+const NO_STRIDE: Stride = { directories: 0, lastMs: 0 };
+
+/**
+ * Guesses which directories a session changes next, and proposes to delegate them. A wrong guess
+ * costs a recall or a round trip, and never correctness. DelegationTable keeps each grant safe.
+ */
+export class GrantPolicy {
+  readonly #c: GrantPolicyComponents;
+  /** Directories that were recalled lately, and are not delegated again before a pause is over. */
+  readonly #pauses = new LruMap<number, Pause>(DELEGATION_MEMORY_MAX);
+  /** The last walk below each directory. */
+  readonly #walks = new LruMap<number, Walk>(DELEGATION_MEMORY_MAX);
+  readonly #strides = new LruMap<number, Stride>(DELEGATION_MEMORY_MAX);
+  /** The last session that used each file or directory. */
+  readonly #users = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
+
+  constructor(components: GrantPolicyComponents) {
+    this.#c = components;
+  }
+
+  /**
+   * A commit of the session was applied. If it has changed no entries, it has only changed files or
+   * attributes, as `chmod -R` does.
+   */
+  committed(session: number, { inodes }: ChangeSet): void {
+    const changed = inodes.filter((inode) => isDirectory(inode.attr) && !inode.removed && hasNewData(inode));
+    for (const { attr } of changed) this.proposeGrant(session, attr);
+    if (changed.length > 0) return;
+    for (const { attr } of inodes) {
+      const directory = coveringDirectory(attr);
+      if (directory !== 0) void this.used(session, directory);
+    }
+  }
+
+  /** The pause doubles if the directory is recalled again soon. */
+  recalled(directory: number): void {
+    const now = this.#c.timers.nowMs();
+    const last = this.#pauses.peek(directory);
+    const recent = last !== undefined && now < last.untilMs + DELEGATION_PAUSE_MS_MAX;
+    const lengthMs = recent ? Math.min(last.lengthMs * 2, DELEGATION_PAUSE_MS_MAX) : DELEGATION_PAUSE_MS_MIN;
+    this.#pauses.set(directory, { untilMs: now + lengthMs, lengthMs });
+  }
+
+  /**
+   * Proposes to delegate a directory to a session that has changed its entries. More changes are
+   * likely to follow.
+   *
+   * After DELEGATION_WALK_MIN subdirectories of one parent, the session probably changes the others
+   * too, as `rm -r` and `tar` do. After as many directories anywhere, one soon after another, it
+   * probably changes those below this one. They are delegated too, unless another
+   * session uses them.
+   */
+  proposeGrant(session: number, { ino, parent }: Pick<Attr, 'ino' | 'parent'>): void {
+    if (!this.#c.delegations.accepts(session) || !this.#isWorthGranting(ino)) return;
+    const before = this.#walks.peek(parent);
+    const changed = before?.session === session ? before.changed + 1 : 1;
+    this.#walks.set(parent, { session, changed });
+    const siblingsOf = changed > DELEGATION_WALK_MIN ? parent : undefined;
+    const isWalking = this.#isWalking(session);
+    const { directories, lastMs } = this.#strides.peek(session) ?? NO_STRIDE;
+    const now = this.#c.timers.nowMs();
+    const goesOn = now - lastMs < DELEGATION_STRIDE_MS;
+    this.#strides.set(session, { directories: goesOn ? directories + 1 : 1, lastMs: now });
+    void this.#propose(session, ino, { siblingsOf, withBelow: isWalking });
+  }
+
+  /** Whether the session changes many directories, one soon after another. */
+  #isWalking(session: number): boolean {
+    const { directories, lastMs } = this.#strides.peek(session) ?? NO_STRIDE;
+    return directories > DELEGATION_WALK_MIN && this.#c.timers.nowMs() - lastMs < DELEGATION_STRIDE_MS;
+  }
+
+  /**
+   * A session has locked a file, or has changed something in a directory other than its entries. If
+   * it is the second time in a row, or if the session walks through a tree, more requests are
+   * likely to follow. The session can decide about them itself once it has the directory. Never
+   * rejects.
+   */
+  async used(session: number, ino: number): Promise<void> {
+    const again = this.#users.peek(ino) === session || this.#isWalking(session);
+    this.#users.set(ino, session);
+    const { delegations } = this.#c;
+    if (!again || !delegations.isFree(ino) || !delegations.accepts(session)) return;
+    try {
+      const directory = await this.#c.readCovering(ino);
+      if (directory !== undefined) this.proposeGrant(session, directory);
+    } catch (error) {
+      this.#c.logger.debug({ err: error, ino }, 'a directory could not be read, and is not delegated');
+    }
+  }
+
+  #isWorthGranting(directory: number): boolean {
+    const isPaused = (this.#pauses.peek(directory)?.untilMs ?? 0) > this.#c.timers.nowMs();
+    return !isPaused && this.#c.delegations.isFree(directory);
+  }
+
+  /** Never rejects. */
+  async #propose(session: number, directory: number, around: Around): Promise<void> {
+    const { delegations } = this.#c;
+    // At once, because the next change is on its way.
+    void delegations.propose(session, [directory]);
+    const others = await this.#directoriesAround(session, directory, around);
+    if (others.length > 0 && delegations.accepts(session)) await delegations.propose(session, others);
+  }
+
+  /**
+   * Directories that the session probably changes after this one: those below it, the nearest
+   * first, then its siblings and those below them. Never rejects.
+   */
+  async #directoriesAround(
+    session: number,
+    directory: number,
+    { siblingsOf, withBelow }: Around,
+  ): Promise<number[]> {
+    const found = [directory];
+    const add = async (parent: number): Promise<void> => {
+      // The parent may have been removed. Then it has no subdirectories.
+      const more = await this.#subdirectories(session, directory, parent).catch(() => []);
+      found.push(...more.slice(0, DELEGATIONS_PER_WALK_MAX + 1 - found.length));
+    };
+    let next = 0;
+    const descend = async (): Promise<void> => {
+      while (next < found.length && found.length <= DELEGATIONS_PER_WALK_MAX) await add(found[next++]!);
+    };
+    if (withBelow) await descend();
+    if (siblingsOf !== undefined) await add(siblingsOf);
+    if (withBelow) await descend();
+    return found.slice(1);
+  }
+
+  /** Subdirectories of `parent` that can be delegated, first those after `directory`. */
+  async #subdirectories(session: number, directory: number, parent: number): Promise<readonly number[]> {
+    const all = await this.#c.listSubdirectories(parent);
+    const next = all.indexOf(directory) + 1;
+    return [...all.slice(next), ...all.slice(0, next)].filter(
+      (ino) => this.#isWorthGranting(ino) && !this.#c.leases.isUsedByOthers(ino, session),
+    );
+  }
+}

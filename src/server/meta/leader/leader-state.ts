@@ -1,0 +1,276 @@
+import { assert } from '../../../base/assert.ts';
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
+import { S_IFDIR } from '../../../base/posix.ts';
+import { isCreated } from '../../../core/namespace/change-set.ts';
+import { coveringDirectory } from '../../../core/namespace/delegations.ts';
+import {
+  findAttrs,
+  listBlockNodes,
+  listGrants,
+  listOrphans,
+  listSessions,
+  readdir,
+} from '../../../core/namespace/read.ts';
+import type { ApplyOutcome } from '../../../core/namespace/types.ts';
+import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
+import { BlockNodeMode } from '../../../gen/ringfs/v1/namespace.ts';
+import type { BlockService } from '../../../ports/block-service.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import type { Logger } from '../../../ports/logger.ts';
+import { DELEGATION_CHECK_MS } from '../limits.ts';
+import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
+import { BlockNodeGate } from './block-node-gate.ts';
+import { BlockNodeRegistry } from './block-node-registry.ts';
+import { DelegationTable } from './delegation-table.ts';
+import { DirectoryParents } from './directory-parents.ts';
+import { type DeleteCopies, GarbageCollector, type GarbageCollectorOptions } from './garbage-collector.ts';
+import { GracePeriod } from './grace-period.ts';
+import { GrantPolicy } from './grant-policy.ts';
+import { LeaseTable, type SessionChange } from './leases.ts';
+import { OrphanReaper } from './orphan-reaper.ts';
+import { Repacker } from './repacker.ts';
+import { SessionTable } from './sessions.ts';
+import { SpaceAdmission } from './space-admission.ts';
+
+export interface LeaderStateComponents {
+  readonly replica: Replica;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly blocks: BlockService;
+  /** Undefined: blocks without references stay. */
+  readonly garbage?: GarbageOptions;
+}
+
+export interface GarbageOptions extends GarbageCollectorOptions {
+  readonly deleteCopies: DeleteCopies;
+}
+
+export interface LeaderStateOptions {
+  readonly term: number;
+  readonly leasesPerSessionMax?: number;
+}
+
+/**
+ * The state that only the leader has, for one term: leases, connected sessions, orphans, and
+ * reports of block nodes. It is dropped as a whole when leadership ends, so no part of it outlives
+ * the term.
+ */
+export class LeaderState {
+  readonly term: number;
+  readonly leases: LeaseTable;
+  readonly sessions: SessionTable;
+  readonly delegations: DelegationTable;
+  readonly grants: GrantPolicy;
+  readonly gracePeriod: GracePeriod;
+  readonly parents: DirectoryParents;
+  readonly reaper: OrphanReaper;
+  readonly registry: BlockNodeRegistry;
+  readonly nodeGate: BlockNodeGate;
+  readonly space: SpaceAdmission;
+  readonly garbage: GarbageCollector | undefined;
+  readonly #c: LeaderStateComponents;
+  readonly #abort = new AbortController();
+  #active = true;
+  #noticed: number;
+
+  constructor(components: LeaderStateComponents, options: LeaderStateOptions) {
+    const { replica, timers, logger } = components;
+    this.#c = components;
+    this.term = options.term;
+    this.#noticed = replica.appliedIndex();
+    const { state } = replica;
+    this.gracePeriod = new GracePeriod({ timers });
+    this.parents = new DirectoryParents(async (ino) => {
+      // Changes are announced before reads see them.
+      await replica.waitApplied(this.#noticed);
+      return (await findAttrs(state, [ino]))[0];
+    });
+    this.leases = new LeaseTable({ timers }, options);
+    this.sessions = new SessionTable(
+      {
+        replica,
+        timers,
+        logger,
+        leases: this.leases,
+        listSessions: async () => (await listSessions(state)).map((row) => row.session),
+      },
+      {
+        onAttached: (session) => this.gracePeriod.heard(session.id),
+        onDetached: (session) => this.reaper.onDetached(session),
+        onExpired: (session) => {
+          this.gracePeriod.heard(session.id);
+          this.reaper.onExpired(session);
+        },
+      },
+    );
+    this.space = new SpaceAdmission({
+      ...components,
+      mounts: () => this.sessions.workingAhead,
+      recallDelegations: () => this.delegations.recallAll(),
+    });
+    this.delegations = new DelegationTable({
+      hasRoom: () => this.space.allowsDelegations,
+      replica,
+      timers,
+      logger,
+      leases: this.leases,
+      sessions: this.sessions,
+      listGrants: () => replica.waitApplied(this.#noticed).then(() => listGrants(state)),
+      onRecall: (directory) => this.grants.recalled(directory),
+    });
+    this.grants = new GrantPolicy({
+      timers,
+      logger,
+      leases: this.leases,
+      delegations: this.delegations,
+      listSubdirectories: async (ino) => {
+        const { entries } = await readdir(state, ino, EMPTY_BYTES, READDIR_ENTRIES_MAX, false);
+        return entries.filter(({ type }) => type === S_IFDIR).map((entry) => entry.ino);
+      },
+      readCovering: async (ino) => {
+        const [attr] = await findAttrs(state, [ino]);
+        return attr && (await findAttrs(state, [coveringDirectory(attr)]))[0];
+      },
+    });
+    this.reaper = new OrphanReaper({
+      replica,
+      timers,
+      logger,
+      sessions: this.sessions,
+      listOrphans: async (after, limit) => (await listOrphans(state, after, limit)).map((row) => row.ino),
+      onReaped: (ino) => this.leases.forget(ino),
+    });
+    this.registry = new BlockNodeRegistry({
+      replica,
+      timers,
+      listBlockNodes: () => listBlockNodes(state),
+    });
+    this.nodeGate = new BlockNodeGate({ replica, timers, logger, nodes: () => this.registry.states() });
+    this.garbage = components.garbage && this.#garbageCollector(components.garbage);
+  }
+
+  #garbageCollector(options: GarbageOptions): GarbageCollector {
+    const repacker = new Repacker({ ...this.#c, signal: this.signal });
+    const components = {
+      ...this.#c,
+      nodes: () => servingNodes(this.registry),
+      deleteCopies: options.deleteCopies,
+      // Deletions must not wait for it: it may need the space that they free.
+      onRound: (due: number) => void repacker.round(due),
+    };
+    return new GarbageCollector(components, options);
+  }
+
+  /** Aborted with NotLeaderError when the term ends. */
+  get signal(): AbortSignal {
+    return this.#abort.signal;
+  }
+
+  get active(): boolean {
+    return this.#active;
+  }
+
+  /** The recalls of all commits up to this index have been sent. */
+  get noticedIndex(): number {
+    return this.#noticed;
+  }
+
+  /**
+   * Reads the sessions and delegations. If the sessions cannot be read, the grace period lasts its
+   * full time, and the session sweep reads them again.
+   */
+  start(): void {
+    this.garbage?.start();
+    this.space.start();
+    this.#loadDelegations();
+    this.sessions.load().then(
+      (ids) => {
+        if (!this.#active) return;
+        this.gracePeriod.expect(ids);
+        this.reaper.start();
+      },
+      (error: unknown) => {
+        if (!this.#active) return;
+        this.#c.logger.error({ err: error }, 'sessions could not be read');
+        this.reaper.start();
+      },
+    );
+  }
+
+  /** Repeats until it succeeds, because reads and commits wait for the delegations. */
+  #loadDelegations(): void {
+    this.delegations.load().catch((error: unknown) => {
+      if (!this.#active) return;
+      this.#c.logger.error({ err: error }, 'delegations could not be read');
+      this.#c.timers.after(DELEGATION_CHECK_MS, () => {
+        if (this.#active) this.#loadDelegations();
+      });
+    });
+  }
+
+  /** Throws NotLeaderError if the term has ended. Call it after every await of a request. */
+  check(): void {
+    if (!this.#active || !this.#c.replica.isLeader()) throw new NotLeaderError(this.#c.replica.leader());
+  }
+
+  /**
+   * Recalls the inodes that the applied commits changed, and notifies sessions that got a lock.
+   *
+   * It runs before a proposal of the batch resolves, so no commit is answered before its recalls
+   * are sent. It needs no recalls for a duplicate. If this leader applied the first copy, it sent
+   * the recalls then. If a former leader did, the grace period covers it.
+   */
+  onApplied(batch: readonly Applied[]): void {
+    const changes: SessionChange[] = [];
+    for (const { index, outcome } of batch) {
+      assert(index > this.#noticed, 'each command is announced once, in the order of the log');
+      assert(!outcome.duplicate || outcome.changes === undefined, 'a duplicate changes nothing');
+      this.#noticed = index;
+      // A client that is not connected asks for its locks when it connects again.
+      for (const { session, ino, ticket } of outcome.grants ?? []) {
+        this.sessions.get(session)?.link?.lockGranted({ ino, ticket });
+      }
+      const inodes = outcome.changes?.inodes ?? [];
+      if (inodes.length === 0) continue;
+      this.parents.changed(inodes);
+      for (const { attr, removed } of inodes) if (removed) this.reaper.add(attr.ino);
+      changes.push({ session: outcome.session, inodes });
+    }
+    if (changes.length > 0) this.leases.change(changes);
+    // After the recalls: when a session is told of a grant, it has all recalls of earlier commits.
+    for (const { outcome } of batch) {
+      if (outcome.repacked !== undefined) this.leases.recallUnchanged(outcome.repacked);
+      if (outcome.givenBack !== undefined) this.delegations.ended(outcome.givenBack);
+      if (outcome.granted !== undefined) this.delegations.granted(outcome.granted);
+      const made = isBatch(outcome) ? outcome.changes?.inodes.findLast(isCreated) : undefined;
+      if (made !== undefined) this.delegations.made(outcome.session, made.attr.ino);
+    }
+    // The directories of a batch are delegated already.
+    for (const { outcome } of batch) {
+      if (outcome.changes && !isBatch(outcome)) this.grants.committed(outcome.session, outcome.changes);
+    }
+  }
+
+  /**
+   * Ends the term. It closes all session streams, so that clients look for the new leader at once.
+   */
+  close(): void {
+    this.#active = false;
+    this.#abort.abort(new NotLeaderError(undefined));
+    this.reaper.close();
+    this.space.close();
+    this.garbage?.close();
+    this.delegations.close();
+    this.sessions.close();
+    this.leases.close();
+    this.gracePeriod.close();
+  }
+}
+
+const isBatch = ({ result }: ApplyOutcome): boolean => result.body?.$case === 'batch';
+
+/** All nodes except removed ones, whose copies do not count. */
+export async function servingNodes(registry: BlockNodeRegistry): Promise<BlockNodeState[]> {
+  return (await registry.states()).filter((node) => node.mode !== BlockNodeMode.REMOVED);
+}

@@ -1,0 +1,210 @@
+import { assert } from '../../../base/assert.ts';
+import { type Deferred, deferred } from '../../../base/async.ts';
+import { ORPHAN_BATCH_MAX } from '../../../base/limits.ts';
+import type { TimerHandle, Timers } from '../../../ports/clock.ts';
+import type { Logger } from '../../../ports/logger.ts';
+import {
+  ORPHAN_BURST_MIN,
+  ORPHAN_CHUNKS_PER_REAP_MAX,
+  ORPHAN_QUERY_TIMEOUT_MS,
+  ORPHAN_REAPS_IN_FLIGHT_MAX,
+  ORPHAN_ROUND_INTERVAL_MS,
+  ORPHAN_ROUNDS_SKIPPED_MAX,
+  ORPHANS_PER_REAP_MAX,
+} from '../limits.ts';
+import { proposeCommand } from '../propose.ts';
+import { isTransient, type Replica } from '../replica.ts';
+import { OrphanQueue } from './orphan-queue.ts';
+import type { Session, SessionTable } from './sessions.ts';
+
+export interface OrphanReaperComponents {
+  readonly replica: Replica;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly sessions: Pick<SessionTable, 'values' | 'loaded'>;
+  /** Up to `limit` inodes with an orphan row and a number above `after`, in order. */
+  readonly listOrphans: (after: number, limit: number) => Promise<readonly number[]>;
+  /** Called for each inode that was deleted. */
+  readonly onReaped: (ino: number) => void;
+}
+
+/** One OpenInodesQuery that was sent to all sessions. */
+interface Query {
+  readonly id: number;
+  /** Sessions that have not answered. */
+  readonly missing: Set<Session>;
+  readonly open: Set<number>;
+  /** False: a session did not answer. */
+  readonly answered: Deferred<boolean>;
+}
+
+/**
+ * Deletes unlinked inodes that no client has open. A session without a connection may have any
+ * inode open. So no inode is deleted until that session connects again or expires.
+ */
+export class OrphanReaper {
+  readonly #c: OrphanReaperComponents;
+  readonly #queue: OrphanQueue;
+  #timer: TimerHandle | undefined;
+  #query: Query | undefined;
+  #nextQueryId = 1;
+  /** Some orphan rows may be missing in the queue. */
+  #rescan = true;
+  #closed = false;
+  #reaped = 0;
+
+  constructor(components: OrphanReaperComponents, options: { readonly queueMax?: number } = {}) {
+    this.#c = components;
+    this.#queue = new OrphanQueue(options.queueMax);
+  }
+
+  get queued(): number {
+    return this.#queue.size;
+  }
+
+  get reaped(): number {
+    return this.#reaped;
+  }
+
+  start(): void {
+    this.#schedule();
+  }
+
+  /** An inode has lost its last name. */
+  add(ino: number): void {
+    if (!this.#closed && !this.#queue.add(ino)) this.#rescan = true;
+  }
+
+  /** A client has answered a query. `open` are the inodes that it has open. */
+  onReply(session: Session, queryId: number, open: readonly number[]): void {
+    const query = this.#query;
+    if (query === undefined || query.id !== queryId) return;
+    for (const ino of open) query.open.add(ino);
+    query.missing.delete(session);
+    if (query.missing.size === 0) query.answered.resolve(true);
+  }
+
+  /** A client has disconnected. If it has not answered the query, it may have any inode open. */
+  onDetached(session: Session): void {
+    if (this.#query?.missing.has(session)) this.#query.answered.resolve(false);
+  }
+
+  /** A session has ended, so it has no inode open. */
+  onExpired(session: Session): void {
+    const query = this.#query;
+    if (query?.missing.delete(session) && query.missing.size === 0) query.answered.resolve(true);
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#timer?.cancel();
+    this.#query?.answered.resolve(false);
+  }
+
+  #schedule(skipped = 0): void {
+    if (this.#closed) return;
+    const before = this.#queue.size;
+    this.#timer = this.#c.timers.after(ORPHAN_ROUND_INTERVAL_MS, () => {
+      if (this.#queue.size - before >= ORPHAN_BURST_MIN && skipped < ORPHAN_ROUNDS_SKIPPED_MAX) {
+        this.#schedule(skipped + 1);
+        return;
+      }
+      this.#rounds().then(
+        () => this.#schedule(),
+        (error: unknown) => {
+          if (!isTransient(error)) {
+            this.#c.logger.error({ err: error }, 'a round of the orphan reaper failed');
+          }
+          this.#schedule();
+        },
+      );
+    });
+  }
+
+  /** Runs rounds until no inode is due, so a large deletion does not pause after each batch. */
+  async #rounds(): Promise<void> {
+    if (!this.#c.sessions.loaded) return; // a session that is not known yet may have any inode open
+    if (this.#rescan && this.#queue.hasRoom) {
+      this.#rescan = !(await this.#scan());
+    }
+    while (!this.#closed) {
+      const batch = this.#queue.due(this.#c.timers.nowMs(), ORPHAN_BATCH_MAX);
+      if (batch.length === 0) return;
+      const open = await this.#openInodes(batch);
+      if (open === undefined || this.#closed) return;
+      await this.#reapAll(batch, open);
+    }
+  }
+
+  /** Queues the inodes that have orphan rows. Returns false if some did not fit. */
+  async #scan(): Promise<boolean> {
+    for (let after = 0; !this.#closed; ) {
+      const inos = await this.#c.listOrphans(after, ORPHAN_BATCH_MAX);
+      for (const ino of inos) if (!this.#queue.add(ino)) return false;
+      const last = inos.at(-1);
+      if (last === undefined || inos.length < ORPHAN_BATCH_MAX) return true;
+      after = last;
+    }
+    return true;
+  }
+
+  /** The elements of `inos` that a client has open. Undefined: a session did not answer. */
+  async #openInodes(inos: readonly number[]): Promise<ReadonlySet<number> | undefined> {
+    assert(this.#c.sessions.loaded, 'all sessions are asked');
+    assert(this.#query === undefined, 'one query is under way at a time');
+    const sessions = [...this.#c.sessions.values()];
+    if (sessions.some((session) => session.link === undefined)) return undefined;
+    if (sessions.length === 0) return new Set();
+    const query: Query = {
+      id: this.#nextQueryId++,
+      missing: new Set(sessions),
+      open: new Set(),
+      answered: deferred(),
+    };
+    this.#query = query;
+    for (const session of sessions) session.link?.query({ queryId: query.id, inos: [...inos] });
+    const timeout = this.#c.timers.after(ORPHAN_QUERY_TIMEOUT_MS, () => query.answered.resolve(false));
+    const answered = await query.answered.promise;
+    timeout.cancel();
+    this.#query = undefined;
+    return answered ? query.open : undefined;
+  }
+
+  /**
+   * Deletes the inodes that are not in `open`. Sessions that began after the query were not asked.
+   * They cannot have these inodes open, because the inodes had no name by then.
+   */
+  async #reapAll(inos: readonly number[], open: ReadonlySet<number>): Promise<void> {
+    const now = this.#c.timers.nowMs();
+    const free: number[] = [];
+    for (const ino of inos) {
+      if (open.has(ino)) this.#queue.retryLater(ino, now);
+      else free.push(ino);
+    }
+    const lane = async (): Promise<void> => {
+      try {
+        while (free.length > 0 && !this.#closed) await this.#reap(free.splice(0, ORPHANS_PER_REAP_MAX));
+      } finally {
+        free.length = 0; // after a failure the other lanes stop too; the next round tries again
+      }
+    };
+    await Promise.all(Array.from({ length: ORPHAN_REAPS_IN_FLIGHT_MAX }, lane));
+  }
+
+  async #reap(inos: readonly number[]): Promise<void> {
+    let left = inos;
+    while (left.length > 0) {
+      const { outcome } = await proposeCommand(this.#c.replica, {
+        $case: 'reapOrphans',
+        value: { inos: [...left], chunksMax: ORPHAN_CHUNKS_PER_REAP_MAX },
+      });
+      if (this.#closed) return;
+      const { reaped = [], value } = outcome;
+      assert(reaped.length + value <= left.length, 'a command deletes only the inodes that it names');
+      this.#reaped += reaped.length;
+      for (const ino of reaped) this.#c.onReaped(ino);
+      for (const ino of left.slice(0, left.length - value)) this.#queue.done(ino);
+      left = left.slice(left.length - value);
+    }
+  }
+}

@@ -1,0 +1,60 @@
+import { tableRange } from '../../core/namespace/keys.ts';
+import type { Principal } from '../../core/rules/access.ts';
+import type { Sessions, SessionsReply, SessionsRequest } from '../../gen/ringfs/v1/admin.ts';
+import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
+import type { LeaderContext, ServerContext } from './context.ts';
+import { InodePaths } from './inode-paths.ts';
+import { isTransient, NotLeaderError } from './replica.ts';
+import { HOLDING_TABLES, SessionHoldings } from './session-holdings.ts';
+
+/**
+ * The sessions that `asker` may know of. A refusal is an answer, so it rejects only with unexpected
+ * errors.
+ */
+export async function listSessions(
+  ctx: ServerContext,
+  request: SessionsRequest,
+  asker: Principal | undefined,
+): Promise<NonNullable<SessionsReply['result']>> {
+  const { replica, clients } = ctx;
+  try {
+    const lead = ctx.leadership();
+    if (lead === undefined) throw new NotLeaderError(replica.leader());
+    await replica.readBarrier();
+    await clients.refresh();
+    const rights = asker?.role === 'client' ? clients.rightsOf(asker) : undefined;
+    if (asker?.role === 'client' && rights === undefined) {
+      return { $case: 'refused', value: `the cluster refuses the key of client ${asker.name}` };
+    }
+    return { $case: 'sessions', value: await sessionsFor({ ...ctx, lead }, request, rights) };
+  } catch (error) {
+    if (!isTransient(error)) throw error;
+    const { id = '', address = '' } = replica.leader() ?? {};
+    return { $case: 'notLeader', value: { id, address } };
+  }
+}
+
+/** A client must not learn the machines and mount points of others, nor names outside its path. */
+async function sessionsFor(
+  { lead, replica, timers }: LeaderContext,
+  request: SessionsRequest,
+  rights: ClientRights | undefined,
+): Promise<Sessions> {
+  const isWanted = (id: number): boolean =>
+    rights === undefined || lead.sessions.get(id)?.client === rights.name;
+  const holdings = new SessionHoldings(request, isWanted);
+  for (const table of HOLDING_TABLES) {
+    for await (const [key, value] of replica.state.scan(tableRange(table))) holdings.add(key, value);
+  }
+  const { sessions, incomplete } = holdings.found;
+  const paths = new InodePaths(replica.state, rights?.subtree?.ino);
+  for (const item of sessions.flatMap(({ items }) => items)) item.path = await paths.of(item.ino);
+  lead.check();
+  const told = sessions.map((session) => {
+    const known = lead.sessions.get(session.id);
+    if (known === undefined) return session;
+    const silentMs = Math.max(0, Math.floor(timers.nowMs() - known.lastContactMs));
+    return { ...session, remote: known.remote, key: known.client, counts: known.counts, silentMs };
+  });
+  return { sessions: told, incomplete };
+}

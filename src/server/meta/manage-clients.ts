@@ -1,0 +1,113 @@
+import { errnoName, FsError } from '../../base/errno.ts';
+import { ROOT_INO } from '../../base/ids.ts';
+import { isDirectory } from '../../base/posix.ts';
+import { findAttrs, lookup, readClients } from '../../core/namespace/read.ts';
+import type { RowSource } from '../../core/namespace/types.ts';
+import type { ClientsReply, ClientsRequest } from '../../gen/ringfs/v1/admin.ts';
+import type { ClientRights, Command, Subtree } from '../../gen/ringfs/v1/namespace.ts';
+import type { Timers } from '../../ports/clock.ts';
+import type { ClientRegistry } from './client-registry.ts';
+import { clusterTime } from './context.ts';
+import { proposeCommand } from './propose.ts';
+import { isTransient, type Replica } from './replica.ts';
+
+interface ManageClientsComponents {
+  readonly replica: Replica;
+  readonly timers: Timers;
+  readonly clients: ClientRegistry;
+  /** Addresses from which a client is connected to this server. */
+  readonly connectedFrom: (name: string) => readonly string[];
+}
+
+type Result = NonNullable<ClientsReply['result']>;
+
+/**
+ * Makes a change if the administrator asks for one, and lists all clients. A refusal is an answer,
+ * so it rejects only with unexpected errors.
+ */
+export async function manageClients(
+  { replica, timers, clients, connectedFrom }: ManageClientsComponents,
+  { change }: ClientsRequest,
+): Promise<Result> {
+  try {
+    if (change?.$case === 'revoke') {
+      await clients.refresh();
+      if (!clients.table.list.clients.some(({ name }) => name === change.value)) {
+        return { $case: 'refused', value: `there is no client ${change.value}` };
+      }
+    }
+    const command = change && (await commandOf(change, { replica, timers }));
+    const refused = command && (await propose(replica, command));
+    if (refused !== undefined) return { $case: 'refused', value: refused };
+    await replica.readBarrier();
+    await clients.refresh();
+    const list = clients.table.list.clients.map((rights) => ({
+      rights,
+      connectedFrom: [...connectedFrom(rights.name)],
+    }));
+    return { $case: 'clients', value: { clients: list } };
+  } catch (error) {
+    if (error instanceof FsError && change !== undefined && change.$case !== 'revoke') {
+      return { $case: 'refused', value: error.message };
+    }
+    if (!isTransient(error)) throw error;
+    const { id = '', address = '' } = replica.leader() ?? {};
+    return { $case: 'notLeader', value: { id, address } };
+  }
+}
+
+/** Throws FsError ENOENT, ENOTDIR if the path of a client leads to no directory. */
+async function commandOf(
+  change: NonNullable<ClientsRequest['change']>,
+  { replica, timers }: Pick<ManageClientsComponents, 'replica' | 'timers'>,
+): Promise<NonNullable<Command['body']>> {
+  if (change.$case === 'revoke') return { $case: 'removeClient', value: { name: change.value } };
+  if (change.$case === 'resume') {
+    await replica.readBarrier();
+    const client = (await readClients(replica.state)).clients.find(({ name }) => name === change.value);
+    if (client === undefined) throw new FsError('ENOENT', `there is no client ${change.value}`);
+    return { $case: 'setClient', value: { client: { ...client, suspended: undefined } } };
+  }
+  const { subtree, ...rights } = change.value;
+  const client: ClientRights = { ...rights, suspended: undefined, added: clusterTime(timers) };
+  if (subtree !== undefined) {
+    await replica.readBarrier();
+    const { state } = replica;
+    client.subtree =
+      subtree.ino === 0
+        ? { ...subtree, ino: await directoryAt(state, subtree.path) }
+        : await keptSubtree(state, rights.name, subtree);
+  }
+  return { $case: 'setClient', value: { client } };
+}
+
+/**
+ * The directory that a client has already. Its path may lead to another directory by now. Throws
+ * FsError ENOENT.
+ */
+async function keptSubtree(state: RowSource, name: string, { ino, path }: Subtree): Promise<Subtree> {
+  const kept = (await readClients(state)).clients.find((client) => client.name === name)?.subtree;
+  if (kept?.ino === ino && (await findAttrs(state, [ino])).some(({ nlink }) => nlink > 0)) return kept;
+  throw new FsError('ENOENT', `${name} has its directory no longer; name one with --path`, { path });
+}
+
+/** Follows no symbolic links. */
+async function directoryAt(state: RowSource, path: string): Promise<number> {
+  let ino: number = ROOT_INO;
+  for (const name of path.split('/').filter((part) => part !== '')) {
+    const { attr } = await lookup(state, ino, new TextEncoder().encode(name));
+    if (attr === undefined) throw new FsError('ENOENT', 'there is no such directory', { path });
+    if (!isDirectory(attr)) {
+      throw new FsError('ENOTDIR', 'only a directory can be the path of a client', { path });
+    }
+    ino = attr.ino;
+  }
+  return ino;
+}
+
+/** Returns the reason if the state machine refuses the command. */
+async function propose(replica: Replica, command: NonNullable<Command['body']>): Promise<string | undefined> {
+  const { body } = (await proposeCommand(replica, command)).outcome.result;
+  if (body?.$case !== 'rejected') return undefined;
+  return `${errnoName(body.value.errno)}: ${body.value.detail}`;
+}

@@ -1,0 +1,311 @@
+import { type RequestSnapshot, RequestStats } from '../../base/request-stats.ts';
+import { readCluster } from '../../core/namespace/read.ts';
+import type { Principal } from '../../core/rules/access.ts';
+import type {
+  BlockNodesReply,
+  BlockNodesRequest,
+  ClientsReply,
+  ClientsRequest,
+  GarbageOfCluster,
+  GraceStatus,
+  ServerLevel,
+  SessionsReply,
+  SessionsRequest,
+  SilentClients,
+  UpgradeReply,
+  UpgradeRequest,
+} from '../../gen/ringfs/v1/admin.ts';
+import type { ClientCounts, MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
+import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
+import type { RpcAcceptor, RpcPeer, RpcStreamHandler } from '../../ports/rpc.ts';
+import { ClientRegistry } from './client-registry.ts';
+import { ClientStream, type RequestCounters } from './client-stream.ts';
+import type { MetaServerComponents, ServerContext } from './context.ts';
+import { readPoint } from './handlers/read-point.ts';
+import { LeaderState, servingNodes } from './leader/leader-state.ts';
+import { listSessions } from './list-sessions.ts';
+import { manageBlockNodes } from './manage-block-nodes.ts';
+import { manageClients } from './manage-clients.ts';
+import { raiseLevel } from './raise-level.ts';
+import { NotLeaderError } from './replica.ts';
+import { UnleasedReads } from './unleased-reads.ts';
+
+export interface MetaServerOptions {
+  readonly leasesPerSessionMax?: number;
+  readonly callsInFlightMax?: number;
+}
+
+export interface MetaServerStats extends Readonly<RequestCounters> {
+  readonly leading: boolean;
+  readonly streams: number;
+  /** Streams that this server carries to the leader. */
+  readonly streamsRelayed: number;
+  /** This value and all that follow are 0 on a follower. */
+  readonly sessions: number;
+  readonly sessionsExpired: number;
+  readonly leases: number;
+  readonly leasesEvicted: number;
+  readonly recallsSent: number;
+  readonly recallsPending: number;
+  readonly recallsExpired: number;
+  readonly orphansQueued: number;
+  readonly orphansReaped: number;
+}
+
+/**
+ * The session service of a metadata server. It connects the streams of clients with a replica of
+ * the namespace. Only the leader serves sessions. `LeaderState` has all state that exists only
+ * there, for one term.
+ */
+export class MetaServer {
+  readonly #c: MetaServerComponents;
+  readonly #options: MetaServerOptions;
+  readonly #streams = new Set<ClientStream>();
+  readonly #context: ServerContext;
+  readonly #counters: RequestCounters = { requests: 0, failed: 0, notLeader: 0, overloaded: 0 };
+  readonly #requests = new RequestStats();
+  readonly unleased: UnleasedReads;
+  #leadership: LeaderState | undefined;
+  /** This process has seen a leader at work, itself or another. */
+  #knewLeader = false;
+  #started = false;
+  #stopped = false;
+
+  constructor(components: MetaServerComponents, options: MetaServerOptions = {}) {
+    this.#c = components;
+    this.#options = options;
+    const { replica, timers } = components;
+    const unleased = new UnleasedReads({
+      replica,
+      timers,
+      ownPoint: () => {
+        const lead = this.#leadership;
+        return lead === undefined ? undefined : readPoint({ ...this.#context, lead });
+      },
+      askLeader: components.askLeader,
+    });
+    this.unleased = unleased;
+    this.#context = {
+      blocks: components.blocks,
+      replica,
+      timers,
+      unleased,
+      connector: components.connector,
+      cluster: () => this.#readCluster(),
+      leadership: () => this.#leadership,
+      clients: new ClientRegistry({
+        replica,
+        timers,
+        logger: components.logger,
+        onChange: () => {
+          for (const stream of [...this.#streams]) stream.closeIfRevoked();
+        },
+      }),
+    };
+  }
+
+  /** Begins to serve. Call it before the replica starts, so that no change of role is missed. */
+  start(): void {
+    if (this.#started) return;
+    this.#started = true;
+    const { replica } = this.#c;
+    replica.onApplied((batch) => {
+      this.#knewLeader ||= (replica.leader()?.id ?? replica.id) !== replica.id;
+      this.#leadership?.onApplied(batch);
+    });
+    replica.onRoleChange((role, term) => {
+      this.#endLeadership();
+      if (role === 'leader') this.#beginLeadership(term);
+    });
+    if (replica.isLeader() && this.#leadership === undefined) this.#beginLeadership(replica.status().term);
+  }
+
+  /** Ends all streams. */
+  stop(): void {
+    this.#stopped = true;
+    this.#endLeadership();
+    for (const stream of [...this.#streams]) stream.close();
+  }
+
+  /** Accepts the streams of clients. For the RPC server. */
+  readonly accept: RpcAcceptor<MetaRequest, MetaReply> = (peer) => {
+    if (this.#stopped) return refuse(peer);
+    const { callsInFlightMax } = this.#options;
+    const stream = new ClientStream(
+      {
+        peer,
+        server: this.#context,
+        logger: this.#c.logger,
+        audit: this.#c.audit,
+        counters: this.#counters,
+        stats: this.#requests,
+        onClosed: (closed) => void this.#streams.delete(closed),
+      },
+      callsInFlightMax === undefined ? {} : { callsInFlightMax },
+    );
+    this.#streams.add(stream);
+    return stream;
+  };
+
+  /** Sums of what the clients have counted. Undefined: this server does not lead. */
+  clientCounts(): ClientCounts | undefined {
+    return this.#leadership?.sessions.counts();
+  }
+
+  /** Undefined if this server does not lead. */
+  silentClients(): SilentClients | undefined {
+    const clients = this.#leadership?.sessions.silent.list(this.#c.timers.nowMs());
+    return clients && { clients };
+  }
+
+  stats(): MetaServerStats {
+    const lead = this.#leadership;
+    const leases = lead?.leases.stats();
+    return {
+      ...this.#counters,
+      leading: lead !== undefined,
+      streams: this.#streams.size,
+      streamsRelayed: [...this.#streams].filter((stream) => stream.relayed).length,
+      sessions: lead?.sessions.size ?? 0,
+      sessionsExpired: lead?.sessions.expiries ?? 0,
+      leases: leases?.leases ?? 0,
+      leasesEvicted: leases?.evicted ?? 0,
+      recallsSent: leases?.recallsSent ?? 0,
+      recallsPending: leases?.recallsPending ?? 0,
+      recallsExpired: leases?.recallsExpired ?? 0,
+      orphansQueued: lead?.reaper.queued ?? 0,
+      orphansReaped: lead?.reaper.reaped ?? 0,
+    };
+  }
+
+  /**
+   * Requests since the start of this server, by kind and outcome. Pings, answers to messages of the
+   * leader, and requests that are carried to the leader are not counted.
+   */
+  requestsByKind(): readonly RequestSnapshot[] {
+    return this.#requests.snapshot();
+  }
+
+  /**
+   * Counts the blocks that wait for their deletion. With `collect` it first runs a round of garbage
+   * collection. Undefined: this server does not lead, or does not collect garbage. Throws
+   * NotLeaderError.
+   */
+  async garbage(collect: boolean): Promise<GarbageOfCluster | undefined> {
+    const garbage = this.#leadership?.garbage;
+    if (garbage === undefined) return undefined;
+    if (collect) await garbage.pass();
+    return garbage.summary();
+  }
+
+  /** The grace period in force. Undefined: this server does not lead. */
+  async grace(): Promise<GraceStatus | undefined> {
+    return await this.#leadership?.garbage?.grace();
+  }
+
+  /**
+   * Changes a block node if the request has a change, and lists all block nodes. A refusal is an
+   * answer, so it rejects only with unexpected errors.
+   */
+  async blockNodes(request: BlockNodesRequest): Promise<BlockNodesReply> {
+    const lead = this.#leadership;
+    const { replica, hasCopies } = this.#c;
+    const cluster = await this.#readCluster();
+    if (lead === undefined || hasCopies === undefined || cluster === undefined) {
+      const { id = '', address = '' } = replica.leader() ?? {};
+      return { result: { $case: 'notLeader', value: { id, address } } };
+    }
+    const { registry, signal } = lead;
+    const components = { replica, registry, hasCopies, replicas: cluster.replicas, signal };
+    return { result: await manageBlockNodes(components, request) };
+  }
+
+  /**
+   * Raises the cluster level. A refusal is an answer, so it rejects only with unexpected errors.
+   */
+  async upgrade(request: UpgradeRequest): Promise<UpgradeReply> {
+    const { replica } = this.#c;
+    const lead = this.#leadership;
+    const blockNodes = async (): Promise<ServerLevel[]> => {
+      if (lead === undefined) throw new NotLeaderError(replica.leader());
+      const ids = (await servingNodes(lead.registry)).flatMap(({ info }) => info?.id ?? []);
+      return ids.map((id) => ({ id, levelMax: lead.nodeGate.levelMaxOf(id) }));
+    };
+    return { result: await raiseLevel({ replica, blockNodes }, request) };
+  }
+
+  /**
+   * Lets garbage collection delete the copies that it holds back. Only the leader does anything.
+   */
+  async releaseGarbage(): Promise<void> {
+    await this.#leadership?.garbage?.brake.release();
+  }
+
+  /** A doubt of the leader that its metadata belongs to the blocks. Undefined if it has none. */
+  doubt(): string | undefined {
+    return this.#leadership?.nodeGate.alarm() ?? this.#leadership?.garbage?.brake.alarm();
+  }
+
+  /** Changes the clients if the request has a change, and lists them. */
+  async clients(request: ClientsRequest): Promise<ClientsReply> {
+    const { replica, timers } = this.#c;
+    if (this.#leadership === undefined) {
+      const { id = '', address = '' } = replica.leader() ?? {};
+      return { result: { $case: 'notLeader', value: { id, address } } };
+    }
+    const connectedFrom = (name: string): string[] =>
+      [...this.#streams]
+        .filter(({ principal }) => principal?.role === 'client' && principal.name === name)
+        .map(({ remote }) => remote);
+    const { clients } = this.#context;
+    return { result: await manageClients({ replica, timers, clients, connectedFrom }, request) };
+  }
+
+  /** The sessions that `asker` may know of. Rejects only with unexpected errors. */
+  async sessions(request: SessionsRequest, asker: Principal | undefined): Promise<SessionsReply> {
+    return { result: await listSessions(this.#context, request, asker) };
+  }
+
+  #beginLeadership(term: number): void {
+    if (this.#stopped) return;
+    const { logger } = this.#c;
+    const { leasesPerSessionMax } = this.#options;
+    logger.info({ term }, 'serving sessions as the leader');
+    this.#leadership = new LeaderState(
+      this.#c,
+      leasesPerSessionMax === undefined ? { term } : { term, leasesPerSessionMax },
+    );
+    this.#leadership.nodeGate.onFenced = () => {
+      for (const stream of [...this.#streams]) stream.closeIfAttached();
+    };
+    if (!this.#knewLeader) this.#leadership.nodeGate.beginUnconfirmed();
+    this.#knewLeader = true;
+    this.#leadership.start();
+  }
+
+  #endLeadership(): void {
+    const former = this.#leadership;
+    if (former === undefined) return;
+    this.#leadership = undefined;
+    this.#c.logger.info({ term: former.term }, 'not the leader any more');
+    former.close();
+  }
+
+  #readCluster(): Promise<ClusterRow | undefined> {
+    return readCluster(this.#c.replica.state);
+  }
+}
+
+/**
+ * Closes a stream that begins while the server stops. It waits for the first request, because the
+ * RPC server may still be setting up the stream.
+ */
+function refuse(peer: RpcPeer<MetaReply>): RpcStreamHandler<MetaRequest, MetaReply> {
+  return {
+    onRequest: () => {
+      peer.close();
+      return Promise.resolve(undefined);
+    },
+    onClose: () => undefined,
+  };
+}

@@ -1,0 +1,103 @@
+import type { RawNode } from '../../../core/raft/raw-node.ts';
+import type { DiskBudget } from '../../../core/space/budget.ts';
+import type { Logger } from '../../../ports/logger.ts';
+import {
+  RAFT_LOG_BYTES_HELD_MAX,
+  RAFT_LOG_BYTES_MAX,
+  RAFT_LOG_ENTRIES_KEPT,
+  RAFT_LOG_ENTRIES_MAX,
+} from '../limits.ts';
+import type { Failpoint } from './failpoint.ts';
+import type { RaftLogStore } from './log-store.ts';
+import type { StateStore } from './state-store.ts';
+
+export interface LogLimits {
+  readonly bytesMax: number;
+  readonly entriesMax: number;
+  readonly entriesKept: number;
+  /** Limit that replaces bytesMax while a snapshot is being sent. */
+  readonly bytesHeldMax: number;
+}
+
+export const LOG_LIMITS: LogLimits = {
+  bytesMax: RAFT_LOG_BYTES_MAX,
+  entriesMax: RAFT_LOG_ENTRIES_MAX,
+  entriesKept: RAFT_LOG_ENTRIES_KEPT,
+  bytesHeldMax: RAFT_LOG_BYTES_HELD_MAX,
+};
+
+/** A small disk has a shorter log. */
+export function logLimitsOf({ logBytesMax }: DiskBudget): LogLimits {
+  const part = Math.min(1, logBytesMax / RAFT_LOG_BYTES_MAX);
+  return { ...LOG_LIMITS, bytesMax: RAFT_LOG_BYTES_MAX * part, bytesHeldMax: RAFT_LOG_BYTES_HELD_MAX * part };
+}
+
+export interface CompactorComponents {
+  readonly core: RawNode;
+  readonly log: RaftLogStore;
+  readonly state: StateStore;
+  readonly logger: Logger;
+  readonly failpoint: Failpoint;
+  /** Runs `work` between two Readies, so that nothing else changes the log or the core. */
+  readonly exclusive: (work: () => Promise<void>) => Promise<void>;
+}
+
+/**
+ * Deletes the oldest log entries when the log is too long. First the state is synced, then the new
+ * start of the log is recorded.
+ */
+export class Compactor {
+  readonly #components: CompactorComponents;
+  readonly #limits: LogLimits;
+  #running: Promise<void> | undefined;
+
+  constructor(components: CompactorComponents, limits: LogLimits) {
+    this.#components = components;
+    this.#limits = limits;
+  }
+
+  /**
+   * Starts a compaction if one is due. `held`: a snapshot is being sent, and its receiver will need
+   * the entries after it.
+   */
+  consider(held: boolean): void {
+    if (this.#running !== undefined || !this.#due(held)) return;
+    this.#running = this.#compact()
+      .catch((error: unknown) => {
+        // No data is lost. The log stays too long until the next attempt.
+        this.#components.logger.warn({ err: error }, 'could not compact the log');
+      })
+      .finally(() => {
+        this.#running = undefined;
+      });
+  }
+
+  async idle(): Promise<void> {
+    await this.#running;
+  }
+
+  #due(held: boolean): boolean {
+    const { log } = this.#components;
+    if (held) return log.bytes > this.#limits.bytesHeldMax;
+    return log.bytes > this.#limits.bytesMax || log.lastIndex - log.startIndex > this.#limits.entriesMax;
+  }
+
+  async #compact(): Promise<void> {
+    const { core, log, state, logger, failpoint, exclusive } = this.#components;
+    const { index: applied, confState } = state.applied;
+    const { entriesKept, bytesMax } = this.#limits;
+    if (log.compactionPoint(applied, entriesKept, bytesMax / 2) <= log.startIndex) return;
+    // After the sync, the entries up to `applied` are not needed to restore the state.
+    await state.sync();
+    await exclusive(async () => {
+      const point = log.compactionPoint(applied, entriesKept, bytesMax / 2);
+      if (point <= log.startIndex) return;
+      failpoint('compaction');
+      await log.compact(core.snapshotMetaAt(point, confState));
+      core.compact(point);
+      failpoint('compacted');
+    });
+    await log.dropCompacted();
+    logger.debug({ start: log.startIndex, bytes: log.bytes }, 'compacted the log');
+  }
+}

@@ -1,0 +1,550 @@
+import { assert } from '../../../base/assert.ts';
+import type { ServerId } from '../../../base/ids.ts';
+import type { Random } from '../../../base/random.ts';
+import { LEVEL_MAX } from '../../../core/namespace/level.ts';
+import { readCluster } from '../../../core/namespace/read.ts';
+import { RawNode } from '../../../core/raft/raw-node.ts';
+import type { RaftStatus } from '../../../gen/ringfs/v1/admin.ts';
+import type { MetaMember } from '../../../gen/ringfs/v1/meta.ts';
+import { Command } from '../../../gen/ringfs/v1/namespace.ts';
+import type { RaftMessage, SnapshotPart } from '../../../gen/ringfs/v1/raft.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import type { KvStore } from '../../../ports/kv-store.ts';
+import type { Logger } from '../../../ports/logger.ts';
+import type { MetaStorage } from '../../../ports/meta-storage.ts';
+import type { RaftReceiver, RaftTransport } from '../../../ports/raft-transport.ts';
+import {
+  RAFT_APPEND_BYTES_MAX,
+  RAFT_ELECTION_TICKS,
+  RAFT_HEARTBEAT_TICKS,
+  RAFT_INFLIGHT_MAX,
+  RAFT_UNCOMMITTED_BYTES_MAX,
+} from '../limits.ts';
+import {
+  type Applied,
+  NotLeaderError,
+  OverloadedError,
+  type Replica,
+  type SilentSession,
+} from '../replica.ts';
+import { Applier } from './applier.ts';
+import { ApplyLoop } from './apply-loop.ts';
+import { Compactor, LOG_LIMITS, type LogLimits } from './compactor.ts';
+import { DiskRoom } from './disk-room.ts';
+import { ReplicaStoppedError, SnapshotRefusedError, StateDivergedError } from './errors.ts';
+import { type Failpoint, noFailpoint } from './failpoint.ts';
+import { firstCommand, type NewClusterOptions } from './first-commands.ts';
+import { Leadership, type RoleListener } from './leadership.ts';
+import type { RaftLogStore } from './log-store.ts';
+import { logSum } from './log-sum.ts';
+import { LogWatch } from './log-watch.ts';
+import { type MemberChange, Membership } from './membership.ts';
+import { Messenger } from './messenger.ts';
+import { PeerGate } from './peer-gate.ts';
+import { type AppliedListener, Proposals } from './proposals.ts';
+import { RaftCounters } from './raft-counters.ts';
+import { raftStatus } from './raft-status.ts';
+import { ReadRounds } from './read-rounds.ts';
+import { ReadyLoop } from './ready-loop.ts';
+import { type Recovered, type RecoveryOptions, recover } from './recovery.ts';
+import { SnapshotTransfers } from './snapshot-transfers.ts';
+import { StateAuditor } from './state-audit.ts';
+import { STATE_CHECK_LIMITS, type StateCheckLimits } from './state-check-limits.ts';
+import { StateChecks } from './state-checks.ts';
+import type { StateStore } from './state-store.ts';
+import { type ReplicaHealth, StorageFaults } from './storage-faults.ts';
+import { Ticker } from './ticker.ts';
+
+export interface RaftReplicaComponents {
+  readonly timers: Timers;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly transport: RaftTransport;
+  readonly storage: MetaStorage;
+  readonly failpoint?: Failpoint;
+  /** Called when the stores are open, before this replica answers, votes or sends anything. */
+  readonly beforeTakingPart?: () => void;
+  /**
+   * Called at most once, when the replica has stopped after an error and a restart may help. Not
+   * called for a full disk, because the replica waits for space. Not called for wrong rows, because
+   * a restart does not help.
+   */
+  readonly onFailed?: (reason: string) => void;
+}
+
+export interface RaftReplicaOptions extends RecoveryOptions, NewClusterOptions {
+  /** The address that this server names as its own. The cluster follows it when it changes. */
+  readonly address?: string;
+  /** The highest cluster level that the replica admits to know. Simulations lower it. */
+  readonly levelMax?: number;
+  readonly logLimits?: LogLimits;
+  readonly stateChecks?: StateCheckLimits;
+}
+
+const CORE_LIMITS = {
+  electionTicks: RAFT_ELECTION_TICKS,
+  heartbeatTicks: RAFT_HEARTBEAT_TICKS,
+  appendBytesMax: RAFT_APPEND_BYTES_MAX,
+  inflightMax: RAFT_INFLIGHT_MAX,
+  uncommittedBytesMax: RAFT_UNCOMMITTED_BYTES_MAX,
+};
+
+/** Everything that exists between start() and stop(). */
+interface Running {
+  readonly core: RawNode;
+  readonly log: RaftLogStore;
+  readonly state: StateStore;
+  readonly faults: StorageFaults;
+  readonly gate: PeerGate;
+  readonly watch: LogWatch;
+  readonly disk: DiskRoom;
+  readonly leadership: Leadership;
+  readonly reads: ReadRounds;
+  readonly checks: StateChecks;
+  readonly snapshots: SnapshotTransfers;
+  readonly messenger: Messenger;
+  readonly applyLoop: ApplyLoop;
+  readonly loop: ReadyLoop;
+  readonly ticker: Ticker;
+  readonly compactor: Compactor;
+  readonly membership: Membership;
+  readonly auditor: StateAuditor;
+}
+
+/**
+ * The Raft driver: a replica as the session service, the transport and operators see it. The
+ * ReadyLoop gives the core its disk and network.
+ */
+export class RaftReplica implements Replica, RaftReceiver {
+  readonly id: ServerId;
+  readonly state: Pick<KvStore, 'get' | 'getMany' | 'scan'>;
+  readonly counters = new RaftCounters();
+  readonly #components: RaftReplicaComponents;
+  readonly #options: RaftReplicaOptions;
+  readonly #logger: Logger;
+  readonly #failpoint: Failpoint;
+  /** Tells an operator how to replace this replica after it has stopped. */
+  readonly #advice: string;
+  readonly #appliedListeners: AppliedListener[] = [];
+  readonly #roleListeners: RoleListener[] = [];
+  readonly #proposals = new Proposals(this.#appliedListeners);
+  readonly #stopping = new AbortController();
+  #running: Running | undefined;
+  #started: Promise<void> | undefined;
+  #stopped: Promise<void> | undefined;
+
+  constructor(components: RaftReplicaComponents, options: RaftReplicaOptions) {
+    this.#components = components;
+    this.#options = options;
+    this.id = options.id;
+    this.#logger = components.logger.child({ component: 'raft', server: options.id });
+    this.#failpoint = components.failpoint ?? noFailpoint;
+    const { location } = components.storage;
+    this.#advice =
+      `it has stopped, and its data stays in ${location} for analysis. Remove this server (ringfs cluster remove ${this.id} --keep-blocks), ` +
+      'move that folder away, start the server with --join and add it again (ringfs cluster add)';
+    const live = (): StateStore['view'] => this.#require().state.view;
+    this.state = {
+      get: async (key) => await live().get(key),
+      getMany: async (keys) => await live().getMany(keys),
+      scan: (range) => live().scan(range),
+    };
+  }
+
+  // Start and stop --------------------------------------------------------------------------------
+
+  /**
+   * Recovers the data directory and starts to take part. Rejects with DataDirectoryError if the
+   * directory must not be used.
+   */
+  start(): Promise<void> {
+    assert(this.#started === undefined && !this.#stopping.signal.aborted, 'a replica starts once');
+    this.#started = this.#start();
+    return this.#started;
+  }
+
+  async #start(): Promise<void> {
+    const { storage } = this.#components;
+    const recovered = await recover(storage, this.#options, this.#logger, () => this.#beforeTakingPart());
+    const { state } = recovered;
+    const running = this.#assemble(recovered);
+    await running.disk.measure();
+    this.#running = running;
+    running.messenger.configure(state.applied.confState);
+    // stop() was called meanwhile. It closes the stores.
+    if (this.#stopping.signal.aborted) return;
+    if (state.divergedReason !== undefined) running.faults.fail(new StateDivergedError(state.divergedReason));
+    running.ticker.start();
+    running.loop.kick();
+  }
+
+  #beforeTakingPart(): void {
+    const { beforeTakingPart } = this.#components;
+    if (beforeTakingPart === undefined) return;
+    this.#failpoint('bootstrap-decided');
+    beforeTakingPart();
+    this.#failpoint('bootstrap-recorded');
+  }
+
+  #assemble({ log, state, initial, cluster }: Recovered): Running {
+    const { timers, transport, random, storage } = this.#components;
+    const { id, clusterId, logLimits = LOG_LIMITS, stateChecks = STATE_CHECK_LIMITS } = this.#options;
+    const core = new RawNode({ ...CORE_LIMITS, id, random }, initial);
+    const gate = new PeerGate(this.#logger, { levelMax: this.#options.levelMax ?? LEVEL_MAX, cluster });
+    const disk = new DiskRoom({ timers, logger: this.#logger, storage, log, state }, id);
+    const base = {
+      ...{ timers, transport, logger: this.#logger, failpoint: this.#failpoint, advice: this.#advice },
+      ...{ core, log, state, gate, disk, proposals: this.#proposals, counters: this.counters },
+    };
+    const faults = new StorageFaults({
+      ...base,
+      stopping: this.#stopping.signal,
+      onChange: () => this.#onStorageChange(),
+    });
+    const leadership = new Leadership(
+      {
+        ...{ ...base, faults, listeners: this.#roleListeners },
+        prepare: () => this.#prepareToLead(),
+        onEnd: () => this.#onLeadershipEnd(),
+      },
+      initial.hardState,
+    );
+    const reads = new ReadRounds(
+      (context) => {
+        core.readIndex(context);
+        loop.kick();
+      },
+      () => new NotLeaderError(this.leader()),
+    );
+    const checks = new StateChecks(
+      { ...base, leadership, propose: (command) => this.decide(command) },
+      id,
+      stateChecks,
+    );
+    const snapshots = new SnapshotTransfers(
+      {
+        ...{ ...base, leadership },
+        hooks: {
+          onSent: (to, ok) => this.#onSnapshotSent(to, ok),
+          install: (meta, install) => loop.install(meta, install),
+        },
+      },
+      { id, clusterId },
+    );
+    const watch = new LogWatch(core, this.#logger);
+    const onOldConfiguration = (leader: string): void => this.#onOldConfiguration(leader);
+    const messenger = new Messenger(
+      { ...base, leadership, checks, snapshots, watch, onOldConfiguration },
+      this.#options,
+    );
+    const applier = new Applier({ ...base, checks, faults });
+    const applyLoop = new ApplyLoop({ ...base, applier, faults, leadership, messenger });
+    const loop: ReadyLoop = new ReadyLoop({ ...base, applyLoop, faults, leadership, messenger, reads });
+    return {
+      ...{ core, log, state, gate, faults, leadership, reads, checks, snapshots, messenger, applyLoop, loop },
+      ...{ disk, watch },
+      ticker: new Ticker(timers, () => this.#onTick()),
+      compactor: new Compactor({ ...base, exclusive: (work) => loop.exclusive(work) }, logLimits),
+      membership: new Membership(core, this.#logger),
+      auditor: new StateAuditor({ ...base, faults }, stateChecks),
+    };
+  }
+
+  /**
+   * Stops the replica, because its disk does not hold what was written to it. Its further answers
+   * and messages could be wrong.
+   */
+  damaged(reason: string): void {
+    const faults = this.#running?.faults;
+    if (faults === undefined || faults.failed) return;
+    faults.fail(
+      new StateDivergedError(`its disk does not have what was written to it: ${reason}; ${this.#advice}`),
+    );
+  }
+
+  /** Finishes pending writes and closes the stores. Idempotent. */
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stop();
+    return this.#stopped;
+  }
+
+  async #stop(): Promise<void> {
+    this.#stopping.abort(new ReplicaStoppedError());
+    await this.#started?.catch(() => undefined);
+    const running = this.#running;
+    if (running !== undefined) {
+      running.ticker.stop();
+      running.leadership.end();
+      await running.auditor.stop();
+      running.applyLoop.rejectWaiters(new ReplicaStoppedError());
+      await running.snapshots.stop();
+      await running.loop.stop();
+      await running.compactor.idle();
+      await running.applyLoop.stop();
+      try {
+        if (running.faults.health().status === 'ok') await running.loop.flush();
+      } finally {
+        await Promise.all([running.log.close(), running.state.close()]);
+      }
+    }
+    this.#running = undefined;
+  }
+
+  // Status ----------------------------------------------------------------------------------------
+
+  /** True while `status` may be called. */
+  get started(): boolean {
+    return this.#running !== undefined;
+  }
+
+  health(): ReplicaHealth {
+    if (this.#stopping.signal.aborted) return { status: 'stopping', detail: '' };
+    if (this.#running === undefined) return { status: 'starting', detail: '' };
+    const { faults, checks, messenger, disk } = this.#running;
+    const health = faults.health();
+    const alarm = checks.alarm() ?? messenger.alarm() ?? disk.alarm();
+    return health.status === 'ok' && alarm !== undefined ? { status: 'degraded', detail: alarm } : health;
+  }
+
+  status(): RaftStatus {
+    const { core, state, checks, watch } = this.#require();
+    return raftStatus(core.status(), state.applied.index, checks.status(), (id) => watch.lagMs(id));
+  }
+
+  // Replica ---------------------------------------------------------------------------------------
+
+  async propose(command: Uint8Array): Promise<Applied> {
+    const applied = await this.decide(command);
+    // The caller may read what it has written.
+    await this.#require().applyLoop.waitUntilApplied(applied.index);
+    return applied;
+  }
+
+  async decide(command: Uint8Array): Promise<Applied> {
+    if (!this.isLeader()) throw new NotLeaderError(this.leader());
+    return await this.#propose(command);
+  }
+
+  async #propose(command: Uint8Array): Promise<Applied> {
+    const { core, applyLoop, loop } = this.#require();
+    assert(command.length > 0, 'empty entries are reserved for Raft');
+    if (applyLoop.congested) throw new OverloadedError('too many bytes wait to be applied');
+    const proposed = core.propose(command);
+    if (!proposed.ok) {
+      if (proposed.reason === 'overloaded') throw new OverloadedError('too many uncommitted bytes');
+      throw new NotLeaderError(proposed.reason === 'transferring' ? undefined : this.leader());
+    }
+    const applied = this.#proposals.wait(proposed.index, proposed.term);
+    loop.kick();
+    return await applied;
+  }
+
+  async readBarrier(): Promise<void> {
+    if (!this.isLeader()) throw new NotLeaderError(this.leader());
+    const { leadership, reads, applyLoop } = this.#require();
+    const index = this.leaseValid() ? leadership.standing.commit : await reads.join();
+    await applyLoop.waitUntilApplied(index);
+  }
+
+  onApplied(listener: AppliedListener): void {
+    this.#appliedListeners.push(listener);
+  }
+
+  onRoleChange(listener: RoleListener): void {
+    this.#roleListeners.push(listener);
+  }
+
+  isLeader(): boolean {
+    return this.#running?.leadership.term !== undefined;
+  }
+
+  leaseValid(): boolean {
+    return this.isLeader() && this.#require().messenger.leaseValid();
+  }
+
+  leader(): { readonly id: ServerId; readonly address: string } | undefined {
+    const id = this.#active?.leadership.standing.leader;
+    const address = id === undefined ? undefined : this.#active?.messenger.members.address(id);
+    return id === undefined || address === undefined ? undefined : { id, address };
+  }
+
+  members(): readonly MetaMember[] {
+    return this.#running?.messenger.members.list() ?? [];
+  }
+
+  levelMaxOf(id: string): number | undefined {
+    const gate = this.#running?.gate;
+    return id === this.id ? gate?.levelMax : gate?.levelMaxOf(id);
+  }
+
+  logSum(first: number, last: number): number | undefined {
+    return logSum((index) => this.#running?.core.entry(index), first, last);
+  }
+
+  roomBytes(): number {
+    return this.#running?.disk.clusterBytes() ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** True while a write is repeated because the disk is full. */
+  get waitsForSpace(): boolean {
+    return this.#running?.faults.waitsForSpace === true;
+  }
+
+  /** The disk of this replica. Undefined unless it runs. */
+  get disk(): Pick<DiskRoom, 'ownBytes' | 'keptBytes'> | undefined {
+    return this.#running?.disk;
+  }
+
+  appliedIndex(): number {
+    return this.#running?.state.applied.index ?? 0;
+  }
+
+  async waitApplied(index: number): Promise<void> {
+    if (this.#active === undefined) throw new NotLeaderError(undefined);
+    await this.#active.applyLoop.waitUntilApplied(index);
+    if (this.#active === undefined) throw new NotLeaderError(undefined);
+  }
+
+  visibleIndex(): number {
+    return this.#require().state.visibleIndex;
+  }
+
+  shareSilentSessions(sessions: readonly SilentSession[]): void {
+    this.#running?.messenger.silence.set(sessions);
+  }
+
+  knownSilentSessions(): readonly SilentSession[] {
+    return this.#running?.messenger.silence.latest() ?? [];
+  }
+
+  /**
+   * Changes the members, or transfers leadership. For a change, resolves with its log index once it
+   * is in force and no longer depends on removed members. For a transfer, resolves with 0 at once;
+   * the core tries it for one election timeout. Throws MemberChangeRefusedError,
+   * MemberChangeLaterError and NotLeaderError. After NotLeaderError, a change may still take
+   * effect.
+   */
+  async changeMembers(change: MemberChange): Promise<number> {
+    if (!this.isLeader()) throw new NotLeaderError(this.leader());
+    const { core, membership, loop, applyLoop } = this.#require();
+    const started = membership.start(change);
+    loop.kick();
+    if (started === undefined) return 0;
+    await applyLoop.waitUntilApplied(started.index);
+    // A removed server may be switched off for good after this call. A member may lose power before
+    // it has stored that the change is committed. It would then need the vote of the removed
+    // server. So a majority of the new members first stores an empty entry, and the commit index
+    // with it.
+    const mark = core.propose(new Uint8Array());
+    if (!mark.ok) throw new NotLeaderError(this.leader());
+    loop.kick();
+    await applyLoop.waitUntilApplied(mark.index);
+    if (core.term(mark.index) !== mark.term) throw new NotLeaderError(this.leader());
+    return started.index;
+  }
+
+  /**
+   * The current state of this replica as a stream. The caller must end it. This is a linearizable
+   * read only if the caller has ensured it, for example by `readBarrier`.
+   */
+  async capture(): Promise<AsyncIterableIterator<SnapshotPart>> {
+    return (await this.#require().snapshots.capture()).parts;
+  }
+
+  // RaftReceiver ----------------------------------------------------------------------------------
+
+  onMessages(messages: readonly RaftMessage[], from: Parameters<RaftReceiver['onMessages']>[1]): void {
+    const active = this.#active;
+    active?.messenger.receive(messages, from, active.applyLoop.congested);
+    active?.loop.kick();
+  }
+
+  async onSnapshot(parts: AsyncIterable<SnapshotPart>): Promise<void> {
+    if (this.#active === undefined) throw new SnapshotRefusedError('the replica is not running');
+    await this.#active.snapshots.receive(parts);
+  }
+
+  /** Called when the transport has lost a peer. Messages to this peer may be lost. */
+  reportUnreachable(id: ServerId): void {
+    const active = this.#active;
+    active?.messenger.reportUnreachable(id);
+    active?.loop.kick();
+  }
+
+  // Events ----------------------------------------------------------------------------------------
+
+  #onTick(): void {
+    const running = this.#active;
+    if (running === undefined) return;
+    running.core.tick();
+    running.membership.tick(running.messenger.members.moved());
+    running.checks.tick();
+    running.auditor.tick();
+    running.disk.tick();
+    running.messenger.tick();
+    running.loop.kick();
+    running.compactor.consider(running.snapshots.sending);
+    running.leadership.consider();
+  }
+
+  #onOldConfiguration(leader: string): void {
+    const why = `this server was started from an older copy of its data, in which it is the only voter, but ${leader} leads the cluster`;
+    this.#active?.faults.fail(new StateDivergedError(`${why}; ${this.#advice}`));
+  }
+
+  /** Rejects everything that waits for this leader. */
+  #onLeadershipEnd(): void {
+    const { snapshots, messenger, reads, applyLoop } = this.#require();
+    snapshots.cancelSends();
+    messenger.drop();
+    this.#proposals.rejectAll();
+    reads.rejectAll(new NotLeaderError(undefined));
+    applyLoop.rejectWaiters(new NotLeaderError(undefined));
+  }
+
+  /** A new cluster begins at the highest level that its members know, as far as they have told. */
+  async #prepareToLead(): Promise<void> {
+    const { timers, random } = this.#components;
+    const cluster = await readCluster(this.state);
+    const { levelMax } = this.#require().gate;
+    const level = Math.min(...this.members().map(({ id }) => this.levelMaxOf(id) ?? levelMax), levelMax);
+    const body = firstCommand(cluster, this.#options, { level, random, time: timers.wallTime() });
+    if (body === undefined) return;
+    const { index } = await this.#propose(Command.encode({ body }).finish());
+    await this.#require().applyLoop.waitUntilApplied(index);
+  }
+
+  /**
+   * Reports the end of a transfer to the core, even while the disk is full. Otherwise the core
+   * would wait for this transfer forever, and send nothing else to the peer.
+   */
+  #onSnapshotSent(to: ServerId, ok: boolean): void {
+    if (this.#stopping.signal.aborted) return;
+    const { core, loop } = this.#require();
+    core.reportSnapshot(to, ok);
+    if (this.#active !== undefined) loop.kick();
+  }
+
+  #onStorageChange(): void {
+    const { faults, leadership, loop } = this.#require();
+    if (faults.usable) {
+      leadership.consider();
+      loop.kick();
+      return;
+    }
+    if (faults.failed) loop.halt();
+    leadership.end();
+    // If the rows are wrong, a restart does not help.
+    if (faults.failed && !faults.diverged) this.#components.onFailed?.(faults.health().detail);
+  }
+
+  /** The parts of this replica, if it may tick, answer and lead. */
+  get #active(): Running | undefined {
+    return this.#running?.faults.usable === true ? this.#running : undefined;
+  }
+
+  #require(): Running {
+    if (this.#running === undefined) throw new ReplicaStoppedError();
+    return this.#running;
+  }
+}

@@ -1,0 +1,187 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Ino } from '../../../../src/base/ids.ts';
+import { O_RDWR } from '../../../../src/base/posix.ts';
+import { LOCK_POLL_MS } from '../../../../src/client/vfs/limits.ts';
+import type { FileHandle, LockRequest } from '../../../../src/ports/file-system.ts';
+import { turn } from '../../../support/meta/meta-server-fixture.ts';
+import { bytes, Cluster, gate, type Mount, ROOT } from '../../../support/mount/vfs-fixture.ts';
+
+const MAX = 2n ** 63n - 1n;
+const request = (type: LockRequest['type'], more: Partial<LockRequest> = {}): LockRequest => ({
+  owner: 0xffff_ffff_ffff_fff1n,
+  flock: false,
+  type,
+  first: 0n,
+  last: MAX,
+  pid: 77,
+  ...more,
+});
+
+interface Opened {
+  readonly mount: Mount;
+  readonly ino: Ino;
+  readonly handle: FileHandle;
+}
+
+/** One file that is open on two mounts. */
+async function twoMounts(): Promise<{ cluster: Cluster; a: Opened; b: Opened }> {
+  const cluster = new Cluster();
+  const [one, two] = [cluster.mount(), cluster.mount()];
+  const made = await one.vfs.create(ROOT, 1 as Ino, bytes('f'), 0o644, O_RDWR);
+  const ino = made.attr.ino as Ino;
+  // The memory service opens a session with the first commit.
+  await two.vfs.setattr(ROOT, ino, { mode: 0o600 });
+  const opened = await two.vfs.open(ROOT, ino, O_RDWR);
+  return {
+    cluster,
+    a: { mount: one, ino, handle: made.handle },
+    b: { mount: two, ino, handle: opened.handle },
+  };
+}
+
+const set = (on: Opened, lock: LockRequest, wait = false, signal?: AbortSignal): Promise<void> =>
+  on.mount.vfs.setlk({ ...ROOT, signal }, on.ino, on.handle, lock, wait);
+const write = (on: Opened, text: string): Promise<number> =>
+  on.mount.vfs.write(ROOT, on.ino, on.handle, 0, bytes(text));
+const read = async (on: Opened): Promise<string> =>
+  Buffer.concat(await on.mount.vfs.read(ROOT, on.ino, on.handle, 0, 100)).toString();
+const commits = (on: Opened): number => on.mount.meta.commits.length;
+
+describe('locks of a mount', () => {
+  it('exclude another mount, and are reported to it without a pid', async () => {
+    const { a, b } = await twoMounts();
+    await set(a, request('write', { first: 5n, last: 9n }));
+    await assert.rejects(set(b, request('read')), { code: 'EAGAIN' });
+    assert.deepEqual(await b.mount.vfs.getlk(ROOT, b.ino, b.handle, request('read')), {
+      type: 'write',
+      first: 5n,
+      last: 9n,
+      pid: 0,
+    });
+    assert.equal((await a.mount.vfs.getlk(ROOT, a.ino, a.handle, request('read', { owner: 3n })))?.pid, 77);
+    await set(a, request('unlock'));
+    await set(b, request('write'));
+  });
+
+  it('pass on together with the data written under them', async () => {
+    const { a, b } = await twoMounts();
+    await set(a, request('write'));
+    const waiting = set(b, request('write'), true);
+    await turn();
+    await write(a, 'under the lock');
+    await set(a, request('unlock'));
+    await waiting;
+    assert.equal(await read(b), 'under the lock');
+  });
+
+  it('are released by close, and cost nothing without locks', async () => {
+    const { a, b } = await twoMounts();
+    const owner = request('write').owner;
+    const before = commits(a);
+    await a.mount.vfs.flush(ROOT, a.ino, a.handle, owner);
+    assert.equal(commits(a), before, 'the close of an unlocked file needs no commit');
+    await set(a, request('write'));
+    await set(a, request('unlock'));
+    assert.equal(commits(a), before + 2, 'each release needs one commit');
+    await a.mount.vfs.flush(ROOT, a.ino, a.handle, owner);
+    assert.equal(commits(a), before + 2, 'no lock is left to release');
+    await set(a, request('write'));
+    await a.mount.vfs.flush(ROOT, a.ino, a.handle, 1234n);
+    await assert.rejects(set(b, request('write')), { code: 'EAGAIN' }, "another process's close");
+    await a.mount.vfs.flush(ROOT, a.ino, a.handle, owner);
+    await set(b, request('write'));
+    await set(b, request('unlock'));
+    await set(a, request('write', { flock: true }));
+    await a.mount.vfs.release(a.ino, a.handle);
+    await set(b, request('write', { flock: true }));
+  });
+
+  it('are free for the same mount after a close, even before the servers know', async () => {
+    const { cluster, a } = await twoMounts();
+    const { vfs } = a.mount;
+    const second = { ...a, handle: (await vfs.open(ROOT, a.ino, O_RDWR)).handle };
+    const asked = request('write', { owner: 5n });
+    for (const flock of [false, true]) {
+      const third = { ...a, handle: (await vfs.open(ROOT, a.ino, O_RDWR)).handle };
+      await set(third, request('write', { flock }));
+      const sent = gate();
+      cluster.meta.hooks.beforeCommit = () => sent.wait();
+      const closed = vfs.release(a.ino, third.handle);
+      const told = vfs.getlk(ROOT, a.ino, second.handle, { ...asked, flock });
+      const taken = set(second, { ...asked, flock });
+      await turn();
+      sent.open();
+      assert.equal(await told, undefined);
+      await taken;
+      await closed;
+    }
+  });
+
+  it('that are waited for are withdrawn after a signal', async () => {
+    const { a, b } = await twoMounts();
+    await set(a, request('write'));
+    const signal = new AbortController();
+    const waiting = set(b, request('write'), true, signal.signal);
+    await turn();
+    signal.abort();
+    await assert.rejects(waiting, { code: 'EINTR' });
+    await set(a, request('unlock'));
+    await set(a, request('write'));
+  });
+
+  it('that were granted before the signal are kept and reported', async () => {
+    const { a, b } = await twoMounts();
+    await set(a, request('write'));
+    b.mount.meta.dropGrants = true;
+    const signal = new AbortController();
+    const waiting = set(b, request('write'), true, signal.signal);
+    await turn();
+    await set(a, request('unlock'));
+    signal.abort();
+    await waiting;
+    await assert.rejects(set(a, request('write')), { code: 'EAGAIN' });
+  });
+
+  it('are found by polling if the push is lost', async () => {
+    const { a, b } = await twoMounts();
+    await set(a, request('write'));
+    b.mount.meta.dropGrants = true;
+    const waiting = set(b, request('write'), true);
+    await turn();
+    await set(a, request('unlock'));
+    b.mount.timers.advance(LOCK_POLL_MS);
+    await waiting;
+  });
+
+  it('that are lost with the session cause EIO, and data written under them is not stored', async () => {
+    const { cluster, a, b } = await twoMounts();
+    await set(a, request('write'));
+    await write(a, 'lost');
+    const untouched = await a.mount.vfs.open(ROOT, a.ino, O_RDWR);
+    cluster.meta.expire(a.mount.meta);
+    await set(b, request('write'));
+    a.mount.meta.noticeSessionLost();
+    await assert.rejects(write(a, 'more'), { code: 'EIO' });
+    await assert.rejects(set(a, request('read')), { code: 'EIO' });
+    await assert.rejects(a.mount.vfs.fsync(ROOT, a.ino, a.handle, false), { code: 'EIO' });
+    assert.equal(await read(b), '');
+    const other: Opened = { ...a, handle: untouched.handle };
+    await assert.rejects(set(other, request('read', { owner: 2n })), { code: 'EAGAIN' });
+    const lost = a.mount.logs.filter(({ message }) => message.startsWith('locks were lost'));
+    assert.equal(lost.length, 1);
+  });
+
+  it('that are waited for are requested again after the loss of the session', async () => {
+    const { cluster, a, b } = await twoMounts();
+    await set(a, request('write'));
+    const waiting = set(b, request('write'), true);
+    await turn();
+    cluster.meta.expire(b.mount.meta);
+    b.mount.meta.noticeSessionLost();
+    await turn();
+    await set(a, request('unlock'));
+    await waiting;
+    await assert.rejects(set(a, request('write')), { code: 'EAGAIN' });
+  });
+});

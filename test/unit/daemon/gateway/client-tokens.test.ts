@@ -1,0 +1,65 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Principal } from '../../../../src/core/rules/access.ts';
+import { ClientTokens } from '../../../../src/daemon/gateway/client-tokens.ts';
+import { TOKEN_CLIENTS_AGE_MS, TOKEN_CLIENTS_AGE_MS_MAX } from '../../../../src/daemon/limits.ts';
+import type { ClientState } from '../../../../src/gen/ringfs/v1/admin.ts';
+import { ClusterKey, formatClusterKey } from '../../../../src/io/tls/cluster-key.ts';
+import { SteppedTimers } from '../../../support/clock/stepped-timers.ts';
+
+const secret = (seed: number): string => formatClusterKey(new Uint8Array(32).fill(seed));
+const OLD = ClusterKey.parse(secret(1));
+const BOTH = ClusterKey.parse(`${secret(2)}\n${secret(1)}`);
+const NEW = ClusterKey.parse(secret(2));
+const ALICE: Principal = { role: 'client', name: 'alice.x', keyId: 'a'.repeat(32) };
+
+describe('the token of a client', () => {
+  it('is proved by the key that made it, also while that key is replaced', () => {
+    const token = OLD.tokenOf(ALICE);
+    assert.deepEqual(OLD.principalOfToken(token), ALICE);
+    assert.deepEqual(BOTH.principalOfToken(token), ALICE);
+    assert.equal(NEW.principalOfToken(token), undefined);
+    assert.deepEqual(NEW.principalOfToken(BOTH.tokenOf(ALICE)), ALICE);
+  });
+
+  it('is worth nothing when a character has changed', () => {
+    const token = OLD.tokenOf(ALICE);
+    // The last character has two bits that are not part of the MAC.
+    for (let i = 0; i < token.length - 1; i++) {
+      const changed = `${token.slice(0, i)}${token[i] === 'b' ? 'c' : 'b'}${token.slice(i + 1)}`;
+      assert.equal(OLD.principalOfToken(changed), undefined, changed);
+    }
+    assert.equal(OLD.principalOfToken(''), undefined);
+  });
+
+  it('has the rights that the leader knows, and ends soon after the client is revoked', async () => {
+    const timers = new SteppedTimers();
+    const rights = { ...ALICE, readOnly: true, squash: { uid: 7, gid: 8 }, added: undefined };
+    let clients = [{ rights, connectedFrom: [] }];
+    let answers = true;
+    let asked = 0;
+    const list = async (): Promise<readonly ClientState[]> => {
+      asked++;
+      if (!answers) throw new Error('no answer');
+      return clients;
+    };
+    const tokens = new ClientTokens({ keys: OLD, timers, list });
+    const token = OLD.tokenOf(ALICE);
+    const found = { name: 'alice.x', readOnly: true, owner: { uid: 7, gid: 8 }, root: undefined };
+    assert.equal(await tokens.find('wrong'), undefined);
+    assert.equal(asked, 0);
+    assert.deepEqual(await Promise.all([tokens.find(token), tokens.find(token)]), [found, found]);
+    assert.equal(asked, 1);
+    assert.deepEqual(await tokens.named('alice.x'), { token, rights: found });
+    assert.equal(await tokens.named('bob'), undefined);
+    clients = [];
+    assert.deepEqual(await tokens.find(token), found);
+    answers = false;
+    timers.advance(TOKEN_CLIENTS_AGE_MS + 1);
+    assert.deepEqual(await tokens.find(token), found);
+    timers.advance(TOKEN_CLIENTS_AGE_MS_MAX);
+    await assert.rejects(tokens.find(token), { code: 'EAGAIN' });
+    answers = true;
+    assert.equal(await tokens.find(token), undefined);
+  });
+});

@@ -1,0 +1,80 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { GatewayFixture } from '../../../support/mount/gateway-fixture.ts';
+
+let fixture: GatewayFixture;
+before(async () => {
+  fixture = await GatewayFixture.start();
+  for (const file of ['docs/Report.txt', 'docs/old/report%20%FF', 'docs/old/caf%C3%A9', 'other/report']) {
+    await fixture.ask(`/v1/files/${file}?parents`, { method: 'PUT', body: `content of ${file}` });
+  }
+});
+after(() => fixture.close());
+
+describe('GET /v1/search', () => {
+  const search = async (query: string): Promise<Record<string, unknown>[]> => {
+    const { status, body } = await fixture.ask(`/v1/search/${query}`);
+    assert.equal(status, 200, body.toString());
+    return body
+      .toString()
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line) as Record<string, unknown>);
+  };
+
+  it('finds names below a folder, whatever their case', async () => {
+    const lines = await search('docs?name=REPORT');
+    assert.deepEqual(
+      lines.map((line) => line['path']),
+      ['/docs/Report.txt', '/docs/old/report%20%FF', undefined],
+    );
+    assert.deepEqual(lines.at(-1), { looked: 4, complete: true });
+    assert.equal(lines[0]?.['size'], 'content of docs/Report.txt'.length);
+  });
+
+  it('finds a letter with an accent in both of its forms', async () => {
+    assert.equal(
+      (await search(`?name=${encodeURIComponent('cafe\u0301')}`))[0]?.['path'],
+      '/docs/old/caf%C3%A9',
+    );
+  });
+
+  it('says when there are more results', async () => {
+    assert.deepEqual(await search('?name=report&limit=1').then((lines) => lines.at(-1)?.['complete']), false);
+  });
+
+  it('refuses an absent folder, and an empty text', async () => {
+    assert.equal((await fixture.ask('/v1/search/absent?name=x')).status, 404);
+    assert.equal((await fixture.ask('/v1/search/docs')).status, 400);
+  });
+});
+
+describe('GET /v1/archive', () => {
+  const unpacked = async (query: string): Promise<(file: string) => string> => {
+    const { status, headers, body } = await fixture.ask(`/v1/archive/${query}`);
+    assert.equal(status, 200, body.toString());
+    assert.match(String(headers['content-disposition']), /^attachment; filename="docs\.zip"/);
+    const folder = mkdtempSync(path.join(tmpdir(), 'ringfs-archive-'));
+    after(() => rmSync(folder, { recursive: true }));
+    const zip = path.join(folder, 'a.zip');
+    writeFileSync(zip, body);
+    execFileSync('python3', ['-m', 'zipfile', '-e', zip, folder]);
+    return (file) => readFileSync(path.join(folder, file), 'utf8');
+  };
+
+  it('gives a folder as a ZIP file', async () => {
+    const read = await unpacked('docs');
+    assert.equal(read('Report.txt'), 'content of docs/Report.txt');
+    assert.equal(read('old/café'), 'content of docs/old/caf%C3%A9');
+  });
+
+  it('gives only the chosen entries', async () => {
+    const read = await unpacked(`docs?path=old/${encodeURIComponent('caf%C3%A9')}`);
+    assert.equal(read('old/café'), 'content of docs/old/caf%C3%A9');
+    assert.throws(() => read('Report.txt'), /ENOENT/);
+  });
+});

@@ -1,0 +1,202 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Ino } from '../../../../src/base/ids.ts';
+import { ContentCipher } from '../../../../src/client/blocks/content-cipher.ts';
+import type { Instant } from '../../../../src/ports/clock.ts';
+import { sharedMemoryMeta } from '../../../support/meta/memory-meta-service.ts';
+import { Cluster, createFile, ROOT, readPath } from '../../../support/mount/vfs-fixture.ts';
+import { RedisFixture } from '../../../support/redis/redis-fixture.ts';
+
+/** A fixture whose cluster time stands still until it is moved. */
+function withClock(): { fixture: RedisFixture; pass: (ms: number) => void } {
+  let nowMs = 1_700_000_000_000;
+  const wallTime = (): Instant => ({ sec: Math.floor(nowMs / 1000), nsec: (nowMs % 1000) * 1e6 });
+  const cluster = new Cluster(sharedMemoryMeta({ clock: { wallTime } }));
+  const pass = (ms: number): void => {
+    nowMs += ms;
+  };
+  return { fixture: new RedisFixture(undefined, cluster), pass };
+}
+
+const commits = (fixture: RedisFixture): number => fixture.own.meta.commits.length;
+
+describe('keys as files', () => {
+  it('show the same data through every door', async () => {
+    const fixture = new RedisFixture();
+    const client = fixture.client();
+    const { vfs } = fixture.cluster.mount();
+    await client.ask(['SET', 'user/1', 'from redis']);
+    assert.equal(Buffer.from(await readPath(vfs, '/.redis/0/user%2F1')).toString(), 'from redis');
+
+    const directory = await fixture.own.meta.lookup(1 as never, new TextEncoder().encode('.redis'));
+    const zero = await fixture.own.meta.lookup(directory?.ino as never, new TextEncoder().encode('0'));
+    const { ino, handle } = await createFile(vfs, 'from-mount', 2, zero?.ino as never);
+    await vfs.write(ROOT, ino, handle, 0, new TextEncoder().encode('from a mount'));
+    await vfs.flush(ROOT, ino, handle);
+    await vfs.release(ino, handle);
+    assert.equal(await client.ask('GET from-mount'), 'from a mount');
+    assert.deepEqual(await client.ask('KEYS *'), ['from-mount', 'user/1']);
+  });
+
+  it('refuse a key that makes no file name, and say why', async () => {
+    const reply = await new RedisFixture().client().ask(['SET', 'x'.repeat(256), '1']);
+    assert.match(String(reply), /^-ERR the key takes 256 bytes as a file name, and 255 are possible/);
+  });
+
+  it('keep large values in the block ring', async () => {
+    const fixture = new RedisFixture();
+    const client = fixture.client();
+    const large = 'abcdefgh'.repeat(1024 * 1024);
+    assert.equal(await client.ask(['SET', 'large', large]), 'OK');
+    assert.equal(fixture.own.blocks.puts.length, 2);
+    await client.ask('COPY large copy');
+    await client.ask('RENAME copy moved');
+    assert.equal(fixture.own.blocks.puts.length, 2, 'a copy refers to the same blocks');
+    assert.equal(await client.ask('GET moved'), large);
+    assert.equal(await client.ask('GETRANGE moved 8388600 -1'), 'abcdefgh');
+  });
+});
+
+describe('a commit', () => {
+  it('is one for a command, for MSET and for a transaction', async () => {
+    const fixture = new RedisFixture();
+    const client = fixture.client();
+    await client.ask('SET first 1');
+    const before = commits(fixture);
+    await client.ask('SET a 1');
+    assert.equal(commits(fixture) - before, 1);
+    await client.ask('MSET b 1 c 2 d 3');
+    assert.equal(commits(fixture) - before, 2);
+    await client.pipeline('MULTI', 'INCR a', 'DEL b', 'SET e 5 EX 100', 'EXEC');
+    assert.equal(commits(fixture) - before, 3);
+  });
+
+  it('is shared by a pipeline, and by concurrent clients', async () => {
+    const fixture = new RedisFixture();
+    await fixture.client().ask('SET n 0');
+    const before = commits(fixture);
+    const replies = await fixture.client().pipeline(...Array.from({ length: 100 }, () => 'INCR n'));
+    assert.deepEqual(
+      replies,
+      Array.from({ length: 100 }, (_, i) => i + 1),
+    );
+    assert.equal(commits(fixture) - before, 1);
+    await Promise.all(Array.from({ length: 50 }, () => fixture.client().ask('INCR n')));
+    assert.equal(commits(fixture) - before, 2);
+  });
+
+  it('is not needed to read, also in a pipeline', async () => {
+    const fixture = new RedisFixture();
+    const client = fixture.client();
+    await client.ask('MSET a 1 b 2');
+    const before = commits(fixture);
+    assert.deepEqual(await client.pipeline('GET a', 'MGET a b c', 'EXISTS a c'), ['1', ['1', '2', null], 1]);
+    assert.equal(commits(fixture), before);
+  });
+
+  it('leaves out a command that fails, and keeps its neighbours', async () => {
+    const fixture = new RedisFixture();
+    const client = fixture.client();
+    const replies = await client.pipeline('SET a x', 'INCR a', 'MSET b 1 b', 'SET c 3');
+    assert.deepEqual([replies[0], replies[3]], ['OK', 'OK']);
+    assert.match(String(replies[1]), /not an integer/);
+    assert.match(String(replies[2]), /wrong number of arguments/);
+    assert.deepEqual(await client.ask('MGET a b c'), ['x', null, '3']);
+  });
+
+  it('holds many keys with values that are small, but not together', async () => {
+    const client = new RedisFixture().client();
+    const pairs = Array.from({ length: 200 }, (_, i) => [`k${i}`, String(i).repeat(2000)]).flat();
+    assert.equal(await client.ask(['MSET', ...pairs]), 'OK');
+    assert.equal(await client.ask('GET k199'), '199'.repeat(2000));
+    const reply = await client.ask(['MSET', ...Array.from({ length: 502 }, String)]);
+    assert.match(String(reply), /251 keys are too many for one atomic command; use at most 250/);
+    assert.equal(await client.ask(['DEL', ...Array.from({ length: 900 }, (_, i) => `k${i}`)]), 200);
+  });
+});
+
+describe('a deadline', () => {
+  it('removes a key for every client at the same moment', async () => {
+    const { fixture, pass } = withClock();
+    const [client, other] = [fixture.client(), new RedisFixture(undefined, fixture.cluster).client()];
+    await client.pipeline('SET a 1 PX 1500', 'SET b 2 EX 100', 'SET c 3');
+    assert.deepEqual(await other.pipeline('TTL a', 'PTTL a', 'TTL c', 'TTL d'), [2, 1500, -1, -2]);
+    pass(1499);
+    assert.equal(await other.ask('GET a'), '1');
+    pass(1);
+    assert.deepEqual(await other.pipeline('GET a', 'EXISTS a', 'SET a x XX', 'KEYS *'), [
+      null,
+      0,
+      null,
+      ['b', 'c'],
+    ]);
+    assert.equal(await client.ask('SET a new NX'), 'OK');
+    assert.equal(await other.ask('TTL a'), -1);
+  });
+
+  it('stays with KEEPTTL, APPEND and INCR, and goes with SET and PERSIST', async () => {
+    const { fixture } = withClock();
+    const client = fixture.client();
+    await client.ask('SET a 1 EX 100');
+    await client.pipeline('INCR a', 'APPEND a 0', 'SET a 5 KEEPTTL');
+    assert.equal(await client.ask('TTL a'), 100);
+    assert.deepEqual(await client.pipeline('PERSIST a', 'TTL a'), [1, -1]);
+    await client.pipeline('EXPIRE a 50', 'SET a 7');
+    assert.equal(await client.ask('TTL a'), -1);
+  });
+
+  it('frees the space of the key later, and that of a flushed database', async () => {
+    const { fixture, pass } = withClock();
+    const client = fixture.client();
+    await client.pipeline('SET a 1 PX 10', 'SET b 2', 'SELECT 1', 'SET c 3', 'FLUSHDB', 'SELECT 0');
+    pass(10);
+    assert.equal(await client.ask('DBSIZE'), 2);
+    const { store } = fixture.service;
+    assert.equal((await store.databases.flushed()).length, 1);
+    await fixture.sweep().pass();
+    assert.equal(await client.ask('DBSIZE'), 1);
+    assert.equal((await store.databases.flushed()).length, 0);
+  });
+});
+
+describe('a limit of memory', () => {
+  it('evicts the keys that were not used for the longest time, in each database', async () => {
+    const { fixture: plain, pass } = withClock();
+    const fixture = new RedisFixture(undefined, plain.cluster, 1000);
+    const client = fixture.client();
+    for (const key of ['a', 'b', 'c', 'd']) {
+      await client.pipeline('SELECT 0', ['SET', key, 'x'.repeat(300)]);
+      pass(10);
+    }
+    await client.pipeline('SELECT 1', ['SET', 'e', 'x'.repeat(900)], 'SELECT 0', 'GET a');
+    await fixture.sweep().pass();
+    assert.deepEqual(await client.pipeline('KEYS *', 'SELECT 1', 'KEYS *'), [['a', 'c', 'd'], 'OK', ['e']]);
+  });
+
+  it('does not exist by default', async () => {
+    const fixture = new RedisFixture();
+    await fixture.client().ask(['SET', 'a', 'x'.repeat(10_000)]);
+    await fixture.sweep().pass();
+    assert.equal(await fixture.client().ask('DBSIZE'), 1);
+  });
+});
+
+describe('values in an encrypted cluster', () => {
+  it('are never inside the metadata', async () => {
+    const fixture = new RedisFixture(
+      undefined,
+      new Cluster(undefined, new ContentCipher(new Uint8Array(32))),
+    );
+    const replies = await fixture.client().pipeline('SET a secret', 'APPEND a s', 'COPY a b');
+    assert.deepEqual(replies, ['OK', 7, 1]);
+    assert.deepEqual(await fixture.client().ask('MGET a b'), ['secrets', 'secrets']);
+    const { keys } = await fixture.service.listings.page(0, new Uint8Array(0), 10);
+    const layouts = await Promise.all(
+      keys.map(({ file }) => fixture.own.meta.getChunks(file.ino as Ino, 0, 1)),
+    );
+    assert.deepEqual(
+      layouts.map(({ chunks }) => chunks[0]?.extents.map(({ inline }) => inline.length)),
+      [[0], [0]],
+    );
+  });
+});

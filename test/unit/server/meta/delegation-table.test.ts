@@ -1,0 +1,158 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Granted } from '../../../../src/core/namespace/types.ts';
+import { Command } from '../../../../src/gen/ringfs/v1/namespace.ts';
+import {
+  type DelegationComponents,
+  DelegationTable,
+} from '../../../../src/server/meta/leader/delegation-table.ts';
+import { GrantPolicy, type GrantPolicyComponents } from '../../../../src/server/meta/leader/grant-policy.ts';
+import { DELEGATION_PAUSE_MS_MIN } from '../../../../src/server/meta/limits.ts';
+import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
+import { RecordingLogger } from '../../../support/output/recording-logger.ts';
+
+const grant = (epoch: number): Granted => ({ session: 7, delegations: [{ ino: 1, epoch }], inos: undefined });
+
+const USED_BY_OTHERS = 15;
+const SUBDIRECTORIES: Readonly<Record<number, number[]>> = {
+  1: [10, 11, 12, 13, 14, USED_BY_OTHERS, 16],
+  20: [21, 22],
+  21: [23],
+};
+
+/**
+ * The table of a leader with one session, whose messages are recorded. The leases of all others are
+ * recalled when `settle` is called.
+ */
+async function table(): Promise<{
+  readonly delegations: DelegationTable;
+  readonly policy: GrantPolicy;
+  readonly messages: string[];
+  readonly settle: () => Promise<void>;
+  readonly proposed: number[][];
+  readonly timers: VirtualTimers;
+}> {
+  const proposed: number[][] = [];
+  const messages: string[] = [];
+  const link = {
+    granted: (told: { delegations: { epoch: number }[] }) =>
+      messages.push(`granted ${told.delegations.map(({ epoch }) => epoch).join()}`),
+    recallDelegations: () => messages.push('recall'),
+  };
+  const settled: (() => void)[] = [];
+  const timers = new VirtualTimers();
+  const components = {
+    hasRoom: () => true,
+    onRecall: (directory: number) => policy.recalled(directory),
+    timers,
+    logger: new RecordingLogger(),
+    sessions: { get: () => ({ link, worksAhead: true, lastContactMs: 0 }) },
+    leases: {
+      recallDirectories: () => new Promise<void>((resolve) => settled.push(resolve)),
+      isUsedByOthers: (ino: number) => ino === USED_BY_OTHERS,
+    },
+    listGrants: () => Promise.resolve([]),
+    listSubdirectories: (ino: number) => Promise.resolve(SUBDIRECTORIES[ino] ?? []),
+    readCovering: (ino: number) => Promise.resolve({ ino, parent: 0 }),
+    replica: {
+      propose: (command: Uint8Array) => {
+        const { body } = Command.decode(command);
+        if (body?.$case === 'delegate') proposed.push(body.value.inos);
+        return new Promise(() => undefined);
+      },
+    },
+  };
+  const delegations = new DelegationTable(components as unknown as DelegationComponents);
+  const policy: GrantPolicy = new GrantPolicy({
+    ...components,
+    delegations,
+  } as unknown as GrantPolicyComponents);
+  await delegations.load();
+  const settle = async (): Promise<void> => {
+    for (const resolve of settled.splice(0)) resolve();
+    await new Promise(setImmediate);
+  };
+  return { delegations, policy, messages, settle, proposed, timers };
+}
+
+test('a session learns of its delegation when no other session caches the directory', async () => {
+  const { delegations, messages, settle } = await table();
+  delegations.granted(grant(5));
+  assert.deepEqual(messages, []);
+  await settle();
+  assert.deepEqual(messages, ['granted 5']);
+});
+
+test('a session does not learn of a delegation whose recall has begun', async () => {
+  const { delegations, messages, settle } = await table();
+  delegations.granted(grant(5));
+  const recalled = delegations.recall([1]);
+  await settle();
+  assert.deepEqual(messages, ['recall', 'granted ']);
+  delegations.ended([1]);
+  await recalled;
+});
+
+test('a session does not learn of a delegation that has ended and was granted again', async () => {
+  const { delegations, messages, settle } = await table();
+  delegations.granted(grant(5));
+  delegations.ended([1]);
+  delegations.granted(grant(6));
+  await settle();
+  assert.deepEqual(messages, ['granted ', 'granted 6']);
+});
+
+test('a session that changes one subdirectory after another gets the next ones too', async () => {
+  const { policy, settle, proposed } = await table();
+  for (const ino of [10, 11, 12, 13]) {
+    policy.proposeGrant(7, { ino, parent: 1 });
+    await settle();
+  }
+  assert.deepEqual(proposed, [[10], [11], [12], [13], [14, 16]]);
+  policy.proposeGrant(7, { ino: 14, parent: 1 });
+  policy.proposeGrant(8, { ino: 15, parent: 1 });
+  await settle();
+  assert.deepEqual(proposed.slice(5), [[15]], 'a proposed one is not proposed again');
+});
+
+test('a session that changes directories anywhere, soon one after another, gets those below too', async () => {
+  const { policy, settle, proposed, timers } = await table();
+  for (const ino of [30, 40, 50, 60]) policy.proposeGrant(7, { ino, parent: ino - 1 });
+  await timers.advance(2_000);
+  policy.proposeGrant(7, { ino: 70, parent: 69 });
+  await settle();
+  assert.deepEqual(proposed, [[30], [40], [50], [60], [70]], 'a pause ends the walk');
+  for (const ino of [80, 90, 100]) policy.proposeGrant(7, { ino, parent: ino - 1 });
+  policy.proposeGrant(7, { ino: 20, parent: 19 });
+  await settle();
+  assert.deepEqual(proposed.slice(8), [[20], [21, 22, 23]]);
+});
+
+test('a session gets a directory that it uses twice in a row without changing its entries', async () => {
+  const { policy, proposed } = await table();
+  await policy.used(7, 30);
+  await policy.used(8, 30);
+  await policy.used(7, 30);
+  assert.deepEqual(proposed, []);
+  await policy.used(7, 30);
+  assert.deepEqual(proposed, [[30]]);
+});
+
+test('a recalled directory is not proposed again before a pause is over', async () => {
+  const { delegations, policy, proposed, timers } = await table();
+  delegations.granted(grant(5));
+  const recalled = delegations.recall([1]);
+  delegations.ended([1]);
+  await recalled;
+  policy.proposeGrant(7, { ino: 1, parent: 1 });
+  assert.deepEqual(proposed, []);
+  await timers.advance(DELEGATION_PAUSE_MS_MIN);
+  policy.proposeGrant(7, { ino: 1, parent: 1 });
+  assert.deepEqual(proposed, [[1]]);
+});
+
+test('a second holder of one directory stops the leader', async () => {
+  const { delegations } = await table();
+  delegations.granted(grant(5));
+  assert.throws(() => delegations.granted({ ...grant(6), session: 8 }), { name: 'AssertionError' });
+});

@@ -1,0 +1,153 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { ChangedInode } from '../../../../src/core/namespace/types.ts';
+import type { Recall } from '../../../../src/gen/ringfs/v1/meta.ts';
+import { Attr } from '../../../../src/gen/ringfs/v1/namespace.ts';
+import { GracePeriod } from '../../../../src/server/meta/leader/grace-period.ts';
+import type { LeaseHolder } from '../../../../src/server/meta/leader/lease-holder.ts';
+import { LeaseTable } from '../../../../src/server/meta/leader/leases.ts';
+import { LEASE_EVICTION_BATCH, LEASE_MARGIN_MS, LEASE_TTL_MS } from '../../../../src/server/meta/limits.ts';
+import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
+import { isSettled } from '../../../support/meta/meta-server-fixture.ts';
+
+class Stream {
+  readonly recalls: Recall[] = [];
+  closed = false;
+  recall(recall: Recall): void {
+    this.recalls.push(recall);
+  }
+  close(): void {
+    this.closed = true;
+  }
+}
+
+function touched(ino: number, version: number): ChangedInode {
+  const attr = { ...Attr.decode(new Uint8Array(0)), ino, version, dataVersion: version };
+  return { attr, previousVersion: version - 1, previousDataVersion: version - 1, removed: false };
+}
+
+function table(leasesPerSessionMax = 100) {
+  const timers = new VirtualTimers();
+  const leases = new LeaseTable({ timers }, { leasesPerSessionMax });
+  const open = (session: number): { holder: LeaseHolder; stream: Stream } => {
+    const stream = new Stream();
+    const holder = leases.open(session, stream);
+    leases.grant(holder);
+    return { holder, stream };
+  };
+  const read = (holder: LeaseHolder, ...inos: number[]): boolean => {
+    const reply = { leased: false };
+    leases.finish(leases.begin(holder, inos), reply);
+    return reply.leased;
+  };
+  return { timers, leases, open, read };
+}
+
+describe('LeaseTable', () => {
+  it('keeps leases that a disconnected client may still use, and drops them later', async () => {
+    const { timers, leases, open, read } = table();
+    const { holder, stream } = open(1);
+    read(holder, 7);
+    leases.detach(holder);
+    await timers.advance(LEASE_TTL_MS + LEASE_MARGIN_MS - 1);
+    leases.prune();
+    assert.equal(leases.stats().leases, 1);
+    leases.change([{ session: 2, inodes: [touched(7, 5)] }]);
+    const settled = leases.settled([7], 2);
+    assert.ok(settled !== undefined);
+    assert.equal(stream.recalls.length, 0);
+    await timers.advance(1);
+    assert.equal(await isSettled(settled), true);
+    leases.prune();
+    assert.equal(leases.stats().leases, 0);
+    assert.equal(leases.settled([7], 2), undefined);
+  });
+
+  it('grants nothing on a closed stream', async () => {
+    const { leases, open, read } = table();
+    const { holder } = open(1);
+    const until = holder.validUntilMs;
+    leases.detach(holder);
+    leases.grant(holder);
+    assert.equal(holder.validUntilMs, until);
+    assert.equal(read(holder, 7), false);
+  });
+
+  it('can revoke the lease of a reply until that is on the stream', async () => {
+    const { timers, leases, open } = table();
+    const { holder } = open(1);
+    const early = { leased: false };
+    leases.finish(leases.begin(holder, [7]), early);
+    assert.equal(early.leased, true);
+    leases.change([{ session: 2, inodes: [touched(7, 5)] }]);
+    assert.equal(early.leased, false);
+
+    const late = { leased: false };
+    leases.finish(leases.begin(holder, [7]), late);
+    await timers.advance(10);
+    leases.change([{ session: 2, inodes: [touched(7, 6)] }]);
+    assert.equal(late.leased, true, 'a reply sent before the recall keeps its lease');
+  });
+
+  it('a change by the same session also disturbs a read', () => {
+    const { leases, open } = table();
+    const { holder, stream } = open(1);
+    const ticket = leases.begin(holder, [7]);
+    leases.change([{ session: 1, inodes: [touched(7, 5)] }]);
+    const reply = { leased: false };
+    leases.finish(ticket, reply);
+    assert.equal(reply.leased, false);
+    assert.equal(stream.recalls.length, 0);
+  });
+
+  it('grants no more leases to a client that acknowledges no eviction', () => {
+    const { leases, open, read } = table(10);
+    const { holder, stream } = open(1);
+    let last = true;
+    for (let ino = 1; last; ino++) last = read(holder, ino);
+    assert.equal(stream.recalls.length, 1);
+    assert.equal(leases.stats().leases, 10 + LEASE_EVICTION_BATCH);
+    // The client caches the answer to its commit without asking. Closing the stream empties that
+    // cache.
+    leases.change([{ session: 1, inodes: [touched(1_000_000, 5)] }]);
+    assert.equal(stream.closed, true);
+  });
+
+  it('close ends all waits and revokes the leases of all unsent replies', async () => {
+    const { timers, leases, open, read } = table();
+    const a = open(1);
+    read(a.holder, 7);
+    leases.change([{ session: 2, inodes: [touched(7, 5)] }]);
+    const settled = leases.allSettled(2);
+    assert.ok(settled !== undefined);
+    const reply = { leased: false };
+    leases.finish(leases.begin(a.holder, [8]), reply);
+    leases.close();
+    await settled;
+    assert.equal(reply.leased, false);
+    assert.equal(timers.waiting, 0);
+    assert.equal(read(a.holder, 9), false);
+  });
+});
+
+describe('GracePeriod', () => {
+  it('waits for the full time while the sessions are unknown', async () => {
+    const timers = new VirtualTimers();
+    const gracePeriod = new GracePeriod({ timers });
+    gracePeriod.heard(1);
+    assert.ok(gracePeriod.wait() !== undefined);
+    await timers.advance(LEASE_TTL_MS + LEASE_MARGIN_MS);
+    assert.equal(gracePeriod.wait(), undefined);
+  });
+
+  it('counts hellos from before the sessions were known, and expired sessions', () => {
+    const timers = new VirtualTimers();
+    const gracePeriod = new GracePeriod({ timers });
+    gracePeriod.heard(1);
+    gracePeriod.expect([1, 2]);
+    assert.ok(gracePeriod.wait() !== undefined);
+    gracePeriod.heard(2);
+    assert.equal(gracePeriod.wait(), undefined);
+    assert.equal(timers.waiting, 0);
+  });
+});

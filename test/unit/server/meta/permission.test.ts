@@ -1,0 +1,228 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { fromHex, toHex } from '../../../../src/base/bytes.ts';
+import { ERRNO, FsError } from '../../../../src/base/errno.ts';
+import { MetaReply } from '../../../../src/gen/ringfs/v1/meta.ts';
+import { Command, CommitResult, type Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
+import { SESSIONS_PER_CLIENT_MAX } from '../../../../src/server/meta/limits.ts';
+import { leaderFixture } from '../../../support/meta/meta-server-fixture.ts';
+import { inoOf, type StubMetaClient } from '../../../support/meta/stub-meta-client.ts';
+import {
+  bytes,
+  copyRange,
+  inline,
+  link,
+  makeNode,
+  mkdir,
+  mkfile,
+  packed,
+  REG,
+  rename,
+  rmdir,
+  setAttr,
+  unlink,
+  write,
+} from '../../../support/namespace/namespace-ops.ts';
+
+const ROOT = 1;
+
+async function setUp() {
+  const fixture = await leaderFixture();
+  const admin = await fixture.client();
+  const dir = inoOf(await admin.commit([mkdir(ROOT, 'projects')]));
+  const secret = inoOf(await admin.commit([mkfile(ROOT, 'secret')]));
+  const alice = await fixture.clientWith({ subtree: { path: '/projects', ino: 0 } });
+  return { fixture, admin, alice, dir, secret };
+}
+
+async function errnoOf(client: StubMetaClient, ino: number): Promise<number> {
+  const reply = await client.call({ $case: 'getAttr', value: { ino } });
+  return reply.$case === 'error' ? reply.value.errno : 0;
+}
+
+async function batch(client: StubMetaClient, changes: readonly Op[][]): Promise<CommitResult> {
+  const value = {
+    session: client.session,
+    sequence: ++client.sequence,
+    ackedBelow: 0,
+    after: 0,
+    reliesOn: [],
+    changes: changes.map((ops) => ({ time: { sec: 1, nsec: 0 }, ops })),
+    giveBack: [],
+  };
+  const command = Command.encode({ body: { $case: 'batch', value } }).finish();
+  return await client.ask({ $case: 'commit', value: { command } }, 'commit');
+}
+
+describe('a client with a path', () => {
+  it('cannot tell an inode outside from one that does not exist', async () => {
+    const { fixture, alice, secret } = await setUp();
+    const ask = (ino: number) => alice.call({ $case: 'getAttr', value: { ino } });
+    assert.deepEqual(await ask(secret), await ask(999_999));
+    assert.match(String(fixture.audited.at(-1)?.reason), /outside \/projects/);
+  });
+
+  it('gets its part of a pack, and never the name by which it could read the rest', async () => {
+    const { fixture, admin, alice, dir, secret } = await setUp();
+    const blockId = fromHex(await fixture.blocks.put(bytes('secretpublic')));
+    const file = inoOf(await admin.commit([mkfile(dir, 'f')]));
+    const part = (at: number) => [{ ...packed(0, 6, '', at, 12), blockId }];
+    await admin.commit([write(secret, part(0)), write(file, part(6))]);
+    const copy = inoOf(await alice.commit([mkfile(dir, 'copy')]));
+    const copied = await alice.commit([copyRange(file, 0, copy, 0, 6)]);
+    assert.equal(copied.edits?.content[0]?.leftOut, true);
+    assert.ok(!Buffer.from(CommitResult.encode(copied).finish()).includes(Buffer.from(blockId)));
+    const answer = async (): Promise<Buffer> => {
+      const body = await alice.call({
+        $case: 'getChunks',
+        value: { ino: file, first: 0, count: 1, nextFiles: [copy] },
+      });
+      const sent = Buffer.from(MetaReply.encode({ id: 0, body }).finish());
+      for (const hidden of [Buffer.from(blockId), toHex(blockId), 'secret']) {
+        assert.ok(!sent.includes(hidden));
+      }
+      return sent;
+    };
+    assert.match(String(await answer()), /public.*public/s);
+    fixture.blocks.hooks.beforeGet = (id) => Promise.reject(new FsError('EIO', `no node has ${id}`));
+    assert.match(String(await answer()), /EIO/);
+  });
+
+  it('goes on using deleted files that it has open, and files made without a name', async () => {
+    const { admin, alice, dir } = await setUp();
+    const file = inoOf(await alice.commit([mkfile(dir, 'f')]));
+    alice.openInodes = new Set([file]);
+    await alice.commit([unlink(dir, 'f')]);
+    assert.equal((await alice.commit([write(file, [inline(0, bytes('x'))])])).body?.$case, 'ok');
+    const unnamed = inoOf(await alice.commit([makeNode(dir, '', REG, { unnamed: { linkable: true } })]));
+    assert.equal((await alice.commit([link(unnamed, dir, 'g')])).body?.$case, 'ok');
+    const foreign = inoOf(await admin.commit([makeNode(ROOT, '', REG, { unnamed: { linkable: true } })]));
+    assert.equal(await errnoOf(alice, foreign), ERRNO.ESTALE);
+  });
+
+  it('may use a file with a name inside, until that name is gone', async () => {
+    const { admin, alice, dir, secret } = await setUp();
+    assert.equal(await errnoOf(alice, secret), ERRNO.ESTALE);
+    await admin.commit([link(secret, dir, 'shared')]);
+    assert.equal(await errnoOf(alice, secret), 0);
+    await admin.commit([unlink(dir, 'shared')]);
+    assert.equal(await errnoOf(alice, secret), ERRNO.ESTALE);
+  });
+
+  it('keeps its directory when that moves, and loses it when it is replaced', async () => {
+    const { admin, alice, dir } = await setUp();
+    const sub = inoOf(await alice.commit([mkdir(dir, 'sub')]));
+    const other = inoOf(await admin.commit([mkdir(ROOT, 'other')]));
+    await admin.commit([rename(ROOT, 'projects', other, 'moved')]);
+    assert.equal(await errnoOf(alice, sub), 0);
+    await admin.commit([rename(dir, 'sub', ROOT, 'sub')]);
+    assert.equal(await errnoOf(alice, sub), ERRNO.ESTALE);
+    await admin.commit([rmdir(other, 'moved'), mkdir(ROOT, 'projects')]);
+    const { entries } = await admin.ask(
+      { $case: 'readDir', value: { ino: ROOT, after: bytes('proj'), limit: 1, withAttrs: false } },
+      'readDir',
+    );
+    assert.equal(await errnoOf(alice, entries[0]?.ino ?? 0), ERRNO.ESTALE);
+  });
+
+  it('does not get a directory back when the commit that moved it inside is sent again', async () => {
+    const { admin, alice, dir } = await setUp();
+    const moved = inoOf(await admin.commit([mkdir(ROOT, 'moved')]));
+    const inside = [rename(ROOT, 'moved', dir, 'moved')];
+    const first = await admin.commit(inside);
+    const { sequence } = admin;
+    assert.equal(await errnoOf(alice, moved), 0);
+    await admin.commit([rename(dir, 'moved', ROOT, 'moved')], { ackedBelow: sequence });
+    const again = await admin.commit(inside, { sequence, ackedBelow: sequence });
+    assert.deepEqual([again.index, again.edits], [first.index, undefined]);
+    assert.equal(await errnoOf(alice, moved), ERRNO.ESTALE);
+  });
+
+  it('may name an inode that only its session can make, before that exists', async () => {
+    const { fixture, admin, alice, dir } = await setUp();
+    const reserve = async (session: number, ino: number): Promise<number> => {
+      const delegate = { $case: 'delegate' as const, value: { session, inos: [ino] } };
+      const { outcome } = await fixture.replica.decide(Command.encode({ body: delegate }).finish());
+      return outcome.granted?.inos?.next ?? 0;
+    };
+    const foreign = await reserve(admin.session, ROOT);
+    const own = await reserve(alice.session, dir);
+    const failures = async (ino: number): Promise<unknown> => {
+      const { body } = await batch(alice, [[setAttr(ino, { mode: 0o600 })]]);
+      return body?.$case === 'batch' && body.value.failures[0]?.detail;
+    };
+    assert.equal(await failures(own), 'ESTALE: no such inode', 'the state machine refuses it');
+    assert.equal(await failures(foreign), 'no such inode', 'the leader refuses it');
+  });
+
+  it('keeps its directory with a new key, whatever has its path by then', async () => {
+    const { fixture, admin, dir } = await setUp();
+    const renew = async (ino: number): Promise<unknown> => {
+      const value = { name: 'client1', keyId: 'b'.repeat(32), readOnly: false, added: undefined };
+      const change = { $case: 'add', value: { ...value, subtree: { path: '/projects', ino } } } as const;
+      const { result } = await fixture.server.clients({ change });
+      return result?.$case === 'clients' ? result.value.clients[0]?.rights?.subtree?.ino : result?.value;
+    };
+    await admin.commit([rename(ROOT, 'projects', ROOT, 'moved')]);
+    const other = inoOf(await admin.commit([mkdir(ROOT, 'projects')]));
+    assert.equal(await renew(dir), dir);
+    assert.match(String(await renew(other)), /has its directory no longer/);
+    await admin.commit([rmdir(ROOT, 'moved')]);
+    assert.match(String(await renew(dir)), /has its directory no longer.*--path/);
+    assert.equal(await renew(0), other);
+  });
+
+  it('cannot be added for something that is no directory', async () => {
+    const { fixture } = await setUp();
+    const add = async (path: string): Promise<unknown> => {
+      const value = { name: 'b', keyId: 'b'.repeat(32), readOnly: false, added: undefined };
+      const subtree = { path, ino: 0 };
+      return (await fixture.server.clients({ change: { $case: 'add', value: { ...value, subtree } } }))
+        .result;
+    };
+    assert.match(JSON.stringify(await add('/absent')), /refused.*ENOENT.*absent/);
+    assert.match(JSON.stringify(await add('/secret')), /refused.*ENOTDIR/);
+  });
+});
+
+describe('a batch with a change that the rights do not allow', () => {
+  it('loses only that change, and later commits do not wait for it', async () => {
+    const fixture = await leaderFixture();
+    const client = await fixture.clientWith({ squash: { uid: 1, gid: 1 } });
+    const mine = (name: string): Op => makeNode(ROOT, name, REG, { uid: 1, gid: 1 });
+    const { body } = await batch(client, [[mine('a')], [mkfile(ROOT, 'of root')], [mine('b')]]);
+    assert.ok(body?.$case === 'batch' && !body.value.lost);
+    assert.deepEqual(
+      body.value.failures.map(({ change, errno }) => [change, errno]),
+      [[1, ERRNO.EPERM]],
+    );
+    const value = {
+      session: client.session,
+      sequence: ++client.sequence,
+      ackedBelow: 0,
+      after: client.sequence - 1,
+      time: { sec: 1, nsec: 0 },
+      preconditions: [],
+      ops: [unlink(ROOT, 'b')],
+    };
+    const command = Command.encode({ body: { $case: 'commit', value } }).finish();
+    const later = await client.ask({ $case: 'commit', value: { command } }, 'commit');
+    assert.equal(later.body?.$case, 'ok');
+  });
+});
+
+describe('a stolen key', () => {
+  it('cannot take all sessions from the other clients', async () => {
+    const fixture = await leaderFixture();
+    const thief = await fixture.clientWith({});
+    const bob = await fixture.clientWith({});
+    for (let open = 1; open < SESSIONS_PER_CLIENT_MAX; open++) {
+      const stream = fixture.stub(thief.principal);
+      await stream.hello();
+      // A session outlives its stream.
+      stream.break();
+    }
+    await assert.rejects(fixture.stub(thief.principal).hello(), /ENFILE/);
+    await fixture.stub(bob.principal).hello();
+  });
+});

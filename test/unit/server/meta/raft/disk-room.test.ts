@@ -1,0 +1,84 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { diskBudget, roomBytes } from '../../../../../src/core/space/budget.ts';
+import { RaftConfState, RaftMessage, RaftMessageType } from '../../../../../src/gen/ringfs/v1/raft.ts';
+import { DiskRoom } from '../../../../../src/server/meta/raft/disk-room.ts';
+import { SteppedTimers } from '../../../../support/clock/stepped-timers.ts';
+import { RecordingLogger } from '../../../../support/output/recording-logger.ts';
+
+const MIB = 1024 * 1024;
+const totalBytes = 1024 * MIB;
+const EMPTY = new Uint8Array();
+const ANSWER = { ...RaftMessage.decode(EMPTY), type: RaftMessageType.HEARTBEAT_RESPONSE };
+
+/** Replica s1 of three, on a disk with 100 MiB of room. */
+async function setUp() {
+  const timers = new SteppedTimers();
+  const use = { totalBytes, freeBytes: totalBytes, folderBytes: 0, stateBytes: 0 };
+  use.freeBytes -= roomBytes(use) - 100 * MIB;
+  const confState = { ...RaftConfState.decode(EMPTY), voters: ['s1', 's2', 's3'] };
+  const disk = new DiskRoom(
+    {
+      timers,
+      logger: new RecordingLogger(),
+      storage: { location: '/data/meta', use: async () => ({ ...use }), reclaim: async () => undefined },
+      log: { bytesAfter: () => 0 },
+      state: { applied: { index: 1, term: 1, confState, stateHash: 0 } },
+    },
+    's1',
+  );
+  await disk.measure();
+  const take = async (bytes: number, by: 'rows' | 'others'): Promise<boolean | undefined> => {
+    use.freeBytes -= bytes;
+    if (by === 'rows') {
+      Object.assign(use, { folderBytes: use.folderBytes + bytes, stateBytes: use.stateBytes + bytes });
+    }
+    await disk.measure();
+    return disk.outgoing([ANSWER])[0]?.room?.displaced;
+  };
+  return { timers, disk, take };
+}
+
+describe('the room on the disk of a replica', () => {
+  it('ends by its own rows, and the alarm says to delete files', async () => {
+    const { disk, take } = await setUp();
+    assert.equal(disk.alarm(), undefined);
+    assert.equal(await take(48 * MIB, 'rows'), false);
+    assert.match(disk.alarm() ?? '', /\/data\/meta is nearly full/);
+    assert.equal(await take(3 * MIB, 'rows'), false);
+    assert.match(
+      disk.alarm() ?? '',
+      /is full, so new files get ENOSPC: delete files, or add at least 12 MiB/,
+    );
+  });
+
+  it('counts as taken by other data if it goes at once, until it is back', async () => {
+    const { disk, take } = await setUp();
+    assert.equal(await take(101 * MIB, 'others'), true);
+    assert.equal(await take(0, 'others'), true);
+    assert.match(disk.alarm() ?? '', /is full of other data: free at least 11 MiB/);
+    assert.equal(await take(-50 * MIB, 'others'), false);
+    assert.equal(disk.alarm(), undefined);
+  });
+
+  it('counts as taken by other data if it slowly goes far below 0', async () => {
+    const { take } = await setUp();
+    const { workingBytes, spareBytes } = diskBudget(totalBytes);
+    let taken = 0;
+    do taken += MIB;
+    while ((await take(MIB, 'others')) === false);
+    assert.equal(taken, 101 * MIB + workingBytes / 2 + spareBytes);
+  });
+
+  it('is limited by voters that answer, and not by learners or by the last release', async () => {
+    const { timers, disk } = await setUp();
+    const room = { bytes: MIB, index: 1, displaced: false };
+    disk.onReceive({ ...ANSWER, from: 's2' });
+    disk.onReceive({ ...ANSWER, from: 'learner', room });
+    assert.equal(disk.clusterBytes(), 100 * MIB);
+    disk.onReceive({ ...ANSWER, from: 's3', room });
+    assert.equal(disk.clusterBytes(), MIB);
+    timers.advance(5_000);
+    assert.equal(disk.clusterBytes(), 100 * MIB);
+  });
+});
