@@ -52,7 +52,7 @@ LABEL org.opencontainers.image.title="RingFS" \
       org.opencontainers.image.revision="${REVISION}"
 COPY --from=runtime / /
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin NODE_ENV=production
-# Address of metrics and health (docs/metrics.md). Change it with this variable and not with a flag,
+# Address of metrics and health (docs/operate/metrics.md). Change it with this variable and not with a flag,
 # because the health check reads the variable.
 ENV RINGFS_METRICS_LISTEN=0.0.0.0:7480
 # A server needs only its volume. A mount must run as root, see docker/README.md.

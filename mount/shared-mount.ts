@@ -78,7 +78,7 @@ export async function shareMount(
     if (has !== commonOptions(wanted) || lacksFuseblk) {
       throw new MountError(
         'failed',
-        `this cluster is mounted on ${sharedWith} with ${has}${lacksFuseblk ? ',fuseblk=off' : ''}; use the same options, or read about nosharecache in docs/mounting.md`,
+        `this cluster is mounted on ${sharedWith} with ${has}${lacksFuseblk ? ',fuseblk=off' : ''}; use the same options, or read about nosharecache in docs/start/mounting.md`,
       );
     }
     const directory = await checkMountPoint(path);

@@ -1,5 +1,5 @@
 #!/bin/sh
-# A part of test-install.sh: runs the commands that docs/installing.md gives for the Debian package.
+# A part of test-install.sh: runs the commands that docs/start/installing.md gives for the Debian package.
 # Overlays take all changes of the system. systemd does not run here, so a function starts the command
 # of each unit as its user, without the unit's sandbox.
 # usage: unshare --mount --net --pid --fork --mount-proc sh follow-installing.sh FOLDER
@@ -43,7 +43,7 @@ systemctl() (
 )
 
 cd "$work/clone"
-sed -n '/^## Debian package/,/^## npm/s/^    \([a-z]\)/\1/p' docs/installing.md | grep -v build-deb.sh >"$work/steps.sh"
+sed -n '/^## Debian package/,/^## npm/s/^    \([a-z]\)/\1/p' docs/start/installing.md | grep -v build-deb.sh >"$work/steps.sh"
 set -x
 . "$work/steps.sh"
 echo stored >/mnt/ringfs/file

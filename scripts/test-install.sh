@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs the last commit in each way that docs/installing.md offers, outside of this clone, and uses
+# Installs the last commit in each way that docs/start/installing.md offers, outside of this clone, and uses
 # the result. It needs root and the npm registry, and takes some minutes for each way.
 # usage: sh scripts/test-install.sh [git] [pack] [deb]      default: all
 # The clusters use the ports from BASE_PORT (default 7700) on.

@@ -31,8 +31,8 @@ import { leaderFixture, type MetaServerFixture } from '../support/meta/meta-serv
 import { RecordingLogger } from '../support/output/recording-logger.ts';
 
 /**
- * Who may send what, over real connections with certificates. The tables repeat docs/security.md,
- * not the code: s server, c client, a administrator.
+ * Who may send what, over real connections with certificates. The tables repeat
+ * docs/operate/security.md, not the code: s server, c client, a administrator.
  */
 
 const META: Readonly<Record<MetaCase, string>> = {

@@ -9,7 +9,7 @@ import { Scrape } from '../support/output/prometheus-text.ts';
 import { freePorts, ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 const SERVERS = ['s1', 's2', 's3'];
-const DOCUMENT = path.resolve(import.meta.dirname, '../../../docs/metrics.md');
+const DOCUMENT = path.resolve(import.meta.dirname, '../../../docs/operate/metrics.md');
 
 describe('metrics of a running cluster', () => {
   let cluster: TestCluster;

@@ -29,7 +29,7 @@ Mount options:
   nosharecache         make a separate file system even if this machine has the cluster
                        mounted already. cp and mv from one to the other do not notice
                        when source and target are one file, and can destroy it; see
-                       docs/mounting.md
+                       docs/start/mounting.md
   key=FILE             key of this client, or of the cluster (default: RINGFS_KEY_FILE)
   log=FILE             default: standard error with --foreground; in the background
                        /var/log/ringfs-mount-DIR.log, or under ~/.local/state/ringfs

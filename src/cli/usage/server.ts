@@ -16,7 +16,7 @@ A fourth, added later; the second command runs on any machine that reaches the c
     --join 10.0.0.1:7400,10.0.0.2:7400
   ringfs cluster add s4=10.0.0.4:7400 --servers 10.0.0.1:7400
 
-A gateway, which serves the files over HTTP (docs/gateway.md), on any machine:
+A gateway, which serves the files over HTTP (docs/reference/gateway.md), on any machine:
   ringfs server --id g1 --roles gateway --servers 10.0.0.1:7400,10.0.0.2:7400`;
 
 export function addServer(root: Command, version: string): void {

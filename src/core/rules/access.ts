@@ -2,7 +2,7 @@ import { isServerId } from '../../base/address.ts';
 import type { BlockRequest } from '../../gen/ringfs/v1/block.ts';
 import type { MetaRequest } from '../../gen/ringfs/v1/meta.ts';
 
-/** Which peer may send which request. docs/security.md has the same table. */
+/** Which peer may send which request. docs/operate/security.md has the same table. */
 
 /** admin is whoever has the key of the cluster. */
 export type PeerRole = 'server' | 'client' | 'admin';

@@ -10,7 +10,7 @@ import type {
 } from '../../gen/ringfs/v1/admin.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 
-/** Entries of the audit log about requests. docs/security.md lists the actions. */
+/** Entries of the audit log about requests. docs/operate/security.md lists the actions. */
 
 export type AuditAction =
   | 'client.add'

@@ -10,7 +10,7 @@ export interface MountMetricsInput {
   readonly blocks: BlockClientStats;
 }
 
-/** All metrics of a mount. docs/metrics.md explains each name. */
+/** All metrics of a mount. docs/operate/metrics.md explains each name. */
 export function mountMetrics({ mountPoint, driver, vfs, meta, blocks }: MountMetricsInput): MetricFamily[] {
   return [
     gauge('ringfs_mount_info', 'Identity of this mount; always 1', [

@@ -18,7 +18,7 @@ export interface ServerMetricsInput {
   readonly blockRequests?: readonly RequestSnapshot[];
 }
 
-/** All metrics of a server. docs/metrics.md explains each name. */
+/** All metrics of a server. docs/operate/metrics.md explains each name. */
 export function serverMetrics({ status, meta, blockRequests }: ServerMetricsInput): MetricFamily[] {
   const { id, version, clusterId, roles, raft, block, keys, metadataRoomBytes } = status;
   const labels = { id, version, cluster_id: clusterId, roles: roles.join(',') };

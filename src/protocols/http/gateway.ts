@@ -201,7 +201,7 @@ export class Gateway implements HttpService {
   notFound(path: string, methods: readonly HttpMethod[]): HttpReply {
     const error =
       methods.length === 0
-        ? new GatewayError('NOT_FOUND', 'nothing is served at this address; see docs/gateway.md')
+        ? new GatewayError('NOT_FOUND', 'nothing is served at this address; see docs/reference/gateway.md')
         : new GatewayError('METHOD_NOT_ALLOWED', `use ${methods.join(', ')}`, { allow: methods.join(', ') });
     return failureReply(error, path);
   }

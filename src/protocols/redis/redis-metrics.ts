@@ -23,8 +23,8 @@ const NONE: RedisStats = {
 };
 
 /**
- * Metrics of the key-value store; all 0 if the gateway has none. docs/metrics.md explains each
- * name.
+ * Metrics of the key-value store; all 0 if the gateway has none. docs/operate/metrics.md explains
+ * each name.
  */
 export const redisMetrics = (stats: RedisStats = NONE): MetricFamily[] => [
   gauge('ringfs_redis_connections', 'Connections of Redis clients', stats.connections),

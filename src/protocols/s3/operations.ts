@@ -114,7 +114,7 @@ const UNMET_DEMANDS =
 function checkDemands({ headers }: HttpRequest): void {
   for (const [name, value] of Object.entries(headers)) {
     if (value === undefined || value === 'false' || !UNMET_DEMANDS.test(name)) continue;
-    throw new S3Error('NotImplemented', `${name} is not supported; see docs/s3.md`);
+    throw new S3Error('NotImplemented', `${name} is not supported; see docs/reference/s3.md`);
   }
 }
 
@@ -134,6 +134,6 @@ export function operationOf({ http, bucketName, key }: S3Call): Operation {
   const what = names.length === 0 ? '' : ` with ${names.join(', ')}`;
   throw new S3Error(
     'NotImplemented',
-    `${http.method}${what} on a ${target} is not supported; see docs/s3.md`,
+    `${http.method}${what} on a ${target} is not supported; see docs/reference/s3.md`,
   );
 }

@@ -87,7 +87,7 @@ describe('the options that name a cluster', () => {
 
 describe('every command', () => {
   const visible = allCommands(program()).filter(([name]) => name !== 'complete');
-  const page = readFileSync(path.join(REPOSITORY, 'docs/commands.md'), 'utf8');
+  const page = readFileSync(path.join(REPOSITORY, 'docs/reference/commands.md'), 'utf8');
 
   it('is in a group of the help', () => {
     const help = program().helpInformation();
@@ -95,7 +95,7 @@ describe('every command', () => {
     for (const [name] of visible) assert.match(help, new RegExp(`^ {2}${name.split(' ')[0]} `, 'm'));
   });
 
-  it('has a row in docs/commands.md, whose example runs that command', () => {
+  it('has a row in docs/reference/commands.md, whose example runs that command', () => {
     const rows = Array.from(page.matchAll(/^\| `([a-z -]+)` +\|[^|]+\| `ringfs ([^`]+)` +\|$/gm));
     assert.deepEqual(rows.map(([, name]) => name).sort(), visible.map(([name]) => name).sort());
     for (const [, name, example = ''] of rows) {

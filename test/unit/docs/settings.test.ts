@@ -6,9 +6,12 @@ import { Command } from 'commander';
 import { SERVER_SETTINGS } from '../../../src/daemon/server/server-settings.ts';
 import { addSettings } from '../../../src/text/settings.ts';
 
-const text = readFileSync(path.resolve(import.meta.dirname, '../../../../docs/settings.md'), 'utf8');
+const text = readFileSync(
+  path.resolve(import.meta.dirname, '../../../../docs/reference/settings.md'),
+  'utf8',
+);
 
-it('docs/settings.md has one row for each setting of a server', () => {
+it('docs/reference/settings.md has one row for each setting of a server', () => {
   const firstCells = text.match(/^\| `--[^|]*/gm) ?? [];
   const listed = firstCells.flatMap((cell) => cell.match(/--[\w-]+/g) ?? []);
   const flags = addSettings(new Command(), SERVER_SETTINGS).options.map(({ long }) => long);

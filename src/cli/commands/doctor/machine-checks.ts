@@ -36,7 +36,7 @@ export async function fuseFinding(): Promise<Finding> {
     return warning(`${cause}, so mounts go through libfuse 2: ${FUSE_NATIVE_LOSES}`, advice);
   } catch (error) {
     if (!(error instanceof MountError)) throw error;
-    const [what, advice = 'see docs/mounting.md'] = error.message.split('; ');
+    const [what, advice = 'see docs/start/mounting.md'] = error.message.split('; ');
     return warning(`cannot mount: ${what}`, advice);
   }
 }

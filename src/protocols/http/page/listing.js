@@ -15,7 +15,7 @@ import { ask } from './dom.js';
 const REQUEST_ENTRIES = 1_024;
 /** A kept entry that has moved further down than this is given up. Usually it was deleted. */
 const SHIFT_ENTRIES_MAX = 2_048;
-/** Parts of uploads that have not ended (docs/gateway.md). They are no files yet. */
+/** Parts of uploads that have not ended (docs/reference/gateway.md). They are no files yet. */
 const UPLOADS = '/.uploads';
 
 /**

@@ -80,7 +80,7 @@ type DeletedObject = z.infer<typeof deleteSchema>['Object'][number];
 function checkDeleted({ VersionId = 'null', LastModifiedTime, Size }: DeletedObject): void {
   if (VersionId !== 'null') throw new S3Error('NoSuchVersion', 'objects have only the version null');
   if (LastModifiedTime === undefined && Size === undefined) return;
-  throw new S3Error('NotImplemented', 'only ETag can be a condition; see docs/s3.md');
+  throw new S3Error('NotImplemented', 'only ETag can be a condition; see docs/reference/s3.md');
 }
 
 /** DeleteObjects: up to 1,000 keys. Each has its own outcome. */

@@ -11,12 +11,14 @@ interface Panel {
   readonly targets?: readonly { readonly expr: string }[];
 }
 
-/** The integration test of the metrics compares docs/metrics.md with what processes serve. */
+/**
+ * The integration test of the metrics compares docs/operate/metrics.md with what processes serve.
+ */
 it('the Grafana dashboard uses only metrics that exist', () => {
   const documented = new Set(
-    [...text('docs/metrics.md').matchAll(/^\| `(ringfs_\w+)` /gm)].map(([, name]) => name),
+    [...text('docs/operate/metrics.md').matchAll(/^\| `(ringfs_\w+)` /gm)].map(([, name]) => name),
   );
-  const { panels } = JSON.parse(text('docs/grafana.json')) as { panels: readonly Panel[] };
+  const { panels } = JSON.parse(text('docs/operate/grafana.json')) as { panels: readonly Panel[] };
   const used = panels.flatMap(({ title, targets = [] }) =>
     targets.flatMap(({ expr }) => (expr.match(/ringfs_\w+/g) ?? []).map((name) => ({ title, name }))),
   );
