@@ -1,7 +1,6 @@
 /** Limits of this front end, each with its unit and its reason. */
 
-const KIB = 1024;
-const MIB = 1024 * KIB;
+import { KIB, MIB } from '../../src/base/limits.ts';
 
 /** Size of a WRITE or READ: 256 pages, the most that the kernel allows without a sysctl. */
 export const MAX_WRITE_BYTES = 1 * MIB;

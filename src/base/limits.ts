@@ -3,8 +3,8 @@
  * file may be defined there.
  */
 
-const KIB = 1024;
-const MIB = 1024 * KIB;
+export const KIB = 1024;
+export const MIB = 1024 * KIB;
 
 // Names and paths ---------------------------------------------------------------------------------
 /** Linux NAME_MAX. */

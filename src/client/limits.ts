@@ -1,7 +1,4 @@
-import { BLOCK_SIZE_BYTES_MAX, DELEGATIONS_PER_SESSION_MAX } from '../base/limits.ts';
-
-const KIB = 1024;
-const MIB = 1024 * KIB;
+import { BLOCK_SIZE_BYTES_MAX, DELEGATIONS_PER_SESSION_MAX, KIB, MIB } from '../base/limits.ts';
 
 // Clients -----------------------------------------------------------------------------------------
 /** Retries wait for a random time in this range, which grows. */

@@ -1,4 +1,4 @@
-const KIB = 1024;
+import { KIB } from '../base/limits.ts';
 
 // Scrubbing ---------------------------------------------------------------------------------------
 /** At this rate, 1 TiB takes half a year. A lower one would not be useful. */

@@ -24,6 +24,9 @@ export {
   type WatchEvent,
   type WriteFileOptions,
 } from '../client/files/files.ts';
+
+import { MIB } from '../base/limits.ts';
+
 export type { OpenFile } from '../client/files/open-file.ts';
 export type { WalkOptions } from '../client/files/walk-tree.ts';
 export type { Xattrs } from '../client/files/xattrs.ts';
@@ -33,7 +36,6 @@ export type { SetAttrRequest } from '../ports/file-system.ts';
 export type { LogLevel };
 export { NoServersError };
 
-const MIB = 1024 * 1024;
 const CONNECT_TIMEOUT_MS_DEFAULT = 10_000;
 
 export interface ConnectOptions {

@@ -1,5 +1,4 @@
-const KIB = 1024;
-const MIB = 1024 * KIB;
+import { KIB, MIB } from '../base/limits.ts';
 
 /**
  * Pieces of large files, by which unchanged parts are found. Smaller pieces find more of them, and

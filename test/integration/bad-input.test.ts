@@ -80,7 +80,11 @@ describe('bad input', () => {
 
   it('an unknown key in a config file', () => {
     writeFileSync(dir('config.yaml'), 'id: s1\nlissten: 127.0.0.1:7400\n');
-    refuses(ringfs('server', '--config', dir('config.yaml')), 2, /unknown key 'lissten'[\s\S]*listen,/);
+    refuses(
+      ringfs('server', '--config', dir('config.yaml')),
+      2,
+      /unknown key 'lissten'[\s\S]*did you mean listen\?/,
+    );
   });
 
   it('a server without its required flags', () => {

@@ -54,7 +54,7 @@ async function trustingFetch(
   });
 }
 
-describe('rights at the doors of a cluster', () => {
+describe('rights at the protocols of a cluster', () => {
   let cluster: TestCluster;
   let port = 0;
   const stops: (() => unknown)[] = [];
@@ -75,11 +75,11 @@ describe('rights at the doors of a cluster', () => {
 
   before(async () => {
     port = await freePorts(8);
-    const doors = [`--http-port=${port}`, `--s3-port=${port + 1}`, `--redis-port=${port + 2}`];
+    const protocols = [`--http-port=${port}`, `--s3-port=${port + 1}`, `--redis-port=${port + 2}`];
     cluster = await TestCluster.start(
       '--nodes=1',
       `--base-port=${port + 7}`,
-      ...doors,
+      ...protocols,
       `--local-users=${FRIEND}`,
     );
     writeFileSync(file('tls.crt'), certificate.cert);
@@ -106,7 +106,7 @@ describe('rights at the doors of a cluster', () => {
       [port + 3, http('POST /mcp')],
     ] as const;
     const refusal = /^(HTTP\/1.1 403|-DENIED).*user 65534 is not served.*--local-users/s;
-    for (const [door, bytes] of asked) assert.match(askAs(STRANGER, door, bytes), refusal);
+    for (const [protocol, bytes] of asked) assert.match(askAs(STRANGER, protocol, bytes), refusal);
     assert.match(askAs(STRANGER, port, http('DELETE /v1/files/private')), refusal);
     assert.match(askAs(STRANGER, port, http('GET /healthz')), /^HTTP\/1.1 200/);
     for (const uid of [0, FRIEND]) {
@@ -117,14 +117,14 @@ describe('rights at the doors of a cluster', () => {
   });
 
   it('S3 and Redis have TLS', async () => {
-    const doors = [
+    const protocols = [
       `--s3-listen=127.0.0.1:${port + 4}`,
       `--redis-listen=127.0.0.1:${port + 5}`,
       '--s3-tls',
       '--redis-tls',
     ];
     const gateway = ['--id=g1', '--roles=gateway', `--servers=${servers()}`, '--http-listen=none'];
-    assert.match(await started('server', ...gateway, ...doors, ...tlsFlags()), /S3 at https:.* rediss:/);
+    assert.match(await started('server', ...gateway, ...protocols, ...tlsFlags()), /S3 at https:.* rediss:/);
     const s3 = new S3Client({
       endpoint: `https://127.0.0.1:${port + 4}`,
       region: 'us-east-1',

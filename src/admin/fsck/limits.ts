@@ -1,5 +1,4 @@
-const KIB = 1024;
-const MIB = 1024 * KIB;
+import { MIB } from '../../base/limits.ts';
 
 /** Blocks that fsck checks at a time, and their bytes if it reads them. */
 export const FSCK_PAGE_BLOCKS = 4096;

@@ -1,8 +1,8 @@
 import { isLoopback } from '../../base/address.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
-import type { Door, GatewayProcessOptions, S3Options } from '../../daemon/gateway/gateway-process.ts';
+import type { GatewayProcessOptions, Protocol, S3Options } from '../../daemon/gateway/gateway-process.ts';
 import { certificateFilesOf } from '../../daemon/gateway/http-certificate.ts';
-import type { RedisDoorOptions } from '../../daemon/gateway/redis-listener.ts';
+import type { RedisListenerOptions } from '../../daemon/gateway/redis-listener.ts';
 import type { ServerOptions } from '../../daemon/server/server-options.ts';
 import type { ServerValues } from '../../daemon/server/server-settings.ts';
 import type { KeyRing } from '../../io/tls/key-ring.ts';
@@ -95,32 +95,35 @@ export function gatewayOptionsOf(
 /** Throws CliError. */
 function tlsOf(values: ServerValues): GatewayProcessOptions['tls'] {
   const tls = { s3: values.s3Tls === true, redis: values.redisTls === true };
-  for (const door of ['s3', 'redis'] as const) {
-    if (!tls[door]) continue;
-    if (values[`${door}Listen`] === undefined) {
-      throw usageError(`--${door}-listen is missing`, `name the address, or leave --${door}-tls out`);
+  for (const protocol of ['s3', 'redis'] as const) {
+    if (!tls[protocol]) continue;
+    if (values[`${protocol}Listen`] === undefined) {
+      throw usageError(`--${protocol}-listen is missing`, `name the address, or leave --${protocol}-tls out`);
     }
     if (values.httpCert === undefined) {
-      throw usageError(`--${door}-tls needs a certificate`, 'name its files with --http-cert and --http-key');
+      throw usageError(
+        `--${protocol}-tls needs a certificate`,
+        'name its files with --http-cert and --http-key',
+      );
     }
   }
   return tls;
 }
 
 /**
- * A door on loopback without a login serves only some users. --insecure opens it to all, unless
+ * A protocol on loopback without a login serves only some users. --insecure opens it to all, unless
  * --local-users names some. Throws CliError.
  */
 function guardsOf(values: ServerValues, http: string): Pick<GatewayProcessOptions, 'guarded' | 'localUids'> {
   const { httpLogin = false, insecure = false, localUsers = insecure ? 'all' : [] } = values;
   if (localUsers === 'all') return { guarded: [], localUids: [] };
-  const withoutLogin: readonly (readonly [Door, string | undefined])[] = [
+  const withoutLogin: readonly (readonly [Protocol, string | undefined])[] = [
     ['http', httpLogin || http === 'none' ? undefined : http],
     ['s3', httpLogin || values.s3Keys !== undefined ? undefined : values.s3Listen],
     ['redis', values.redisPasswordFile === undefined ? values.redisListen : undefined],
   ];
-  const guarded = withoutLogin.flatMap(([door, listen]) =>
-    listen !== undefined && isLoopback(listen) ? [door] : [],
+  const guarded = withoutLogin.flatMap(([protocol, listen]) =>
+    listen !== undefined && isLoopback(listen) ? [protocol] : [],
   );
   if (values.localUsers !== undefined && http !== 'none' && !httpLogin && !guarded.includes('http')) {
     throw usageError(
@@ -163,7 +166,7 @@ function addressesOf({ servers, roles }: ServerValues, server: ServerOptions | u
 }
 
 /** Throws CliError. */
-function redisOptionsOf(values: ServerValues): RedisDoorOptions | undefined {
+function redisOptionsOf(values: ServerValues): RedisListenerOptions | undefined {
   const {
     redisListen: listen,
     redisPasswordFile: passwordFile,

@@ -189,14 +189,14 @@ class LocalCluster {
       // JSON leaves out what is undefined.
       return `ready ${JSON.stringify({ mount, driver: this.#driver, limits, data, servers, replicas, http, s3, s3Keys, redis })}`;
     }
-    const doors = [
+    const protocols = [
       http && `, web page at http://${http}`,
       s3 && `, S3 at http://${s3}`,
       s3Keys && ` with the keys in ${s3Keys}`,
       redis && `, redis://${redis}`,
     ];
     const copies = Math.min(cluster.replicas, cluster.servers.length);
-    return `ready: ${mount} is a RingFS of ${numbered(cluster.servers.length, 'server')} (${addresses}), ${numbered(copies, 'replica')}, ${driverText(this.#driver, limits)}${doors.join('')}`;
+    return `ready: ${mount} is a RingFS of ${numbered(cluster.servers.length, 'server')} (${addresses}), ${numbered(copies, 'replica')}, ${driverText(this.#driver, limits)}${protocols.join('')}`;
   }
 }
 

@@ -1,4 +1,5 @@
 import { Argument, type Command } from 'commander';
+import { MIB } from '../../base/limits.ts';
 import { duration } from '../../text/duration.ts';
 import { integer, parseSize, SHELLS } from '../../text/values.ts';
 import type { BenchFlags } from '../commands/bench/bench.ts';
@@ -7,7 +8,6 @@ import { askingLeader, commands, lazily, ofCluster, servers, stopSignal } from '
 const INTERVAL_SECONDS_MAX = 3_600;
 const JOBS_MAX = 64;
 const SMALL_FILES_MAX = 100_000;
-const MIB = 1024 * 1024;
 
 const DOCTOR_HELP = `
 Exit status: 0 everything works, 1 something does not. Warnings do not count.`;

@@ -1,4 +1,4 @@
-const MIB = 1024 * 1024;
+import { MIB } from '../../base/limits.ts';
 
 /** Symbolic links that are followed on one path, as in Linux (path_resolution(7)). */
 export const SYMLINKS_FOLLOWED_MAX = 40;

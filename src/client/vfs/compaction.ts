@@ -3,7 +3,6 @@ import type { Ino } from '../../base/ids.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import { chunkOf } from '../../core/namespace/extents.ts';
 import { PreconditionFailed } from '../../ports/meta-service.ts';
-import type { Batch } from './batch.ts';
 import { BlockTrimmer } from './block-trimmer.ts';
 import type { VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
@@ -14,6 +13,7 @@ import {
   VFS_INLINE_EXTENTS_MAX,
 } from './limits.ts';
 import { joinWindow, storeInline } from './rewrite-extents.ts';
+import type { WriteSlice } from './write-slice.ts';
 
 /** A part of a file that small writes have left in many pieces. */
 interface Part {
@@ -50,21 +50,21 @@ export class Compactor {
     core.onCommitted = (ops, before, after) => this.#trimmer.committed(ops, before, after);
   }
 
-  /** Counts what committed batches have written, and requests compactions. */
-  wrote(state: InodeState, group: readonly Batch[]): void {
+  /** Counts what committed slices have written, and requests compactions. */
+  wrote(state: InodeState, group: readonly WriteSlice[]): void {
     const { blockSizeBytes, extentsPerWindowMax, inlineBytesMax, inlineBytesPerChunkMax } =
       this.#core.options;
     const { ino } = state;
     const small = state.attr.size <= inlineBytesMax;
     const extentsMax = small ? VFS_INLINE_EXTENTS_MAX : extentsPerWindowMax;
-    for (const batch of group) {
-      if (batch.storage.state === 'packable') continue;
-      const base = batch.kind === 'append' ? Math.max(0, state.attr.size - batch.bytes) : 0;
-      for (const { offset, length } of batch.buffer.runs()) {
+    for (const slice of group) {
+      if (slice.storage.state === 'packable') continue;
+      const base = slice.kind === 'append' ? Math.max(0, state.attr.size - slice.bytes) : 0;
+      for (const { offset, length } of slice.buffer.runs()) {
         const at = base + offset;
         const window: Part = { ino, what: 'extents', index: Math.floor(at / blockSizeBytes) };
         this.#count(window, length === blockSizeBytes ? undefined : 1, extentsMax);
-        if (small || batch.storage.state !== 'inline') continue;
+        if (small || slice.storage.state !== 'inline') continue;
         this.#count({ ino, what: 'inline', index: chunkOf(at) }, length, inlineBytesPerChunkMax);
       }
     }
@@ -83,11 +83,11 @@ export class Compactor {
   }
 
   /**
-   * Rewrites all fragmented parts of the chunks to which these batches write, and makes more room
+   * Rewrites all fragmented parts of the chunks to which these slices write, and makes more room
    * than usual. The caller must hold the inode's commit lock. Throws PreconditionFailed if another
    * mount has changed a chunk in between.
    */
-  async compactChunks(state: InodeState, group: readonly Batch[]): Promise<void> {
+  async compactChunks(state: InodeState, group: readonly WriteSlice[]): Promise<void> {
     const { ino } = state;
     const chunks = new Set<number>();
     for (const { kind, buffer } of group) {

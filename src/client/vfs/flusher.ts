@@ -2,22 +2,22 @@ import { asFsError, type ErrnoName, type FsError } from '../../base/errno.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
 import { KeyRefused } from '../../ports/key-refused.ts';
 import { BlocksMissing, PreconditionFailed } from '../../ports/meta-service.ts';
-import { type Batch, isStored } from './batch.ts';
-import { type BatchCommit, commitAppendAgain, commitBatches } from './batch-commit.ts';
 import { BlockUploads, uploadAgain, type WriteBackCounters } from './block-uploads.ts';
 import type { Compactor } from './compaction.ts';
 import type { Committed, VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
 import {
   COMMIT_MISSING_TRIES_MAX,
-  VFS_BATCHES_PER_COMMIT_MAX,
   VFS_CLOSED_FLUSH_ATTEMPTS_MAX,
   VFS_EXTENTS_PER_COMMIT_MAX,
   VFS_FAILED_FLUSH_ATTEMPTS_MAX,
   VFS_FULL_CHUNK_ATTEMPTS_MAX,
   VFS_FULL_CHUNK_EXTENTS_MAX,
   VFS_RETRY_DELAY_MS_MAX,
+  VFS_SLICES_PER_COMMIT_MAX,
 } from './limits.ts';
+import { commitAppendAgain, commitSlices, type SliceCommit } from './slice-commit.ts';
+import { isStored, type WriteSlice } from './write-slice.ts';
 
 /** Operations to commit together with the flushed data. */
 export interface FlushRequest {
@@ -46,7 +46,7 @@ const isRetryable = (error: FsError): boolean => RETRYABLE.has(error.code) || er
 const isOutage = (error: FsError): boolean => error.code === 'ETIMEDOUT' || error instanceof KeyRefused;
 
 export interface FlusherHooks {
-  /** All blocks of a batch are stored. */
+  /** All blocks of a slice are stored. */
   readonly onStored: (state: InodeState) => void;
   /** Data was kept after a failure, to be flushed again at `state.retryAtMs`. */
   readonly onRetry: () => void;
@@ -70,7 +70,7 @@ export class Flusher {
     this.#onRetry = onRetry;
   }
 
-  /** Starts to store the batches up to `through`. */
+  /** Starts to store the slices up to `through`. */
   upload(state: InodeState, through: number): void {
     this.#uploads.start(state, through);
   }
@@ -82,7 +82,7 @@ export class Flusher {
   }
 
   /**
-   * When it resolves, the batches up to `through` are committed. Throws the error of the commit or
+   * When it resolves, the slices up to `through` are committed. Throws the error of the commit or
    * upload, after it was recorded and logged. See WriteBack.flush for `request`.
    */
   async flush(
@@ -92,7 +92,7 @@ export class Flusher {
   ): Promise<Committed | undefined> {
     const extra = request.extra ?? [];
     if (state.unnamed && state.handles === 0) this.discard(state);
-    if (extra.length === 0 && !hasBatches(state, through)) return undefined;
+    if (extra.length === 0 && !hasSlices(state, through)) return undefined;
     if (request.truncateTo !== 0) this.#uploads.start(state, through);
     return await state.commitLock.run(() => this.#commitThrough(state, through, request));
   }
@@ -107,12 +107,12 @@ export class Flusher {
     let last: Committed | undefined;
     let separately = false;
     let uploadAttempts = 0;
-    while (extra.length > 0 || hasBatches(state, through)) {
-      const truncated = truncatedBatches(state, through, truncateTo);
+    while (extra.length > 0 || hasSlices(state, through)) {
+      const truncated = truncatedSlices(state, through, truncateTo);
       const group = await this.#nextGroup(state, through, truncated, extra.length === 0);
       const taken = new Set([...group, ...truncated]);
-      const isLast = !state.batches.some((batch) => batch.sequence <= through && !taken.has(batch));
-      const together = isLast && !separately && !group.some((batch) => batch.uncertainFrom !== undefined);
+      const isLast = !state.slices.some((slice) => slice.sequence <= through && !taken.has(slice));
+      const together = isLast && !separately && !group.some((slice) => slice.uncertainFrom !== undefined);
       if (extra.length > 0 && (together || group.length === 0)) {
         try {
           return await this.#commitNow(state, group, { extra, truncated });
@@ -144,11 +144,11 @@ export class Flusher {
 
   /**
    * Commits `group`. Returns undefined if there is no answer of a commit. Then the caller must look
-   * at the remaining batches again.
+   * at the remaining slices again.
    */
-  async #commit(state: InodeState, group: readonly Batch[]): Promise<Committed | undefined> {
+  async #commit(state: InodeState, group: readonly WriteSlice[]): Promise<Committed | undefined> {
     try {
-      const uncertain = group.find((batch) => batch.uncertainFrom !== undefined);
+      const uncertain = group.find((slice) => slice.uncertainFrom !== undefined);
       if (uncertain) {
         await commitAppendAgain(this.#core, state, uncertain);
         return undefined;
@@ -166,14 +166,14 @@ export class Flusher {
   }
 
   /**
-   * A chunk would get too many extents. Compacts it, and divides the batches. Later commits have
+   * A chunk would get too many extents. Compacts it, and divides the slices. Later commits have
    * fewer extents, until the file has no unflushed data.
    */
-  async #compactFullChunks(state: InodeState, group: readonly Batch[]): Promise<void> {
+  async #compactFullChunks(state: InodeState, group: readonly WriteSlice[]): Promise<void> {
     state.fullChunkAttempts++;
     try {
       await this.#compactor.compactChunks(state, group);
-      for (const batch of group) state.divideBatch(batch, VFS_FULL_CHUNK_EXTENTS_MAX);
+      for (const slice of group) state.divideSlice(slice, VFS_FULL_CHUNK_EXTENTS_MAX);
     } catch (thrown) {
       // Another mount has changed the file each time. It may have made the room itself.
       if (thrown instanceof PreconditionFailed) return;
@@ -183,10 +183,10 @@ export class Flusher {
 
   async #commitNow(
     state: InodeState,
-    group: readonly Batch[],
-    rest: Pick<BatchCommit, 'extra' | 'truncated'>,
+    group: readonly WriteSlice[],
+    rest: Pick<SliceCommit, 'extra' | 'truncated'>,
   ): Promise<Committed> {
-    const ok = await commitBatches(this.#core, state, { group, ...rest });
+    const ok = await commitSlices(this.#core, state, { group, ...rest });
     this.counters.commits++;
     state.failedAttempts = 0;
     state.refusedAttempts = 0;
@@ -197,36 +197,36 @@ export class Flusher {
   }
 
   /**
-   * The next batches to commit together. Waits until those up to `through` are stored. Later ones
+   * The next slices to commit together. Waits until those up to `through` are stored. Later ones
    * are included if they are already stored.
    */
   async #nextGroup(
     state: InodeState,
     through: number,
-    truncated: ReadonlySet<Batch>,
+    truncated: ReadonlySet<WriteSlice>,
     laterToo: boolean,
-  ): Promise<Batch[]> {
-    const group: Batch[] = [];
+  ): Promise<WriteSlice[]> {
+    const group: WriteSlice[] = [];
     const extentsMax = state.fullChunkAttempts > 0 ? VFS_FULL_CHUNK_EXTENTS_MAX : VFS_EXTENTS_PER_COMMIT_MAX;
     let extents = 0;
-    for (const batch of state.batches.slice()) {
-      if (truncated.has(batch)) continue;
-      if (batch.sequence > through && !laterToo) break;
-      if (!isStored(batch)) {
-        if (batch.sequence > through) break;
-        const failure = await this.#uploads.done(state, batch);
+    for (const slice of state.slices.slice()) {
+      if (truncated.has(slice)) continue;
+      if (slice.sequence > through && !laterToo) break;
+      if (!isStored(slice)) {
+        if (slice.sequence > through) break;
+        const failure = await this.#uploads.done(state, slice);
         if (failure) throw this.#failed(state, failure);
-        // The batch was dropped during the wait, because the last handle of an unlinked file was
+        // The slice was dropped during the wait, because the last handle of an unlinked file was
         // closed.
-        if (!state.batches.includes(batch)) continue;
+        if (!state.slices.includes(slice)) continue;
       }
-      const uncertain = batch.uncertainFrom !== undefined;
-      if (group.length > 0 && (uncertain || extents + batch.buffer.runCount > extentsMax)) break;
-      group.push(batch);
-      extents += batch.buffer.runCount;
-      if (uncertain || group.length >= VFS_BATCHES_PER_COMMIT_MAX) break;
+      const uncertain = slice.uncertainFrom !== undefined;
+      if (group.length > 0 && (uncertain || extents + slice.buffer.runCount > extentsMax)) break;
+      group.push(slice);
+      extents += slice.buffer.runCount;
+      if (uncertain || group.length >= VFS_SLICES_PER_COMMIT_MAX) break;
     }
-    return group.filter((batch) => state.batches.includes(batch));
+    return group.filter((slice) => state.slices.includes(slice));
   }
 
   #failed(state: InodeState, error: FsError): FsError {
@@ -260,22 +260,22 @@ export class Flusher {
   }
 }
 
-function hasBatches(state: InodeState, through: number): boolean {
-  return state.batches.some((batch) => batch.sequence <= through);
+function hasSlices(state: InodeState, through: number): boolean {
+  return state.slices.some((slice) => slice.sequence <= through);
 }
 
 /**
- * Batches that need not be written, because `truncateTo` cuts them off. If one batch is an append,
+ * Slices that need not be written, because `truncateTo` cuts them off. If one slice is an append,
  * its offset depends on the others. Then none may be left out, unless the file becomes empty.
  */
-function truncatedBatches(
+function truncatedSlices(
   state: InodeState,
   through: number,
   truncateTo: number | undefined,
-): ReadonlySet<Batch> {
+): ReadonlySet<WriteSlice> {
   if (truncateTo === undefined) return new Set();
-  const before = state.batches.filter((batch) => batch.sequence <= through);
+  const before = state.slices.filter((slice) => slice.sequence <= through);
   if (truncateTo === 0) return new Set(before);
-  if (before.some((batch) => batch.kind === 'append')) return new Set();
-  return new Set(before.filter((batch) => batch.buffer.start() >= truncateTo));
+  if (before.some((slice) => slice.kind === 'append')) return new Set();
+  return new Set(before.filter((slice) => slice.buffer.start() >= truncateTo));
 }

@@ -6,7 +6,6 @@ import { withoutSuidSgid } from '../../base/posix.ts';
 import type { Piece } from '../../content/extents.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Instant } from '../../ports/clock.ts';
-import type { Batch, OpenBatch } from './batch.ts';
 import { DirtyBuffer } from './dirty-buffer.ts';
 import {
   VFS_DIRTY_RUNS_MAX,
@@ -15,10 +14,11 @@ import {
   VFS_STREAM_LOOKS_MAX,
 } from './limits.ts';
 import { overlay, type Range, sizeWithLayers } from './overlay.ts';
+import type { OpenSlice, WriteSlice } from './write-slice.ts';
 
 /**
  * State of one inode that is open on this mount or has unflushed data. All its handles share it.
- * The current content is the committed content, overwritten by `batches`, oldest first, and then by
+ * The current content is the committed content, overwritten by `slices`, oldest first, and then by
  * `open`.
  */
 export class InodeState {
@@ -33,8 +33,8 @@ export class InodeState {
    * lost, unflushed writes are dropped.
    */
   exclusiveLocks = 0;
-  readonly batches: Batch[] = [];
-  open: OpenBatch | undefined;
+  readonly slices: WriteSlice[] = [];
+  open: OpenSlice | undefined;
   /** Serializes the commits of this inode, because a later one may overwrite an earlier one. */
   readonly commitLock = new Semaphore(1);
   readonly putSlots: Semaphore;
@@ -60,7 +60,7 @@ export class InodeState {
   /** Number of bytes written so far, and at the last call of `checkStreaming`. */
   #written = 0;
   #writtenBefore = 0;
-  /** Number of times that `checkStreaming` has spared the block after this batch. */
+  /** Number of times that `checkStreaming` has spared the block after this slice. */
   #spared = { sequence: 0, count: 0 };
   /** End of the last write. If the next write starts there, it is sequential. */
   #writeEnd = -1;
@@ -75,7 +75,7 @@ export class InodeState {
   }
 
   get dirty(): boolean {
-    return this.open !== undefined || this.batches.length > 0;
+    return this.open !== undefined || this.slices.length > 0;
   }
 
   /** The inode has no name: it was unlinked, or created with O_TMPFILE. */
@@ -83,14 +83,14 @@ export class InodeState {
     return this.attr.nlink === 0;
   }
 
-  /** Sequence number of the newest batch. */
+  /** Sequence number of the newest slice. */
   get lastSequence(): number {
     return this.#sequence;
   }
 
   /** The uncommitted writes, oldest first. */
-  layers(): (Batch | OpenBatch)[] {
-    return this.open ? [...this.batches, this.open] : this.batches.slice();
+  layers(): (WriteSlice | OpenSlice)[] {
+    return this.open ? [...this.slices, this.open] : this.slices.slice();
   }
 
   /** Size of the file with unflushed writes. */
@@ -154,9 +154,9 @@ export class InodeState {
     return overlay(this.layers(), this.attr.size, from, to);
   }
 
-  /** Copies `data` into the open batch. Returns by how many bytes the unflushed data has grown. */
+  /** Copies `data` into the open slice. Returns by how many bytes the unflushed data has grown. */
   write(offset: number, data: Uint8Array, mtime: Instant, clearSuidSgid: boolean): number {
-    const open = this.#openBatch('write', mtime, clearSuidSgid);
+    const open = this.#openSlice('write', mtime, clearSuidSgid);
     const streaming = offset === this.#writeEnd && offset >= this.#blockSizeBytes;
     this.#writeEnd = offset + data.length;
     this.#written += data.length;
@@ -181,16 +181,16 @@ export class InodeState {
   }
 
   /**
-   * Copies `data` to the end of the file. Batches end between two writes, so the bytes of one write
+   * Copies `data` to the end of the file. Slices end between two writes, so the bytes of one write
    * stay together.
    */
   append(data: Uint8Array, mtime: Instant, clearSuidSgid: boolean): void {
-    const open = this.#openBatch('append', mtime, clearSuidSgid);
+    const open = this.#openSlice('append', mtime, clearSuidSgid);
     open.buffer.write(open.buffer.end, data, open.buffer.end >= this.#blockSizeBytes / 4);
     if (open.buffer.bytes >= this.#blockSizeBytes) this.freezeAll();
   }
 
-  /** Freezes everything written so far into batches. Later writes go into a new batch. */
+  /** Freezes everything written so far into slices. Later writes go into a new slice. */
   freezeAll(): void {
     const open = this.open;
     if (!open) return;
@@ -205,7 +205,7 @@ export class InodeState {
     if (!open.buffer.empty) this.#freeze(open, open.buffer);
   }
 
-  #openBatch(kind: 'write' | 'append', mtime: Instant, clearSuidSgid: boolean): OpenBatch {
+  #openSlice(kind: 'write' | 'append', mtime: Instant, clearSuidSgid: boolean): OpenSlice {
     if (this.open && this.open.kind !== kind) this.freezeAll();
     this.open ??= {
       kind,
@@ -220,8 +220,8 @@ export class InodeState {
     return this.open;
   }
 
-  #freeze(open: OpenBatch, buffer: DirtyBuffer): void {
-    this.batches.push({
+  #freeze(open: OpenSlice, buffer: DirtyBuffer): void {
+    this.slices.push({
       kind: open.kind,
       buffer,
       sequence: ++this.#sequence,
@@ -235,34 +235,34 @@ export class InodeState {
   }
 
   /**
-   * Replaces a batch of scattered writes by several batches of at most `extentsMax` ranges. These
+   * Replaces a slice of scattered writes by several slices of at most `extentsMax` ranges. These
    * do not overlap.
    */
-  divideBatch(batch: Batch, extentsMax: number): void {
-    const at = this.batches.indexOf(batch);
-    if (at < 0 || batch.kind === 'append' || batch.buffer.runCount <= extentsMax) return;
-    const parts: Batch[] = [];
-    while (!batch.buffer.empty) {
-      const buffer = batch.buffer.takeFirst(extentsMax);
-      parts.push({ ...batch, buffer, bytes: buffer.bytes, storage: { state: 'waiting' } });
+  divideSlice(slice: WriteSlice, extentsMax: number): void {
+    const at = this.slices.indexOf(slice);
+    if (at < 0 || slice.kind === 'append' || slice.buffer.runCount <= extentsMax) return;
+    const parts: WriteSlice[] = [];
+    while (!slice.buffer.empty) {
+      const buffer = slice.buffer.takeFirst(extentsMax);
+      parts.push({ ...slice, buffer, bytes: buffer.bytes, storage: { state: 'waiting' } });
     }
-    this.batches.splice(at, 1, ...parts);
+    this.slices.splice(at, 1, ...parts);
   }
 
-  /** Removes batches. Returns the number of their bytes. */
-  removeBatches(gone: ReadonlySet<Batch>): number {
+  /** Removes slices. Returns the number of their bytes. */
+  removeSlices(gone: ReadonlySet<WriteSlice>): number {
     let bytes = 0;
-    const kept = this.batches.filter((batch) => {
-      if (gone.has(batch)) bytes += batch.bytes;
-      return !gone.has(batch);
+    const kept = this.slices.filter((slice) => {
+      if (gone.has(slice)) bytes += slice.bytes;
+      return !gone.has(slice);
     });
-    this.batches.splice(0, this.batches.length, ...kept);
+    this.slices.splice(0, this.slices.length, ...kept);
     return bytes;
   }
 
   /** Drops all unflushed data. Returns the number of its bytes. */
   dropAll(): number {
-    let bytes = this.removeBatches(new Set(this.batches));
+    let bytes = this.removeSlices(new Set(this.slices));
     bytes += this.open?.buffer.bytes ?? 0;
     this.open = undefined;
     return bytes;

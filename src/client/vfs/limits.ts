@@ -1,5 +1,4 @@
-const KIB = 1024;
-const MIB = 1024 * KIB;
+import { KIB, MIB } from '../../base/limits.ts';
 
 // Clients -----------------------------------------------------------------------------------------
 /** Uploads of missing blocks before a commit fails. Garbage collection was faster each time. */
@@ -40,10 +39,10 @@ export const VFS_LOSSES_MAX = 4096;
 export const VFS_COMMIT_BYTES_MIN = 16 * MIB;
 /** Extents in one commit of the write-back. At 70 bytes each, COMMAND_BYTES_MAX has room. */
 export const VFS_EXTENTS_PER_COMMIT_MAX = 4096;
-/** Write-back batches in one commit. COMMAND_BYTES_MAX fits a packable one and inline ones. */
-export const VFS_BATCHES_PER_COMMIT_MAX = 16;
-/** Closed batches of one file that wait for a flush. More of them start one. */
-export const VFS_BATCHES_MAX = 64;
+/** Write-back slices in one commit. COMMAND_BYTES_MAX fits a packable one and inline ones. */
+export const VFS_SLICES_PER_COMMIT_MAX = 16;
+/** Closed slices of one file that wait for a flush. More of them start one. */
+export const VFS_SLICES_MAX = 64;
 /** First and longest pause before a failed write-back is tried again. */
 export const VFS_RETRY_DELAY_MS_MIN = 1_000;
 export const VFS_RETRY_DELAY_MS_MAX = 30_000;

@@ -1,14 +1,14 @@
 import { forEachLimited } from '../../base/async.ts';
 import { FsError } from '../../base/errno.ts';
 import type { TimerHandle } from '../../ports/clock.ts';
-import { isStored } from './batch.ts';
 import type { WriteBackCounters } from './block-uploads.ts';
 import type { Compactor } from './compaction.ts';
 import type { Committed, VfsCore } from './core.ts';
 import { Flusher, type FlushRequest } from './flusher.ts';
 import type { InodeState } from './inode-state.ts';
-import { VFS_BATCHES_MAX, VFS_FLUSHES_MAX } from './limits.ts';
+import { VFS_FLUSHES_MAX, VFS_SLICES_MAX } from './limits.ts';
 import { interruptible } from './wait.ts';
+import { isStored } from './write-slice.ts';
 
 /**
  * Decides when the unflushed data of each file is flushed: when a program waits for it, when blocks
@@ -59,7 +59,7 @@ export class WriteBack {
    */
   wrote(state: InodeState): void {
     this.#flusher.upload(state, state.lastSequence);
-    if (state.batches.length > VFS_BATCHES_MAX) this.#flushInBackground(state, state.lastSequence);
+    if (state.slices.length > VFS_SLICES_MAX) this.#flushInBackground(state, state.lastSequence);
     this.#armTimer();
   }
 
@@ -138,7 +138,7 @@ export class WriteBack {
     }
   }
 
-  /** Commits the batches up to `through`. Does not freeze the block that is being written. */
+  /** Commits the slices up to `through`. Does not freeze the block that is being written. */
   #flushInBackground(state: InodeState, through: number): void {
     if (state.flushing || this.#closed) return;
     state.flushing = true;
@@ -156,16 +156,16 @@ export class WriteBack {
   }
 
   /**
-   * Flushes files to release memory. Frozen batches are flushed first. Blocks that are still being
-   * written are flushed only if there are no such batches.
+   * Flushes files to release memory. Frozen slices are flushed first. Blocks that are still being
+   * written are flushed only if there are no such slices.
    */
   #freeMemory(): Promise<void> {
     if (this.#freeing) return this.#freeing;
     const states = this.#core.inodes.dirty();
-    const frozen = states.filter((state) => state.batches.length > 0);
+    const frozen = states.filter((state) => state.slices.length > 0);
     const freeing = forEachLimited(frozen.length > 0 ? frozen : states, VFS_FLUSHES_MAX, async (state) => {
       try {
-        if (state.batches.length > 0) await this.#flusher.flush(state, state.lastSequence);
+        if (state.slices.length > 0) await this.#flusher.flush(state, state.lastSequence);
         else await this.flush(state);
       } catch {
         // The flusher has recorded and logged the error.
@@ -184,10 +184,10 @@ export class WriteBack {
   #commitStoredPrefix(state: InodeState): void {
     let bytes = 0;
     let through = 0;
-    for (const batch of state.batches) {
-      if (!isStored(batch)) break;
-      bytes += batch.bytes;
-      through = batch.sequence;
+    for (const slice of state.slices) {
+      if (!isStored(slice)) break;
+      bytes += slice.bytes;
+      through = slice.sequence;
     }
     if (bytes >= this.#core.options.commitBytesMin || (bytes > 0 && this.#core.budget.contended)) {
       this.#flushInBackground(state, through);

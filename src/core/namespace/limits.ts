@@ -1,5 +1,4 @@
-const KIB = 1024;
-const MIB = 1024 * KIB;
+import { MIB } from '../../base/limits.ts';
 
 // Names and paths ---------------------------------------------------------------------------------
 /** Entries of an access list. The kernel's FUSE reads at most a page of 4 KiB (fs/fuse/acl.c). */

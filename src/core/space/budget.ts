@@ -1,6 +1,6 @@
 /** How a server divides its disk. docs/internals/space.md gives the reasons. */
 
-const MIB = 1024 * 1024;
+import { MIB } from '../../base/limits.ts';
 
 export interface DiskBudget {
   /** Size of a memtable. RocksDB allocates a little more for its log, before it writes to it. */

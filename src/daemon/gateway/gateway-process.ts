@@ -33,7 +33,7 @@ import { StartStoppedError } from '../server/first-start.ts';
 import { ClientTokens } from './client-tokens.ts';
 import { gatewayAssets } from './gateway-assets.ts';
 import { type CertificateFiles, HttpCertificate } from './http-certificate.ts';
-import { RedisDoor, type RedisDoorOptions } from './redis-listener.ts';
+import { RedisListener, type RedisListenerOptions } from './redis-listener.ts';
 import { S3ClientKeys } from './s3-client-keys.ts';
 import { S3KeysFile } from './s3-keys-file.ts';
 
@@ -45,10 +45,10 @@ export interface S3Options {
   readonly keysFile: string | undefined;
 }
 
-export type Door = 'http' | 's3' | 'redis';
+export type Protocol = 'http' | 's3' | 'redis';
 
-/** The setting that gives a door a login. */
-const LOGINS: Readonly<Record<Door, string>> = {
+/** The setting that gives a protocol a login. */
+const LOGINS: Readonly<Record<Protocol, string>> = {
   http: '--http-login',
   s3: '--http-login',
   redis: '--redis-password-file',
@@ -63,16 +63,16 @@ export interface GatewayProcessOptions {
   readonly listen: string | undefined;
   /** Of HTTPS. Undefined: HTTP without encryption. */
   readonly certificate?: CertificateFiles | undefined;
-  /** Whether these doors have TLS too, with `certificate`. */
+  /** Whether these protocols have TLS too, with `certificate`. */
   readonly tls: { readonly s3: boolean; readonly redis: boolean };
-  /** The doors that serve only root, the user of this process, and `localUids`. */
-  readonly guarded: readonly Door[];
+  /** The protocols that serve only root, the user of this process, and `localUids`. */
+  readonly guarded: readonly Protocol[];
   readonly localUids: readonly number[];
   /** Prove the tokens of clients. Undefined: HTTP has no login. */
   readonly tokenKeys?: KeyRing | undefined;
   readonly s3: S3Options | undefined;
   /** The key-value store. */
-  readonly redis: RedisDoorOptions | undefined;
+  readonly redis: RedisListenerOptions | undefined;
   readonly uid: number;
   readonly gid: number;
   readonly hosts: readonly string[];
@@ -97,7 +97,7 @@ export class GatewayProcess implements MetricsSource {
   readonly #history: ClusterHistory;
   readonly #http: HttpServer;
   readonly #certificate: HttpCertificate | undefined;
-  readonly #redis: RedisDoor | undefined;
+  readonly #redis: RedisListener | undefined;
   #s3: HttpServer | undefined;
   #objects: S3Service | undefined;
   #tidying: Promise<unknown> | undefined;
@@ -146,7 +146,7 @@ export class GatewayProcess implements MetricsSource {
     this.#certificate?.watch(this.#timers, logger, (next) => this.#setCertificate(next));
     const { redis, version } = options;
     if (redis !== undefined) {
-      this.#redis = new RedisDoor(
+      this.#redis = new RedisListener(
         { logger, timers: this.#timers, gate: this.#gateOf('redis') },
         { ...redis, owner: { uid, gid }, version },
         options.tls.redis ? certificate : undefined,
@@ -154,10 +154,13 @@ export class GatewayProcess implements MetricsSource {
     }
   }
 
-  #gateOf(door: Door): UserGate | undefined {
+  #gateOf(protocol: Protocol): UserGate | undefined {
     const { guarded, localUids: uids } = this.#options;
-    if (!guarded.includes(door)) return undefined;
-    return new UserGate({ owners: this.#owners, audit: this.#audit }, { uids, door, login: LOGINS[door] });
+    if (!guarded.includes(protocol)) return undefined;
+    return new UserGate(
+      { owners: this.#owners, audit: this.#audit },
+      { uids, protocol, login: LOGINS[protocol] },
+    );
   }
 
   #setCertificate(certificate: Certificate): void {

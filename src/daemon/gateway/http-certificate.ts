@@ -24,7 +24,7 @@ export function certificateFilesOf(flags: {
   throw usageError('HTTPS needs a certificate and its private key', 'give both --http-cert and --http-key');
 }
 
-/** The certificate of all doors with TLS, from files that another program may replace. */
+/** The certificate of all protocols with TLS, from files that another program may replace. */
 export class HttpCertificate {
   readonly #files: CertificateFiles;
   #current: Certificate;

@@ -74,7 +74,7 @@ export async function listenForMcp(
     token === undefined && localUsers !== 'all'
       ? new UserGate(
           { owners: new SocketOwners(), audit },
-          { uids: localUsers, door: 'mcp', login: '--token-file' },
+          { uids: localUsers, protocol: 'mcp', login: '--token-file' },
         )
       : undefined;
   const onerror = (error: unknown): void => logger.warn({ err: error }, 'an MCP request failed');

@@ -19,7 +19,7 @@ import { listenReason } from '../listen-reasons.ts';
 import { passwordsIn } from './password-file.ts';
 import { sameSecret } from './same-secret.ts';
 
-export interface RedisDoorOptions {
+export interface RedisListenerOptions {
   readonly listen: string;
   readonly passwordFile: string | undefined;
   /** Directory of the databases in the tree. */
@@ -30,7 +30,7 @@ export interface RedisDoorOptions {
   readonly staleMsMax: number;
 }
 
-interface RedisDoorComponents {
+interface RedisListenerComponents {
   readonly logger: Logger;
   readonly timers: Timers;
   /** Undefined: every user may connect. */
@@ -40,9 +40,9 @@ interface RedisDoorComponents {
 const LOADING = new TextEncoder().encode('-LOADING the gateway is looking for its cluster\r\n');
 
 /** The key-value store of a gateway, with the adapters of this machine. */
-export class RedisDoor {
-  readonly #c: RedisDoorComponents;
-  readonly #options: RedisDoorOptions & { readonly owner: Owner; readonly version: string };
+export class RedisListener {
+  readonly #c: RedisListenerComponents;
+  readonly #options: RedisListenerOptions & { readonly owner: Owner; readonly version: string };
   readonly #server: TcpServer;
   readonly #scripts: LuaEngine;
   #authenticator: Authenticator = NO_AUTHENTICATION;
@@ -50,8 +50,8 @@ export class RedisDoor {
   #sweep: Sweep | undefined;
 
   constructor(
-    components: RedisDoorComponents,
-    options: RedisDoorOptions & { readonly owner: Owner; readonly version: string },
+    components: RedisListenerComponents,
+    options: RedisListenerOptions & { readonly owner: Owner; readonly version: string },
     certificate: Certificate | undefined,
   ) {
     this.#c = components;
@@ -61,7 +61,7 @@ export class RedisDoor {
     this.#server = new TcpServer(components, handler, { connectionsMax: REDIS_CONNECTIONS_MAX, certificate });
   }
 
-  /** For new connections of a door that was made with a certificate. */
+  /** For new connections of a listener that was made with a certificate. */
   setCertificate(certificate: Certificate): void {
     this.#server.setCertificate(certificate);
   }

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync, statSync, truncateSync } from 'node:fs';
 import { appendFile, mkdir, rm, stat, truncate } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { MIB } from '../../base/limits.ts';
 import { diskBudget, START_BYTES_MIN } from '../../core/space/budget.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -10,7 +11,6 @@ import { syncDirectory } from './sync-directory.ts';
 
 export const RESERVE_FILE = 'RESERVE';
 
-const MIB = 1024 * 1024;
 const CHECK_INTERVAL_MS = 500;
 /** A disk with more free bytes gets no reserve. Writing so many takes longer than making one. */
 const NEEDED_BELOW_BYTES = 4096 * MIB;

@@ -1,3 +1,5 @@
+import { MIB } from '../../base/limits.ts';
+
 /** What a RocksDB database has on disk, and what was done to it since it was opened. */
 export interface StoreSizes {
   /** Tables, blob files and memtables. */
@@ -19,8 +21,6 @@ export interface CompactedStore {
    */
   compact(options: { readonly blobs: boolean }): Promise<void>;
 }
-
-const MIB = 1024 * 1024;
 
 /** When a compaction is worth its work: normally, and while the disk is nearly full. */
 const POLICY = {

@@ -2,6 +2,7 @@ import { mkdir, realpath } from 'node:fs/promises';
 import { RocksDatabase } from 'rocksdb';
 import { toHex } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
+import { MIB } from '../../base/limits.ts';
 import { KvDamagedError, type KvRange, type KvStore, type KvWrite } from '../../ports/kv-store.ts';
 import type { CompactedStore, StoreSizes } from './reclaimer.ts';
 import { inUseError, mapRocksError, StoreUnusableError } from './rocks-error.ts';
@@ -25,8 +26,6 @@ export interface RocksKvOptions {
 }
 
 export type RocksStore = KvStore & CompactedStore;
-
-const MIB = 1024 * 1024;
 
 // These settings apply to all databases of the process.
 RocksDatabase.config({

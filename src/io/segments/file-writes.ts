@@ -1,8 +1,8 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { Semaphore } from '../../base/async.ts';
+import { MIB } from '../../base/limits.ts';
 
-const MIB = 1024 * 1024;
 /** Of offsets, lengths and memory in direct I/O. It is the largest sector of common disks. */
 const ALIGNMENT_BYTES = 4096;
 /** Smaller writes would spend more time on waiting for the disk than they save. */

@@ -6,7 +6,7 @@ export interface UserGateOptions {
   /** Users who are served besides root and the user of this process. */
   readonly uids: readonly number[];
   /** Name of the port in the audit log. */
-  readonly door: string;
+  readonly protocol: string;
   /** Tells a refused user how a login is set up. */
   readonly login: string;
 }
@@ -51,8 +51,15 @@ export class UserGate {
     if (uid !== undefined && !(await isConnected(socket))) uid = undefined;
     if (uid !== undefined && this.#uids.has(uid)) return undefined;
     if (uid !== undefined) reason = `user ${uid} is not served`;
-    const { door, login } = this.#options;
-    this.#c.audit.note({ action: 'connect', outcome: 'refused', who: undefined, from, target: door, reason });
+    const { protocol, login } = this.#options;
+    this.#c.audit.note({
+      action: 'connect',
+      outcome: 'refused',
+      who: undefined,
+      from,
+      target: protocol,
+      reason,
+    });
     return (
       `${reason}: without a login, this port is for root and the user who runs RingFS. ` +
       `That user can start it with --local-users ${uid === undefined ? 'all' : `${uid} or --local-users all`}, or with ${login}`

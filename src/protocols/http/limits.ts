@@ -1,4 +1,4 @@
-const KIB = 1024;
+import { KIB } from '../../base/limits.ts';
 
 /** A request in JSON, which may have two such paths. */
 export const GATEWAY_JSON_BYTES_MAX = 32 * KIB;

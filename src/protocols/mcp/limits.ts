@@ -1,5 +1,4 @@
-const KIB = 1024;
-const MIB = 1024 * KIB;
+import { KIB, MIB } from '../../base/limits.ts';
 
 /** Bytes of a file in one answer. A model's context has room for little more. */
 export const READ_BYTES_MAX = 256 * KIB;

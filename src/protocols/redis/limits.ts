@@ -1,7 +1,4 @@
-import { CHUNK_SIZE_BYTES } from '../../base/limits.ts';
-
-const KIB = 1024;
-const MIB = 1024 * KIB;
+import { CHUNK_SIZE_BYTES, KIB, MIB } from '../../base/limits.ts';
 
 // Requests ----------------------------------------------------------------------------------------
 /** Arguments of one command. Redis allows 1,048,576, which would take 100 MiB here. */

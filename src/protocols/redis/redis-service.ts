@@ -48,7 +48,7 @@ export interface RedisServiceComponents {
 
 /**
  * The key-value store: files of the cluster behind the Redis protocol. A key is a file, and its
- * value the content. So every other door to the cluster sees the same data.
+ * value the content. So mounts and all other protocols see the same data.
  */
 export class RedisService {
   readonly #c: RedisServiceComponents;

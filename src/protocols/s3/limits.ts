@@ -1,5 +1,4 @@
-const KIB = 1024;
-const MIB = 1024 * KIB;
+import { KIB, MIB } from '../../base/limits.ts';
 
 /** A request in XML. 10,000 parts with a checksum each take 2 MiB. */
 export const S3_XML_BYTES_MAX = 4 * MIB;

@@ -1,5 +1,4 @@
-const KIB = 1024;
-const MIB = 1024 * KIB;
+import { MIB } from '../../base/limits.ts';
 
 // Ring of block nodes -----------------------------------------------------------------------------
 /** If no other node has answered for this long after the start, the node is a ring of one. */

@@ -1,5 +1,4 @@
-const KIB = 1024;
-const MIB = 1024 * KIB;
+import { KIB, MIB } from '../../base/limits.ts';
 
 // Sessions and leases -----------------------------------------------------------------------------
 /**

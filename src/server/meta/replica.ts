@@ -66,7 +66,7 @@ export interface Replica {
    * Like `propose`, but resolves as soon as the outcome is certain. Reads of `state` may not see
    * the command yet. After a `readBarrier` they do.
    */
-  decide(command: Uint8Array): Promise<Applied>;
+  proposeAndRead(command: Uint8Array): Promise<Applied>;
   /**
    * Resolves once this replica has applied all entries that were committed at the time of the call.
    * Reads of `state` are linearizable then. It uses the quorum lease if that is valid, and

@@ -192,7 +192,7 @@ function proposeTwice(
   };
   return changed(replica, {
     propose: (command) => propose((bytes) => replica.propose(bytes), command),
-    decide: (command) => propose((bytes) => replica.decide(bytes), command),
+    proposeAndRead: (command) => propose((bytes) => replica.proposeAndRead(bytes), command),
   });
 }
 
@@ -204,10 +204,12 @@ const accept = (message: RaftMessage): RaftMessage =>
 /** The leader puts another batch into the log than the client has sent. */
 function withBatches(replica: Replica, change: (batch: Batch) => Batch): Replica {
   return changed(replica, {
-    decide: (bytes) => {
+    proposeAndRead: (bytes) => {
       const { body } = Command.decode(bytes);
-      if (body?.$case !== 'batch') return replica.decide(bytes);
-      return replica.decide(Command.encode({ body: { $case: 'batch', value: change(body.value) } }).finish());
+      if (body?.$case !== 'batch') return replica.proposeAndRead(bytes);
+      return replica.proposeAndRead(
+        Command.encode({ body: { $case: 'batch', value: change(body.value) } }).finish(),
+      );
     },
   });
 }
@@ -225,8 +227,8 @@ function delayChanges(replica: Replica): Replica {
 
 function hideLosses(replica: Replica): Replica {
   return changed(replica, {
-    decide: async (bytes) => {
-      const applied = await replica.decide(bytes);
+    proposeAndRead: async (bytes) => {
+      const applied = await replica.proposeAndRead(bytes);
       const { index, body } = applied.outcome.result;
       if (body?.$case !== 'batch') return applied;
       const result = { index, body: { ...body, value: { lost: false, failures: [] } } };

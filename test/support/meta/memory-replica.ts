@@ -117,7 +117,7 @@ export class MemoryReplica implements Replica {
     return this.#waiting.length;
   }
 
-  decide(command: Uint8Array): Promise<Applied> {
+  proposeAndRead(command: Uint8Array): Promise<Applied> {
     return this.propose(command);
   }
 

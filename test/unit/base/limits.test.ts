@@ -33,5 +33,5 @@ test('followers hear of the leader several times within an election timeout', ()
 test('a commit of the write-back fits a command', () => {
   const extentBytes = 70;
   assert.ok(vfs.VFS_EXTENTS_PER_COMMIT_MAX * extentBytes < base.COMMAND_BYTES_MAX);
-  assert.ok(vfs.VFS_BATCHES_PER_COMMIT_MAX * base.INLINE_BYTES_MAX < base.COMMAND_BYTES_MAX);
+  assert.ok(vfs.VFS_SLICES_PER_COMMIT_MAX * base.INLINE_BYTES_MAX < base.COMMAND_BYTES_MAX);
 });

@@ -9,7 +9,7 @@ import { withHttpPort } from '../../../src/cli/commands/up-http-port.ts';
 import { upOptions } from '../../../src/cli/commands/up-options.ts';
 import { refusedLine, serverValues, upFlags } from '../../support/cli/command-line.ts';
 
-const DOORS = ['--s3-listen=127.0.0.1:9000', '--redis-listen=localhost:6379'];
+const PROTOCOLS = ['--s3-listen=127.0.0.1:9000', '--redis-listen=localhost:6379'];
 
 const aloneWith = (...args: string[]): ReturnType<typeof gatewayOptionsOf> =>
   gatewayOptionsOf(serverValues(['--id=g1', '--roles=gateway', '--servers=h1:1', ...args]), '1', undefined);
@@ -66,8 +66,8 @@ describe('the settings of a gateway', () => {
     assert.equal(gateway()?.tokenKeys, undefined);
   });
 
-  it('each door on loopback without a login is guarded, unless a flag opens it', () => {
-    const guarded = (...args: string[]): unknown => aloneWith(...DOORS, ...args)?.guarded;
+  it('each protocol on loopback without a login is guarded, unless a flag opens it', () => {
+    const guarded = (...args: string[]): unknown => aloneWith(...PROTOCOLS, ...args)?.guarded;
     assert.deepEqual(guarded(), ['http', 's3', 'redis']);
     assert.deepEqual(guarded('--s3-keys=k'), ['http', 'redis']);
     assert.deepEqual(guarded('--redis-password-file=p', '--http-listen=none'), ['s3']);
@@ -83,9 +83,9 @@ describe('the settings of a gateway', () => {
 
   it('S3 and Redis have TLS only if their own switch says so', () => {
     const files = ['--http-cert=c', '--http-key=k'];
-    assert.deepEqual(aloneWith(...DOORS, ...files)?.tls, { s3: false, redis: false });
-    assert.deepEqual(aloneWith(...DOORS, ...files, '--redis-tls')?.tls, { s3: false, redis: true });
-    assert.throws(() => aloneWith(...DOORS, '--s3-tls'), /--s3-tls needs a certificate/);
+    assert.deepEqual(aloneWith(...PROTOCOLS, ...files)?.tls, { s3: false, redis: false });
+    assert.deepEqual(aloneWith(...PROTOCOLS, ...files, '--redis-tls')?.tls, { s3: false, redis: true });
+    assert.throws(() => aloneWith(...PROTOCOLS, '--s3-tls'), /--s3-tls needs a certificate/);
     assert.throws(() => aloneWith(...files, '--redis-tls'), /--redis-listen is missing/);
   });
 

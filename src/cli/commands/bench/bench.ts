@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { forEachLimited } from '../../../base/async.ts';
 import { toHex } from '../../../base/bytes.ts';
+import { MIB } from '../../../base/limits.ts';
 import { systemRandom } from '../../../io/os/system-random.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printJson, table } from '../../../text/output.ts';
@@ -15,8 +16,6 @@ export interface BenchFlags extends FileFlags {
   readonly smallCount: number;
   readonly jobs: number;
 }
-
-const MIB = 1024 * 1024;
 
 /** Measures a mount or any other directory, or the cluster without a mount. Removes its files. */
 export async function runBench(

@@ -1,5 +1,7 @@
 /** Results of `ringfs bench` and what they mean. */
 
+import { MIB } from '../../../base/limits.ts';
+
 export type Item = 'write big' | 'read big' | 'write small' | 'read small' | 'stat';
 export type Verdict = 'good' | 'fair' | 'slow';
 
@@ -28,8 +30,6 @@ const SMALL: Readonly<Record<'write small' | 'read small' | 'stat', Limits>> = {
   'read small': { good: 5, fair: 25 },
   stat: { good: 1, fair: 5 },
 };
-
-const MIB = 1024 * 1024;
 
 /** `jobs`: files that were worked on at the same time. */
 export function resultOf(

@@ -3,6 +3,7 @@ import path from 'node:path';
 import semver from 'semver';
 import { MountError } from '../../../../mount/mount-point.ts';
 import { type Finding, failure, ok, warning } from '../../../admin/health/finding.ts';
+import { MIB } from '../../../base/limits.ts';
 import { isPortFree } from '../../../daemon/local-cluster/processes.ts';
 import type { LocalServer } from '../../../daemon/local-cluster/run-state.ts';
 import { chooseDriver } from '../../../daemon/mount/mount-driver.ts';
@@ -11,7 +12,6 @@ import { splitAddress } from '../../../io/http/split-address.ts';
 import { formatBytes } from '../../../text/output.ts';
 import { reasonOf } from '../files/session.ts';
 
-const MIB = 1024 * 1024;
 /** A new cluster needs space for logs and metadata, besides the files. */
 const FREE_BYTES_MIN = 1024 * MIB;
 const SYNCS = 11;

@@ -1,3 +1,4 @@
+import { KIB } from '../../../base/limits.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
 import type { Files } from '../../../client/files/files.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
@@ -27,7 +28,6 @@ export interface Usage {
   directories: number;
 }
 
-const KIB = 1024;
 const SLASH = 0x2f;
 
 /**

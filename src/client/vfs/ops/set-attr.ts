@@ -52,7 +52,7 @@ export async function setattr(
 function mustFollowData(state: InodeState, { size, mtime, mode }: SetAttrRequest): boolean {
   if (size !== undefined) return true;
   if (!state.dirty || state.commitLock.used === 0) return false;
-  return mtime !== undefined || (mode !== undefined && state.batches.some((batch) => batch.clearSuidSgid));
+  return mtime !== undefined || (mode !== undefined && state.slices.some((slice) => slice.clearSuidSgid));
 }
 
 /**

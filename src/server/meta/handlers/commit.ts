@@ -65,7 +65,7 @@ async function decideUndelegated(
     const { command, refused } = next;
     await lead.delegations.ready();
     lead.check();
-    const applied = await replica.decide(command);
+    const applied = await replica.proposeAndRead(command);
     lead.check();
     const { body } = applied.outcome.result;
     if (body?.$case !== 'delegated') return { applied, refused };

@@ -46,7 +46,7 @@ export interface CompactorComponents {
  * Deletes the oldest log entries when the log is too long. First the state is synced, then the new
  * start of the log is recorded.
  */
-export class Compactor {
+export class LogCompactor {
   readonly #components: CompactorComponents;
   readonly #limits: LogLimits;
   #running: Promise<void> | undefined;

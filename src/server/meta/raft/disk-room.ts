@@ -1,3 +1,4 @@
+import { MIB } from '../../../base/limits.ts';
 import { clusterRoomBytes, type VoterRoom } from '../../../core/space/admission.ts';
 import {
   bytesKeptForMetadata,
@@ -13,7 +14,6 @@ import type { MetaStorage } from '../../../ports/meta-storage.ts';
 import type { RaftLogStore } from './log-store.ts';
 import type { StateStore } from './state-store.ts';
 
-const MIB = 1024 * 1024;
 const MEASURE_INTERVAL_MS = 250;
 /** A voter that has not answered a heartbeat for this long is down, and its disk does not count. */
 const REPORT_AGE_MS_MAX = 3_000;

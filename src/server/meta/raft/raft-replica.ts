@@ -29,7 +29,7 @@ import {
 } from '../replica.ts';
 import { Applier } from './applier.ts';
 import { ApplyLoop } from './apply-loop.ts';
-import { Compactor, LOG_LIMITS, type LogLimits } from './compactor.ts';
+import { LOG_LIMITS, LogCompactor, type LogLimits } from './compactor.ts';
 import { DiskRoom } from './disk-room.ts';
 import { ReplicaStoppedError, SnapshotRefusedError, StateDivergedError } from './errors.ts';
 import { type Failpoint, noFailpoint } from './failpoint.ts';
@@ -106,7 +106,7 @@ interface Running {
   readonly applyLoop: ApplyLoop;
   readonly loop: ReadyLoop;
   readonly ticker: Ticker;
-  readonly compactor: Compactor;
+  readonly compactor: LogCompactor;
   readonly membership: Membership;
   readonly auditor: StateAuditor;
 }
@@ -217,7 +217,7 @@ export class RaftReplica implements Replica, RaftReceiver {
       () => new NotLeaderError(this.leader()),
     );
     const checks = new StateChecks(
-      { ...base, leadership, propose: (command) => this.decide(command) },
+      { ...base, leadership, propose: (command) => this.proposeAndRead(command) },
       id,
       stateChecks,
     );
@@ -244,7 +244,7 @@ export class RaftReplica implements Replica, RaftReceiver {
       ...{ core, log, state, gate, faults, leadership, reads, checks, snapshots, messenger, applyLoop, loop },
       ...{ disk, watch },
       ticker: new Ticker(timers, () => this.#onTick()),
-      compactor: new Compactor({ ...base, exclusive: (work) => loop.exclusive(work) }, logLimits),
+      compactor: new LogCompactor({ ...base, exclusive: (work) => loop.exclusive(work) }, logLimits),
       membership: new Membership(core, this.#logger),
       auditor: new StateAuditor({ ...base, faults }, stateChecks),
     };
@@ -314,13 +314,13 @@ export class RaftReplica implements Replica, RaftReceiver {
   // Replica ---------------------------------------------------------------------------------------
 
   async propose(command: Uint8Array): Promise<Applied> {
-    const applied = await this.decide(command);
+    const applied = await this.proposeAndRead(command);
     // The caller may read what it has written.
     await this.#require().applyLoop.waitUntilApplied(applied.index);
     return applied;
   }
 
-  async decide(command: Uint8Array): Promise<Applied> {
+  async proposeAndRead(command: Uint8Array): Promise<Applied> {
     if (!this.isLeader()) throw new NotLeaderError(this.leader());
     return await this.#propose(command);
   }

@@ -32,7 +32,7 @@ function gateOver(
   audited: AuditEvent[] = [],
 ): UserGate {
   const audit = { note: (event: AuditEvent) => void audited.push(event) };
-  return new UserGate({ owners, audit }, { uids, door: 'http', login: '--http-login' });
+  return new UserGate({ owners, audit }, { uids, protocol: 'http', login: '--http-login' });
 }
 
 describe('a port without a login', () => {

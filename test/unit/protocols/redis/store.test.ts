@@ -21,7 +21,7 @@ function withClock(): { fixture: RedisFixture; pass: (ms: number) => void } {
 const commits = (fixture: RedisFixture): number => fixture.own.meta.commits.length;
 
 describe('keys as files', () => {
-  it('show the same data through every door', async () => {
+  it('show the same data through every protocol', async () => {
     const fixture = new RedisFixture();
     const client = fixture.client();
     const { vfs } = fixture.cluster.mount();

@@ -142,7 +142,7 @@ describe('a client with a path', () => {
     const { fixture, admin, alice, dir } = await setUp();
     const reserve = async (session: number, ino: number): Promise<number> => {
       const delegate = { $case: 'delegate' as const, value: { session, inos: [ino] } };
-      const { outcome } = await fixture.replica.decide(Command.encode({ body: delegate }).finish());
+      const { outcome } = await fixture.replica.proposeAndRead(Command.encode({ body: delegate }).finish());
       return outcome.granted?.inos?.next ?? 0;
     };
     const foreign = await reserve(admin.session, ROOT);

@@ -4,8 +4,8 @@ import type { Instant } from '../../ports/clock.ts';
 import type { DirtyBuffer } from './dirty-buffer.ts';
 import type { Layer } from './overlay.ts';
 
-/** New writes to an inode, until they are frozen into a batch. */
-export interface OpenBatch extends Layer, WriteEffects {}
+/** New writes to an inode, until they are frozen into a slice. */
+export interface OpenSlice extends Layer, WriteEffects {}
 
 /** Attributes of the file that the writes change. */
 export interface WriteEffects {
@@ -17,15 +17,15 @@ export interface WriteEffects {
 }
 
 /**
- * Writes that do not change any more. They are uploaded, and then go into one commit. The batch
+ * Writes that do not change any more. They are uploaded, and then go into one commit. The slice
  * stays in the file's overlay until the commit is known to have been applied.
  */
-export interface Batch extends Layer, WriteEffects {
+export interface WriteSlice extends Layer, WriteEffects {
   readonly kind: 'write' | 'append';
   readonly buffer: DirtyBuffer;
   readonly sequence: number;
   readonly bytes: number;
-  storage: BatchStorage;
+  storage: SliceStorage;
   /**
    * Set if a commit of this append got no answer. The append may or may not have been applied. If
    * it was, it is at or after this offset, which was the size of the file.
@@ -33,7 +33,7 @@ export interface Batch extends Layer, WriteEffects {
   uncertainFrom: number | undefined;
 }
 
-export type BatchStorage =
+export type SliceStorage =
   | { readonly state: 'waiting' }
   /** The bytes go into the commit itself. */
   | { readonly state: 'inline' }
@@ -47,7 +47,7 @@ export type BatchStorage =
       done: boolean;
     };
 
-/** Whether the batch can be committed now. */
-export function isStored(batch: Batch): boolean {
-  return batch.storage.state === 'blocks' ? batch.storage.done : batch.storage.state !== 'waiting';
+/** Whether the slice can be committed now. */
+export function isStored(slice: WriteSlice): boolean {
+  return slice.storage.state === 'blocks' ? slice.storage.done : slice.storage.state !== 'waiting';
 }

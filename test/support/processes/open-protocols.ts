@@ -10,16 +10,16 @@ import { READ_BYTES_MAX } from '../../../src/protocols/mcp/limits.ts';
 import { environment, freePorts, RINGFS_MAIN, type TestCluster } from './test-cluster.ts';
 
 /** One way to reach the files of a cluster. A write is durable when it has returned. */
-export interface Door {
+export interface Protocol {
   write(name: string, bytes: Buffer): Promise<unknown>;
   read(name: string): Promise<Uint8Array>;
-  /** Undefined if the door shows no versions. */
+  /** Undefined if the protocol shows no versions. */
   version?(name: string): Promise<string | null>;
 }
 
-/** The doors of a cluster, by name. They all lead to one directory. */
-export interface OpenDoors {
-  readonly doors: Readonly<Record<string, Door>>;
+/** The protocols of a cluster, by name. They all lead to one directory. */
+export interface OpenProtocols {
+  readonly protocols: Readonly<Record<string, Protocol>>;
   close(): Promise<void>;
 }
 
@@ -30,7 +30,7 @@ async function fetched(url: string, body?: Buffer): Promise<Response> {
   return response;
 }
 
-const overHttp = (base: string, versionHeader: string): Door => ({
+const overHttp = (base: string, versionHeader: string): Protocol => ({
   write: async (name, bytes) => await (await fetched(`${base}/${name}`, bytes)).arrayBuffer(),
   read: async (name) => new Uint8Array(await (await fetched(`${base}/${name}`)).arrayBuffer()),
   version: async (name) => {
@@ -41,13 +41,13 @@ const overHttp = (base: string, versionHeader: string): Door => ({
 });
 
 /** Starts a gateway for the cluster, and a client of each kind. */
-export async function openDoors(cluster: TestCluster): Promise<OpenDoors> {
+export async function openProtocols(cluster: TestCluster): Promise<OpenProtocols> {
   const closing: (() => unknown)[] = [];
   const close = async (): Promise<void> => {
     for (const end of closing.splice(0).reverse()) await end();
   };
   try {
-    return { doors: await open(cluster, (end) => closing.push(end)), close };
+    return { protocols: await open(cluster, (end) => closing.push(end)), close };
   } catch (error) {
     await close();
     throw error;
@@ -58,7 +58,7 @@ export async function openDoors(cluster: TestCluster): Promise<OpenDoors> {
 async function open(
   cluster: TestCluster,
   onClose: (end: () => unknown) => void,
-): Promise<OpenDoors['doors']> {
+): Promise<OpenProtocols['protocols']> {
   const port = await freePorts(3);
   const [http, s3, redis] = [0, 1, 2].map((i) => `127.0.0.1:${port + i}`);
   // The keys of Redis are files of /.redis/0. Here that is also the bucket `0`.

@@ -6,33 +6,33 @@ import { chunkOf } from '../../core/namespace/extents.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
 import { KeyRefused } from '../../ports/key-refused.ts';
 import { type CommitOptions, PreconditionFailed } from '../../ports/meta-service.ts';
-import type { Batch } from './batch.ts';
-import { batchExtents, batchOp, findAppended } from './batch-ops.ts';
 import type { Committed, VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
 import { VFS_APPEND_ATTEMPTS_MAX } from './limits.ts';
+import { findAppended, sliceExtents, sliceOp } from './slice-ops.ts';
+import type { WriteSlice } from './write-slice.ts';
 
-export interface BatchCommit {
-  readonly group: readonly Batch[];
+export interface SliceCommit {
+  readonly group: readonly WriteSlice[];
   readonly extra?: readonly Op[] | undefined;
-  /** Batches that `extra` cuts off. They are dropped when the commit succeeds. */
-  readonly truncated?: ReadonlySet<Batch> | undefined;
+  /** Slices that `extra` cuts off. They are dropped when the commit succeeds. */
+  readonly truncated?: ReadonlySet<WriteSlice> | undefined;
   /** The commit takes effect only if the inode still has this version. */
   readonly ifVersion?: number | undefined;
 }
 
 /**
- * Commits stored batches in order, and `extra` after them. The caller must hold the inode's commit
+ * Commits stored slices in order, and `extra` after them. The caller must hold the inode's commit
  * lock.
  */
-export async function commitBatches(
+export async function commitSlices(
   core: VfsCore,
   state: InodeState,
-  commit: BatchCommit,
+  commit: SliceCommit,
 ): Promise<Committed> {
   const { group, extra = [] } = commit;
-  const ops = [...group.map((batch) => batchOp(batch, state.ino)), ...extra];
-  const appends = group.filter((batch) => batch.kind === 'append');
+  const ops = [...group.map((slice) => sliceOp(slice, state.ino)), ...extra];
+  const appends = group.filter((slice) => slice.kind === 'append');
   const sizeBefore = state.attr.size;
   let settle = (): void => undefined;
   if (appends.length > 0) {
@@ -63,7 +63,7 @@ export async function commitBatches(
     // An append that got no answer must not simply be sent again, because it could take effect
     // twice.
     if (error.code === 'ETIMEDOUT' || error.code === 'EIO' || error instanceof KeyRefused) {
-      for (const batch of appends) batch.uncertainFrom ??= sizeBefore;
+      for (const slice of appends) slice.uncertainFrom ??= sizeBefore;
     }
     throw error;
   } finally {
@@ -72,7 +72,7 @@ export async function commitBatches(
   }
 }
 
-function uploads(core: VfsCore, group: readonly Batch[]): Pick<CommitOptions, 'uploadedAt' | 'blocks'> {
+function uploads(core: VfsCore, group: readonly WriteSlice[]): Pick<CommitOptions, 'uploadedAt' | 'blocks'> {
   const starts = group.flatMap(({ storage }) =>
     storage.state === 'blocks' ? [storage.upload.uploadedAt] : [],
   );
@@ -82,25 +82,25 @@ function uploads(core: VfsCore, group: readonly Batch[]): Pick<CommitOptions, 'u
     stored.flatMap(({ buffer }) =>
       cutIntoBlocks(buffer.runs(), core.options.blockSizeBytes).map(({ data }) => data),
     );
-  const bytes = stored.reduce((sum, batch) => sum + batch.bytes, 0);
+  const bytes = stored.reduce((sum, slice) => sum + slice.bytes, 0);
   return { uploadedAt: Math.min(...starts), blocks: keptBlocks(core, bytes, contents) };
 }
 
 /**
- * Takes the batches out of the overlay, in the turn in which the file gets its new attributes. So a
+ * Takes the slices out of the overlay, in the turn in which the file gets its new attributes. So a
  * read sees their bytes once.
  */
-function applyAnswer(core: VfsCore, state: InodeState, commit: BatchCommit, ok: Committed): void {
-  const { group, truncated = new Set<Batch>() } = commit;
+function applyAnswer(core: VfsCore, state: InodeState, commit: SliceCommit, ok: Committed): void {
+  const { group, truncated = new Set<WriteSlice>() } = commit;
   let size = state.attr.size;
   let moved = false;
-  group.forEach((batch, i) => {
-    const append = batch.kind === 'append';
+  group.forEach((slice, i) => {
+    const append = slice.kind === 'append';
     const base = append ? (ok.results[i]?.offset ?? size) : 0;
     moved ||= append && base !== size;
-    size = append ? base + batch.bytes : Math.max(size, batch.buffer.end);
+    size = append ? base + slice.bytes : Math.max(size, slice.buffer.end);
   });
-  core.budget.release(state.removeBatches(new Set([...group, ...truncated])));
+  core.budget.release(state.removeSlices(new Set([...group, ...truncated])));
   if (moved) core.kernel.dropPages(state.ino);
 }
 
@@ -108,21 +108,21 @@ function applyAnswer(core: VfsCore, state: InodeState, commit: BatchCommit, ok: 
  * Completes an append whose commit got no answer. First looks for it in the file. If it is not
  * there, commits it again, on the condition that the inode has not changed since.
  */
-export async function commitAppendAgain(core: VfsCore, state: InodeState, batch: Batch): Promise<void> {
+export async function commitAppendAgain(core: VfsCore, state: InodeState, slice: WriteSlice): Promise<void> {
   for (let attempt = 0; attempt < VFS_APPEND_ATTEMPTS_MAX; attempt++) {
-    const from = batch.uncertainFrom ?? 0;
+    const from = slice.uncertainFrom ?? 0;
     const first = chunkOf(from);
     const { chunks, attr } = await core.meta.getChunks(state.ino, first, CHUNKS_PER_REPLY_MAX);
     const tail = chunks.flatMap((chunk) => chunk.extents).filter((e) => e.offset + e.length > from);
-    if (findAppended(batch, tail, from) !== undefined) {
-      core.budget.release(state.removeBatches(new Set([batch])));
+    if (findAppended(slice, tail, from) !== undefined) {
+      core.budget.release(state.removeSlices(new Set([slice])));
       state.adopt(attr);
       core.kernel.dropPages(state.ino);
       return;
     }
     try {
       state.adopt(attr);
-      await commitBatches(core, state, { group: [batch], ifVersion: attr.version });
+      await commitSlices(core, state, { group: [slice], ifVersion: attr.version });
       return;
     } catch (thrown) {
       if (!(thrown instanceof PreconditionFailed)) throw thrown;
@@ -130,6 +130,6 @@ export async function commitAppendAgain(core: VfsCore, state: InodeState, batch:
   }
   throw new FsError(
     'ETIMEDOUT',
-    `the file changes too often to repeat an append of ${batchExtents(batch).length} extents`,
+    `the file changes too often to repeat an append of ${sliceExtents(slice).length} extents`,
   );
 }

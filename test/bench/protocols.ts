@@ -1,17 +1,17 @@
 /**
- * Compares the doors of a cluster: the mount, the library, and the clients of HTTP, S3, Redis and
+ * Compares the protocols of a cluster: the mount, the library, and the clients of HTTP, S3, Redis and
  * MCP. Each writes and reads new files, one after the other. A write ends when the data is durable.
  *
- * Prints milliseconds for each file, and the ratio to the mount. The doors take turns, so a busy
- * machine slows down all of them. The caches of the doors are as their users have them: a file that
- * a door has just written may be read from its cache.
+ * Prints milliseconds for each file, and the ratio to the mount. The protocols take turns, so a busy
+ * machine slows down all of them. The caches of the protocols are as their users have them: a file that
+ * a protocol has just written may be read from its cache.
  *
- *     node dist/test/bench/doors.js [--rounds 5]
+ *     node dist/test/bench/protocols.js [--rounds 5]
  */
 import { randomBytes } from 'node:crypto';
 import { parseArgs } from 'node:util';
 import { READ_BYTES_MAX } from '../../src/protocols/mcp/limits.ts';
-import { type Door, openDoors } from '../support/processes/open-doors.ts';
+import { openProtocols, type Protocol } from '../support/processes/open-protocols.ts';
 import { TestCluster } from '../support/processes/test-cluster.ts';
 import { percentile, rounded } from './bench-servers.ts';
 
@@ -32,35 +32,41 @@ const timed = async (work: () => Promise<unknown>): Promise<number> => {
 
 /** Each returns milliseconds. */
 const ACTIONS = {
-  write: (door: Door, name: string, bytes: number) => {
+  write: (protocol: Protocol, name: string, bytes: number) => {
     const content = randomBytes(bytes);
-    return timed(() => door.write(name, content));
+    return timed(() => protocol.write(name, content));
   },
-  read: (door: Door, name: string, bytes: number) =>
+  read: (protocol: Protocol, name: string, bytes: number) =>
     timed(async () => {
-      const { length } = await door.read(name);
+      const { length } = await protocol.read(name);
       if (length !== bytes) throw new Error(`${length} bytes were read`);
     }),
 };
 
 /** Mean milliseconds for one file. */
-async function measure(door: Door, act: typeof ACTIONS.read, { bytes, files }: (typeof KINDS)[number]) {
+async function measure(
+  protocol: Protocol,
+  act: typeof ACTIONS.read,
+  { bytes, files }: (typeof KINDS)[number],
+) {
   let sum = 0;
-  for (let i = 0; i < files; i++) sum += await act(door, `${bytes}-${i}`, bytes);
+  for (let i = 0; i < files; i++) sum += await act(protocol, `${bytes}-${i}`, bytes);
   return sum / files;
 }
 
 const cluster = await TestCluster.start();
 try {
-  const { doors, close } = await openDoors(cluster);
+  const { protocols, close } = await openProtocols(cluster);
   try {
-    process.stdout.write('size    action  door     ms per file  to the mount\n');
+    process.stdout.write('size    action  protocol     ms per file  to the mount\n');
     for (const kind of KINDS) {
       for (const [action, act] of Object.entries(ACTIONS)) {
-        const used = Object.entries(doors).filter(([name]) => name !== 'mcp' || kind.bytes <= READ_BYTES_MAX);
+        const used = Object.entries(protocols).filter(
+          ([name]) => name !== 'mcp' || kind.bytes <= READ_BYTES_MAX,
+        );
         const times = new Map<string, number[]>(used.map(([name]) => [name, []]));
         for (let round = 0; round < Number(values.rounds); round++) {
-          for (const [name, door] of used) times.get(name)!.push(await measure(door, act, kind));
+          for (const [name, protocol] of used) times.get(name)!.push(await measure(protocol, act, kind));
         }
         const medians = [...times].map(
           ([name, ms]) =>

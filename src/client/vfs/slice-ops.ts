@@ -3,21 +3,21 @@ import { concatBytes } from '../../base/bytes.ts';
 import { INLINE_BYTES_MAX } from '../../base/limits.ts';
 import { inlineExtent, type Piece } from '../../content/extents.ts';
 import type { Extent, Op } from '../../gen/ringfs/v1/namespace.ts';
-import type { Batch } from './batch.ts';
 import { appendExtents, writeExtents } from './op.ts';
+import type { WriteSlice } from './write-slice.ts';
 
-/** The extents of a stored batch. The offsets of an append are relative to its start. */
-export function batchExtents(batch: Batch): Extent[] {
-  const { storage } = batch;
-  assert(storage.state !== 'waiting', 'the batch is not stored');
-  if (storage.state === 'inline') return inlineExtents(batch);
-  if (storage.state === 'packable') return packableExtents(batch);
+/** The extents of a stored slice. The offsets of an append are relative to its start. */
+export function sliceExtents(slice: WriteSlice): Extent[] {
+  const { storage } = slice;
+  assert(storage.state !== 'waiting', 'the slice is not stored');
+  if (storage.state === 'inline') return inlineExtents(slice);
+  if (storage.state === 'packable') return packableExtents(slice);
   return storage.upload.extents();
 }
 
-function inlineExtents(batch: Batch): Extent[] {
+function inlineExtents(slice: WriteSlice): Extent[] {
   const out: Extent[] = [];
-  for (const run of batch.buffer.runs()) {
+  for (const run of slice.buffer.runs()) {
     const data = run.data.subarray(0, run.length);
     const last = out.at(-1);
     if (last && last.offset + last.length === run.offset) {
@@ -29,9 +29,9 @@ function inlineExtents(batch: Batch): Extent[] {
   return out;
 }
 
-function packableExtents(batch: Batch): Extent[] {
+function packableExtents(slice: WriteSlice): Extent[] {
   const out: Extent[] = [];
-  for (const { offset, length, data } of batch.buffer.runs()) {
+  for (const { offset, length, data } of slice.buffer.runs()) {
     for (let at = 0; at < length; at += INLINE_BYTES_MAX) {
       const extent = inlineExtent(offset + at, data.subarray(at, Math.min(length, at + INLINE_BYTES_MAX)));
       extent.packable = true;
@@ -41,10 +41,10 @@ function packableExtents(batch: Batch): Extent[] {
   return out;
 }
 
-export function batchOp(batch: Batch, ino: number): Op {
-  const extents = batchExtents(batch);
-  const { mtime, clearSuidSgid } = batch;
-  if (batch.kind === 'append') return appendExtents({ ino, extents, mtime, clearSuidSgid });
+export function sliceOp(slice: WriteSlice, ino: number): Op {
+  const extents = sliceExtents(slice);
+  const { mtime, clearSuidSgid } = slice;
+  if (slice.kind === 'append') return appendExtents({ ino, extents, mtime, clearSuidSgid });
   return writeExtents({ ino, extents, mtime, clearSuidSgid, keepSize: false, keepTimes: false });
 }
 
@@ -52,8 +52,12 @@ export function batchOp(batch: Batch, ino: number): Op {
  * Finds an append whose commit got no answer. Returns its offset in the file, or undefined if it is
  * not there. `extents` are those of the committed file from its earlier size `from` on, in order.
  */
-export function findAppended(batch: Batch, extents: readonly Extent[], from: number): number | undefined {
-  const [first] = batchExtents(batch);
+export function findAppended(
+  slice: WriteSlice,
+  extents: readonly Extent[],
+  from: number,
+): number | undefined {
+  const [first] = sliceExtents(slice);
   if (!first) return undefined;
   if (first.blockId.length > 0) {
     const found = extents.find(
