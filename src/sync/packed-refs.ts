@@ -60,8 +60,9 @@ export async function keepPackedRefs(
       // The other side has gone on from this value.
       if (wasSynced && !free) continue;
       const copy = free ? path : `${path}${REF_CONFLICT}${value.slice(0, 12)}`;
-      if (!trees.local.has(copy) && (await writeRef(components, copy, value)) && !free)
+      if (!trees.local.has(copy) && (await writeRef(components, copy, value)) && !free) {
         kept.push({ path, copy });
+      }
     }
   }
   return kept;

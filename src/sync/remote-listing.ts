@@ -19,8 +19,9 @@ function entryOf(file: NamedFile): RemoteEntry | Unsyncable {
     directory: type === 'directory',
   });
   if (!Buffer.from(name).equals(rawName)) return refused('the name in the cluster is not valid UTF-8');
-  if (type !== 'file' && type !== 'directory' && type !== 'symlink')
+  if (type !== 'file' && type !== 'directory' && type !== 'symlink') {
     return refused(`a ${type} cannot be synced`);
+  }
   if (target !== undefined && Buffer.byteLength(target) !== size) {
     return refused('the target of the link in the cluster is not valid UTF-8');
   }

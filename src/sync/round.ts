@@ -81,7 +81,7 @@ export class Round {
     }
   }
 
-  /** Steps that have begun end before an error is thrown. So nothing runs after the caller closes. */
+  /** Steps that have begun end before an error is thrown, so none outlives the connection. */
   async #runGroup(group: readonly Step[], total: number): Promise<void> {
     const { onProgress, signal } = this.#options;
     const waiting = new Set(this.#incomplete);
@@ -102,8 +102,9 @@ export class Round {
       this.done.push(step);
     } catch (thrown) {
       this.#failed(step.path, thrown);
-      if (repository !== undefined && isGitObject(step.path, this.#scan.repositories))
+      if (repository !== undefined && isGitObject(step.path, this.#scan.repositories)) {
         this.#incomplete.add(repository);
+      }
     }
     await this.#rows.commitIfDue();
   }

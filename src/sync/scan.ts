@@ -72,8 +72,9 @@ class Scanner {
   constructor(sources: ScanSources) {
     this.#sources = sources;
     if (sources.forgetDisks) return;
-    for (const { local } of sources.synced.values())
+    for (const { local } of sources.synced.values()) {
       if (local.disk) this.#disks.set(local.disk.path, local.disk);
+    }
   }
 
   async run(): Promise<Scan> {
@@ -88,8 +89,9 @@ class Scanner {
       });
     }
     // An ignore file outlives the deletion of its directory while ignored entries depend on it.
-    for (const [path, side] of this.#lonely)
+    for (const [path, side] of this.#lonely) {
       if (this.#occupied[side].has(parentOf(path))) this.#voidRows.add(path);
+    }
     const { synced, voidRows } = this.#rows();
     await this.#hash(synced);
     return {

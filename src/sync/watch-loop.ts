@@ -55,8 +55,9 @@ export class WatchLoop<R extends Pick<SyncResult, 'problems'>> {
         const seen = this.#changes.count;
         const clean = await this.#sync();
         const { complete } = await this.#watched.watchLocal(() => this.changed());
-        if (this.#changes.count === seen)
+        if (this.#changes.count === seen) {
           await this.#changeWithin(clean && complete ? LOOK_AGAIN_MS : RETRY_MS, signal);
+        }
         const endMs = this.#timers.nowMs() + BUSY_MS_MAX;
         while (this.#timers.nowMs() < endMs && (await this.#changeWithin(QUIET_MS, signal)));
       }

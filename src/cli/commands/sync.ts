@@ -134,8 +134,9 @@ function withAdvice(thrown: unknown, local: string): unknown {
   if (thrown instanceof TooManyDeletions) {
     return new CliError(thrown.message, 'nothing was changed; if this is right, add --delete-many');
   }
-  if (thrown instanceof BadIgnoreFile)
+  if (thrown instanceof BadIgnoreFile) {
     return new CliError(printable(thrown.message), 'nothing is synced without its patterns');
+  }
   if (thrown instanceof DiskMissing) return new CliError(printable(thrown.message), 'run it again to go on');
   if (thrown instanceof LockHeld) return new CliError(`${local} is being synced by process ${thrown.pid}`);
   if (thrown instanceof WrongPartner) {

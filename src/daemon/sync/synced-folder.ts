@@ -130,10 +130,12 @@ export class SyncedFolder {
   }
 
   #checkDisks(mounts: string): void {
-    if (!this.#partner.exists)
+    if (!this.#partner.exists) {
       throw new DiskMissing(`${this.folder} has lost ${STATE_DIRECTORY}; is its disk mounted?`);
-    if (this.mounts() !== mounts)
+    }
+    if (this.mounts() !== mounts) {
       throw new DiskMissing(`a disk was mounted or unmounted while ${this.folder} was read`);
+    }
   }
 
   close(): void {

@@ -76,8 +76,9 @@ class WatchedFolder implements Watched<FolderResult> {
       file.startsWith(path.join(folder, '/')) &&
       isIgnoredIn(wanted.rules, path.relative(folder, file), directory);
     const onError = ({ message }: Error): void => {
-      if (!this.#blind)
+      if (!this.#blind) {
         this.#onWarning(`cannot watch all of ${folder}, so it is scanned from time to time: ${message}`);
+      }
       if (!this.#blind) onChange();
       this.#blind = true;
     };

@@ -80,8 +80,9 @@ export class DiskFolder implements LocalFolder {
     }
     // The names of another directory, or of a bare mount point, would look like deletions.
     if (!sameInode(directory.stats, this.#paths.directory(relative).stats)) throw new LocalChanged(relative);
-    if (entries.get(STATE_DIRECTORY)?.type === 'directory')
+    if (entries.get(STATE_DIRECTORY)?.type === 'directory') {
       this.#states.add(path.join(directory.absolute, STATE_DIRECTORY));
+    }
     return entries;
   }
 

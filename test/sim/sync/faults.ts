@@ -76,8 +76,9 @@ export class Faults {
     if (![...machine.folder.nodes].some(holds)) return;
     const there = await scene.dump();
     for (const [path, { type, content }] of machine.folder.nodes) {
-      if (type === 'directory' || !isWithin(path, new Set(['b'])) || there.get(path)?.content !== content)
+      if (type === 'directory' || !isWithin(path, new Set(['b'])) || there.get(path)?.content !== content) {
         continue;
+      }
       machine.folder.delete(path);
       scene.world.trace(`${machine.name}: evict ${path}`);
     }

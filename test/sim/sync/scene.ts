@@ -113,7 +113,7 @@ export class Scene {
     this.counts.changes!++;
   }
 
-  /** A quiet sync does not crash, and nothing changes meanwhile. Undefined if it has not ended well. */
+  /** A quiet sync has no crash and no change meanwhile. Undefined after a crash or refusal. */
   async sync(machine: Machine, quiet: boolean): Promise<SyncResult | undefined> {
     const { luck, options, world, counts, mistake } = this;
     const crashes = !quiet && luck.next() < options.crashes;

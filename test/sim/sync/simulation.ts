@@ -55,8 +55,9 @@ async function checkProgress(scene: Scene): Promise<void> {
     folder.write(`probe of ${name}`, name);
     await scene.sync(machine, true);
     if ([...folder.broken].some((path) => path.startsWith(IGNORE_FILE))) continue;
-    if (!(await scene.dump()).has(`probe of ${name}`))
+    if (!(await scene.dump()).has(`probe of ${name}`)) {
       throw new Violation('stopped', `${name} sends nothing`);
+    }
   }
 }
 
@@ -72,8 +73,9 @@ async function becomeQuiet(scene: Scene): Promise<void> {
       const patterns = [...machine.folder.nodes.keys()].filter((path) => path.includes(IGNORE_FILE));
       for (const path of patterns) scene.users.deleteIn(machine.folder, path);
       changes += (result?.steps.length ?? 1) + patterns.length;
-      if (result?.problems.length !== 0)
+      if (result?.problems.length !== 0) {
         problems = `${machine.name} cannot sync ${JSON.stringify(result?.problems)}`;
+      }
     }
     if (changes > 0) continue;
     if (problems === '') return;

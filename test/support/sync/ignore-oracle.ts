@@ -84,8 +84,9 @@ export async function keptByBoth(
   for (let i = 0; i < count; i++) fill(`case-${i}`, 0);
   laptop.git('init', '-q', '--template=');
   const listed = laptop.git('ls-files', '-z', '--others', '--exclude-standard').split('\0');
-  for (const name of ignoreFiles)
+  for (const name of ignoreFiles) {
     renameSync(laptop.at(name), laptop.at(name.replace(/gitignore$/, 'ringfsignore')));
+  }
   const { steps } = await laptop.sync().compare();
   const sent = steps
     .filter((step) => step.action === 'upload' && step.local.type === 'file')

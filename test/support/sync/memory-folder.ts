@@ -138,8 +138,9 @@ export class MemoryFolder implements LocalFolder {
 
   async list(directory: string): Promise<Listing<LocalEntry>> {
     this.#reach(directory);
-    if (directory !== '' && this.nodes.get(directory)?.type !== 'directory')
+    if (directory !== '' && this.nodes.get(directory)?.type !== 'directory') {
       throw new LocalChanged(directory);
+    }
     const paths = [...this.nodes.keys()].filter((path) => parentOf(path) === directory);
     return new Map(paths.map((path) => [path.slice(path.lastIndexOf('/') + 1), this.entry(path)!]));
   }

@@ -36,8 +36,9 @@ describe('ignore patterns', () => {
     a.folder.write('sub/.ringfsignore', '/cache/\n');
     await a.run();
     b.folder.write('.ringfsignore', 'mine\n');
-    for (const name of ['.env', 'mine', 'sub/cache/x', 'sub/.ringfs-sync/index', 'code'])
+    for (const name of ['.env', 'mine', 'sub/cache/x', 'sub/.ringfs-sync/index', 'code']) {
       b.folder.write(name, name);
+    }
     await b.run();
     await b.run();
     await a.run();
