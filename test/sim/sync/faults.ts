@@ -67,6 +67,8 @@ export class Faults {
   /** A user ignores `b`, deletes the local copies of its files, and may want them back at once. */
   async #saveSpace(machine: Machine): Promise<void> {
     const scene = this.#scene;
+    scene.world.trace(`${machine.name}: ${scene.users.write(machine.folder, 'b/a.txt')}`);
+    await scene.sync(machine, true);
     const rows = [...machine.index];
     this.#setPatterns(machine, '', '/b\n');
     if ((await scene.sync(machine, true)) === undefined) return;
@@ -85,8 +87,11 @@ export class Faults {
     if (scene.luck.below(2) === 0) return;
     this.#setPatterns(machine, '', '');
     if (scene.mistake !== 'keeps-ignored-rows') return;
+    // The rows come back after the old patterns have gone, and before the files are fetched.
+    machine.folder.broken.add('b');
+    await scene.sync(machine, true);
+    machine.folder.broken.delete('b');
     for (const [path, row] of rows) if (isWithin(path, new Set(['b']))) machine.index.set(path, row);
-    machine.index.delete(IGNORE_FILE);
   }
 
   async #toggleDisk(): Promise<void> {

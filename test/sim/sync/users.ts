@@ -56,7 +56,7 @@ export class Users {
     if (diskAway && fresh.startsWith(DISK)) return 'nothing';
     const kind = this.#random.below(12);
     if (old === undefined || kind < 4) {
-      return this.#write(folder, kind < 2 && old !== undefined ? old : fresh);
+      return this.write(folder, kind < 2 && old !== undefined ? old : fresh);
     }
     if (kind < 6) {
       this.deleteIn(folder, old);
@@ -91,7 +91,7 @@ export class Users {
     }
   }
 
-  #write(folder: MemoryFolder, path: string): string {
+  write(folder: MemoryFolder, path: string): string {
     if (path.includes('.ringfsignore')) return 'nothing';
     this.#makeWay(folder, path);
     this.deleteIn(folder, path);
