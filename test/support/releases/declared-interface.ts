@@ -46,7 +46,11 @@ const matches = (text: string, pattern: RegExp): string[] => [
 /** Of `mountOptions`, those that the release accepts are listed. */
 export async function declaredInterface(root: string, mountOptions: readonly string[]): Promise<string[]> {
   const program = (await load(root, 'cli/program'))['program'] as () => Command;
-  const { COMMANDS = new Map() } = (await load(root, 'redis/commands/table')) as {
+  const { COMMANDS = new Map() } = (await load(
+    root,
+    'protocols/redis/commands/table',
+    'redis/commands/table',
+  )) as {
     COMMANDS?: ReadonlyMap<string, unknown>;
   };
   return [
@@ -56,7 +60,7 @@ export async function declaredInterface(root: string, mountOptions: readonly str
     ...(await accepted(root, mountOptions)).map((option) => `mount-option ${option}`),
     ...exportLines(await load(root, 'library/index')),
     ...Array.from(COMMANDS.keys(), (name) => `redis-command ${name}`),
-    ...matches(sourcesIn(root, 'src/protocols/mcp'), /registerTool\(\s*'(\w+)'/g).map(
+    ...matches(sourcesIn(root, 'src/protocols/mcp', 'src/mcp'), /registerTool\(\s*'(\w+)'/g).map(
       (name) => `mcp-tool ${name}`,
     ),
   ];
@@ -107,7 +111,8 @@ function commandLines(command: Command, name: string): string[] {
 }
 
 async function settingLines(root: string): Promise<string[]> {
-  const settings = (await load(root, 'cli/commands/server-settings'))['SERVER_SETTINGS'] as Record<
+  const module = await load(root, 'daemon/server/server-settings', 'cli/commands/server-settings');
+  const settings = module['SERVER_SETTINGS'] as Record<
     string,
     { name?: string; option?: { name(): string; envVar?: string } }
   >;
