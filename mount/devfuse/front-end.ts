@@ -11,6 +11,7 @@ import {
   isDead,
   MountError,
   mountPointsOf,
+  runCommand,
   umountPath,
 } from '../mount-point.ts';
 import type { Profiler } from '../profile/profiler.ts';
@@ -26,6 +27,7 @@ import { mountKernel, raiseReadahead } from './kernel-mount.ts';
 import { KernelNames } from './kernel-names.ts';
 import {
   CONGESTION_THRESHOLD,
+  FIRST_STAT_MS_MAX,
   MAX_BACKGROUND,
   MAX_READAHEAD_BYTES,
   MAX_WRITE_BYTES,
@@ -107,7 +109,7 @@ export class DevfuseFrontEnd implements FrontEnd {
     const device = await this.#attach(directory, isRoot);
     this.#directory = directory;
     await this.#record(directory);
-    const dispatcher = this.#serve(device);
+    const { dispatcher, invalidations } = this.#serve(device);
     try {
       await dispatcher.initialized;
       if (isRoot && this.#options.readOnly === true) await setMountFlags(directory, this.#options);
@@ -115,6 +117,9 @@ export class DevfuseFrontEnd implements FrontEnd {
       await umountPath(directory, { force: true });
       throw new MountError('failed', (error as Error).message, { cause: error });
     }
+    // The kernel begins with mode 0 for the root, and drops attributes that a notice has overtaken.
+    // The first program of an ordinary user would then get EACCES.
+    await invalidations.holdDuring(() => runCommand('stat', [directory], { timeoutMs: FIRST_STAT_MS_MAX }));
     if (isRoot && !(await raiseReadahead(directory, MAX_READAHEAD_BYTES))) {
       this.#components.logger.warn({ directory }, 'read-ahead stays at the default: sysfs is not writable');
     }
@@ -157,7 +162,7 @@ export class DevfuseFrontEnd implements FrontEnd {
   }
 
   /** Starts to answer requests, until the kernel ends the connection. The end is not awaited. */
-  #serve(device: KernelDevice): Dispatcher {
+  #serve(device: KernelDevice): { dispatcher: Dispatcher; invalidations: InvalidationQueue } {
     const { fileSystem, logger, timers, profiler } = this.#components;
     const interrupts = new GracefulInterrupts({ timers });
     const channel = new Channel(
@@ -188,7 +193,7 @@ export class DevfuseFrontEnd implements FrontEnd {
       () => invalidations.idle(),
     );
     void this.#run(device, channel, dispatcher, invalidations);
-    return dispatcher;
+    return { dispatcher, invalidations };
   }
 
   async #run(

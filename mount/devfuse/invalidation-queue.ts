@@ -12,6 +12,7 @@ export class InvalidationQueue {
   readonly #channel: Pick<Channel, 'notify' | 'ended'>;
   readonly #pending = new Map<Ino, boolean>();
   #running: Promise<void> | undefined;
+  #held: Promise<unknown> | undefined;
 
   constructor(components: { channel: Pick<Channel, 'notify' | 'ended'> }) {
     this.#channel = components.channel;
@@ -23,7 +24,14 @@ export class InvalidationQueue {
       if (pending === undefined && !data && this.#pending.size >= INVALIDATIONS_PENDING_MAX) continue;
       this.#pending.set(ino, data || pending === true);
     }
-    this.#running ??= this.#run();
+    if (this.#pending.size > 0) this.#running ??= this.#run();
+  }
+
+  /** Sends nothing from now until `work` has ended. It must not reject. */
+  async holdDuring(work: () => Promise<unknown>): Promise<void> {
+    this.#held = this.idle().then(work);
+    await this.#held;
+    this.#held = undefined;
   }
 
   /** Resolves once all invalidations pushed before are sent. */
@@ -32,6 +40,7 @@ export class InvalidationQueue {
   }
 
   async #run(): Promise<void> {
+    if (this.#held !== undefined) await this.#held;
     for (;;) {
       const next = this.#pending.entries().next();
       if (next.done === true || this.#channel.ended) break;

@@ -54,3 +54,6 @@ export const NAME_VALIDITY_MARGIN_MS = 20;
 /** Interval at which threads that got such names are looked at, and during a recall. */
 export const NAME_SWEEP_MS = 250;
 export const NAME_POLL_MS = 5;
+
+/** A new mount waits this long for the attributes of its root. Then it is ready without them. */
+export const FIRST_STAT_MS_MAX = 2_000;

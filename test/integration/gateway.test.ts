@@ -164,7 +164,10 @@ describe('a gateway beside a mount', () => {
     assert.match(policy, /default-src 'none'; script-src 'self'/);
     assert.doesNotMatch(html, /<script(?![^>]* src="\/)|\son\w+=|style=|https?:/);
     const assets = new Set([...html.matchAll(/(?:src|href)="(\/[^"]+)"/g)].map(([, url]) => url));
-    assert.deepEqual([...assets], ['/uplot.css', '/app.css', '/files.css', '/uplot.js', '/app.js']);
+    assert.deepEqual(
+      [...assets],
+      ['/uplot.css', '/app.css', '/files.css', '/cluster.css', '/uplot.js', '/app.js'],
+    );
     for (const url of assets) {
       const asset = await fetch(`${base}${url}`);
       const text = await asset.text();

@@ -53,19 +53,23 @@ done`;
     const root = path.dirname(cluster.mount);
     const server = (await cluster.leader()).pid ?? assert.fail('the server has no pid');
     const mount = `${COMMAND} mount ${cluster.addresses[0]} third -o nosharecache,timeout=3,log=${root}/log`;
-    const inRoot = (script: string) => shAsync(`cd ${root}; export RINGFS_UNSENT_DIR=unsent; ${script}`);
-    await inRoot(
-      `mkdir third; ${mount}; mkdir third/kept; for i in $(seq 30); do echo $i > third/kept/$i; done`,
-    );
-    try {
-      const unmount = inRoot(`kill -STOP ${server}; echo last > third/kept/last; ${COMMAND} umount third`);
-      await assert.rejects(unmount, /is in the cluster yet.*closed files are kept in/s);
-    } finally {
-      process.kill(server, 'SIGCONT');
-    }
-    assert.equal(await findMount(path.join(root, 'third')), undefined);
-    assert.equal(readdirSync(path.join(root, 'unsent')).length, 1);
-    await inRoot(`${mount}; ${COMMAND} umount third`);
+    const script = `
+export RINGFS_UNSENT_DIR=${root}/unsent
+mkdir third; ${mount}
+mkdir third/kept; for i in $(seq 30); do echo $i > third/kept/$i; done
+trap 'kill -CONT ${server}' EXIT; kill -STOP ${server}
+echo last > third/kept/last
+${COMMAND} umount third || echo "status $?"
+kill -CONT ${server}; ls unsent
+${mount}; ${COMMAND} umount third`;
+    // Here no new namespace of another test can copy the mount, and so keep its process alive.
+    const { status, stdout, stderr } = spawnSync('unshare', ['-m', 'sh', '-eu', '-c', script], {
+      cwd: root,
+      encoding: 'utf8',
+    });
+    assert.equal(status, 0, stderr);
+    assert.match(stdout, /^status 1\n\S+\.unsent$/m);
+    assert.match(stderr, /is in the cluster yet.*closed files are kept in/s);
     assert.deepEqual(readdirSync(path.join(root, 'unsent')), []);
     assert.equal(readdirSync(cluster.path('kept')).length, 31);
     assert.equal(readFileSync(cluster.path('kept', 'last'), 'utf8'), 'last\n');

@@ -10,7 +10,7 @@ import { after, before, describe, it } from 'node:test';
 import { checkMountPoint, findMount, MountError, umountPath } from '../../mount/mount-point.ts';
 import { hasDied, processState } from '../../src/io/os/process-state.ts';
 import { type MountedProcess, mountMemoryFs, reasonNotToMount } from '../support/mount/mounted-memory-fs.ts';
-import { execute } from './posix-case.ts';
+import { execute, NOBODY } from './posix-case.ts';
 
 const skip = reasonNotToMount() ?? false;
 
@@ -36,6 +36,11 @@ describe('devfuse and the kernel', { skip }, () => {
     mounted = await mountMemoryFs('devfuse');
   });
   after(() => mounted.close());
+
+  it('lets an ordinary user in at once, although the root changes while it is mounted', async () => {
+    const { stderr } = await execute('cat', [join(mounted.directory, 'missing')], NOBODY);
+    assert.match(stderr, /No such file/);
+  });
 
   it('drops cached pages and attributes of a file that another client changed', async () => {
     const path = join(mounted.directory, 'shared');

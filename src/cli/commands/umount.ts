@@ -65,7 +65,8 @@ async function storeAndUnmount(
   // Programs may have written since the first request.
   const after = await link.ask('store');
   if (after.state === 'pending') {
-    const giveUp = after.pid === undefined ? '' : `; to lose the data instead: kill -INT ${after.pid}`;
+    const giveUp =
+      after.pid === undefined ? '' : `; to end it and keep only closed files: kill -INT ${after.pid}`;
     throw new CliError(
       `${directory} is unmounted, but its data is not stored yet: ${after.reason}`,
       `its process goes on trying, so do not turn off this machine${giveUp}`,

@@ -27,6 +27,19 @@ const UNREADABLE_BYTES = 12_345;
 const CTX = { caller: { uid: 0, gid: 0, pid: 0 } };
 
 class StallingFileSystem extends MemoryFileSystem {
+  #wasAsked = false;
+
+  /** Another client changes the root while the kernel first asks for its attributes. */
+  override async getattr(ctx: OpContext, ino: Ino) {
+    if (!this.#wasAsked) {
+      this.#wasAsked = true;
+      this.invalidate([{ ino, data: false }]);
+      // A notice is sent by another thread. If it is held back, no event tells so.
+      await timers.sleep(20);
+    }
+    return super.getattr(ctx, ino);
+  }
+
   override async lookup(ctx: OpContext, parent: Ino, name: Uint8Array) {
     if (!STALLED.equals(name)) return super.lookup(ctx, parent, name);
     process.stdout.write('stalled\n');
