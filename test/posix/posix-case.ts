@@ -107,12 +107,29 @@ export async function shell(script: string, cwd: string, options: CommandOptions
   return stdout;
 }
 
+let interpreter: Promise<string> | undefined;
+
+/**
+ * Runs a Python program. A wrapper such as that of pyenv, and the search for packages, would take
+ * longer than most programs here.
+ */
+export async function executePython(
+  program: string,
+  cwd: string,
+  args: readonly string[] = [],
+): Promise<CommandOutput> {
+  interpreter ??= execute('python3', ['-c', 'import sys; print(sys.executable)']).then(({ stdout }) =>
+    stdout.trim(),
+  );
+  return await execute(await interpreter, ['-S', '-c', program, ...args], { cwd });
+}
+
 /**
  * Runs a Python program and returns its output. Throws if it fails. Python has system calls that
  * Node lacks.
  */
 export async function python(program: string, cwd: string, args: readonly string[] = []): Promise<string> {
-  const { code, stdout, stderr } = await execute('python3', ['-c', program, ...args], { cwd });
+  const { code, stdout, stderr } = await executePython(program, cwd, args);
   assert.equal(code, 0, `python failed with exit code ${code}:\n${stderr}`);
   return stdout;
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type CommandOptions, execute, type PosixCase, python, shell } from '../posix-case.ts';
+import { type CommandOptions, execute, executePython, type PosixCase, python, shell } from '../posix-case.ts';
 
 /** Users and groups need no entry in /etc/passwd. Lists name them by number. */
 const ALICE: CommandOptions = { uid: 4001, gid: 4001 };
@@ -23,7 +23,7 @@ async function refused(who: CommandOptions, script: string, dir: string): Promis
 /** Runs `script` in Python as a user with supplementary groups. */
 async function inGroups(groups: readonly number[], script: string, dir: string): Promise<boolean> {
   const program = `import os\nos.setgroups(${JSON.stringify(groups)})\nos.setgid(4002)\nos.setuid(4002)\ntry:\n ${script}\nexcept PermissionError:\n os._exit(3)`;
-  const { code, stderr } = await execute('python3', ['-c', program], { cwd: dir });
+  const { code, stderr } = await executePython(program, dir);
   assert.ok(code === 0 || code === 3, stderr);
   return code === 0;
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type CommandOptions, execute, type PosixCase, shell } from '../posix-case.ts';
+import { type CommandOptions, execute, executePython, type PosixCase, shell } from '../posix-case.ts';
 
 const ALICE: CommandOptions = { uid: 4001, gid: 4001 };
 const BOB: CommandOptions = { uid: 4002, gid: 4002 };
@@ -19,7 +19,7 @@ async function refused(who: CommandOptions, script: string, dir: string): Promis
 /** Runs a Python program as ALICE with supplementary groups. It must succeed. */
 async function asAlice(groups: readonly number[], program: string, dir: string): Promise<void> {
   const drop = `import os\nos.setgroups(${JSON.stringify(groups)})\nos.setgid(4001)\nos.setuid(4001)\n`;
-  const { code, stderr } = await execute('python3', ['-c', drop + program], { cwd: dir });
+  const { code, stderr } = await executePython(drop + program, dir);
   assert.equal(code, 0, `${program}\n${stderr}`);
 }
 
@@ -61,7 +61,7 @@ export const setIdCases: readonly PosixCase[] = [
     async run(dir) {
       await shell('echo 1234 > f; echo 1234 > source; chmod 6777 f', dir);
       for (const [name, program] of Object.entries(CHANGES)) {
-        const { code, stderr } = await execute('python3', ['-c', `import os\n${program}`], { cwd: dir });
+        const { code, stderr } = await executePython(`import os\n${program}`, dir);
         assert.equal(code, 0, stderr);
         assert.equal(await modeOf('f', dir), '6777', name);
       }

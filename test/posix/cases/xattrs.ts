@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { execute, NOBODY, type PosixCase, python, shell } from '../posix-case.ts';
+import { executePython, NOBODY, type PosixCase, python, shell } from '../posix-case.ts';
 
 /**
  * The common beginning of the programs. It makes the system calls directly, because Python's
@@ -277,7 +277,7 @@ export const xattrCases: readonly PosixCase[] = [
       );
       for (const copy of ['a', 'b', 'c']) {
         const program = `import os\nfor p in ("f", "d", "d/g"):\n assert sorted(os.listxattr("${copy}/" + p)) == ["user.empty", "user.name"], p\n assert os.getxattr("${copy}/" + p, "user.name") == ("t/" + p).encode()`;
-        const { code, stderr } = await execute('python3', ['-c', program], { cwd: dir });
+        const { code, stderr } = await executePython(program, dir);
         assert.equal(code, 0, `${copy}: ${stderr}`);
       }
     },
