@@ -4,11 +4,15 @@ set -u
 cd "$(dirname "$0")/.."
 . scripts/stages.sh
 
+# Building the images mostly waits for downloads. The stage that needs them reports a failure.
+sh docker/rig-image.sh >/dev/null 2>&1 &
+images=$!
 linters
 tests unit
 tests contract
 tests model
 tests sim
+wait "$images"
 tests integration posix
 stage 'tests: other versions of Node.js'
 sh scripts/test-node-versions.sh || echo 'FAILED: other versions of Node.js'

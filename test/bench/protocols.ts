@@ -1,10 +1,10 @@
 /**
- * Compares the protocols of a cluster: the mount, the library, and the clients of HTTP, S3, Redis and
+ * Compares the ways into a cluster: the mount, the library, and the clients of HTTP, S3, Redis and
  * MCP. Each writes and reads new files, one after the other. A write ends when the data is durable.
  *
- * Prints milliseconds for each file, and the ratio to the mount. The protocols take turns, so a busy
- * machine slows down all of them. The caches of the protocols are as their users have them: a file that
- * a protocol has just written may be read from its cache.
+ * Prints milliseconds for each file, and the ratio to the mount. The protocols take turns, so a
+ * busy machine slows down all of them. Their caches are as their users have them: a file that was
+ * just written may be read from a cache.
  *
  *     node dist/test/bench/protocols.js [--rounds 5]
  */

@@ -34,8 +34,9 @@ export async function runUmount(dir: string, flags: UmountFlags): Promise<void> 
   const others = mounted === undefined ? [] : await otherMountsOf(mounted);
   const link = await linkToMount(directory);
   try {
-    if (flags.force !== true)
+    if (flags.force !== true) {
       await storeAndUnmount(link, directory, flags.lazy === true, others.length === 0);
+    }
     // umount -f would end the other mount points too. Their process keeps the data.
     else if (others.length > 0) await umountPath(directory, { lazy: true });
     else await giveUpAndUnmount(link, directory);

@@ -14,7 +14,7 @@ export const LOCK_RELEASE_RETRY_MS = 500;
 /** Owners with locks in one mount, and inodes that have been locked there. Beyond it: ENOLCK. */
 export const LOCK_OWNERS_MAX = 65_536;
 
-// The file system (src/client/vfs) -----------------------------------------------------------------------
+// The file system (src/client/vfs) ----------------------------------------------------------------
 /** Written bytes of one mount that are not committed yet. Beyond it, write(2) waits. */
 export const VFS_DIRTY_BYTES_MAX = 128 * MIB;
 /** Ranges in one dirty buffer. This bounds the bookkeeping for many tiny writes. */

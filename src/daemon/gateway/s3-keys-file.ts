@@ -95,8 +95,9 @@ export class S3KeysFile implements S3Keys {
       found instanceof Error ? found.message : `${found.ino} ${found.mtimeMs} ${found.ctimeMs} ${found.size}`;
     if (state === this.#state) return;
     this.#state = state;
-    if (found instanceof Error)
+    if (found instanceof Error) {
       return refuse(found.message, 'create the file as docs/reference/s3.md describes it');
+    }
     if ((found.mode & 0o077) !== 0) {
       return refuse('other users may read them', `run: chmod 600 ${this.#file}`);
     }
@@ -104,8 +105,9 @@ export class S3KeysFile implements S3Keys {
       await this.#parse().catch((error: Error) => refuse(error.message, 'correct it')),
       { error: ({ input }) => (input === undefined || input === null ? 'is missing' : undefined) },
     );
-    if (!parsed.success)
+    if (!parsed.success) {
       return refuse(problemsOf(parsed.error), 'write it as docs/reference/s3.md describes it');
+    }
     const entries = parsed.data.keys.map((entry) => [entry.accessKey, accessOf(entry)] as const);
     this.#keys = new Map(entries);
     if (this.#keys.size < entries.length) refuse('it has the same accessKey twice', 'remove one of them');

@@ -24,7 +24,8 @@ export interface StopMountComponents {
 
 /**
  * Stores the data, unmounts and closes. Resolves with the fate of the data. The directory stays
- * mounted while data can neither be stored nor be kept on the local disk, unless the user gives it up.
+ * mounted while data can neither be stored nor be kept on the local disk, unless the user gives
+ * it up.
  */
 export async function stopMount(components: StopMountComponents): Promise<StoreReport> {
   const { frontEnd, store, keeper, close } = components;

@@ -58,8 +58,9 @@ export function localKeeping(client: Client, name: string, logger: Logger): Loca
     keep: () => {
       try {
         const file = keepUnsent(client, name, unsentFolder());
-        if (file !== undefined)
+        if (file !== undefined) {
           logger.warn({ file }, 'closed files are kept on the local disk, for the next mount');
+        }
         return file;
       } catch (error) {
         logger.error({ err: error }, 'closed files cannot be kept on the local disk');

@@ -51,9 +51,7 @@ export interface SilentSession {
   readonly silentMs: number;
 }
 
-/**
- * A Raft replica of the namespace, as the session service uses it. `src/server/meta/raft` implements it.
- */
+/** A Raft replica of the namespace, as the session service uses it. `raft/` implements it. */
 export interface Replica {
   readonly id: ServerId;
   /**
