@@ -7,5 +7,7 @@ cd "$(dirname "$0")/.."
 eslint_start
 linters
 eslint_result
+# The migration is the slowest unit test, and few changes reach it.
+export EXCEPT=/migrate/
 tests unit contract model integration/up.test.js
 finish

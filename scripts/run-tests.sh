@@ -1,12 +1,12 @@
 #!/bin/sh
 # Runs the compiled tests of the given layers, which are folders of test/. Fails if there are none.
 # The last line is "N passed, N failed". With RINGFS_TALLY=FILE, the two numbers are also appended
-# to FILE.
+# to FILE. Files whose path matches the regular expression EXCEPT are left out.
 set -u
 cd "$(dirname "$0")/.."
 files=""
 for layer in "$@"; do
-  found=$(find "dist/test/$layer" -name '*.test.js' 2>/dev/null | sort)
+  found=$(find "dist/test/$layer" -name '*.test.js' 2>/dev/null | grep -Ev "${EXCEPT:-^$}" | sort)
   # dist/ may have tests whose sources were deleted.
   for file in $found; do
     source="${file#dist/}"

@@ -3,6 +3,7 @@
 set -u
 cd "$(dirname "$0")/.."
 . scripts/stages.sh
+unset EXCEPT
 
 # Building the images mostly waits for downloads. The stage that needs them reports a failure.
 sh docker/rig-image.sh >/dev/null 2>&1 &

@@ -74,7 +74,7 @@ export function addMount(root: Command): void {
   root
     .command('umount')
     .description(
-      'store all written data of a RingFS and unmount it; if the data cannot be stored, the mount stays',
+      'store all written data of a RingFS and unmount it; without servers, closed files wait on the local disk',
     )
     .argument('<dir>', 'mount point')
     .option('-l, --lazy', 'detach now, even if programs still use it; then wait for the data')

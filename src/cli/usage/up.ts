@@ -80,7 +80,7 @@ export function addUp(root: Command): void {
     .command('down')
     .description('stop a cluster that ringfs up has started, even if parts of it have died')
     .addOption(data())
-    .option('-f, --force', 'stop even if written data cannot be stored; it is then lost')
+    .option('-f, --force', 'stop even if written data cannot be stored; only closed files are then kept')
     .addOption(json())
     .action(runDown);
 }

@@ -31,7 +31,7 @@ describe('a span of time', () => {
     assert.deepEqual(texts.map(parseDuration), [90_000, 90, 1_800, 129_600, 1_209_600, 1_209_600]);
     const shown = texts.map((text) => formatDuration(parseDuration(text) * 1000));
     assert.deepEqual(shown, ['25 hours', '90 s', '1800 s', '36 hours', '14 days', '14 days']);
-    for (const wrong of ['', '0', '-1', '1.5d', '1M', 'd', '14days', '4000d']) {
+    for (const wrong of ['', '0', '-1', '1.5s', '1M', 'd', '14 nights', '4000d']) {
       assert.throws(() => parseDuration(wrong), /with s, m, h, d or w/, wrong);
     }
   });
