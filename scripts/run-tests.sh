@@ -22,11 +22,9 @@ output=$(mktemp)
 # Tests start hundreds of processes with the same code.
 cache=$(mktemp -d)
 trap 'rm -rf "$output" "$cache"' EXIT
-# Tests with real processes mostly wait for disks and timers.
-case "$*" in integration | posix | 'integration posix') jobs=3 ;; *) jobs=2 ;; esac
 # The timeout only ends files that hang, so that the others still run.
 NODE_COMPILE_CACHE=$cache UV_THREADPOOL_SIZE=16 node --enable-source-maps --test --test-timeout=900000 \
-  --test-concurrency=$jobs $files >"$output" 2>&1
+  --test-concurrency=2 $files >"$output" 2>&1
 status=$?
 if [ "$status" -ne 0 ] || [ -n "${VERBOSE:-}" ]; then cat "$output"; fi
 count() { sed -n "s/^[#ℹ] $1 \([0-9][0-9]*\)$/\1/p" "$output" | tail -n 1; }

@@ -9,10 +9,7 @@ unset EXCEPT
 sh docker/rig-image.sh >/dev/null 2>&1 &
 images=$!
 linters
-tests unit
-tests contract
-tests model
-tests sim
+tests unit contract model sim
 wait "$images"
 tests integration posix
 stage 'tests: other versions of Node.js'
