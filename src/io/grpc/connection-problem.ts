@@ -46,8 +46,8 @@ export async function connectionProblem({ code, details }: ServiceError, attempt
   if (reached === undefined || !details.startsWith('No connection established')) return UNREACHABLE;
   if (/connect E[A-Z]+/.test(details)) return UNREACHABLE;
   if (keys === undefined) return (await hasKeys(reached)) ? KEY_MISSING : UNREACHABLE;
-  if (serverValidFromMs !== undefined) return ownCertificateProblem(keys, serverValidFromMs) ?? UNREACHABLE;
-  return handshakeProblem(details) ?? UNREACHABLE;
+  const own = serverValidFromMs === undefined ? undefined : ownCertificateProblem(keys, serverValidFromMs);
+  return handshakeProblem(details) ?? own ?? UNREACHABLE;
 }
 
 const dateText = (ms: number): string => `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;

@@ -6,6 +6,13 @@ import { processKeys } from '../tls/process-keys.ts';
 import { CLIENT_OPTIONS } from './channel-options.ts';
 import { connectionProblem } from './connection-problem.ts';
 import { channelCredentials } from './credentials.ts';
+
+/**
+ * grpc-js may begin its next attempt before it reports the failure of the last one. So what that
+ * one has seen counts for this long. An older certificate says nothing of the server's clock.
+ */
+const FAILED_ATTEMPT_MS_MAX = 60_000;
+
 import type { Traffic } from './pending-calls.ts';
 import { endWhenSilent } from './socket-silence.ts';
 
@@ -29,16 +36,18 @@ export function openClient(target: string, keys = processKeys()): OpenClient {
   let destroyed = false;
   let reached: string | undefined;
   let serverValidFromMs: number | undefined;
+  let securedMs = 0;
   const onSocket = (socket: Socket): void => {
     const { remoteAddress, remotePort } = socket;
     reached = remoteAddress && `[${remoteAddress}]:${remotePort}`;
-    serverValidFromMs = undefined;
+    if (performance.now() - securedMs > FAILED_ATTEMPT_MS_MAX) serverValidFromMs = undefined;
     if (destroyed) socket.destroy();
     sockets.add(socket);
     endWhenSilent(socket);
     socket.once('close', () => sockets.delete(socket));
   };
   const onSecured = (socket: TLSSocket): void => {
+    securedMs = performance.now();
     // A socket that is closed already has no certificate any more.
     const validFromMs = Date.parse(socket.getPeerX509Certificate()?.validFrom ?? '');
     serverValidFromMs = Number.isNaN(validFromMs) ? undefined : validFromMs;
