@@ -2,6 +2,7 @@ import {
   type LocalTree,
   localUnchanged,
   type RemoteTree,
+  remoteUnchanged,
   type SyncedEntry,
   type SyncedTree,
   sameDisk,
@@ -48,7 +49,9 @@ export function findMoves(local: LocalTree, remote: RemoteTree, synced: SyncedTr
     const here = local.get(path);
     const there = remote.get(path);
     if (here?.type === 'file' && there === undefined) goneRemotely.set(entry.remote.version, path);
-    if (here === undefined && there?.type === 'file' && entry.size > 0 && entry.hash !== undefined) {
+    // Another version may be a new file under the old name. It must not replace the renamed one.
+    const isSame = there !== undefined && remoteUnchanged(there, entry);
+    if (here === undefined && isSame && entry.size > 0 && entry.hash !== undefined) {
       goneLocally.set(entry.hash, path);
     }
   }

@@ -153,6 +153,9 @@ export class Scene {
 function checkRemovals({ folder, name }: Machine, { steps }: SyncResult): void {
   for (const step of steps) {
     if (step.action !== 'remove-remote' || folder.nodes.get(step.path)?.type !== step.remote.type) continue;
+    // A conflict copy of this run may have taken the name.
+    const later = steps.slice(steps.indexOf(step) + 1);
+    if (later.some(({ action, path }) => action === 'upload' && path === step.path)) continue;
     throw new Violation('deleted', `${name} has ${step.path}, and has deleted it in the cluster`);
   }
 }

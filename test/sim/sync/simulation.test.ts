@@ -6,6 +6,11 @@ import { DEFAULTS } from './options.ts';
 import { runSync } from './simulation.ts';
 
 const SEEDS = 40;
+/** Seeds that show a fault which the product or a check has had. */
+const FOUND: readonly number[] = [
+  10309109, // A conflict copy took the name of one that a user had deleted.
+  1482650652, // A new file under the old name of a renamed one replaced it.
+];
 
 describe('folders that are synced with a simulated cluster', () => {
   it('become equal and lose no content, whichever processes crash', async () => {
@@ -18,6 +23,11 @@ describe('folders that are synced with a simulated cluster', () => {
     for (const name of ['crashes', 'conflicts', 'changes', 'restores', 'patterns', 'unmounts', 'errors']) {
       assert.ok((total[name] ?? 0) > SEEDS / 2, `${name}: ${total[name]}`);
     }
+  });
+
+  it('pass with the seeds that have found a fault', async () => {
+    for (const seed of FOUND)
+      assert.equal((await runSync(seed, DEFAULTS)).violation, undefined, `seed ${seed}`);
   });
 
   it('repeats a run exactly for the same seed', async () => {
