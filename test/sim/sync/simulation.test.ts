@@ -26,8 +26,9 @@ describe('folders that are synced with a simulated cluster', () => {
   });
 
   it('pass with the seeds that have found a fault', async () => {
-    for (const seed of FOUND)
+    for (const seed of FOUND) {
       assert.equal((await runSync(seed, DEFAULTS)).violation, undefined, `seed ${seed}`);
+    }
   });
 
   it('repeats a run exactly for the same seed', async () => {
