@@ -142,6 +142,11 @@ export class MetaClient extends MetaReads implements MetaService {
     return this.#state.numbers.toCluster(this.#state.writeBehind?.log.unsent());
   }
 
+  /** Whether `unsent` would return changes. */
+  get hasUnsent(): boolean {
+    return this.#state.writeBehind?.log.hasUnsent ?? false;
+  }
+
   /** Closes at once, and sends nothing more. Call it in the turn in which `unsent` was stored. */
   abandon(): void {
     this.#state.writeBehind?.log.abandon();

@@ -2,7 +2,6 @@
  * A mount that must end without its servers keeps its pending changes on the local disk. The next
  * mount of the cluster replays them. See docs/internals/replay.md.
  */
-import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { keptBlocks } from '../../content/block-upload.ts';
 import { relationOf } from '../../core/namespace/identity.ts';
@@ -10,12 +9,14 @@ import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import type { Unsent } from '../../gen/ringfs/v1/unsent.ts';
 import { LockHeld, lockFile } from '../../io/folder/lock-file.ts';
 import {
+  findUnsent,
   listUnsent,
   markUnsent,
   readUnsent,
   removeUnsent,
   type UnsentFile,
   unsentFolder,
+  unsentLock,
   writeUnsent,
 } from '../../io/os/unsent-folder.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
@@ -54,7 +55,7 @@ export interface LocalKeeping {
 
 export function localKeeping(client: Client, name: string, logger: Logger): LocalKeeping {
   return {
-    isPossible: () => client.meta.unsent() !== undefined,
+    isPossible: () => client.meta.hasUnsent,
     keep: () => {
       try {
         const file = keepUnsent(client, name, unsentFolder());
@@ -81,19 +82,17 @@ export interface DeliveryComponents {
 
 /** Replays the files of `folder` that are for this mount. Never rejects: the files then stay. */
 export async function deliverUnsent(components: DeliveryComponents, folder: string): Promise<void> {
-  const waiting = (): UnsentFile[] => listUnsent(folder).filter(({ state }) => state !== 'failed');
-  let unlock: (() => void) | undefined;
   try {
-    for (const { path: name } of waiting()) {
-      const stem = name.slice(0, -path.extname(name).length);
-      // Another mount may have finished the file since it was listed.
-      const find = (): UnsentFile | undefined => waiting().find((file) => file.path.startsWith(`${stem}.`));
-      if (!isFor(components, find())) continue;
-      unlock = lockFile(`${stem}.lock`);
-      const file = find();
-      if (file !== undefined) await deliver(components, file);
-      unlock();
-      unlock = undefined;
+    for (const listed of listUnsent(folder)) {
+      const unsent = readIfFor(components, findUnsent(listed));
+      if (unsent === undefined) continue;
+      const unlock = lockFile(unsentLock(listed));
+      try {
+        const file = findUnsent(listed);
+        if (file !== undefined) await deliver(components, file, unsent);
+      } finally {
+        unlock();
+      }
     }
   } catch (error) {
     const message =
@@ -101,21 +100,26 @@ export async function deliverUnsent(components: DeliveryComponents, folder: stri
         ? 'another mount is storing the changes that an earlier mount has left'
         : 'changes that an earlier mount has left are not stored; the next mount tries again';
     components.logger.warn({ err: error, folder }, message);
-  } finally {
-    unlock?.();
   }
 }
 
-/** Whether the mount has the same cluster, and may do what the earlier one has done. */
-function isFor({ mount, logger }: DeliveryComponents, file: UnsentFile | undefined): boolean {
-  if (file === undefined) return false;
-  let unsent: Unsent;
+function readIfFor({ mount, logger }: DeliveryComponents, file: UnsentFile | undefined): Unsent | undefined {
+  if (file === undefined) return undefined;
   try {
-    unsent = readUnsent(file);
+    const unsent = readUnsent(file);
+    if (isFor(mount, unsent)) return unsent;
+    logger.warn(
+      { file: file.path, client: unsent.client },
+      'changes that an earlier mount has left wait for a mount of their cluster with the same rights',
+    );
   } catch (error) {
     logger.error({ err: error }, 'changes that an earlier mount has left cannot be read');
-    return false;
   }
+  return undefined;
+}
+
+/** Whether the mount has the same cluster, and may do what the earlier one has done. */
+function isFor(mount: Client, unsent: Unsent): boolean {
   const scopeOf = (rights: ClientRights | undefined): unknown => [
     rights?.readOnly ?? false,
     rights?.subtree?.ino,
@@ -131,8 +135,11 @@ function relation({ cluster }: Unsent, { meta }: Client): ReturnType<typeof rela
   return cluster === undefined ? 'recovered' : relationOf(cluster, meta.stamp);
 }
 
-async function deliver({ connect, logger, signal }: DeliveryComponents, found: UnsentFile): Promise<void> {
-  const unsent = readUnsent(found);
+async function deliver(
+  { connect, logger, signal }: DeliveryComponents,
+  found: UnsentFile,
+  unsent: Unsent,
+): Promise<void> {
   logger.warn(
     { file: found.path, client: unsent.client },
     'storing the changes that an earlier mount has left',

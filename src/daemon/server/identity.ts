@@ -1,20 +1,11 @@
-import {
-  chmodSync,
-  closeSync,
-  existsSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  writeFileSync,
-} from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
 import { toHex } from '../../base/bytes.ts';
 import { crc32 } from '../../base/checksum.ts';
 import type { ReadableVersions } from '../../base/format-version.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
+import { syncDirectorySync } from '../../io/os/sync-directory.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { refuseVersion } from '../../text/versions.ts';
@@ -155,12 +146,7 @@ export function storeIdentity(
   const sealed = { ...content, checksum: checksumOf(content) };
   writeFileSync(`${file}.tmp`, `${JSON.stringify(sealed, null, 2)}\n`, { flush: true });
   renameSync(`${file}.tmp`, file);
-  const fd = openSync(dir, 'r');
-  try {
-    fsyncSync(fd);
-  } finally {
-    closeSync(fd);
-  }
+  syncDirectorySync(dir);
 }
 
 /** Without a checksum, a damaged instance id would look like another instance. */

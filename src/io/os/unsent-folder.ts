@@ -1,10 +1,11 @@
 /** The folder in which mounts leave the changes that they could not send. See FORMAT.md. */
 import { randomUUID } from 'node:crypto';
 import fs from 'node:fs';
-import { homedir } from 'node:os';
 import path from 'node:path';
 import { crc32 } from '../../base/checksum.ts';
 import { Unsent } from '../../gen/ringfs/v1/unsent.ts';
+import { userStateFolder } from './state-folder.ts';
+import { syncDirectorySync } from './sync-directory.ts';
 
 const MAGIC = Buffer.from('RINGFSU1');
 const HEADER_BYTES = MAGIC.length + 4;
@@ -21,7 +22,7 @@ export interface UnsentFile {
 export function unsentFolder(env: NodeJS.ProcessEnv = process.env): string {
   if (env['RINGFS_UNSENT_DIR']) return path.resolve(env['RINGFS_UNSENT_DIR']);
   if (process.geteuid?.() === 0) return '/var/lib/ringfs-unsent';
-  return path.join(homedir(), '.local', 'state', 'ringfs', 'unsent');
+  return path.join(userStateFolder(), 'unsent');
 }
 
 /**
@@ -36,12 +37,11 @@ export function writeUnsent(folder: string, unsent: Unsent, when: Date): string 
   header.writeUInt32BE(crc32(body), MAGIC.length);
   const name = path.join(folder, `${when.toISOString().replaceAll(':', '')}-${randomUUID().slice(0, 8)}`);
   try {
-    fs.writeFileSync(`${name}.tmp`, Buffer.concat([header, body]), { flag: 'wx', mode: 0o600 });
-    sync(`${name}.tmp`);
+    fs.writeFileSync(`${name}.tmp`, Buffer.concat([header, body]), { flag: 'wx', mode: 0o600, flush: true });
     fs.renameSync(`${name}.tmp`, `${name}.unsent`);
     const top = firstMade === undefined ? folder : path.dirname(firstMade);
-    for (let each = folder; each !== top; each = path.dirname(each)) sync(each);
-    sync(top);
+    for (let each = folder; each !== top; each = path.dirname(each)) syncDirectorySync(each);
+    syncDirectorySync(top);
   } catch (error) {
     for (const ending of ['tmp', 'unsent']) fs.rmSync(`${name}.${ending}`, { force: true });
     throw error;
@@ -62,6 +62,18 @@ export function listUnsent(folder: string): UnsentFile[] {
     });
 }
 
+/** The file under its present name. Another mount may have begun or finished it meanwhile. */
+export function findUnsent({ path: listed }: UnsentFile): UnsentFile | undefined {
+  return (['unsent', 'begun'] as const)
+    .map((state) => ({ path: withEnding(listed, state), state }))
+    .find((file) => fs.existsSync(file.path));
+}
+
+/** The lock of the mount that replays the file. */
+export function unsentLock(file: UnsentFile): string {
+  return withEnding(file.path, 'lock');
+}
+
 /** Throws if the file is damaged, or of a later release. */
 export function readUnsent(file: UnsentFile): Unsent {
   const bytes = fs.readFileSync(file.path);
@@ -76,15 +88,15 @@ export function readUnsent(file: UnsentFile): Unsent {
 }
 
 export function markUnsent(file: UnsentFile, state: UnsentState): UnsentFile {
-  const marked = { path: file.path.replace(/[a-z]+$/, state), state };
+  const marked = { path: withEnding(file.path, state), state };
   fs.renameSync(file.path, marked.path);
-  sync(path.dirname(file.path));
+  syncDirectorySync(path.dirname(file.path));
   return marked;
 }
 
 export function removeUnsent(file: UnsentFile): void {
   fs.rmSync(file.path);
-  sync(path.dirname(file.path));
+  syncDirectorySync(path.dirname(file.path));
 }
 
 function checkOwner(folder: string): void {
@@ -94,11 +106,6 @@ function checkOwner(folder: string): void {
   }
 }
 
-function sync(file: string): void {
-  const descriptor = fs.openSync(file, 'r');
-  try {
-    fs.fsyncSync(descriptor);
-  } finally {
-    fs.closeSync(descriptor);
-  }
+function withEnding(file: string, ending: string): string {
+  return file.replace(/[a-z]+$/, ending);
 }

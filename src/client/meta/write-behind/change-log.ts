@@ -224,11 +224,19 @@ export class ChangeLog {
 
   /** Undefined if no change is pending, or if a replay has applied an unknown part of them. */
   unsent(): UnsentChanges | undefined {
-    if (this.replaying) return undefined;
-    const batches = [...this.#inFlight.values(), this.#open]
+    const batches = this.#unsentBatches();
+    return batches.length === 0 ? undefined : toUnsent(batches, this.replays.places);
+  }
+
+  get hasUnsent(): boolean {
+    return this.#unsentBatches().length > 0;
+  }
+
+  #unsentBatches(): AnsweredChange[][] {
+    if (this.replaying) return [];
+    return [...this.#inFlight.values(), this.#open]
       .map(({ changes }) => changes.filter(isTreeChange).filter(({ ops }) => ops.length > 0))
       .filter((changes) => changes.length > 0);
-    return batches.length === 0 ? undefined : toUnsent(batches, this.replays.places);
   }
 
   /** The pending changes are kept elsewhere. Their batches may fail without a loss. */

@@ -3,6 +3,7 @@ import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wr
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
+import { gunzipSync } from 'node:zlib';
 import { BATCH_DELAY_MS } from '../../../../src/client/limits.ts';
 import { deliverUnsent, keepUnsent } from '../../../../src/daemon/mount/unsent-changes.ts';
 import { ClientRights } from '../../../../src/gen/ringfs/v1/namespace.ts';
@@ -22,6 +23,7 @@ import {
 } from '../../../support/mount/replay-scene.ts';
 import { collectGarbage } from '../../../support/namespace/collect-garbage.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
+import { REPOSITORY } from '../../../support/releases/fixtures.ts';
 
 async function begin(t: TestContext) {
   const folder = mkdtempSync(path.join(tmpdir(), 'ringfs-unsent-'));
@@ -124,10 +126,11 @@ describe('changes that a mount has left on the local disk', () => {
   });
 
   it('wait for a mount of their cluster that has the same rights', async (t) => {
-    const { scene, deliver, end, folder, endings } = await begin(t);
-    await end(put('d/n', 'A'));
+    const { scene, deliver, end, folder, endings, logger } = await begin(t);
+    const kept = await end(put('d/n', 'A'));
     const rights = ClientRights.decode(new Uint8Array());
     await deliver({ clusterId: 'other' });
+    assert.ok(JSON.stringify(logger.lines).includes(kept), 'the log names the file');
     await deliver({ rights: { ...rights, readOnly: true } });
     await deliver({ rights: { ...rights, subtree: { ino: 2, path: '/d' } } });
     await deliver({ rights: { ...rights, squash: { uid: 1, gid: 1 } } });
@@ -140,6 +143,18 @@ describe('changes that a mount has left on the local disk', () => {
     await deliver();
     await scene.checkTree(scene.b, START);
     assert.deepEqual(endings(), ['.unsent', '.unsent']);
+  });
+
+  it('open as version 1 of the format has written them', async (t) => {
+    const { scene, deliver, folder, endings } = await begin(t);
+    const bytes = gunzipSync(readFileSync(path.join(REPOSITORY, 'test/fixtures/unsent-1.gz')));
+    writeFileSync(path.join(folder, 'old.unsent'), bytes);
+    // The blocks of the file were never stored in this cluster.
+    await scene.run(scene.b.put('d/g', 'other'));
+    collectGarbage(scene.cluster.machine);
+    await deliver();
+    await scene.checkTree(scene.b, { ...START, 'd/sub/moved': 'one two', 'd/large': LARGE });
+    assert.deepEqual(endings(), []);
   });
 
   const obstacles: Record<string, (file: string) => unknown> = {
