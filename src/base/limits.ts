@@ -161,6 +161,8 @@ export const DIRECTORY_WALK_MAX = 4096;
 // Block nodes -------------------------------------------------------------------------------------
 /** Identifiers in one HasBlocks or ListBlocks. */
 export const BLOCK_IDS_PER_CALL_MAX = 8192;
+/** Identifiers in one LocateBlocks. Any client may send it, so it must be short work. */
+export const LOCATE_BLOCKS_PER_CALL_MAX = 256;
 
 // Scrubbing ---------------------------------------------------------------------------------------
 /** Rate at which a node reads its blocks again: a small part of what disk and core can do. */

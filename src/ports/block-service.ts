@@ -23,7 +23,11 @@ export interface BlockService {
    * FsError EIO if no replica has a good copy, and ETIMEDOUT.
    */
   read(id: BlockId, range: BlockRange, signal?: AbortSignal): Promise<Uint8Array>;
-  /** Starts to fetch the whole block into the cache. Never throws. */
-  prefetch(id: BlockId): void;
+  /** Fetches the whole block into the cache, unless too many are being fetched. Never rejects. */
+  prefetch(id: BlockId): Promise<void>;
+  /** Bytes of prefetched blocks that the cache can keep until they are read. */
+  readonly prefetchBytesMax: number;
+  /** These blocks may be read soon. Finds out where they lie, and fetches no content. */
+  expect(ids: readonly BlockId[]): void;
   close(): Promise<void>;
 }

@@ -91,6 +91,11 @@ export interface MetaService {
     count: number,
     signal?: AbortSignal,
   ): Promise<{ chunks: readonly Chunk[]; attr: Attr }>;
+  /**
+   * The first chunk rows of these files, for read-ahead. They may be outdated, and some may be
+   * missing. `bytes` is the size of a file, or at least 1 MiB of it.
+   */
+  firstChunks(files: readonly { readonly ino: number; readonly bytes: number }[]): Promise<Chunk[]>;
   /** Index of the first existing chunk row from `first` on, or undefined. Throws ESTALE. */
   nextChunk(ino: Ino, first: number, signal?: AbortSignal): Promise<number | undefined>;
   /**

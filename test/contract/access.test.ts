@@ -62,6 +62,7 @@ const BLOCK: Readonly<Record<BlockCase, string>> = {
   hello: 'sca',
   findOwners: 'sca',
   get: 'sca',
+  locate: 'sca',
   put: 'sca',
   ring: 's',
   delete: 's',

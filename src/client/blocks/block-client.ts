@@ -88,6 +88,9 @@ export interface BlockClientOptions {
 /** Larger reads fetch the whole block. */
 const PARTIAL_READ_BYTES_MAX = BLOCK_SIZE_BYTES_MAX / 2;
 
+/** Part of the cache that read-ahead may fill. Blocks that were just read take the rest. */
+const PREFETCHED_PART_MAX = 7 / 8;
+
 /** The fetch of a whole block. */
 interface Flight {
   readonly content: Promise<Uint8Array>;
@@ -115,6 +118,7 @@ export class BlockClient implements BlockService {
   readonly #partial: PartialReads;
   readonly #repairs: CopyRepairs;
   readonly encryptedLength: BlockService['encryptedLength'];
+  readonly prefetchBytesMax: number;
   #closed = false;
   #counts = { puts: 0, putBytes: 0, gets: 0, fetchedBytes: 0, partialFetches: 0, prefetches: 0 };
   #prefetchesDropped = 0;
@@ -156,7 +160,9 @@ export class BlockClient implements BlockService {
       { ...parts, everyNode, local: this.#local },
       { hedgeDelayMs: options.hedgeDelayMs ?? HEDGE_DELAY_MS_DEFAULT },
     );
-    this.#cache = new BlockCache(options.cacheBytes ?? BLOCK_CACHE_BYTES_DEFAULT);
+    const cacheBytes = options.cacheBytes ?? BLOCK_CACHE_BYTES_DEFAULT;
+    this.#cache = new BlockCache(cacheBytes);
+    this.prefetchBytesMax = cacheBytes * PREFETCHED_PART_MAX;
     this.#getSlots = new TransferSemaphore(options.concurrency ?? GETS_IN_FLIGHT_MAX);
     const { cipher } = components;
     this.encryptedLength = cipher && ((length) => ContentCipher.lengthOf(length));
@@ -164,7 +170,7 @@ export class BlockClient implements BlockService {
       cache: this.#cache,
       decrypt: (first, leaves) => cipher?.decrypt(first, leaves) ?? leaves,
       fetch: (question) => this.#fetchPart(question),
-      onHot: (id) => this.#fetchAhead(id, false),
+      onHot: (id) => void this.#fetchAhead(id, false),
     });
   }
 
@@ -205,11 +211,15 @@ export class BlockClient implements BlockService {
     return await deadline.race(this.#partial.read(id, range));
   }
 
-  prefetch(id: BlockId): void {
-    this.#fetchAhead(id, true);
+  prefetch(id: BlockId): Promise<void> {
+    return this.#fetchAhead(id, true);
   }
 
-  #fetchAhead(id: BlockId, awaited: boolean): void {
+  expect(ids: readonly BlockId[]): void {
+    if (!this.#closed) this.#local.locate(ids.filter((id) => !this.#cache.has(id)));
+  }
+
+  async #fetchAhead(id: BlockId, awaited: boolean): Promise<void> {
     const flight = this.#flights.get(id);
     if (flight !== undefined) flight.awaited ||= awaited;
     if (this.#closed || this.#cache.has(id) || flight !== undefined) return;
@@ -219,13 +229,13 @@ export class BlockClient implements BlockService {
     }
     this.#prefetching++;
     this.#counts.prefetches++;
-    const done = (): void => {
-      this.#prefetching--;
-    };
-    this.#fetchShared(id, awaited).then(done, (error: unknown) => {
-      done();
+    try {
+      await this.#fetchShared(id, awaited);
+    } catch (error) {
       this.#c.logger.debug({ err: error, block: id }, 'prefetching a block failed');
-    });
+    } finally {
+      this.#prefetching--;
+    }
   }
 
   stats(): BlockClientStats {

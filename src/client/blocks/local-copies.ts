@@ -1,12 +1,13 @@
+import { fromHex } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
-import { BLOCK_SIZE_BYTES_MAX } from '../../base/limits.ts';
+import { BLOCK_SIZE_BYTES_MAX, LOCATE_BLOCKS_PER_CALL_MAX } from '../../base/limits.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import type { GetReply } from '../../gen/ringfs/v1/block.ts';
 import { type BlockPlace, BlockStoreError } from '../../ports/block-store.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { OpenStoreFiles, StoreFilesReader } from '../../ports/store-files.ts';
-import { LOCAL_FILES_OPEN_MS, LOCAL_PLACES_MAX } from '../limits.ts';
+import { HEDGE_DELAY_MS_DEFAULT, LOCAL_FILES_OPEN_MS, LOCAL_PLACES_MAX } from '../limits.ts';
 import type { Question } from './question.ts';
 
 export interface LocalCopiesComponents {
@@ -22,6 +23,10 @@ interface LocalCopy {
   readonly place: BlockPlace;
 }
 
+function isPossible({ length, compressedLength }: BlockPlace): boolean {
+  return Math.max(length, compressedLength) <= BLOCK_SIZE_BYTES_MAX;
+}
+
 /**
  * Reads the copies of block nodes on this machine in the files of these nodes. A node is only asked
  * where a block lies. All content is checked like that of other nodes.
@@ -31,6 +36,9 @@ export class LocalCopies {
   /** By address. Undefined if the files cannot be read, or are being opened. */
   #readers = new Map<string, StoreFilesReader | undefined>();
   readonly #copies = new LruMap<BlockId, LocalCopy>(LOCAL_PLACES_MAX);
+  /** Blocks whose places are being asked for. */
+  readonly #locating = new Map<BlockId, Promise<unknown>>();
+  #opening: Promise<unknown> = Promise.resolve();
   #timer: TimerHandle | undefined;
   /** Content that was read, before it was decompressed. */
   bytes = 0;
@@ -45,8 +53,48 @@ export class LocalCopies {
     return this.#readers.get(address) !== undefined;
   }
 
+  /** Asks the nodes on this machine where these blocks lie, with one request for many. */
+  locate(ids: readonly BlockId[]): void {
+    const unknown = ids.filter((id) => !this.#copies.has(id) && !this.#locating.has(id));
+    const asked = unknown.slice(0, LOCATE_BLOCKS_PER_CALL_MAX);
+    if (asked.length < 2 || this.#locating.size >= LOCAL_PLACES_MAX) return;
+    const { timers } = this.#c;
+    // A reader does not wait longer for a slow node than it would for a copy.
+    const located = new Promise<void>((resolve) => {
+      const timer = timers.after(HEDGE_DELAY_MS_DEFAULT, resolve);
+      const end = (): void => {
+        timer.cancel();
+        for (const id of asked) this.#locating.delete(id);
+        resolve();
+      };
+      // After a failure, each read finds its block by itself.
+      this.#locate(asked).then(end, end);
+    });
+    for (const id of asked) this.#locating.set(id, located);
+  }
+
+  async #locate(ids: readonly BlockId[]): Promise<void> {
+    const { pool } = this.#c;
+    const addresses = pool.locators();
+    for (const address of addresses) this.isLocal(address);
+    await this.#opening;
+    let missing = ids;
+    for (const address of addresses) {
+      const reader = this.#readers.get(address);
+      if (reader === undefined || missing.length === 0) continue;
+      const reply = await pool.call(address, { $case: 'locate', value: { blockIds: missing.map(fromHex) } });
+      if (reply.$case !== 'locate' || this.#readers.get(address) !== reader) continue;
+      for (const { at, place } of reply.value.copies) {
+        const id = missing[at];
+        if (id !== undefined && place && isPossible(place)) this.#copies.set(id, { reader, place });
+      }
+      missing = missing.filter((id) => !this.#copies.has(id));
+    }
+  }
+
   /** Reads a block whose place is known. Otherwise, or if it has moved, returns undefined. */
   async readAgain<T>(question: Question<T>): Promise<T | undefined> {
+    if (!this.#copies.has(question.id)) await this.#locating.get(question.id);
     const copy = this.#copies.get(question.id);
     if (copy === undefined) return undefined;
     const content = await this.#read(copy, question);
@@ -57,8 +105,7 @@ export class LocalCopies {
   /** Reads a block at the place that its node has told. Undefined if there is no good copy. */
   async read<T>(address: string, place: BlockPlace, question: Question<T>): Promise<T | undefined> {
     const reader = this.#readers.get(address);
-    const isPossible = Math.max(place.length, place.compressedLength) <= BLOCK_SIZE_BYTES_MAX;
-    if (reader === undefined || !isPossible) return undefined;
+    if (reader === undefined || !isPossible(place)) return undefined;
     const content = await this.#read({ reader, place }, question);
     // The files may have been closed meanwhile.
     if (content !== undefined && this.#readers.get(address) === reader) {
@@ -85,10 +132,11 @@ export class LocalCopies {
     const readers = this.#readers;
     readers.set(address, undefined);
     this.#timer ??= this.#c.timers.after(LOCAL_FILES_OPEN_MS, () => this.close());
-    void this.#c.openStoreFiles(files).then((reader) => {
+    const opened = this.#c.openStoreFiles(files).then((reader) => {
       if (this.#readers === readers) readers.set(address, reader);
       else void reader?.close();
     });
+    this.#opening = this.#opening.then(() => opened);
   }
 
   async #read<T>({ reader, place }: LocalCopy, question: Question<T>): Promise<T | undefined> {

@@ -9,6 +9,7 @@ import type { CachedTree } from '../../ports/meta-service.ts';
 import type { ValuesOf } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
 import { CACHED_ATTRS_MAX } from '../limits.ts';
+import { layoutGroups, type SizedFile } from './cache/layout-groups.ts';
 import { ListingChoice } from './cache/listing-choice.ts';
 import type { DirectoryPage, Layout, MetaCache } from './cache/meta-cache.ts';
 import { SmallFilePrefetch } from './cache/small-file-prefetch.ts';
@@ -153,6 +154,20 @@ export class MetaReads {
       },
       this.#c.deadline('getchunks', signal),
     );
+  }
+
+  async firstChunks(files: readonly SizedFile[]): Promise<Chunk[]> {
+    const { cache } = this.#c;
+    const missing = files.filter(({ ino }) => cache.layout(ino, 0, 1) === undefined);
+    const load = async ([ino = 0, ...nextFiles]: readonly number[]): Promise<void> => {
+      const request = { ino, first: 0, count: 1, nextFiles };
+      const deadline = this.#c.deadline('getchunks', undefined);
+      const { value, token } = await this.#ask(ino as Ino, 'getChunks', request, deadline);
+      cache.putLayout(token, 0, 1, value);
+    };
+    // A file may be gone. Its reader gets the error, if it has one.
+    await Promise.allSettled(layoutGroups(missing).map(load));
+    return files.flatMap(({ ino }) => cache.layout(ino, 0, 1)?.chunks ?? []);
   }
 
   cachedChunks(file: Attr, first: number, count: number): readonly Chunk[] | undefined {

@@ -6,6 +6,7 @@ import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { CommitOptions, MetaService } from '../../ports/meta-service.ts';
 import { PositionTable } from './directory-positions.ts';
+import { DirectoryReadAhead } from './directory-read-ahead.ts';
 import { DirtyBudget } from './dirty-budget.ts';
 import { HandleTable, staleError } from './handle-table.ts';
 import type { InodeState } from './inode-state.ts';
@@ -52,6 +53,7 @@ export class VfsCore {
   readonly positions = new PositionTable();
   readonly kernel: KernelCache;
   readonly budget: DirtyBudget;
+  readonly directoryReadAhead: DirectoryReadAhead;
   /** Calls that find or make an inode, and may then open it. */
   readonly #opening = new Set<Promise<unknown>>();
   /**
@@ -74,6 +76,7 @@ export class VfsCore {
     this.inodes = new InodeTable(options);
     this.kernel = new KernelCache(() => this.timers.nowMs(), components.meta.root);
     this.budget = new DirtyBudget(options.dirtyBytesMax);
+    this.directoryReadAhead = new DirectoryReadAhead(components);
     this.meta.setOpenInodesProbe((inos) => this.#openAmong(inos));
     this.meta.onLoss((inos, error) => this.#lost(inos, error));
     this.meta.onRecovery(() => this.#recovered());

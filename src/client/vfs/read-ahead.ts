@@ -1,5 +1,9 @@
+import { LruMap } from '../../base/lru-map.ts';
 import { VFS_READ_AHEAD_RUN_BLOCKS_MIN, VFS_READ_AHEAD_SLACK_BYTES } from './limits.ts';
 import type { Range } from './overlay.ts';
+
+/** Chunks whose reads are counted for one handle: 16 GiB. */
+const CHUNKS_MAX = 256;
 
 /**
  * Detects whether a handle is read sequentially, and decides how much to fetch ahead. The window
@@ -14,10 +18,20 @@ export class ReadAhead {
   #runBytes = 0;
   #windowBlocks = 0;
   #fetchedTo = 0;
+  /** Reads by chunk. Most handles never read, and have none. */
+  #chunkReads: LruMap<number, number> | undefined;
 
   constructor(blockSizeBytes: number, blocksMax: number) {
     this.#blockSizeBytes = blockSizeBytes;
     this.#blocksMax = blocksMax;
+  }
+
+  /** Records a read of a chunk. True for the second one: then its other blocks may follow. */
+  settlesIn(chunk: number): boolean {
+    this.#chunkReads ??= new LruMap(CHUNKS_MAX);
+    const reads = (this.#chunkReads.get(chunk) ?? 0) + 1;
+    this.#chunkReads.set(chunk, reads);
+    return reads === 2;
   }
 
   /** Records a read. Returns the range to fetch ahead, if any. */

@@ -1,5 +1,7 @@
 import { asFsError, FsError } from '../../base/errno.ts';
+import type { BlockId } from '../../base/ids.ts';
 import { blockOf, fetchExtents, type Piece } from '../../content/extents.ts';
+import { chunkOf, chunkStart } from '../../core/namespace/extents.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from './context.ts';
 import type { VfsCore } from './core.ts';
@@ -35,6 +37,7 @@ export async function readFile(
   for (let attempt = 1; ; attempt++) {
     const plan = await planRead(ctx, file, offset, length, ahead);
     if (plan.from >= plan.to) return NOTHING;
+    if (attempt === 1) core.directoryReadAhead.observe(file.state.attr, offset, bytesInBlocks(plan.extents));
     try {
       const pieces = await fetchExtents(core, plan.extents, signal);
       // The kernel keeps the pages. Nothing would tell it about the next change.
@@ -78,6 +81,10 @@ async function planRead(
     // Without them, read-ahead would stop at the end of a chunk.
     const needed = Math.max(committed.at(-1)!.to, Math.min(ahead?.to ?? 0, size));
     if (layout?.has(state, offset, needed)) {
+      const chunk = chunkOf(needed - 1);
+      if (file.readAhead.settlesIn(chunk)) {
+        core.blocks.expect(blocksOf(layout.find(chunkStart(chunk), chunkStart(chunk + 1))));
+      }
       if (ahead) prefetch(core, layout.find(ahead.from, ahead.to));
       const extents = committed.flatMap((gap) => layout!.find(gap.from, gap.to));
       return { from: offset, to, pieces, extents, dataVersion };
@@ -88,11 +95,15 @@ async function planRead(
 }
 
 function prefetch(core: VfsCore, extents: readonly Extent[]): void {
-  let last: string | undefined;
-  for (const block of extents.map(blockOf)) {
-    if (block && block !== last) core.blocks.prefetch(block);
-    last = block;
-  }
+  for (const block of blocksOf(extents)) void core.blocks.prefetch(block);
+}
+
+function blocksOf(extents: readonly Extent[]): BlockId[] {
+  return [...new Set(extents.flatMap((extent) => blockOf(extent) ?? []))];
+}
+
+function bytesInBlocks(extents: readonly Extent[]): number {
+  return extents.reduce((sum, { length, inline }) => sum + length - inline.length, 0);
 }
 
 function assemble(plan: ReadPlan, committed: readonly Piece[]): Uint8Array[] {

@@ -66,6 +66,8 @@ class Node {
   /** The node takes compressed blocks. Older ones do not. */
   takesCompressed = false;
   files: StoreFiles | undefined;
+  /** The node knows LocateBlocks. Older ones do not. */
+  locates = false;
   outstanding = 0;
   /** Until this time, other nodes are tried first. */
   downUntilMs = 0;
@@ -120,6 +122,12 @@ export class BlockNodePool {
   /** The files of the node's store, as it told them with its last hello. */
   filesAt(address: string): StoreFiles | undefined {
     return this.#nodes.get(address)?.files;
+  }
+
+  /** The living nodes that have said in their hello that they know LocateBlocks, in one order. */
+  locators(): string[] {
+    const nodes = [...this.#nodes.values()].filter(({ locates, address }) => locates && !this.down(address));
+    return nodes.map(({ address }) => address).sort();
   }
 
   /** The node at this address has sent a request. So it lives, and the next call may connect. */
@@ -271,6 +279,7 @@ export class BlockNodePool {
       node.connections.set(lane, opened.connection);
       node.takesCompressed = opened.compressed === true;
       node.files = opened.files;
+      node.locates = opened.locates === true;
       this.heardFrom(node.address);
       if (lane === 'control') {
         node.nodeId = opened.nodeId;

@@ -86,6 +86,7 @@ export const BLOCK_ACCESS: Table<BlockCase> = {
   hello: ALL,
   findOwners: ALL,
   get: ALL,
+  locate: ALL,
   // Also a single copy, with which a client replaces a bad one. The identifier proves its content.
   put: ALL,
   ring: SERVERS,

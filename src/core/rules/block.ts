@@ -3,6 +3,7 @@ import {
   BLOCK_LEAVES_MAX,
   BLOCK_NODES_MAX,
   BLOCK_SIZE_BYTES_MAX,
+  LOCATE_BLOCKS_PER_CALL_MAX,
   RING_EXCHANGES_PER_CALL_MAX,
   VERIFY_BLOCKS_PER_CALL_MAX,
 } from '../../base/limits.ts';
@@ -69,6 +70,7 @@ export const blockRequest = oneOf<NonNullable<BlockRequest['body']>>({
     compressed: free,
     place: free,
   }),
+  locate: message({ blockIds: listOf(blockId, LOCATE_BLOCKS_PER_CALL_MAX) }),
   has: message({ blockIds, uploadedAt: optional(logIndex) }),
   findOwners: message({ key: blockId, count: upTo(BLOCK_NODES_MAX) }),
   ring: message({ exchanges: listOf(ringExchange, RING_EXCHANGES_PER_CALL_MAX) }),

@@ -51,7 +51,9 @@ export class Ring {
         onMissing?.(id);
         throw new FsError('EIO', `no node has block ${id}`);
       },
-      prefetch: () => undefined,
+      prefetch: async () => undefined,
+      prefetchBytesMax: 0,
+      expect: () => undefined,
       close: async () => undefined,
     };
   }

@@ -55,7 +55,9 @@ export class SimRing {
         if (block === undefined) throw new FsError('EIO', `no node has block ${id}`);
         return block.data.subarray(offset, offset + length);
       },
-      prefetch: () => undefined,
+      prefetch: async () => undefined,
+      prefetchBytesMax: 0,
+      expect: () => undefined,
       close: async () => undefined,
     };
   }

@@ -20,6 +20,8 @@ export class MemoryBlockService implements BlockService {
   readonly puts: BlockId[] = [];
   readonly gets: BlockId[] = [];
   readonly prefetched: BlockId[] = [];
+  readonly expected: BlockId[] = [];
+  prefetchBytesMax = 2 ** 27;
   #failures: FsError[] = [];
   putsInFlight = 0;
   putsInFlightMax = 0;
@@ -70,8 +72,12 @@ export class MemoryBlockService implements BlockService {
     return data.subarray(offset, offset + length);
   }
 
-  prefetch(id: BlockId): void {
+  async prefetch(id: BlockId): Promise<void> {
     this.prefetched.push(id);
+  }
+
+  expect(ids: readonly BlockId[]): void {
+    this.expected.push(...ids);
   }
 
   async close(): Promise<void> {}

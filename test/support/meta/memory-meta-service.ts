@@ -235,6 +235,12 @@ export class MemoryMetaService implements MetaService {
     return read.getChunks(this.#shared.machine.store, ino, first, count);
   }
 
+  async firstChunks(files: readonly { readonly ino: number }[]): Promise<Chunk[]> {
+    const inos = files.map(({ ino }) => ino);
+    const starts = await read.getFileStarts(this.#shared.machine.store, inos);
+    return starts.flatMap(({ chunk }) => chunk ?? []);
+  }
+
   cachedChunks(): undefined {
     return undefined;
   }

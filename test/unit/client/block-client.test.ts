@@ -466,8 +466,8 @@ describe('prefetch', () => {
       for (const owner of ring.owners(key)) ring.store(owner, key, text(`p${i}`));
       ids.push(id);
     }
-    for (const id of ids) client.prefetch(id);
-    client.prefetch(ids[0]!);
+    for (const id of ids) void client.prefetch(id);
+    void client.prefetch(ids[0]!);
     assert.equal(client.stats().prefetchesDropped, 5);
     await timers.advance(100);
     assert.equal(ring.asked('get').length, PREFETCHES_IN_FLIGHT_MAX);
@@ -478,9 +478,9 @@ describe('prefetch', () => {
 
   it('never throws', async () => {
     const { timers, client } = rig({ operationTimeoutMs: 500 });
-    client.prefetch(blockIdOf(text('nowhere')).id);
+    void client.prefetch(blockIdOf(text('nowhere')).id);
     await timers.advance(5_000);
     await client.close();
-    client.prefetch(blockIdOf(text('closed')).id);
+    void client.prefetch(blockIdOf(text('closed')).id);
   });
 });

@@ -4,6 +4,7 @@ import type { BlockId } from '../../../src/base/ids.ts';
 import { BLOCK_LEAF_BYTES, BLOCK_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { BlockClient } from '../../../src/client/blocks/block-client.ts';
+import { HEDGE_DELAY_MS_DEFAULT } from '../../../src/client/limits.ts';
 import type { BlockRequest } from '../../../src/gen/ringfs/v1/block.ts';
 import type { BlockPlace } from '../../../src/ports/block-store.ts';
 import { BlockCluster } from '../../support/blocks/block-cluster.ts';
@@ -24,6 +25,7 @@ class Rig {
   opened = 0;
   closed = 0;
   here = [HERE];
+  losesLocates = false;
 
   constructor() {
     const { timers, network, nodes } = this.cluster;
@@ -48,7 +50,10 @@ class Rig {
       { clientName: 'client', clusterId: 'test', cacheBytes: 0 },
     );
     network.onDeliver = ({ from, to, kind, body }) => {
-      if (from !== 'client' || kind !== 'request' || body.$case !== 'get') return true;
+      if (from !== 'client' || kind !== 'request') return true;
+      if (body.$case === 'locate' && this.losesLocates) return false;
+      if (body.$case === 'locate') this.#asked.push(`locate ${to.slice(0, 1)}`);
+      if (body.$case !== 'get') return true;
       const isPlace = (body as Extract<BlockRequest['body'], { $case: 'get' }>).value.place === true;
       this.#asked.push(`${isPlace ? 'place' : 'content'} ${to.slice(0, 1)}`);
       return true;
@@ -129,6 +134,28 @@ describe('copies in the files of a node on the same machine', () => {
       assert.deepEqual(rig.asked(), [`place ${HERE}`]);
     }
     assert.ok(rig.client.stats().localBytes > localBytes + 2 * BLOCK_SIZE_BYTES_MAX);
+    await rig.close();
+  });
+
+  it('are located with one request if the reader expects them', async () => {
+    const blocks = Array.from({ length: 20 }, (_, seed) => testBlock(seed));
+    const rig = await Rig.make(...blocks);
+    await rig.findFiles();
+    rig.client.expect([testBlock(99).id, ...blocks.map(({ id }) => id)]);
+    for (const block of blocks) await rig.read(block);
+    assert.deepEqual(rig.asked(), [`locate ${HERE}`]);
+    await rig.close();
+  });
+
+  it('are read without that if the node does not answer it', async () => {
+    const rig = await Rig.make(plain, compressed);
+    await rig.findFiles();
+    rig.losesLocates = true;
+    rig.client.expect([plain.id, compressed.id]);
+    const startMs = rig.cluster.timers.nowMs();
+    await rig.read(plain);
+    assert.deepEqual(rig.asked(), [`place ${HERE}`]);
+    assert.ok(rig.cluster.timers.nowMs() - startMs < 2 * HEDGE_DELAY_MS_DEFAULT);
     await rig.close();
   });
 

@@ -121,7 +121,7 @@ describe('reading a part of a block', () => {
 
   it('waits for a block that is fetched ahead', async () => {
     const rig = await Rig.make(large);
-    rig.client.prefetch(large.id);
+    void rig.client.prefetch(large.id);
     await rig.read(large, MIB);
     assert.deepEqual(rig.asked(), ['whole']);
     await rig.close();

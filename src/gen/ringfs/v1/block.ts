@@ -76,6 +76,7 @@ export interface BlockRequest {
     | { $case: "delete"; value: DeleteBlocks }
     | { $case: "verify"; value: VerifyBlocks }
     | { $case: "confirm"; value: ConfirmReplicas }
+    | { $case: "locate"; value: LocateBlocks }
     | undefined;
 }
 
@@ -99,6 +100,7 @@ export interface BlockReply {
     | { $case: "delete"; value: DeleteReply }
     | { $case: "verify"; value: VerifyReply }
     | { $case: "confirm"; value: ConfirmReply }
+    | { $case: "locate"; value: LocateReply }
     | undefined;
 }
 
@@ -118,7 +120,11 @@ export interface BlockHelloReply {
   nodeId: string;
   /** the node takes compressed blocks */
   compressed?: boolean | undefined;
-  files?: StoreFiles | undefined;
+  files?:
+    | StoreFiles
+    | undefined;
+  /** the node knows LocateBlocks */
+  locates?: boolean | undefined;
 }
 
 /** The files of a node's block store. A client on the same machine can read blocks there. */
@@ -202,6 +208,22 @@ export interface BlockPlace {
   length: number;
   /** 0 if the content is not compressed */
   compressedLength: number;
+}
+
+/** Asks a node on the same machine where its copies of these blocks lie. */
+export interface LocateBlocks {
+  blockIds: Uint8Array[];
+}
+
+export interface LocateReply {
+  /** none for a block of which the node has no good copy */
+  copies: LocatedCopy[];
+}
+
+export interface LocatedCopy {
+  /** index in `block_ids` */
+  at: number;
+  place: BlockPlace | undefined;
 }
 
 export interface HasBlocks {
@@ -519,6 +541,9 @@ export const BlockRequest: MessageFns<BlockRequest> = {
       case "confirm":
         ConfirmReplicas.encode(message.body.value, writer.uint32(170).fork()).join();
         break;
+      case "locate":
+        LocateBlocks.encode(message.body.value, writer.uint32(178).fork()).join();
+        break;
     }
     return writer;
   },
@@ -632,6 +657,14 @@ export const BlockRequest: MessageFns<BlockRequest> = {
             message.body = { $case: "confirm", value: ConfirmReplicas.decode(reader, reader.uint32()) };
             continue;
           }
+          case 22: {
+            if (tag !== 178) {
+              break;
+            }
+
+            message.body = { $case: "locate", value: LocateBlocks.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -693,6 +726,9 @@ export const BlockReply: MessageFns<BlockReply> = {
         break;
       case "confirm":
         ConfirmReply.encode(message.body.value, writer.uint32(170).fork()).join();
+        break;
+      case "locate":
+        LocateReply.encode(message.body.value, writer.uint32(178).fork()).join();
         break;
     }
     return writer;
@@ -823,6 +859,14 @@ export const BlockReply: MessageFns<BlockReply> = {
             message.body = { $case: "confirm", value: ConfirmReply.decode(reader, reader.uint32()) };
             continue;
           }
+          case 22: {
+            if (tag !== 178) {
+              break;
+            }
+
+            message.body = { $case: "locate", value: LocateReply.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -951,7 +995,7 @@ export const BlockHello: MessageFns<BlockHello> = {
 };
 
 function createBaseBlockHelloReply(): BlockHelloReply {
-  return { clusterId: "", nodeId: "", compressed: undefined, files: undefined };
+  return { clusterId: "", nodeId: "", compressed: undefined, files: undefined, locates: undefined };
 }
 
 export const BlockHelloReply: MessageFns<BlockHelloReply> = {
@@ -967,6 +1011,9 @@ export const BlockHelloReply: MessageFns<BlockHelloReply> = {
     }
     if (message.files !== undefined) {
       StoreFiles.encode(message.files, writer.uint32(34).fork()).join();
+    }
+    if (message.locates !== undefined) {
+      writer.uint32(40).bool(message.locates);
     }
     return writer;
   },
@@ -1014,6 +1061,14 @@ export const BlockHelloReply: MessageFns<BlockHelloReply> = {
             }
 
             message.files = StoreFiles.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.locates = reader.bool();
             continue;
           }
         }
@@ -1557,6 +1612,155 @@ export const BlockPlace: MessageFns<BlockPlace> = {
             }
 
             message.compressedLength = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLocateBlocks(): LocateBlocks {
+  return { blockIds: [] };
+}
+
+export const LocateBlocks: MessageFns<LocateBlocks> = {
+  encode(message: LocateBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.blockIds) {
+      writer.uint32(10).bytes(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LocateBlocks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLocateBlocks();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.blockIds.push(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLocateReply(): LocateReply {
+  return { copies: [] };
+}
+
+export const LocateReply: MessageFns<LocateReply> = {
+  encode(message: LocateReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.copies) {
+      LocatedCopy.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LocateReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLocateReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.copies.push(LocatedCopy.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLocatedCopy(): LocatedCopy {
+  return { at: 0, place: undefined };
+}
+
+export const LocatedCopy: MessageFns<LocatedCopy> = {
+  encode(message: LocatedCopy, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.at !== 0) {
+      writer.uint32(8).uint32(message.at);
+    }
+    if (message.place !== undefined) {
+      BlockPlace.encode(message.place, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LocatedCopy {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLocatedCopy();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.at = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.place = BlockPlace.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -7,5 +7,8 @@ export async function hello(context: BlockContext, request: BlockHello): Promise
   if (request.clusterId !== clusterId) {
     throw new BlockRequestError(BlockErrorCode.WRONG_CLUSTER, `this node belongs to cluster ${clusterId}`);
   }
-  return { $case: 'hello', value: { clusterId, nodeId, compressed: true, files: local.store.files } };
+  return {
+    $case: 'hello',
+    value: { clusterId, nodeId, compressed: true, locates: true, files: local.store.files },
+  };
 }

@@ -8,6 +8,7 @@ import { has } from './has.ts';
 import { hello } from './hello.ts';
 import { info } from './info.ts';
 import { list } from './list.ts';
+import { locate } from './locate.ts';
 import { put } from './put.ts';
 import { ring } from './ring.ts';
 import { verify } from './verify.ts';
@@ -26,6 +27,7 @@ const HANDLERS: {
   hello,
   put,
   get,
+  locate,
   has,
   list,
   delete: deleteBlocks,
