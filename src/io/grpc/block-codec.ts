@@ -1,14 +1,11 @@
+import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { BlockReply, BlockRequest, GetReply, PutBlock } from '../../gen/ringfs/v1/block.ts';
-import { type MessageCodec, serializer } from './codec.ts';
+import type { MessageCodec } from './codec.ts';
 
 /**
- * The generated encoder copies a block into a buffer that it grows, and then out of it. grpc-js
- * copies the result once more, behind its 5-byte prefix. Together that is garbage of four times the
- * block's size, and V8 runs a full collection for every 64 MiB of it.
- *
- * The serializers here copy a block once, when grpc-js asks for it in its own buffer. The bytes are
- * the same protobuf, with `data` as the last field.
+ * The generated encoder copies a block into a buffer that it grows, and then out of it. The codecs
+ * here do not copy it. The bytes are the same protobuf, with `data` as the last field.
  */
 
 /** Messages with less data go through the generated encoder. */
@@ -28,86 +25,40 @@ function varintSize(value: number): number {
   return size;
 }
 
-function writeVarint(out: Buffer, at: number, value: number): number {
-  let position = at;
-  let rest = value;
-  while (rest >= 0x80) {
-    out[position++] = (rest & 0x7f) | 0x80;
-    rest >>>= 7;
-  }
-  out[position++] = rest;
-  return position;
-}
-
-/** A message whose body has a field `data`. `data` follows all other fields of both messages. */
-interface Layout {
-  /** The message without its body. */
-  readonly head: Uint8Array;
-  readonly bodyTag: number;
+/** A body whose field `data` follows all other fields of the message. */
+interface Body {
+  readonly tag: number;
   /** The body without its data. */
   readonly inner: Uint8Array;
   readonly dataTag: number;
   readonly data: Uint8Array;
 }
 
-/**
- * The part of Buffer that grpc-js uses of a serialized message: its length, and `copy` into another
- * buffer. That holds for compression-filter and server-interceptors of grpc-js 1.14. The contract
- * tests of the streams fail if it changes.
- */
-class UncopiedMessage {
-  readonly length: number;
-  readonly byteLength: number;
-  readonly #layout: Layout;
-  readonly #bodyLength: number;
-
-  constructor(layout: Layout) {
-    const { head, inner, data } = layout;
-    this.#layout = layout;
-    this.#bodyLength = inner.length + 1 + varintSize(data.length) + data.length;
-    this.length = head.length + 1 + varintSize(this.#bodyLength) + this.#bodyLength;
-    this.byteLength = this.length;
-  }
-
-  copy(target: Buffer, targetStart: number): number {
-    const { head, bodyTag, inner, dataTag, data } = this.#layout;
-    target.set(head, targetStart);
-    let at = targetStart + head.length;
-    target[at++] = bodyTag;
-    at = writeVarint(target, at, this.#bodyLength);
-    target.set(inner, at);
-    at += inner.length;
-    target[at++] = dataTag;
-    at = writeVarint(target, at, data.length);
-    target.set(data, at);
-    return this.length;
-  }
+/** Writes the body up to its data, and returns the data. */
+function writeBodyHead(writer: BinaryWriter, { tag, inner, dataTag, data }: Body): Uint8Array {
+  const length = inner.length + 1 + varintSize(data.length) + data.length;
+  writer.uint32(tag).uint32(length).raw(inner).uint32(dataTag).uint32(data.length);
+  return data;
 }
 
-const uncopied = (layout: Layout): Buffer => new UncopiedMessage(layout) as unknown as Buffer;
-
-const serializeAnyRequest = serializer(BlockRequest);
-const serializeAnyReply = serializer(BlockReply);
-
-export function serializeBlockRequest(message: BlockRequest): Buffer {
-  const { id, body } = message;
-  if (body?.$case !== 'put' || body.value.data.length < LARGE_BYTES_MIN) return serializeAnyRequest(message);
-  const head = BlockRequest.encode({ id, body: undefined }).finish();
-  const inner = PutBlock.encode({ ...body.value, data: EMPTY_BYTES }).finish();
-  return uncopied({ head, bodyTag: PUT_TAG, inner, dataTag: PUT_DATA_TAG, data: body.value.data });
-}
-
-export function serializeBlockReply(message: BlockReply): Buffer {
-  const { id, body } = message;
-  if (body?.$case !== 'get' || body.value.data.length < LARGE_BYTES_MIN) return serializeAnyReply(message);
-  const head = BlockReply.encode({ id, body: undefined }).finish();
-  const inner = GetReply.encode({ ...body.value, data: EMPTY_BYTES }).finish();
-  return uncopied({ head, bodyTag: GET_TAG, inner, dataTag: GET_DATA_TAG, data: body.value.data });
-}
-
-/** Codecs with the serializers above. */
 export const blockRequestCodec: MessageCodec<BlockRequest> = {
   ...BlockRequest,
-  serialize: serializeBlockRequest,
+  encodeHead: (message, writer) => {
+    const { body } = message;
+    if (body?.$case !== 'put' || body.value.data.length < LARGE_BYTES_MIN) return undefined;
+    const inner = PutBlock.encode({ ...body.value, data: EMPTY_BYTES }).finish();
+    BlockRequest.encode({ ...message, body: undefined }, writer);
+    return writeBodyHead(writer, { tag: PUT_TAG, inner, dataTag: PUT_DATA_TAG, data: body.value.data });
+  },
 };
-export const blockReplyCodec: MessageCodec<BlockReply> = { ...BlockReply, serialize: serializeBlockReply };
+
+export const blockReplyCodec: MessageCodec<BlockReply> = {
+  ...BlockReply,
+  encodeHead: (message, writer) => {
+    const { body } = message;
+    if (body?.$case !== 'get' || body.value.data.length < LARGE_BYTES_MIN) return undefined;
+    const inner = GetReply.encode({ ...body.value, data: EMPTY_BYTES }).finish();
+    BlockReply.encode({ ...message, body: undefined }, writer);
+    return writeBodyHead(writer, { tag: GET_TAG, inner, dataTag: GET_DATA_TAG, data: body.value.data });
+  },
+};

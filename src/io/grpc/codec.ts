@@ -4,13 +4,15 @@ import type { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 export interface MessageCodec<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  /** Used instead of `encode` if it is there. */
-  readonly serialize?: (message: T) => Buffer;
+  /**
+   * Writes the message without its last bytes, and returns these. Returns undefined, and writes
+   * nothing, if the message is left to `encode`.
+   */
+  readonly encodeHead?: (message: T, writer: BinaryWriter) => Uint8Array | undefined;
 }
 
 /** Returns a view of the encoded bytes, not a copy. */
 export function serializer<T>(codec: MessageCodec<T>): (message: T) => Buffer {
-  if (codec.serialize !== undefined) return codec.serialize;
   return (message) => {
     const bytes = codec.encode(message).finish();
     return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);

@@ -37,8 +37,11 @@ export function problemKind(message: string): ProblemKind | undefined {
   return message.includes(': DNS ') ? 'dns' : undefined;
 }
 
+/** How a call has ended. */
+export type CallStatus = Pick<ServiceError, 'code' | 'details'>;
+
 /** Why a call got no answer, in a few words. */
-export async function connectionProblem({ code, details }: ServiceError, attempt: Attempt): Promise<string> {
+export async function connectionProblem({ code, details }: CallStatus, attempt: Attempt): Promise<string> {
   const { keys, reached, serverValidFromMs } = attempt;
   if (code === status.DEADLINE_EXCEEDED) return 'no answer in time';
   if (code !== status.UNAVAILABLE) return details;

@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { type ChannelCredentials, Client, type ServiceError } from '@grpc/grpc-js';
+import { type ChannelCredentials, Client } from '@grpc/grpc-js';
 import type { TransportKeys } from '../../ports/transport-keys.ts';
 import { processKeys } from '../tls/process-keys.ts';
 import { CLIENT_OPTIONS } from './channel-options.ts';
-import { connectionProblem } from './connection-problem.ts';
+import { type CallStatus, connectionProblem } from './connection-problem.ts';
 import { channelCredentials } from './credentials.ts';
 
 /**
@@ -20,7 +20,7 @@ export interface OpenClient {
   readonly client: Client;
   readonly traffic: () => Traffic;
   /** Why a call has failed with `error`, in a few words. */
-  problem(error: ServiceError): Promise<string>;
+  problem(error: CallStatus): Promise<string>;
   /** Closes the client and all of its sockets. */
   destroy(): void;
 }

@@ -1,4 +1,3 @@
-import { type Deferred, deferred, raceAbort } from '../../base/async.ts';
 import { CALL_SILENCE_MS } from '../../base/limits.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import { type RpcCallOptions, RpcError } from '../../ports/rpc.ts';
@@ -23,12 +22,25 @@ export interface Traffic {
 }
 
 interface Call<Reply> {
-  readonly reply: Deferred<Reply>;
+  readonly id: number;
+  readonly options: RpcCallOptions;
+  readonly resolve: (reply: Reply) => void;
+  readonly reject: (error: RpcError) => void;
+  readonly onAbort: () => void;
+  readonly receivedBytesMax: number;
+  timer: TimerHandle | undefined;
+  /** The traffic of the connection at the last progress. */
+  seen: Traffic;
+  /** Checks since the last progress. */
+  quiet: number;
   /** The transport has taken the last byte of the request. */
   sent: boolean;
   /** Something other than bytes has shown progress since the last check. */
   moved: boolean;
 }
+
+const silenceOf = ({ silenceMs }: RpcCallOptions): number => silenceMs ?? CALL_SILENCE_MS;
+const ticksOf = (silenceMs: number): number => Math.max(TICKS_MIN, Math.ceil(silenceMs / TICK_MS));
 
 /**
  * The calls of one connection that wait for a reply. A call fails after `silenceMs` without
@@ -60,18 +72,27 @@ export class PendingCalls<Reply> {
   }
 
   /** Rejects with RpcError `deadline`, `cancelled`, or the reason given to `fail` or `failAll`. */
-  async add(id: number, options: RpcCallOptions): Promise<Reply> {
-    const call: Call<Reply> = { reply: deferred(), sent: false, moved: false };
-    this.#calls.set(id, call);
-    const watch = this.#watch(id, call, options);
-    const cancelled = (): RpcError => new RpcError('cancelled', 'aborted');
-    try {
-      return await raceAbort(call.reply.promise, options.signal, cancelled);
-    } finally {
-      watch.cancel();
-      this.#calls.delete(id);
-      this.#slow.delete(id);
-    }
+  add(id: number, options: RpcCallOptions): Promise<Reply> {
+    return new Promise((resolve, reject) => {
+      const seen = this.#traffic();
+      const call: Call<Reply> = {
+        id,
+        options,
+        resolve,
+        reject,
+        onAbort: () => this.fail(id, new RpcError('cancelled', 'aborted')),
+        receivedBytesMax: seen.receivedBytes + RECEIVED_BYTES_MAX,
+        timer: undefined,
+        seen,
+        quiet: 0,
+        sent: false,
+        moved: false,
+      };
+      this.#calls.set(id, call);
+      this.#checkLater(call);
+      if (options.signal?.aborted) call.onAbort();
+      else options.signal?.addEventListener('abort', call.onAbort);
+    });
   }
 
   /** The transport has taken the last byte of this request. */
@@ -88,7 +109,7 @@ export class PendingCalls<Reply> {
 
   answer(id: number, reply: Reply): void {
     this.messageEnds();
-    this.#calls.get(id)?.reply.resolve(reply);
+    this.#take(id)?.resolve(reply);
     for (const [later, call] of this.#slow) if (later > id) call.moved = true;
   }
 
@@ -98,47 +119,50 @@ export class PendingCalls<Reply> {
   }
 
   fail(id: number, error: RpcError): void {
-    this.#calls.get(id)?.reply.reject(error);
+    this.#take(id)?.reject(error);
   }
 
   failAll(error: RpcError): void {
-    for (const { reply } of this.#calls.values()) reply.reject(error);
+    for (const id of this.#calls.keys()) this.fail(id, error);
   }
 
-  #watch(id: number, call: Call<Reply>, { silenceMs, onProgress }: RpcCallOptions): TimerHandle {
-    const limitMs = silenceMs ?? CALL_SILENCE_MS;
-    const ticks = Math.max(TICKS_MIN, Math.ceil(limitMs / TICK_MS));
-    const check = (): void => {
-      this.#slow.set(id, call);
-      if (hasMoved()) {
-        quiet = 0;
-        onProgress?.();
-      } else if (++quiet === ticks) {
-        call.reply.reject(new RpcError('deadline', `no progress for ${limitMs} ms`));
-        return;
-      }
-      timer = this.#timers.after(limitMs / ticks, check);
-    };
-    const hasMoved = this.#movement(call);
-    let quiet = 0;
-    let timer = this.#timers.after(limitMs / ticks, check);
-    return { cancel: () => timer.cancel() };
+  #take(id: number): Call<Reply> | undefined {
+    const call = this.#calls.get(id);
+    if (call === undefined) return undefined;
+    this.#calls.delete(id);
+    this.#slow.delete(id);
+    call.timer?.cancel();
+    call.options.signal?.removeEventListener('abort', call.onAbort);
+    return call;
   }
 
-  /** A function that returns whether the call has made progress since it last returned true. */
-  #movement(call: Call<Reply>): () => boolean {
-    let { sentBytes, receivedBytes } = this.#traffic();
-    const receivedBytesMax = receivedBytes + RECEIVED_BYTES_MAX;
-    return () => {
-      const now = this.#traffic();
-      const sends = !call.sent && now.sentBytes - sentBytes >= PROGRESS_BYTES_MIN;
-      const replyFrom = Math.max(receivedBytes, this.#messageEndBytes);
-      const receives =
-        now.receivedBytes - replyFrom >= PROGRESS_BYTES_MIN && now.receivedBytes <= receivedBytesMax;
-      if (!sends && !receives && !call.moved) return false;
-      ({ sentBytes, receivedBytes } = now);
-      call.moved = false;
-      return true;
-    };
+  #checkLater(call: Call<Reply>): void {
+    const silenceMs = silenceOf(call.options);
+    call.timer = this.#timers.after(silenceMs / ticksOf(silenceMs), () => this.#check(call));
+  }
+
+  #check(call: Call<Reply>): void {
+    const silenceMs = silenceOf(call.options);
+    this.#slow.set(call.id, call);
+    this.#checkLater(call);
+    if (this.#hasMoved(call)) {
+      call.quiet = 0;
+      call.options.onProgress?.();
+    } else if (++call.quiet === ticksOf(silenceMs)) {
+      this.fail(call.id, new RpcError('deadline', `no progress for ${silenceMs} ms`));
+    }
+  }
+
+  /** Whether the call has made progress since this method last returned true. */
+  #hasMoved(call: Call<Reply>): boolean {
+    const now = this.#traffic();
+    const sends = !call.sent && now.sentBytes - call.seen.sentBytes >= PROGRESS_BYTES_MIN;
+    const replyFrom = Math.max(call.seen.receivedBytes, this.#messageEndBytes);
+    const receives =
+      now.receivedBytes - replyFrom >= PROGRESS_BYTES_MIN && now.receivedBytes <= call.receivedBytesMax;
+    if (!sends && !receives && !call.moved) return false;
+    call.seen = now;
+    call.moved = false;
+    return true;
   }
 }

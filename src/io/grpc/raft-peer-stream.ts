@@ -1,10 +1,12 @@
-import type { Client, ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
+import type { Client } from '@grpc/grpc-js';
 import type { ServerId } from '../../base/ids.ts';
-import { RaftAck, RaftEnvelope } from '../../gen/ringfs/v1/raft.ts';
+import { RaftEnvelope } from '../../gen/ringfs/v1/raft.ts';
 import { RaftService } from '../../gen/ringfs/v1/service.ts';
 import type { Logger } from '../../ports/logger.ts';
-import { deserializer, serializer } from './codec.ts';
-import { problemKind } from './connection-problem.ts';
+import { type CallStatus, problemKind } from './connection-problem.ts';
+import { FrameWriter } from './frame-writer.ts';
+import { frameOf } from './frames.ts';
+import { openCall } from './open-call.ts';
 import { type OpenClient, openClient } from './open-client.ts';
 import { type Endpoints, endpointsOf, targetOf } from './resolved-target.ts';
 
@@ -20,7 +22,7 @@ const NAME_CHECK_INTERVAL_MS = 10_000;
 /** A lasting failure is examined and logged this often. */
 const PROBLEM_INTERVAL_MS = 60_000;
 
-type Stream = ClientDuplexStream<RaftEnvelope, RaftAck>;
+type Stream = ReturnType<typeof openCall>;
 
 export interface PeerComponents {
   readonly logger: Logger;
@@ -42,7 +44,8 @@ export class PeerStream {
   #timer: NodeJS.Timeout | undefined;
   #delayMs = RECONNECT_DELAY_MS_MIN;
   #quietUntilMs = 0;
-  #ready = false;
+  /** Set while the peer has accepted the stream. */
+  #writer: FrameWriter | undefined;
   #closed = false;
 
   constructor(id: ServerId, address: string, components: PeerComponents) {
@@ -59,16 +62,21 @@ export class PeerStream {
   }
 
   get ready(): boolean {
-    return this.#ready;
+    return this.#writer !== undefined;
   }
 
   send(envelope: RaftEnvelope): void {
-    if (!this.#ready || this.#stream === undefined) return;
-    if (this.#stream.writableLength >= QUEUED_ENVELOPES_MAX) {
+    if (this.#writer === undefined) return;
+    if (this.#writer.unsentFrames >= QUEUED_ENVELOPES_MAX) {
       this.#components.onUnreachable?.(this.#id);
       return;
     }
-    this.#stream.write(envelope);
+    try {
+      this.#writer.write(frameOf(RaftEnvelope, envelope));
+    } catch (error) {
+      this.#components.logger.error({ err: error, peer: this.#id }, 'raft messages cannot be sent');
+      this.#components.onUnreachable?.(this.#id);
+    }
   }
 
   close(): void {
@@ -105,28 +113,25 @@ export class PeerStream {
   }
 
   #begin(connection: OpenClient): void {
-    const stream = connection.client.makeBidiStreamRequest(
-      RaftService.messages.path,
-      serializer(RaftEnvelope),
-      deserializer(RaftAck),
-    );
+    const stream: Stream = openCall(connection.client, RaftService.messages.path, {
+      onOpen: (opened) => {
+        opened.resume(); // the peer sends no messages
+        if (this.#stream !== stream) return;
+        this.#writer = new FrameWriter(opened);
+        this.#delayMs = RECONNECT_DELAY_MS_MIN;
+      },
+      onEnd: (ended) => {
+        if (!this.ready && !this.#closed) void this.#explain(connection, ended);
+        this.#broken(stream);
+      },
+    });
     this.#stream = stream;
-    stream.on('metadata', () => {
-      this.#ready = true;
-      this.#delayMs = RECONNECT_DELAY_MS_MIN;
-    });
-    stream.on('data', () => {});
-    stream.on('error', (error: ServiceError) => {
-      if (!this.#ready && !this.#closed) void this.#explain(connection, error);
-      this.#broken(stream);
-    });
-    stream.on('end', () => this.#broken(stream));
   }
 
   /** A peer that is only down needs no line: Raft reports silent peers. */
-  async #explain(connection: OpenClient, error: ServiceError): Promise<void> {
+  async #explain(connection: OpenClient, ended: CallStatus): Promise<void> {
     if (performance.now() < this.#quietUntilMs) return;
-    const problem = await connection.problem(error);
+    const problem = await connection.problem(ended);
     if (problemKind(problem) !== undefined) this.#warn(problem);
   }
 
@@ -139,7 +144,7 @@ export class PeerStream {
 
   async #checkName(): Promise<void> {
     const stream = this.#stream;
-    if (stream === undefined || !this.#ready) return;
+    if (stream === undefined || !this.ready) return;
     const endpoints = await endpointsOf(this.#address).catch(() => this.#endpoints);
     if (!endpoints.some((endpoint) => this.#endpoints.includes(endpoint))) this.#broken(stream);
   }
@@ -148,8 +153,8 @@ export class PeerStream {
     if (this.#stream !== stream) return;
     this.#stream = undefined;
     stream.cancel();
-    const wasReady = this.#ready;
-    this.#ready = false;
+    const wasReady = this.ready;
+    this.#writer = undefined;
     if (this.#closed) return;
     if (wasReady) this.#components.onUnreachable?.(this.#id);
     this.#connectLater();

@@ -1,22 +1,25 @@
-import type { ServerDuplexStream, ServerReadableStream, sendUnaryData } from '@grpc/grpc-js';
-import { Metadata, status } from '@grpc/grpc-js';
+import type { ServerReadableStream, sendUnaryData, UntypedServiceImplementation } from '@grpc/grpc-js';
+import { status } from '@grpc/grpc-js';
 import type { ServerId } from '../../base/ids.ts';
-import type { RaftAck, RaftEnvelope, SnapshotDone, SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
-import type { RaftServer } from '../../gen/ringfs/v1/service.ts';
+import { RaftEnvelope, type SnapshotDone, type SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { RaftReceiver } from '../../ports/raft-transport.ts';
 import type { Admit } from './admission.ts';
+import { acceptCall, type ServedCall } from './open-call.ts';
 
-export function raftServiceHandlers(receiver: RaftReceiver, logger: Logger, admit: Admit): RaftServer {
+export function raftServiceHandlers(
+  receiver: RaftReceiver,
+  logger: Logger,
+  admit: Admit,
+): UntypedServiceImplementation {
   return {
-    messages: (call: ServerDuplexStream<RaftEnvelope, RaftAck>) => {
+    messages: (call: ServedCall) => {
       const { refused, principal } = admit(call, 'raft');
       if (refused !== undefined) {
         call.emit('error', refused);
         return;
       }
-      call.sendMetadata(new Metadata());
-      call.on('data', (envelope: RaftEnvelope) => {
+      const onMessage = (envelope: RaftEnvelope): void => {
         try {
           if (principal !== undefined && principal.name !== envelope.from) {
             throw new Error(`server ${principal.name} may not send messages of ${envelope.from}`);
@@ -33,10 +36,15 @@ export function raftServiceHandlers(receiver: RaftReceiver, logger: Logger, admi
             'a raft stream is ended: the replica refused its messages',
           );
           const details = error instanceof Error ? error.message : String(error);
+          reader.stop();
           call.emit('error', { code: status.INVALID_ARGUMENT, details });
         }
+      };
+      const { stream, reader } = acceptCall(call, RaftEnvelope, {
+        onMessage,
+        onBroken: ({ code, message }) => call.emit('error', { code, details: message }),
       });
-      call.on('end', () => call.end());
+      stream.on('end', () => call.end());
       call.on('error', (error) => logger.debug({ err: error }, 'raft stream error'));
     },
     installSnapshot: (

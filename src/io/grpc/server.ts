@@ -1,10 +1,4 @@
-import {
-  type handleBidiStreamingCall,
-  Server,
-  type ServerUnaryCall,
-  type ServerWritableStream,
-  status,
-} from '@grpc/grpc-js';
+import { Server, type ServerUnaryCall, type ServerWritableStream, status } from '@grpc/grpc-js';
 import type { AdminCase } from '../../core/rules/access.ts';
 import {
   blockNodesRequest,
@@ -49,16 +43,16 @@ import { type Admit, admitBy } from './admission.ts';
 import { audited, noted } from './audited.ts';
 import { blockReplyCodec, blockRequestCodec } from './block-codec.ts';
 import { SERVER_OPTIONS } from './channel-options.ts';
-import type { MessageCodec } from './codec.ts';
 import { http2ServersOf, limitConnections } from './connection-limits.ts';
 import { serverCredentials } from './credentials.ts';
 import { noteFailedHandshakes } from './failed-handshakes.ts';
+import type { ServedCall } from './open-call.ts';
 import { type Identify, peerPrincipal } from './peer-principal.ts';
 import { raftServiceHandlers } from './raft-server.ts';
 import { serveParts } from './serve-parts.ts';
 import { raiseConnectionWindow, raiseStreamWindow } from './server-window.ts';
 import { SharedPort } from './shared-port.ts';
-import { type StreamMessage, serveStream, streamMethod } from './stream-server.ts';
+import { type StreamCodecs, type StreamMessage, serveStream } from './stream-server.ts';
 
 /** The port is taken, or the address does not belong to this machine. */
 export class ListenError extends Error {
@@ -147,13 +141,13 @@ export class GrpcServer {
   }
 
   addMeta(acceptor: RpcAcceptor<MetaRequest, MetaReply>): void {
-    const session = streamMethod(MetaService.session.path, MetaRequest);
-    this.#server.addService({ session }, { session: this.#stream(acceptor, MetaReply) });
+    const session = this.#stream(acceptor, { request: MetaRequest, reply: MetaReply });
+    this.#server.addService(MetaService, { session });
   }
 
   addBlock(acceptor: RpcAcceptor<BlockRequest, BlockReply>): void {
-    const exchange = streamMethod(BlockService.exchange.path, blockRequestCodec);
-    this.#server.addService({ exchange }, { exchange: this.#stream(acceptor, blockReplyCodec) });
+    const exchange = this.#stream(acceptor, { request: blockRequestCodec, reply: blockReplyCodec });
+    this.#server.addService(BlockService, { exchange });
   }
 
   addRaft(receiver: RaftReceiver): void {
@@ -239,8 +233,8 @@ export class GrpcServer {
 
   #stream<Req extends StreamMessage, Res extends StreamMessage>(
     acceptor: RpcAcceptor<Req, Res>,
-    reply: MessageCodec<Res>,
-  ): handleBidiStreamingCall<Req, Buffer> {
-    return serveStream(acceptor, reply, this.#logger, undefined, this.#identify);
+    codecs: StreamCodecs<Req, Res>,
+  ): (call: ServedCall) => void {
+    return serveStream(acceptor, codecs, this.#logger, undefined, this.#identify);
   }
 }

@@ -1,4 +1,5 @@
-import { type ClientDuplexStream, Metadata, type ServiceError } from '@grpc/grpc-js';
+import type { Duplex } from 'node:stream';
+import { Metadata } from '@grpc/grpc-js';
 import { CALLS_IN_FLIGHT_MAX } from '../../base/limits.ts';
 import type {
   BodyOf,
@@ -11,7 +12,12 @@ import type {
 import { RpcError } from '../../ports/rpc.ts';
 import type { TransportKeys } from '../../ports/transport-keys.ts';
 import { SystemTimers } from '../os/system-timers.ts';
-import { deserializer, type MessageCodec, serializer } from './codec.ts';
+import type { MessageCodec } from './codec.ts';
+import type { CallStatus } from './connection-problem.ts';
+import { FrameWriter } from './frame-writer.ts';
+import { frameOf } from './frames.ts';
+import { MessageReader } from './message-reader.ts';
+import { openCall } from './open-call.ts';
 import { type OpenClient, openClient } from './open-client.ts';
 import { PendingCalls } from './pending-calls.ts';
 import { PROGRESS_HEADER } from './progress-header.ts';
@@ -21,31 +27,45 @@ const CONNECT_TIMEOUT_MS = 2_000;
 
 type StreamMessage = RpcMessage & { body?: unknown };
 
+interface OpenStream<Req, Res> {
+  readonly client: OpenClient;
+  readonly call: { cancel(): void };
+  readonly stream: Duplex;
+  readonly request: MessageCodec<Req>;
+  readonly reply: MessageCodec<Res>;
+}
+
 class StreamConnection<Req extends StreamMessage, Res extends StreamMessage>
   implements RpcConnection<Req, Res>
 {
   open = true;
-  readonly #client: OpenClient;
-  readonly #stream: ClientDuplexStream<Req, Res>;
+  readonly #opened: OpenStream<Req, Res>;
+  readonly #reader: MessageReader<Res>;
+  readonly #writer: FrameWriter;
   readonly #calls: PendingCalls<NonNullable<BodyOf<Res>>>;
   readonly #options: RpcConnectOptions<Res>;
+  /** The ids of the frames that the writer has not sent. */
+  readonly #unsent: number[] = [];
   #nextId = 1;
 
-  constructor(
-    client: OpenClient,
-    stream: ClientDuplexStream<Req, Res>,
-    timers: SystemTimers,
-    options: RpcConnectOptions<Res>,
-  ) {
-    this.#client = client;
-    this.#stream = stream;
-    this.#calls = new PendingCalls(timers, () => client.traffic());
+  constructor(opened: OpenStream<Req, Res>, timers: SystemTimers, options: RpcConnectOptions<Res>) {
+    this.#opened = opened;
+    this.#calls = new PendingCalls(timers, opened.client.traffic);
     this.#options = options;
-    stream.on('data', (message: Res) => this.#onMessage(message));
-    stream.on('error', (error: ServiceError) =>
-      this.#end(new RpcError('unavailable', error.details || error.message, { cause: error })),
+    this.#writer = new FrameWriter(opened.stream, (frames) => {
+      for (const id of this.#unsent.splice(0, frames)) this.#calls.sent(id);
+    });
+    this.#reader = new MessageReader(
+      opened.stream,
+      opened.reply,
+      { onMessage: (message) => this.#onMessage(message), onBroken: (error) => this.#broken(error) },
+      { oneByOne: true },
     );
-    stream.on('end', () => this.#end(new RpcError('unavailable', 'the server ended the stream')));
+  }
+
+  /** The call has ended. The messages before its end are still delivered. */
+  ended({ details }: CallStatus): void {
+    this.#reader.afterMessages(() => this.#end(new RpcError('unavailable', details)));
   }
 
   call(body: NonNullable<BodyOf<Req>>, options: RpcCallOptions = {}): Promise<NonNullable<BodyOf<Res>>> {
@@ -58,20 +78,32 @@ class StreamConnection<Req extends StreamMessage, Res extends StreamMessage>
     }
     const id = this.#nextId++;
     const reply = this.#calls.add(id, options);
-    this.#stream.write({ id, body } as unknown as Req, () => this.#calls.sent(id));
+    this.#write({ id, body });
     return reply;
   }
 
   send(body: NonNullable<BodyOf<Req>>): void {
-    if (this.open) this.#stream.write({ id: 0, body } as unknown as Req);
+    if (this.open) this.#write({ id: 0, body });
   }
 
   close(): void {
     this.#end(new RpcError('unavailable', 'closed by this side'));
   }
 
+  #write(message: StreamMessage): void {
+    try {
+      this.#writer.write(frameOf(this.#opened.request, message as Req));
+      this.#unsent.push(message.id);
+    } catch (error) {
+      process.nextTick(() => this.#broken(error as Error));
+    }
+  }
+
+  #broken(cause: Error): void {
+    this.#end(new RpcError('unavailable', cause.message, { cause }));
+  }
+
   #onMessage(message: Res): void {
-    if (!this.open) return;
     const { id, body, progress } = message;
     if (progress) this.#calls.progress(id);
     else if (body === undefined || body === null) {
@@ -91,8 +123,10 @@ class StreamConnection<Req extends StreamMessage, Res extends StreamMessage>
   #end(reason: RpcError): void {
     if (!this.open) return;
     this.open = false;
-    this.#stream.cancel();
-    this.#client.client.close();
+    this.#reader.stop();
+    this.#writer.drop();
+    this.#opened.call.cancel();
+    this.#opened.client.client.close();
     this.#calls.failAll(reason);
     this.#options.onClose?.(reason);
   }
@@ -103,16 +137,16 @@ export class GrpcConnector<Req extends StreamMessage, Res extends StreamMessage>
   implements RpcConnector<Req, Res>
 {
   readonly #path: string;
-  readonly #serialize: (message: Req) => Buffer;
-  readonly #deserialize: (bytes: Buffer) => Res;
+  readonly #request: MessageCodec<Req>;
+  readonly #reply: MessageCodec<Res>;
   readonly #timers = new SystemTimers();
   readonly #keys: TransportKeys | undefined;
 
   constructor(path: string, request: MessageCodec<Req>, reply: MessageCodec<Res>, keys?: TransportKeys) {
     this.#path = path;
     this.#keys = keys;
-    this.#serialize = serializer(request);
-    this.#deserialize = deserializer(reply);
+    this.#request = request;
+    this.#reply = reply;
   }
 
   /** The look-up of a host name does not count against the time limit of the connection. */
@@ -120,37 +154,36 @@ export class GrpcConnector<Req extends StreamMessage, Res extends StreamMessage>
     const endpoints = await endpointsOf(address).catch((error: unknown) => {
       throw new RpcError('unavailable', `${address}: ${(error as Error).message}`, { cause: error });
     });
-    const opened = openClient(targetOf(endpoints), this.#keys);
+    const client = openClient(targetOf(endpoints), this.#keys);
     const headers = new Metadata();
     headers.set(PROGRESS_HEADER, '1');
-    const stream = opened.client.makeBidiStreamRequest(
-      this.#path,
-      this.#serialize,
-      this.#deserialize,
-      headers,
-    );
     return await new Promise((resolve, reject) => {
-      const fail = (problem: string | Promise<string>, cause?: unknown): void => {
+      let connection: StreamConnection<Req, Res> | undefined;
+      let failed = false;
+      const fail = (problem: string | Promise<string>): void => {
+        failed = true;
         clearTimeout(timer);
-        stream.removeAllListeners();
-        stream.on('error', () => {}); // the cancellation below surfaces as an error event
-        stream.cancel();
-        opened.destroy();
+        call.cancel();
+        client.destroy();
         Promise.resolve(problem).then(
-          (message) => reject(new RpcError('unavailable', `${address}: ${message}`, { cause })),
+          (message) => reject(new RpcError('unavailable', `${address}: ${message}`)),
           reject,
         );
       };
+      const onOpen = (stream: Duplex): void => {
+        if (failed) return;
+        clearTimeout(timer);
+        const opened = { client, call, stream, request: this.#request, reply: this.#reply };
+        connection = new StreamConnection(opened, this.#timers, options);
+        resolve(connection);
+      };
+      const onEnd = (ended: CallStatus): void => {
+        if (connection !== undefined) connection.ended(ended);
+        else if (!failed) fail(client.problem(ended));
+      };
       const timeoutMs = options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS;
       const timer = setTimeout(() => fail(`no connection within ${timeoutMs} ms`), timeoutMs);
-      stream.once('error', (error: ServiceError) => fail(opened.problem(error), error));
-      stream.once('end', () => fail('the server ended the stream'));
-      stream.once('metadata', () => {
-        clearTimeout(timer);
-        stream.removeAllListeners('error');
-        stream.removeAllListeners('end');
-        resolve(new StreamConnection(opened, stream, this.#timers, options));
-      });
+      const call = openCall(client.client, this.#path, { onOpen, onEnd }, headers);
     });
   }
 }

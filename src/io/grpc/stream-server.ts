@@ -1,11 +1,14 @@
-import type { handleBidiStreamingCall, MethodDefinition, ServerDuplexStream } from '@grpc/grpc-js';
-import { Metadata, status } from '@grpc/grpc-js';
+import { status } from '@grpc/grpc-js';
 import { CALLS_IN_FLIGHT_MAX } from '../../base/limits.ts';
 import type { Principal } from '../../core/rules/access.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { BodyOf, RpcAcceptor, RpcMessage, RpcPeer, RpcStreamHandler } from '../../ports/rpc.ts';
-import { MESSAGE_BYTES_MAX, STREAM_UNSENT_BYTES_MAX, STREAM_UNSENT_BYTES_PAUSE } from '../limits.ts';
-import { deserializer, type MessageCodec, serializer } from './codec.ts';
+import { STREAM_UNSENT_BYTES_MAX, STREAM_UNSENT_BYTES_PAUSE } from '../limits.ts';
+import type { MessageCodec } from './codec.ts';
+import { FrameWriter } from './frame-writer.ts';
+import { frameOf } from './frames.ts';
+import type { MessageReader } from './message-reader.ts';
+import { acceptCall, type ServedCall } from './open-call.ts';
 import { type Identify, peerPrincipal } from './peer-principal.ts';
 import { PROGRESS_HEADER } from './progress-header.ts';
 
@@ -27,31 +30,19 @@ const STREAM_LIMITS: StreamLimits = {
 /** Memory of a waiting message besides its bytes. */
 const MESSAGE_OVERHEAD_BYTES = 256;
 
-/**
- * The service definition of a method for `serveStream`. Replies are Buffers, because `serveStream`
- * encodes them to know their size.
- */
-export function streamMethod<Req>(path: string, request: MessageCodec<Req>): MethodDefinition<Req, Buffer> {
-  return {
-    path,
-    requestStream: true,
-    responseStream: true,
-    requestSerialize: serializer(request),
-    requestDeserialize: deserializer(request),
-    responseSerialize: (bytes) => bytes,
-    responseDeserialize: (bytes) => bytes,
-  };
+export interface StreamCodecs<Req, Res> {
+  readonly request: MessageCodec<Req>;
+  readonly reply: MessageCodec<Res>;
 }
 
 /** Serves a stream method through an acceptor. Requests start in order and run concurrently. */
 export function serveStream<Req extends StreamMessage, Res extends StreamMessage>(
   acceptor: RpcAcceptor<Req, Res>,
-  reply: MessageCodec<Res>,
+  codecs: StreamCodecs<Req, Res>,
   logger: Logger,
   limits = STREAM_LIMITS,
   identify: Identify = (call) => peerPrincipal(call, true),
-): handleBidiStreamingCall<Req, Buffer> {
-  const encode = serializer(reply);
+): (call: ServedCall) => void {
   return (call) => {
     let principal: Principal | undefined;
     try {
@@ -60,14 +51,13 @@ export function serveStream<Req extends StreamMessage, Res extends StreamMessage
       call.emit('error', { code: status.UNAUTHENTICATED, details: (error as Error).message });
       return;
     }
-    call.sendMetadata(new Metadata());
-    new ServedStream(call, principal, { acceptor, encode, logger, limits });
+    new ServedStream(call, principal, { acceptor, codecs, logger, limits });
   };
 }
 
 interface Service<Req extends StreamMessage, Res extends StreamMessage> {
   readonly acceptor: RpcAcceptor<Req, Res>;
-  readonly encode: (message: Res) => Buffer;
+  readonly codecs: StreamCodecs<Req, Res>;
   readonly logger: Logger;
   readonly limits: StreamLimits;
 }
@@ -75,38 +65,43 @@ interface Service<Req extends StreamMessage, Res extends StreamMessage> {
 class ServedStream<Req extends StreamMessage, Res extends StreamMessage> implements RpcPeer<Res> {
   readonly remote: string;
   readonly principal: Principal | undefined;
-  readonly #call: ServerDuplexStream<Req, Buffer>;
-  readonly #encode: (message: Res) => Buffer;
+  readonly #call: ServedCall;
+  readonly #codec: MessageCodec<Res>;
+  readonly #reader: MessageReader<Req>;
+  readonly #writer: FrameWriter;
   readonly #logger: Logger;
   readonly #limits: StreamLimits;
   readonly #handler: RpcStreamHandler<Req, Res>;
   readonly #reportsProgress: boolean;
-  /**
-   * Encoded messages behind the one that gRPC is sending. The queue of gRPC itself has no size in
-   * bytes and cannot be dropped.
-   */
-  #queue: Buffer[] = [];
-  #unsentBytes = 0;
   #inFlight = 0;
-  #sending = false;
   #paused = false;
   #open = true;
 
   constructor(
-    call: ServerDuplexStream<Req, Buffer>,
+    call: ServedCall,
     principal: Principal | undefined,
-    { acceptor, encode, logger, limits }: Service<Req, Res>,
+    { acceptor, codecs, logger, limits }: Service<Req, Res>,
   ) {
     this.principal = principal;
     this.#limits = limits;
     this.remote = call.getPeer();
     this.#call = call;
-    this.#encode = encode;
+    this.#codec = codecs.reply;
     this.#logger = logger;
     this.#reportsProgress = call.metadata.get(PROGRESS_HEADER).length > 0;
-    this.#handler = acceptor(this);
-    call.on('data', (request: Req) => void this.#serve(request));
-    call.on('end', () => this.close());
+    const { stream, reader } = acceptCall(call, codecs.request, {
+      onMessage: (request) => void this.#serve(request),
+      onBroken: ({ code, message }) => call.emit('error', { code, details: message }),
+    });
+    this.#reader = reader;
+    this.#writer = new FrameWriter(stream, () => (this.#open ? this.#regulate() : this.#endIfSent()));
+    try {
+      this.#handler = acceptor(this);
+    } catch (error) {
+      reader.stop();
+      throw error;
+    }
+    stream.on('end', () => reader.afterMessages(() => this.close()));
     call.on('cancelled', () => this.#drop());
     call.on('error', (error) => {
       logger.debug({ err: error, remote: this.remote }, 'stream error');
@@ -122,17 +117,25 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
   close(): void {
     if (!this.#open) return;
     this.#open = false;
+    this.#reader.stop();
     this.#handler.onClose();
-    if (!this.#sending) this.#call.end();
+    this.#endIfSent();
+  }
+
+  #endIfSent(): void {
+    if (this.#writer.unsentFrames === 0 && !this.#call.writableEnded) this.#call.end();
   }
 
   #drop(): void {
-    this.#queue = [];
+    this.#writer.drop();
     this.close();
   }
 
+  get #unsentBytes(): number {
+    return this.#writer.unsentBytes + this.#writer.unsentFrames * MESSAGE_OVERHEAD_BYTES;
+  }
+
   async #serve(request: Req): Promise<void> {
-    if (!this.#open) return;
     if (request.body === undefined || request.body === null) {
       // A request of a newer protocol. The client takes an empty reply for a refusal.
       if (request.id !== 0) this.#send({ id: request.id });
@@ -154,39 +157,18 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
 
   #send(message: StreamMessage): void {
     if (!this.#open) return;
-    let bytes: Buffer;
     try {
-      bytes = this.#encode(message as Res);
-      if (bytes.length > MESSAGE_BYTES_MAX) {
-        throw new Error(`a message of ${bytes.length} bytes is too large`);
-      }
+      this.#writer.write(frameOf(this.#codec, message as Res));
     } catch (error) {
       this.#fail(error);
       return;
     }
-    this.#unsentBytes += bytes.length + MESSAGE_OVERHEAD_BYTES;
     if (this.#unsentBytes > this.#limits.unsentBytesMax) {
       this.#logger.warn({ remote: this.remote }, 'a client does not read its replies: its stream is ended');
       this.#drop();
       return;
     }
-    this.#queue.push(bytes);
     this.#regulate();
-    if (!this.#sending) this.#sendNext();
-  }
-
-  #sendNext(): void {
-    const bytes = this.#queue.shift();
-    this.#sending = bytes !== undefined;
-    if (bytes === undefined) {
-      if (!this.#open) this.#call.end();
-      return;
-    }
-    this.#call.write(bytes, () => {
-      this.#unsentBytes -= bytes.length + MESSAGE_OVERHEAD_BYTES;
-      this.#regulate();
-      this.#sendNext();
-    });
   }
 
   #fail(error: unknown): void {
@@ -206,7 +188,7 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
       (this.#inFlight >= this.#limits.requestsInFlight || this.#unsentBytes >= this.#limits.unsentBytesPause);
     if (pause === this.#paused) return;
     this.#paused = pause;
-    if (pause) this.#call.pause();
-    else this.#call.resume();
+    if (pause) this.#reader.pause();
+    else this.#reader.resume();
   }
 }

@@ -2,13 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { BlockReply, BlockRequest } from '../../../../src/gen/ringfs/v1/block.ts';
-import { serializeBlockReply, serializeBlockRequest } from '../../../../src/io/grpc/block-codec.ts';
+import { blockReplyCodec, blockRequestCodec } from '../../../../src/io/grpc/block-codec.ts';
+import { FRAME_PREFIX_BYTES, type Frame, frameOf } from '../../../../src/io/grpc/frames.ts';
 
-/** Copies a message as grpc-js does: into its own buffer, behind a prefix. */
-function framed(message: Buffer): Uint8Array {
-  const out = Buffer.allocUnsafe(message.length + 5);
-  message.copy(out, 5);
-  return new Uint8Array(out.subarray(5));
+function messageOf({ head, tail = new Uint8Array() }: Frame): Uint8Array {
+  return new Uint8Array(Buffer.concat([head, tail]).subarray(FRAME_PREFIX_BYTES));
 }
 
 describe('the codec of messages that carry blocks', () => {
@@ -28,7 +26,9 @@ describe('the codec of messages that carry blocks', () => {
           value: { blockId: new Uint8Array(32).fill(7), data, replicate, uploadedAt: id, length: size * 2 },
         },
       };
-      assert.deepEqual(BlockRequest.decode(framed(serializeBlockRequest(request))), request);
+      const put = frameOf(blockRequestCodec, request);
+      assert.deepEqual(BlockRequest.decode(messageOf(put)), request);
+      assert.equal(put.tail, size < 4096 ? undefined : data, 'a block is not copied');
       const reply: BlockReply = {
         id,
         progress: undefined,
@@ -37,7 +37,7 @@ describe('the codec of messages that carry blocks', () => {
           value: { data, uploadedAt: id, length: undefined, leafHashes: undefined, place: undefined },
         },
       };
-      assert.deepEqual(BlockReply.decode(framed(serializeBlockReply(reply))), reply);
+      assert.deepEqual(BlockReply.decode(messageOf(frameOf(blockReplyCodec, reply))), reply);
     });
     fc.assert(property, { numRuns: 60 });
   });
@@ -47,6 +47,9 @@ describe('the codec of messages that carry blocks', () => {
       id: 3,
       body: { $case: 'has', value: { blockIds: [new Uint8Array(32)] } },
     };
-    assert.deepEqual(framed(serializeBlockRequest(request)), BlockRequest.encode(request).finish());
+    assert.deepEqual(
+      messageOf(frameOf(blockRequestCodec, request)),
+      new Uint8Array(BlockRequest.encode(request).finish()),
+    );
   });
 });

@@ -4,12 +4,12 @@ import net from 'node:net';
 import { afterEach, describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
-import { Server, ServerCredentials } from '@grpc/grpc-js';
+import { credentials, Server, ServerCredentials, type ServerDuplexStream } from '@grpc/grpc-js';
 import { BlockReply, BlockRequest } from '../../../../src/gen/ringfs/v1/block.ts';
-import { BlockService } from '../../../../src/gen/ringfs/v1/service.ts';
+import { BlockClient, BlockService } from '../../../../src/gen/ringfs/v1/service.ts';
 import { blockConnector } from '../../../../src/io/grpc/connectors.ts';
 import { GrpcServer, ListenError } from '../../../../src/io/grpc/server.ts';
-import { type StreamLimits, serveStream, streamMethod } from '../../../../src/io/grpc/stream-server.ts';
+import { type StreamLimits, serveStream } from '../../../../src/io/grpc/stream-server.ts';
 import type { RpcError } from '../../../../src/ports/rpc.ts';
 import { Events } from '../../../support/clock/events.ts';
 import {
@@ -41,10 +41,8 @@ async function listen(acceptor: BlockAcceptor, logger = new RecordingLogger()): 
 function listenWith(acceptor: BlockAcceptor, limits: StreamLimits, logger: RecordingLogger): Promise<number> {
   const server = new Server();
   closers.push(() => server.forceShutdown());
-  server.addService(
-    { exchange: streamMethod(PATH, BlockRequest) },
-    { exchange: serveStream(acceptor, BlockReply, logger, limits) },
-  );
+  const exchange = serveStream(acceptor, { request: BlockRequest, reply: BlockReply }, logger, limits);
+  server.addService(BlockService, { exchange });
   return new Promise((resolve, reject) => {
     server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, port) =>
       error === null ? resolve(port) : reject(error),
@@ -206,6 +204,57 @@ describe('a gRPC stream', () => {
     await assert.rejects(connection.call(request(1)), withCode('overloaded'));
     connection.close();
     for (const outcome of await Promise.allSettled(calls)) assert.equal(outcome.status, 'rejected');
+  });
+});
+
+describe('a peer that uses the call layer of grpc-js', () => {
+  const large = new Uint8Array(3 << 20).map((_, i) => i % 251);
+  const put = (data: Uint8Array) =>
+    ({ $case: 'put', value: { blockId: new Uint8Array(32), data, replicate: false } }) as const;
+  const mirror = (body: BlockRequest['body']): Reply => ({
+    $case: 'get',
+    value: { data: body?.$case === 'put' ? body.value.data : new Uint8Array() },
+  });
+  const dataOf = (body: BlockReply['body']): Buffer =>
+    Buffer.from(body?.$case === 'get' ? body.value.data : 'no content');
+  const contents = [large.subarray(0, 3), large, large.subarray(0, 0), large.subarray(5, 70_000)];
+
+  for (const [name, compression] of Object.entries({ identity: 0, deflate: 1, gzip: 2 })) {
+    it(`is served, with the compression ${name}`, async () => {
+      const port = await listen(() => ({ onRequest: async (body) => mirror(body), onClose: () => {} }));
+      const client = new BlockClient(`127.0.0.1:${port}`, credentials.createInsecure(), {
+        'grpc.default_compression_algorithm': compression,
+      });
+      closers.push(() => client.close());
+      const call = client.exchange();
+      const replies = new Events<BlockReply>();
+      call.on('data', replies.add);
+      for (const [i, data] of contents.entries()) call.write({ id: i + 1, body: put(data) });
+      for (const { id, body } of await replies.atLeast(contents.length)) {
+        assert.ok(dataOf(body).equals(contents[id - 1]!));
+      }
+      call.end();
+      assert.equal(await new Promise((resolve) => call.on('status', ({ code }) => resolve(code))), 0);
+    });
+  }
+
+  it('serves a client', async () => {
+    const server = new Server();
+    closers.push(() => server.forceShutdown());
+    server.addService(BlockService, {
+      exchange: (call: ServerDuplexStream<BlockRequest, BlockReply>) => {
+        call.write({ id: 0, body: reply(7) });
+        call.on('data', ({ id, body }: BlockRequest) => call.write({ id, body: mirror(body) }));
+      },
+    });
+    const port = await new Promise<number>((resolve) => {
+      server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (_, bound) => resolve(bound));
+    });
+    const pushes = new Events<Reply>();
+    const connection = await connect(port, { onPush: pushes.add });
+    const replies = await Promise.all(contents.map((data) => connection.call(put(data))));
+    assert.ok(replies.every((body, i) => dataOf(body).equals(contents[i]!)));
+    assert.deepEqual(pushes.seen.map(copiesOf), [7]);
   });
 });
 

@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict';
+import { PassThrough, Writable } from 'node:stream';
+import { describe, it } from 'node:test';
+import fc from 'fast-check';
+import { GetReply } from '../../../../src/gen/ringfs/v1/block.ts';
+import { FrameWriter } from '../../../../src/io/grpc/frame-writer.ts';
+import { FrameReader, frameOf } from '../../../../src/io/grpc/frames.ts';
+import { MessageReader } from '../../../../src/io/grpc/message-reader.ts';
+import { Events } from '../../../support/clock/events.ts';
+
+const frame = (bytes: number) => frameOf(GetReply, { data: new Uint8Array(bytes).fill(bytes) });
+const bytesOf = (sizes: readonly number[]): Buffer => Buffer.concat(sizes.map((size) => frame(size).head));
+
+describe('frames', () => {
+  it('are read back wherever the chunks of the stream end', () => {
+    const property = fc.property(fc.array(fc.nat(300)), fc.array(fc.nat(40)), (sizes, cuts) => {
+      const reader = new FrameReader();
+      const read: Buffer[] = [];
+      let rest = bytesOf(sizes);
+      for (const cut of [...cuts, rest.length]) {
+        reader.add(rest.subarray(0, cut));
+        rest = rest.subarray(cut);
+        for (let message = reader.next(); message !== undefined; message = reader.next()) read.push(message);
+      }
+      assert.deepEqual(
+        read.map((message) => Buffer.from(GetReply.decode(message).data)),
+        sizes.map((size) => Buffer.alloc(size, size)),
+      );
+    });
+    fc.assert(property);
+  });
+
+  it('of one tick share one write', async () => {
+    const writes: number[] = [];
+    const writev = (chunks: unknown[], done: () => void): void => {
+      writes.push(chunks.length);
+      done();
+    };
+    const sent = new Events<number>();
+    const writer = new FrameWriter(new Writable({ writev }), sent.add);
+    for (let n = 0; n < 50; n++) writer.write(frame(n));
+    assert.deepEqual(await sent.atLeast(1), [50]);
+    assert.deepEqual(writes, [50]);
+    assert.deepEqual([writer.unsentFrames, writer.unsentBytes], [0, 0]);
+  });
+});
+
+describe('a reader of messages', () => {
+  it('lets all reactions to a message run before the next message, and before the end', async () => {
+    const seen = new Events<string>();
+    const react = async (size: number): Promise<void> => {
+      seen.add(`message ${size}`);
+      for (let n = 0; n < 20; n++) await Promise.resolve();
+      seen.add(`reaction ${size}`);
+    };
+    const stream = new PassThrough();
+    const reader = new MessageReader(
+      stream,
+      GetReply,
+      { onMessage: ({ data }) => void react(data.length), onBroken: assert.fail },
+      { oneByOne: true },
+    );
+    stream.emit('data', bytesOf([1, 2]));
+    stream.emit('data', bytesOf([3]));
+    reader.afterMessages(() => seen.add('end'));
+    const expected = [...[1, 2, 3].flatMap((n) => [`message ${n}`, `reaction ${n}`]), 'end'];
+    assert.deepEqual(await seen.atLeast(7), expected);
+  });
+});
