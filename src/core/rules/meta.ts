@@ -68,6 +68,7 @@ const hello: Rule<Hello> = message({
   observer: free,
   relay: free,
   worksAhead: free,
+  takesTurns: free,
   known,
   principal: optional(textUpTo(PRINCIPAL_LENGTH_MAX)),
 });
@@ -90,8 +91,8 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     ),
   }),
   commit: message({ command: bytesUpTo(COMMAND_BYTES_MAX), answered: free }),
-  lookup: message({ parent: judgedLater, name }),
-  getAttr: message({ ino: judgedLater }),
+  lookup: message({ parent: judgedLater, name, entriesSince: free }),
+  getAttr: message({ ino: judgedLater, entriesSince: free }),
   // The handler cuts `limit` to its own maximum.
   readDir: message({ ino: judgedLater, after: name, limit: free, withAttrs: free }),
   getChunks: message({

@@ -41,12 +41,17 @@ const weigh = (d: Directory): number =>
 /**
  * LRU cache of directory entries. All cached entries of a directory are of one data version. Names
  * are kept as strings with one character for each byte.
+ *
+ * The entries of one data version never change. So a recalled listing is set aside, where no read
+ * finds it. The leader's edits bring it to a later version, and `restore` puts it back.
  */
 export class DirectoryCache {
   readonly #directories: LruMap<number, Directory>;
+  readonly #aside: LruMap<number, Directory>;
 
   constructor(capacity = CACHED_DENTRIES_MAX) {
     this.#directories = new LruMap(capacity, weigh);
+    this.#aside = new LruMap(capacity / 2, weigh);
   }
 
   get weight(): number {
@@ -152,21 +157,54 @@ export class DirectoryCache {
       this.#directories.delete(ino);
       return;
     }
-    for (const { name, after } of edits) {
-      // In a complete directory, a name without an entry is known to be absent.
-      if (after === undefined && directory.complete) directory.entries.delete(toBinary(name));
-      else directory.entries.set(toBinary(name), after ?? null);
-    }
-    directory.dataVersion = dataVersion;
-    directory.sorted = undefined;
+    edit(directory, edits, dataVersion);
     this.#directories.set(ino, directory);
+  }
+
+  /** Like `drop`, but keeps a listing for `catchUp`. Single names are not worth it. */
+  setAside(ino: number): void {
+    const directory = this.#directories.peek(ino);
+    if (directory === undefined) return;
+    this.#directories.delete(ino);
+    if (directory.complete || directory.knownUpTo !== undefined) this.#aside.set(ino, directory);
+  }
+
+  /** The data version of the listing that was set aside. */
+  versionAside(ino: number): number | undefined {
+    return this.#aside.peek(ino)?.dataVersion;
+  }
+
+  /**
+   * Brings the listing that was set aside at version `from` to version `to`. Without `edits`, they
+   * are not known, and the listing is dropped.
+   */
+  catchUp(ino: number, from: number, to: number, edits: readonly EntryEdit[] | undefined): void {
+    const directory = this.#aside.peek(ino);
+    if (directory?.dataVersion !== from) return;
+    this.#aside.delete(ino);
+    if (edits === undefined) return;
+    edit(directory, edits, to);
+    this.#aside.set(ino, directory);
+  }
+
+  /** Puts a listing back if it is at `dataVersion`, for which the caller has a lease. */
+  restore(ino: number, dataVersion: number): void {
+    const directory = this.#aside.peek(ino);
+    if (directory?.dataVersion !== dataVersion) return;
+    const cached = this.#at(ino, dataVersion);
+    if (cached === undefined) return;
+    this.#aside.delete(ino);
+    if (!cached.complete) this.#directories.set(ino, directory);
   }
 
   drop(ino: number): void {
     this.#directories.delete(ino);
+    this.#aside.delete(ino);
   }
 
+  /** Drops all that was set aside too. After a replay or a recovery, its versions mean nothing. */
   retain(inos: ReadonlySet<number>): void {
+    this.#aside.clear();
     this.#directories.retain(inos);
   }
 
@@ -181,6 +219,16 @@ export class DirectoryCache {
     }
     return new Directory(dataVersion);
   }
+}
+
+function edit(directory: Directory, edits: readonly EntryEdit[], dataVersion: number): void {
+  for (const { name, after } of edits) {
+    // In a complete directory, a name without an entry is known to be absent.
+    if (after === undefined && directory.complete) directory.entries.delete(toBinary(name));
+    else directory.entries.set(toBinary(name), after ?? null);
+  }
+  directory.dataVersion = dataVersion;
+  if (edits.length > 0) directory.sorted = undefined;
 }
 
 function sortedNames(directory: Directory): string[] {

@@ -4,6 +4,7 @@ import { fileType, isDirectory, isRegular } from '../../../base/posix.ts';
 import { type AnsweredChangeSet, hasNewData, isCreated } from '../../../core/namespace/change-set.ts';
 import type {
   DirEntry,
+  EntryChanges,
   GetAttrReply,
   GetChunksReply,
   ListXattrReply,
@@ -149,15 +150,16 @@ export class MetaCache {
   #drop(ino: number): void {
     this.#inFlight.distrust((directory) => directory === ino);
     this.#attrs.delete(ino);
-    this.#directories.drop(ino);
+    this.#directories.setAside(ino);
     this.#chunks.drop(ino);
     this.#xattrs.drop(ino);
   }
 
   recall(inodes: readonly RecalledInode[]): void {
-    for (const { ino } of inodes) {
+    for (const { ino, removed } of inodes) {
       this.#recalls++;
       this.#drop(ino);
+      if (removed) this.#directories.drop(ino);
       this.#recalledAt.set(ino, this.#recalls);
     }
     while (this.#recalledAt.size > CACHED_RECALLS_MAX) {
@@ -193,6 +195,11 @@ export class MetaCache {
   /** The last known names of `inos` in a directory, even if the lease has ended since. */
   namesOf(directory: number, inos: ReadonlySet<number>): [ino: number, name: Uint8Array][] {
     return this.#directories.namesOf(directory, inos);
+  }
+
+  /** The data version of a recalled listing, for `entriesSince` in a request. */
+  entriesSince(directory: number): number | undefined {
+    return this.#directories.versionAside(directory);
   }
 
   // Reading ---------------------------------------------------------------------------------------
@@ -268,6 +275,22 @@ export class MetaCache {
   }
 
   // Keeping replies -------------------------------------------------------------------------------
+
+  /**
+   * Brings a recalled listing to the data version of `directory`, with the edits in the reply to a
+   * request that had `entriesSince`. Call it before the rest of the reply is kept.
+   */
+  putEntryChanges(
+    token: CacheToken,
+    entriesSince: number | undefined,
+    directory: Attr | undefined,
+    reply: { readonly entryChanges?: EntryChanges | undefined; readonly leased: boolean },
+  ): void {
+    if (entriesSince === undefined || directory === undefined || !this.isCurrent(token)) return;
+    const { ino, dataVersion } = directory;
+    this.#directories.catchUp(ino, entriesSince, dataVersion, reply.entryChanges?.edits);
+    if (reply.leased && this.#accepts(token, ino)) this.#directories.restore(ino, dataVersion);
+  }
 
   putAttr(token: CacheToken, reply: GetAttrReply): void {
     if (reply.leased && reply.attr !== undefined) this.#putAttr(token, reply.attr);

@@ -18,6 +18,7 @@ import {
   CommitResult,
   Delegation,
   DrainProgress,
+  EntryEdit,
   InoRange,
   KnownCluster,
   SetLock,
@@ -137,6 +138,10 @@ export interface Hello {
   principal?:
     | string
     | undefined;
+  /** the client knows `shared_ms` and `hold_ms` */
+  takesTurns?:
+    | boolean
+    | undefined;
   /** the leader refuses it if its metadata does not continue this */
   known?: KnownCluster | undefined;
 }
@@ -228,6 +233,17 @@ export interface CommitRequest {
 export interface LookupRequest {
   parent: number;
   name: Uint8Array;
+  /** the client has the entries of the parent at this data version */
+  entriesSince?: number | undefined;
+}
+
+/**
+ * The edits of a directory from `entries_since` to the data version in the reply. A reply lacks them
+ * if the leader does not know them all.
+ */
+export interface EntryChanges {
+  /** the last one of each name, without `before` */
+  edits: EntryEdit[];
 }
 
 export interface LookupReply {
@@ -242,15 +258,19 @@ export interface LookupReply {
     | undefined;
   /** both inodes are leased: the answer may be cached until a recall */
   leased: boolean;
+  entryChanges?: EntryChanges | undefined;
 }
 
 export interface GetAttrRequest {
   ino: number;
+  /** as in LookupRequest */
+  entriesSince?: number | undefined;
 }
 
 export interface GetAttrReply {
   attr: Attr | undefined;
   leased: boolean;
+  entryChanges?: EntryChanges | undefined;
 }
 
 export interface ReadDirRequest {
@@ -501,12 +521,18 @@ export interface Granted {
     | InoRange
     | undefined;
   /** The newest range of the session, for a client that has missed it. It may be partly used. */
-  lastInos?: InoRange | undefined;
+  lastInos?:
+    | InoRange
+    | undefined;
+  /** For so long, a recall of these directories is likely. The client shall be able to answer it at once. */
+  sharedMs?: number | undefined;
 }
 
 /** Somebody else needs these directories. They are given back by a batch, behind all changes made there. */
 export interface RecallDelegations {
   inos: number[];
+  /** A client that is busy in them may keep them until so long after their grant. Absent: not at all. */
+  holdMs?: number | undefined;
 }
 
 export interface RecallAck {
@@ -1323,6 +1349,7 @@ function createBaseHello(): Hello {
     relay: undefined,
     worksAhead: undefined,
     principal: undefined,
+    takesTurns: undefined,
     known: undefined,
   };
 }
@@ -1352,6 +1379,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.principal !== undefined) {
       writer.uint32(66).string(message.principal);
+    }
+    if (message.takesTurns !== undefined) {
+      writer.uint32(240).bool(message.takesTurns);
     }
     if (message.known !== undefined) {
       KnownCluster.encode(message.known, writer.uint32(322).fork()).join();
@@ -1434,6 +1464,14 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.principal = reader.string();
+            continue;
+          }
+          case 30: {
+            if (tag !== 240) {
+              break;
+            }
+
+            message.takesTurns = reader.bool();
             continue;
           }
           case 40: {
@@ -2044,7 +2082,7 @@ export const CommitRequest: MessageFns<CommitRequest> = {
 };
 
 function createBaseLookupRequest(): LookupRequest {
-  return { parent: 0, name: new Uint8Array(0) };
+  return { parent: 0, name: new Uint8Array(0), entriesSince: undefined };
 }
 
 export const LookupRequest: MessageFns<LookupRequest> = {
@@ -2054,6 +2092,9 @@ export const LookupRequest: MessageFns<LookupRequest> = {
     }
     if (message.name.length !== 0) {
       writer.uint32(18).bytes(message.name);
+    }
+    if (message.entriesSince !== undefined) {
+      writer.uint32(240).uint64(message.entriesSince);
     }
     return writer;
   },
@@ -2087,6 +2128,60 @@ export const LookupRequest: MessageFns<LookupRequest> = {
             message.name = reader.bytes();
             continue;
           }
+          case 30: {
+            if (tag !== 240) {
+              break;
+            }
+
+            message.entriesSince = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEntryChanges(): EntryChanges {
+  return { edits: [] };
+}
+
+export const EntryChanges: MessageFns<EntryChanges> = {
+  encode(message: EntryChanges, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.edits) {
+      EntryEdit.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EntryChanges {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEntryChanges();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.edits.push(EntryEdit.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2101,7 +2196,7 @@ export const LookupRequest: MessageFns<LookupRequest> = {
 };
 
 function createBaseLookupReply(): LookupReply {
-  return { found: false, attr: undefined, parentAttr: undefined, leased: false };
+  return { found: false, attr: undefined, parentAttr: undefined, leased: false, entryChanges: undefined };
 }
 
 export const LookupReply: MessageFns<LookupReply> = {
@@ -2117,6 +2212,9 @@ export const LookupReply: MessageFns<LookupReply> = {
     }
     if (message.leased !== false) {
       writer.uint32(32).bool(message.leased);
+    }
+    if (message.entryChanges !== undefined) {
+      EntryChanges.encode(message.entryChanges, writer.uint32(242).fork()).join();
     }
     return writer;
   },
@@ -2166,6 +2264,14 @@ export const LookupReply: MessageFns<LookupReply> = {
             message.leased = reader.bool();
             continue;
           }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.entryChanges = EntryChanges.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2180,13 +2286,16 @@ export const LookupReply: MessageFns<LookupReply> = {
 };
 
 function createBaseGetAttrRequest(): GetAttrRequest {
-  return { ino: 0 };
+  return { ino: 0, entriesSince: undefined };
 }
 
 export const GetAttrRequest: MessageFns<GetAttrRequest> = {
   encode(message: GetAttrRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
+    }
+    if (message.entriesSince !== undefined) {
+      writer.uint32(240).uint64(message.entriesSince);
     }
     return writer;
   },
@@ -2212,6 +2321,14 @@ export const GetAttrRequest: MessageFns<GetAttrRequest> = {
             message.ino = longToNumber(reader.uint64());
             continue;
           }
+          case 30: {
+            if (tag !== 240) {
+              break;
+            }
+
+            message.entriesSince = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2226,7 +2343,7 @@ export const GetAttrRequest: MessageFns<GetAttrRequest> = {
 };
 
 function createBaseGetAttrReply(): GetAttrReply {
-  return { attr: undefined, leased: false };
+  return { attr: undefined, leased: false, entryChanges: undefined };
 }
 
 export const GetAttrReply: MessageFns<GetAttrReply> = {
@@ -2236,6 +2353,9 @@ export const GetAttrReply: MessageFns<GetAttrReply> = {
     }
     if (message.leased !== false) {
       writer.uint32(16).bool(message.leased);
+    }
+    if (message.entryChanges !== undefined) {
+      EntryChanges.encode(message.entryChanges, writer.uint32(242).fork()).join();
     }
     return writer;
   },
@@ -2267,6 +2387,14 @@ export const GetAttrReply: MessageFns<GetAttrReply> = {
             }
 
             message.leased = reader.bool();
+            continue;
+          }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.entryChanges = EntryChanges.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -4134,7 +4262,7 @@ export const RecalledInode: MessageFns<RecalledInode> = {
 };
 
 function createBaseGranted(): Granted {
-  return { delegations: [], inos: undefined, lastInos: undefined };
+  return { delegations: [], inos: undefined, lastInos: undefined, sharedMs: undefined };
 }
 
 export const Granted: MessageFns<Granted> = {
@@ -4147,6 +4275,9 @@ export const Granted: MessageFns<Granted> = {
     }
     if (message.lastInos !== undefined) {
       InoRange.encode(message.lastInos, writer.uint32(26).fork()).join();
+    }
+    if (message.sharedMs !== undefined) {
+      writer.uint32(240).uint32(message.sharedMs);
     }
     return writer;
   },
@@ -4188,6 +4319,14 @@ export const Granted: MessageFns<Granted> = {
             message.lastInos = InoRange.decode(reader, reader.uint32());
             continue;
           }
+          case 30: {
+            if (tag !== 240) {
+              break;
+            }
+
+            message.sharedMs = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4202,7 +4341,7 @@ export const Granted: MessageFns<Granted> = {
 };
 
 function createBaseRecallDelegations(): RecallDelegations {
-  return { inos: [] };
+  return { inos: [], holdMs: undefined };
 }
 
 export const RecallDelegations: MessageFns<RecallDelegations> = {
@@ -4213,6 +4352,9 @@ export const RecallDelegations: MessageFns<RecallDelegations> = {
         writer.uint64(v);
       }
       writer.join();
+    }
+    if (message.holdMs !== undefined) {
+      writer.uint32(240).uint32(message.holdMs);
     }
     return writer;
   },
@@ -4247,6 +4389,14 @@ export const RecallDelegations: MessageFns<RecallDelegations> = {
             }
 
             break;
+          }
+          case 30: {
+            if (tag !== 240) {
+              break;
+            }
+
+            message.holdMs = reader.uint32();
+            continue;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

@@ -4,9 +4,10 @@ import type { SessionContext } from '../context.ts';
 import { leasedRead } from '../leased-read.ts';
 
 /** Leases the inode. Throws FsError ESTALE. */
-export function getAttr(ctx: SessionContext, { ino }: GetAttrRequest): Promise<GetAttrReply> {
+export function getAttr(ctx: SessionContext, { ino, entriesSince }: GetAttrRequest): Promise<GetAttrReply> {
   return leasedRead(ctx, [ino], async () => {
     const attr = await getattr(ctx.replica.state, ino);
-    return { reply: { attr, leased: false }, attrs: [attr] };
+    const entryChanges = ctx.lead.entries.between(entriesSince, attr);
+    return { reply: { attr, entryChanges, leased: false }, attrs: [attr] };
   });
 }

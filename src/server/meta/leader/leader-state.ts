@@ -24,6 +24,7 @@ import { BlockNodeGate } from './block-node-gate.ts';
 import { BlockNodeRegistry } from './block-node-registry.ts';
 import { DelegationTable } from './delegation-table.ts';
 import { DirectoryParents } from './directory-parents.ts';
+import { EntryHistory } from './entry-history.ts';
 import { type DeleteCopies, GarbageCollector, type GarbageCollectorOptions } from './garbage-collector.ts';
 import { GracePeriod } from './grace-period.ts';
 import { GrantPolicy } from './grant-policy.ts';
@@ -59,6 +60,7 @@ export interface LeaderStateOptions {
 export class LeaderState {
   readonly term: number;
   readonly leases: LeaseTable;
+  readonly entries = new EntryHistory();
   readonly sessions: SessionTable;
   readonly delegations: DelegationTable;
   readonly grants: GrantPolicy;
@@ -231,6 +233,7 @@ export class LeaderState {
       for (const { session, ino, ticket } of outcome.grants ?? []) {
         this.sessions.get(session)?.link?.lockGranted({ ino, ticket });
       }
+      if (outcome.changes !== undefined) this.entries.applied(outcome.changes);
       const inodes = outcome.changes?.inodes ?? [];
       if (inodes.length === 0) continue;
       this.parents.changed(inodes);
