@@ -74,8 +74,8 @@ try {
   );
   Object.assign(process.env, { RINGFS_SCRUB_INTERVAL: '1', RINGFS_SCRUB_RATE: '1G' });
   await cluster.up();
-  const healed = (): { found: number; healed: number } | undefined => {
-    const scrub = cluster.status().servers.find((server) => server.id === 's2')?.ring?.scrub;
+  const healed = async (): Promise<{ found: number; healed: number } | undefined> => {
+    const scrub = (await cluster.status()).servers.find((server) => server.id === 's2')?.ring?.scrub;
     return scrub !== null && scrub !== undefined && scrub.healed >= blocks ? scrub : undefined;
   };
   const tell = (scrub: { found: number; healed: number }): string =>

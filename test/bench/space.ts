@@ -54,13 +54,14 @@ const stored = (): number => {
   const out = execFileSync('du', ['-sB1', path.join(cluster.data)], { encoding: 'utf8' });
   return Math.round(Number(out.split('\t')[0]) / 2 ** 20);
 };
-const blocks = (): number => cluster.status().servers.reduce((sum, { ring }) => sum + (ring?.blocks ?? 0), 0);
+const blocks = async (): Promise<number> =>
+  (await cluster.status()).servers.reduce((sum, { ring }) => sum + (ring?.blocks ?? 0), 0);
 const steps: object[] = [];
 const step = async (what: string, work: () => void | Promise<void>): Promise<void> => {
   const begun = performance.now();
   await work();
   const seconds = rounded((performance.now() - begun) / 1_000, 1);
-  steps.push({ what, seconds, storedMiB: stored(), copies: blocks() });
+  steps.push({ what, seconds, storedMiB: stored(), copies: await blocks() });
   process.stderr.write(`${JSON.stringify(steps.at(-1))}\n`);
 };
 const replicated = async (): Promise<void> => {
@@ -88,7 +89,7 @@ try {
   await step('first tree deleted', () => rmSync(first, { recursive: true }));
   await step('second tree deleted', () => rmSync(second, { recursive: true }));
   await step('no block is left after the grace period', () =>
-    until('no block is left', () => blocks() === 0, RECLAIM_MS_MAX).then(() => undefined),
+    until('no block is left', async () => (await blocks()) === 0, RECLAIM_MS_MAX).then(() => undefined),
   );
   await step('ringfs gc', () => {
     const { status, stderr } = ringfs('gc', '--data', cluster.data);

@@ -60,7 +60,7 @@ describe('backup and recovery of the metadata', () => {
     done('meta', 'dump', '--data', cluster.data, '--out', dump);
     await kill(writer);
     assert.equal(check('--dump', dump).findingCount, 0);
-    const follower = cluster.status().servers.find(({ raft }) => raft?.role === 'follower');
+    const follower = (await cluster.status()).servers.find(({ raft }) => raft?.role === 'follower');
     assert.ok(follower);
     writeFileSync(cluster.path('just now'), 'x', { flush: true });
     const json = done(

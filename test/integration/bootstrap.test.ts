@@ -16,8 +16,8 @@ describe('the bootstrap of a cluster', () => {
   it('waits for a late server, reports it, and ends on SIGTERM', async () => {
     const first = group.start('s1');
     const second = group.start('s2');
-    await until('both servers report which one they wait for', () => {
-      const { servers } = group.status(['s1', 's2']);
+    await until('both servers report which one they wait for', async () => {
+      const { servers } = await group.status(['s1', 's2']);
       return servers.every(({ health, detail }) => health === 'starting' && /waiting for s3:/.test(detail));
     });
     await until('the log reports it too', () => /"id":"s3","why":"it does not answer/.test(first.stderr));
@@ -57,7 +57,10 @@ describe('the bootstrap of a cluster', () => {
     await first.ready();
     const second = group.start('s2');
     await second.ready();
-    await until('two of three have a leader', () => group.status(['s1', 's2']).leader ?? undefined);
+    await until(
+      'two of three have a leader',
+      async () => (await group.status(['s1', 's2'])).leader ?? undefined,
+    );
   });
 });
 

@@ -46,7 +46,7 @@ describe('a corrupted block on one replica', () => {
     const hashes = names.map((name) => sha256(cluster.path(name)));
     await until(
       'every server has every block',
-      () => new Set(cluster.status().servers.map((server) => server.ring?.blocks)).size === 1,
+      async () => new Set((await cluster.status()).servers.map((server) => server.ring?.blocks)).size === 1,
     );
 
     const dir = path.join(cluster.data, 's1', 'block');
@@ -65,8 +65,10 @@ describe('a corrupted block on one replica', () => {
     );
     for (const [i, name] of names.entries()) assert.equal(sha256(path.join(fresh, name)), hashes[i], name);
 
-    const s1 = await until('the damage is counted and repaired', () =>
-      cluster.status().servers.find((server) => server.id === 's1' && (server.ring?.repaired ?? 0) > 0),
+    const s1 = await until('the damage is counted and repaired', async () =>
+      (await cluster.status()).servers.find(
+        (server) => server.id === 's1' && (server.ring?.repaired ?? 0) > 0,
+      ),
     );
     assert.ok((s1.ring?.corruptFound ?? 0) > 0);
     const logged = [log, path.join(cluster.data, 'logs', 's1.log')]

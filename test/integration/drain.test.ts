@@ -37,8 +37,8 @@ describe('a block node that is drained and removed under load', () => {
     cluster = await TestCluster.start();
     address = `127.0.0.1:${cluster.basePort + 4}`;
     await startFourth();
-    await until('four nodes are one ring', () =>
-      cluster.status().servers.every((server) => server.ring?.members === 4),
+    await until('four nodes are one ring', async () =>
+      (await cluster.status()).servers.every((server) => server.ring?.members === 4),
     );
   });
   after(async () => {
@@ -124,8 +124,9 @@ describe('a block node that is drained and removed under load', () => {
     done = true;
     await load;
     // Three nodes remain for three copies, so each of them has every block.
-    await until('every node has every block', () => {
-      const rings = ['s1', 's2', 's3'].map((id) => cluster.status().servers.find((s) => s.id === id)?.ring);
+    await until('every node has every block', async () => {
+      const { servers } = await cluster.status();
+      const rings = ['s1', 's2', 's3'].map((id) => servers.find((s) => s.id === id)?.ring);
       const blocks = new Set(rings.map((ring) => ring?.blocks));
       return (
         blocks.size === 1 && [...blocks][0]! >= written.size && rings.every((r) => r?.underReplicated === 0)
@@ -146,18 +147,18 @@ describe('a block node that is drained and removed under load', () => {
     const { nodes } = await carriedOut('add', 's4');
     const known = nodes.find(({ id }) => id === 's4');
     assert.deepEqual([known?.mode, known?.domain], ['active', 'shelf']);
-    await until('four nodes are one ring again', () =>
-      cluster.status().servers.every((server) => server.ring?.members === 4),
+    await until('four nodes are one ring again', async () =>
+      (await cluster.status()).servers.every((server) => server.ring?.members === 4),
     );
   });
 
   it('frees space on the other nodes, which drop the blocks that it owns again', async () => {
-    const before = cluster.status().servers.map(({ ring }) => ring);
+    const before = (await cluster.status()).servers.map(({ ring }) => ring);
     // Until now the other nodes have every block.
     const blocks = Math.max(...before.map((ring) => ring?.blocks ?? 0));
-    const storedBefore = storedOnOthers(cluster.status());
-    const status = await until('every block is on exactly three nodes', () => {
-      const now = cluster.status();
+    const storedBefore = storedOnOthers(await cluster.status());
+    const status = await until('every block is on exactly three nodes', async () => {
+      const now = await cluster.status();
       const copies = now.servers.reduce((sum, { ring }) => sum + (ring?.blocks ?? 0), 0);
       const quiet = now.servers.every(({ ring }) => ring?.underReplicated === 0);
       return quiet && copies === 3 * blocks ? now : undefined;

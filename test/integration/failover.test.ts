@@ -34,8 +34,8 @@ describe('kill -9 of one of three servers during a copy', () => {
         'the server',
       );
       assert.notEqual(restarted.pid, victim.pid);
-      await until('the restarted server has its blocks', () => {
-        const { servers } = cluster.status();
+      await until('the restarted server has its blocks', async () => {
+        const { servers } = await cluster.status();
         const blocks = servers.map((server) => server.ring?.blocks ?? 0);
         return new Set(blocks).size === 1 && servers.every((server) => server.ring?.underReplicated === 0);
       });

@@ -86,16 +86,17 @@ describe('damage on one replica', () => {
     } finally {
       for (const name of Object.keys(settings)) delete process.env[name];
     }
-    const server = (id: string): ServerStatusJson => cluster.status().servers.find((one) => one.id === id)!;
+    const server = async (id: string): Promise<ServerStatusJson> =>
+      (await cluster.status()).servers.find((one) => one.id === id)!;
 
-    const scrub = await until('the scrubber has repaired all blocks', () => {
-      const status = server('s2').ring?.scrub;
+    const scrub = await until('the scrubber has repaired all blocks', async () => {
+      const status = (await server('s2')).ring?.scrub;
       return status !== undefined && status !== null && status.healed >= BLOCKS ? status : undefined;
     });
     assert.deepEqual([scrub.found, scrub.healed], [BLOCKS, BLOCKS]);
 
-    const s3 = await until('the damaged segment is quarantined', () => {
-      const status = server('s3');
+    const s3 = await until('the damaged segment is quarantined', async () => {
+      const status = await server('s3');
       return status.ring?.quarantinedSegments === 1 ? status : undefined;
     });
     assert.equal(s3.health, 'degraded');
@@ -109,11 +110,13 @@ describe('damage on one replica', () => {
     const { status, blocks } = fsck();
     assert.deepEqual([status, blocks.good], [0, BLOCKS], 'no node lacks a copy');
     rmSync(quarantine, { recursive: true });
-    await until('the warning ends with the deletion of the segment', () => server('s3').health === 'ok');
-    const last = await until('a scrub finds no damage', () =>
-      cluster
-        .status()
-        .servers.map((one) => one.ring?.scrub?.lastPass)
+    await until(
+      'the warning ends with the deletion of the segment',
+      async () => (await server('s3')).health === 'ok',
+    );
+    const last = await until('a scrub finds no damage', async () =>
+      (await cluster.status()).servers
+        .map((one) => one.ring?.scrub?.lastPass)
         .find((pass) => pass?.bad === 0 && pass.blocks === BLOCKS),
     );
     assert.ok(last.endedUnixSec > 1_700_000_000);

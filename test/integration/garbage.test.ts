@@ -72,7 +72,7 @@ describe('deleted data', () => {
     const full = await until('all servers report their space', () => gc(cluster, '--dry-run'));
     assert.ok(fileBytes(full) > 2 * 256 * MIB, `${fileBytes(full)} bytes in segments`);
     rmSync(cluster.path('dir'), { recursive: true });
-    const victim = cluster.status().servers.find((server) => server.raft?.role !== 'leader');
+    const victim = (await cluster.status()).servers.find((server) => server.raft?.role !== 'leader');
     assert.ok(victim?.pid);
     process.kill(victim.pid, 'SIGKILL');
     // The restarted server still has its copies, and must be told to delete them.

@@ -146,9 +146,9 @@ describe('a gateway beside a mount', () => {
   });
 
   it('reports the same cluster status as ringfs status, and is healthy', async () => {
-    await until('the repair after the restart is over', () => cluster.status().health === 'ok');
+    await until('the repair after the restart is over', async () => (await cluster.status()).health === 'ok');
     const told = (await (await fetch(`${base}/v1/cluster`)).json()) as StatusJson;
-    const { health, leader, servers } = cluster.status();
+    const { health, leader, servers } = await cluster.status();
     assert.deepEqual(
       [told.health, told.leader, told.servers.map(({ id, roles }) => [id, roles])],
       [health, leader, servers.map(({ id, roles }) => [id, roles])],

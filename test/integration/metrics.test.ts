@@ -29,7 +29,7 @@ describe('metrics of a running cluster', () => {
     // Followers learn of a commit a little later.
     await until("the servers' status agrees with their metrics", async () => {
       const scrapes = await Promise.all(addresses.map((address) => Scrape.of(address)));
-      const { servers, leader } = cluster.status();
+      const { servers, leader } = await cluster.status();
       return SERVERS.every((id, i) => {
         const scrape = defined(scrapes[i], 'a scrape');
         const raft = servers[i]?.raft;
@@ -53,7 +53,7 @@ describe('metrics of a running cluster', () => {
   });
 
   it('count operations', async () => {
-    const { leader } = cluster.status();
+    const { leader } = await cluster.status();
     const address = defined(addresses[SERVERS.indexOf(leader ?? '')], 'the leader');
     const before = { leader: await Scrape.of(address), mount: await Scrape.of(mount) };
     // Without the sync, one commit could carry them all.

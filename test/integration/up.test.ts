@@ -25,10 +25,10 @@ describe('ringfs up', () => {
       assert.deepEqual(server.roles, ['meta', 'block']);
       assert.ok((server.raft?.term ?? 0) >= 1);
     }
-    await until('every server knows the complete ring', () =>
-      cluster.status().servers.every((server) => server.ring?.members === 3),
+    await until('every server knows the complete ring', async () =>
+      (await cluster.status()).servers.every((server) => server.ring?.members === 3),
     );
-    const shares = cluster.status().servers.map((server) => server.ring?.share ?? 0);
+    const shares = (await cluster.status()).servers.map((server) => server.ring?.share ?? 0);
     assert.ok(Math.abs(shares.reduce((a, b) => a + b) - 1) < 1e-6, `shares ${shares.join(' ')}`);
   });
 
@@ -57,7 +57,7 @@ describe('ringfs up', () => {
   });
 
   it('leaves no process and no mount behind', async () => {
-    const pids = cluster.status().servers.map((server) => server.pid ?? 0);
+    const pids = (await cluster.status()).servers.map((server) => server.pid ?? 0);
     assert.equal(await cluster.stop(), 0);
     assert.deepEqual(pids.filter(isAlive), []);
     assert.ok(!existsSync(path.join(cluster.data, 'run.json')));

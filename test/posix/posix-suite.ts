@@ -26,11 +26,15 @@ export function reasonToSkip(
   return undefined;
 }
 
+const installed = new Set<string>();
+
 /** A case that lacks its program fails. A skip would leave the run green without it. */
 export async function requirePrograms(programs: readonly string[]): Promise<void> {
   for (const program of programs) {
+    if (installed.has(program)) continue;
     const { code } = await execute('sh', ['-c', `command -v ${program}`]);
     assert.equal(code, 0, `${program} is not installed; scripts/stages.sh names its package`);
+    installed.add(program);
   }
 }
 

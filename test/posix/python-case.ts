@@ -37,7 +37,8 @@ def read_file(path):
     with open(path, "rb") as f:
         return f.read()
 def pattern(length, seed=1):
-    return bytes((i * 31 + (i >> 8) * 17 + seed * 7) & 0xff for i in range(length))
+    period = bytes((i * 31 + (i >> 8) * 17 + seed * 7) & 0xff for i in range(min(length, 65536)))
+    return (period * (length // 65536 + 1))[:length]
 `;
 
 /**

@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
+import { pollPause } from '../support/processes/poll-pause.ts';
 
 const run = promisify(execFile);
 const OUTPUT_BYTES_MAX = 64 << 20;
@@ -39,6 +40,7 @@ export async function until(
   const end = performance.now() + timeoutMs;
   let cause: unknown;
   for (;;) {
+    const start = performance.now();
     try {
       if (await condition()) return;
       cause = undefined;
@@ -46,6 +48,6 @@ export async function until(
       cause = error;
     }
     if (performance.now() > end) throw new Error(`timed out waiting until ${what}`, { cause });
-    await new Promise((resolve) => setTimeout(resolve, 250));
+    await pollPause(start);
   }
 }

@@ -39,7 +39,8 @@ def data_ranges(fd):
         out.append((start, at))
 
 def fill(length, seed):
-    return bytes((seed * 31 + i * 7 + (i >> 8)) & 0xff or 1 for i in range(length))
+    period = bytes((seed * 31 + i * 7 + (i >> 8)) & 0xff or 1 for i in range(min(length, 65536)))
+    return (period * (length // 65536 + 1))[:length]
 `;
 
 /** Runs a call as an ordinary user, with a descriptor that root opened. */

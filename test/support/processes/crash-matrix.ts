@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { defined } from '../../../src/base/assert.ts';
 import { FAILPOINT_VARIABLE } from '../../../src/daemon/server/failpoint.ts';
+import { clusterStatus } from './cluster-status.ts';
 import {
   environment,
   freePorts,
@@ -155,19 +156,21 @@ export class CrashCluster {
     assert.equal(child.signalCode, 'SIGKILL', 'the server dies at its failpoint and for no other reason');
   }
 
-  status(): StatusJson {
-    const { stdout } = ringfs('status', IDS.map((id) => this.address(id)).join(','), '--json');
-    return JSON.parse(stdout) as StatusJson;
+  status(): Promise<StatusJson> {
+    return clusterStatus({ servers: IDS.map((id) => this.address(id)) });
   }
 
   async leader(): Promise<Id> {
-    return await until('there is a leader', () => (this.status().leader ?? undefined) as Id | undefined);
+    return await until(
+      'there is a leader',
+      async () => ((await this.status()).leader ?? undefined) as Id | undefined,
+    );
   }
 
   async healthy(): Promise<void> {
-    await until('all servers are healthy', () => {
+    await until('all servers are healthy', async () => {
       // s4 may be a member without running.
-      const servers = this.status().servers.filter(({ id }) => IDS.some((each) => each === id));
+      const servers = (await this.status()).servers.filter(({ id }) => IDS.some((each) => each === id));
       const up = servers.filter((server) => server.health === 'ok' && server.ring?.joined === true);
       return up.length === IDS.length;
     });

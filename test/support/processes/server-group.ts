@@ -4,7 +4,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { FAILPOINT_VARIABLE } from '../../../src/daemon/server/failpoint.ts';
-import { environment, freePorts, RINGFS_MAIN, ringfs, type StatusJson, until } from './test-cluster.ts';
+import { clusterStatus } from './cluster-status.ts';
+import { environment, freePorts, RINGFS_MAIN, type StatusJson, until } from './test-cluster.ts';
 
 /** A server process and its output. */
 class ServerHandle {
@@ -123,13 +124,13 @@ export class ServerGroup {
     rmSync(this.data(id), { recursive: true });
   }
 
-  status(ids: readonly string[] = this.founders): StatusJson {
-    return JSON.parse(ringfs('status', this.addresses(ids), '--json').stdout) as StatusJson;
+  status(ids: readonly string[] = this.founders): Promise<StatusJson> {
+    return clusterStatus({ servers: ids.map((id) => this.address(id)) });
   }
 
   async healthy(ids: readonly string[] = this.founders): Promise<void> {
-    await until('all servers are healthy', () => {
-      const servers = this.status(ids).servers.filter(({ id }) => ids.includes(id));
+    await until('all servers are healthy', async () => {
+      const servers = (await this.status(ids)).servers.filter(({ id }) => ids.includes(id));
       const up = servers.filter(({ health, ring }) => health === 'ok' && ring?.members === ids.length);
       return up.length === ids.length;
     });

@@ -4,15 +4,15 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ownKeyFile } from '../../../src/io/os/own-clusters.ts';
 import { KEY_VARIABLE } from '../../../src/text/settings.ts';
+import { clusterStatus } from './cluster-status.ts';
+import { pollPause } from './poll-pause.ts';
 
 /** Real processes: a cluster started with the user's command, in its own directory. */
 
 export const RINGFS_MAIN = path.resolve(import.meta.dirname, '../../../cli/main.js');
 const READY_TIMEOUT_MS = 120_000;
-const POLL_MS = 50;
 /** The metrics ports follow three server ports and two ports for tests. */
 const METRICS_PORT_OFFSET = 5;
 const PORTS_PER_PROCESS = 200;
@@ -99,10 +99,11 @@ export async function until<T>(
 ): Promise<NonNullable<T>> {
   const end = performance.now() + timeoutMs;
   for (;;) {
+    const start = performance.now();
     const value = await condition();
     if (value !== undefined && value !== null && value !== false) return value as NonNullable<T>;
     if (performance.now() > end) throw new Error(`timed out waiting until ${what}`);
-    await sleep(POLL_MS);
+    await pollPause(start);
   }
 }
 
@@ -209,22 +210,20 @@ export class TestCluster {
     });
   }
 
-  status(): StatusJson {
-    const { stdout, stderr } = ringfs('status', '--json', '--data', this.data);
-    if (stdout === '') throw new Error(`no status: ${stderr}`);
-    return JSON.parse(stdout) as StatusJson;
+  status(): Promise<StatusJson> {
+    return clusterStatus({ data: this.data });
   }
 
   leader(): Promise<ServerStatusJson> {
-    return until('there is a leader', () =>
-      this.status().servers.find((server) => server.raft?.role === 'leader'),
+    return until('there is a leader', async () =>
+      (await this.status()).servers.find((server) => server.raft?.role === 'leader'),
     );
   }
 
   /** Waits until all servers are up, in the ring, and report the same applied index. */
   healthy(): Promise<StatusJson> {
-    return until('all servers are healthy', () => {
-      const status = this.status();
+    return until('all servers are healthy', async () => {
+      const status = await this.status();
       const leader = status.servers.find((server) => server.raft?.role === 'leader');
       const caughtUp = status.servers.every(
         (server) =>
