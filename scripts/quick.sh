@@ -4,9 +4,9 @@ set -u
 cd "$(dirname "$0")/.."
 . scripts/stages.sh
 
-eslint_start
+in_background lint_with_types
 linters
-eslint_result
+join_background
 # The migration is the slowest unit test, and few changes reach it.
 export EXCEPT=/migrate/
 tests unit contract model integration/up.test.js

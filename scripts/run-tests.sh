@@ -1,7 +1,8 @@
 #!/bin/sh
 # Runs the compiled tests of the given layers, which are folders of test/. Fails if there are none.
 # The last line is "N passed, N failed". With RINGFS_TALLY=FILE, the two numbers are also appended
-# to FILE. Files whose path matches the regular expression EXCEPT are left out.
+# to FILE. Files whose path matches the regular expression EXCEPT are left out. JOBS files run at
+# a time; by default two.
 set -u
 cd "$(dirname "$0")/.."
 files=""
@@ -24,7 +25,7 @@ cache=$(mktemp -d)
 trap 'rm -rf "$output" "$cache"' EXIT
 # The timeout only ends files that hang, so that the others still run.
 NODE_COMPILE_CACHE=$cache UV_THREADPOOL_SIZE=16 node --enable-source-maps --test --test-timeout=900000 \
-  --test-concurrency=2 $files >"$output" 2>&1
+  --test-concurrency="${JOBS:-2}" $files >"$output" 2>&1
 status=$?
 if [ "$status" -ne 0 ] || [ -n "${VERBOSE:-}" ]; then cat "$output"; fi
 count() { sed -n "s/^[#ℹ] $1 \([0-9][0-9]*\)$/\1/p" "$output" | tail -n 1; }

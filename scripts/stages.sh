@@ -13,7 +13,6 @@ echo "Node.js $(node --version)"
 
 RINGFS_TALLY=$(mktemp)
 export RINGFS_TALLY
-log=$(mktemp)
 started=$(date +%s)
 
 stage() { printf '== %s (%ss)\n' "$1" "$(($(date +%s) - started))"; }
@@ -23,6 +22,7 @@ check() {
   name=$1
   shift
   stage "$name"
+  log=$(mktemp)
   if "$@" >"$log" 2>&1; then
     echo '1 0' >>"$RINGFS_TALLY"
   else
@@ -30,15 +30,27 @@ check() {
     cat "$log"
     echo "FAILED: $name"
   fi
+  rm -f "$log"
 }
 
-# The result of a command in the background.
-result_of() {
-  wait "$1"
-  result=$?
-  cat "$2"
-  rm -f "$2"
-  return $result
+# Runs a function of stages in the background, at a lower priority. `join_background` prints its
+# output.
+in_background() {
+  background_log=$(mktemp)
+  (
+    renice -n 10 -p "$(exec sh -c 'echo $PPID')" >/dev/null
+    "$@"
+  ) >"$background_log" 2>&1 &
+  background=$!
+}
+
+# Stages that were cut short have counted no failure, so their end is a check of its own.
+join_background() {
+  wait "$background"
+  ended=$?
+  cat "$background_log"
+  rm -f "$background_log"
+  check 'the stages in the background have ended' test "$ended" -eq 0
 }
 
 tests() {
@@ -56,19 +68,12 @@ linters() {
   check 'lock file names no registry' sh -c '! grep -q "\"resolved\"" package-lock.json'
 }
 
-# ESLint takes a minute, so it runs in the background until `eslint_result`.
-eslint_start() {
-  lint_log=$(mktemp)
-  node_modules/.bin/eslint . >"$lint_log" 2>&1 &
-  lint=$!
-}
-
-eslint_result() { check 'lint with types' result_of "$lint" "$lint_log"; }
+lint_with_types() { check 'lint with types' node_modules/.bin/eslint .; }
 
 finish() {
   stage 'end'
   awk '{ p += $1; f += $2 } END { printf "%d passed, %d failed\n", p, f; exit f > 0 }' "$RINGFS_TALLY"
   status=$?
-  rm -f "$RINGFS_TALLY" "$log"
+  rm -f "$RINGFS_TALLY"
   exit $status
 }
