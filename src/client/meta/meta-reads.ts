@@ -63,7 +63,9 @@ export class MetaReads {
       `l${parent}/${toBinary(name)}`,
       () => this.#c.cache.lookup(parent, name),
       async (deadline) => {
-        const { value, token } = await this.#ask(parent, 'lookup', { parent, name }, deadline);
+        const entriesSince = this.#c.cache.entriesSince(parent);
+        const { value, token } = await this.#ask(parent, 'lookup', { parent, name, entriesSince }, deadline);
+        this.#c.cache.putEntryChanges(token, entriesSince, value.parentAttr, value);
         this.#c.cache.putLookup(token, parent, name, value);
         return value.found && value.attr ? this.#newest(value.attr) : null;
       },
@@ -75,14 +77,21 @@ export class MetaReads {
   /** Brings an entry into the cache. Undefined if a lookup at the leader is the cheapest way. */
   #load(parent: Ino, name: Uint8Array, signal: AbortSignal | undefined): Promise<unknown> | undefined {
     const { cache, writeBehind } = this.#c;
+    // The answer to a lookup brings a recalled listing up to date.
+    if (cache.entriesSince(parent) !== undefined) return undefined;
     const directory = cache.attr(parent);
     const entry = cache.entry(parent, name);
+    if (entry && cache.entriesSince(entry.ino) !== undefined) return this.#loadAttr(entry.ino as Ino, signal);
     // A listing would displace its own attributes.
     const isInVain = entry !== undefined && (directory?.size ?? 0) > CACHED_ATTRS_MAX;
     if (!isInVain && this.#listing.shouldList(directory)) return this.#list(parent, signal);
     if (!entry || writeBehind?.log.touchesEntriesOf(parent) !== true) return undefined;
     // A lookup would first wait for the pending changes of the directory.
-    return this.getattr(entry.ino as Ino, signal).catch((error: unknown) => {
+    return this.#loadAttr(entry.ino as Ino, signal);
+  }
+
+  #loadAttr(ino: Ino, signal: AbortSignal | undefined): Promise<unknown> {
+    return this.getattr(ino, signal).catch((error: unknown) => {
       if (!(error instanceof FsError) || error.code !== 'ESTALE') throw error;
     });
   }
@@ -106,13 +115,18 @@ export class MetaReads {
     return await this.#shared(
       `a${ino}`,
       () => this.#c.cache.attr(ino),
-      async (deadline) => {
-        const { value, token } = await this.#ask(ino, 'getAttr', { ino }, deadline);
-        this.#c.cache.putAttr(token, value);
-        return requireAttr(value.attr);
-      },
+      (deadline) => this.#askAttr(ino, deadline),
       this.#c.deadline('getattr', signal),
     );
+  }
+
+  /** The answer brings a recalled listing up to date too. */
+  async #askAttr(ino: Ino, deadline: Deadline): Promise<Attr> {
+    const entriesSince = this.#c.cache.entriesSince(ino);
+    const { value, token } = await this.#ask(ino, 'getAttr', { ino, entriesSince }, deadline);
+    this.#c.cache.putEntryChanges(token, entriesSince, value.attr, value);
+    this.#c.cache.putAttr(token, value);
+    return requireAttr(value.attr);
   }
 
   async readdir(
@@ -122,6 +136,8 @@ export class MetaReads {
     withAttrs: boolean,
     signal?: AbortSignal,
   ): Promise<DirectoryPage> {
+    const isRecalled = this.#c.cache.entriesSince(ino) !== undefined;
+    if (isRecalled) await this.#askAttr(ino, this.#c.deadline('readdir', signal));
     const cached = this.#count(this.#c.cache.page(ino, after, limit, withAttrs));
     if (cached !== undefined) return cached;
     const deadline = this.#c.deadline('readdir', signal);

@@ -1,0 +1,30 @@
+import type { TestContext } from 'node:test';
+import { DirectoryCache } from '../../../src/client/meta/cache/directory-cache.ts';
+import { EntryHistory } from '../../../src/server/meta/leader/entry-history.ts';
+
+type Mock = TestContext['mock'];
+
+/** Mistakes in directories that several clients change. See MUTATIONS. */
+export const SHARING_MUTATIONS = {
+  /** The leader leaves out one of the edits that bring a recalled listing up to date. */
+  'skip-entry-edit': {
+    methods: (mock: Mock): void => {
+      const { between } = EntryHistory.prototype;
+      const skipping: typeof between = function (this: EntryHistory, since, directory) {
+        const changes = between.call(this, since, directory);
+        return changes && { edits: changes.edits.slice(1) };
+      };
+      mock.method(EntryHistory.prototype, 'between', skipping);
+    },
+  },
+  /** A client puts a recalled listing back without the edits since. */
+  'trust-old-listing': {
+    methods: (mock: Mock): void => {
+      const { catchUp } = DirectoryCache.prototype;
+      const trusting: typeof catchUp = function (this: DirectoryCache, ino, from, to) {
+        catchUp.call(this, ino, from, to, []);
+      };
+      mock.method(DirectoryCache.prototype, 'catchUp', trusting);
+    },
+  },
+};
