@@ -268,7 +268,7 @@ export class MetaClient extends MetaReads implements MetaService {
 
   async #close(): Promise<void> {
     this.#state.closing = true;
-    this.#state.writeBehind?.log.seal();
+    this.#state.writeBehind?.close();
     await this.#state.commits.drain(CLIENT_CLOSE_WAIT_MS);
     this.#state.commits.close();
     this.#state.lease.drop();

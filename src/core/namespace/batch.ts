@@ -108,6 +108,7 @@ function applyChange(rows: Rows, index: number, session: number, change: Change,
   const { time, ops } = change;
   if (time === undefined) throw new FsError('EINVAL', 'a change has a time');
   const ctx = new CommitContext(rows, index, time, session);
+  ctx.isAnswered = true;
   rows.begin();
   try {
     const { ok, changes } = executeOps(ctx, ops);

@@ -3,7 +3,7 @@ import { OPS_PER_COMMIT_MAX } from '../../base/limits.ts';
 import type { Commit, CommitOk, CommitResult, Op, OpResult } from '../../gen/ringfs/v1/namespace.ts';
 import { staleUploads } from './blocks.ts';
 import { CommitContext, fail } from './context.ts';
-import { DelegatedElsewhere } from './delegations.ts';
+import { DelegatedElsewhere, delegateNewFiles } from './delegations.ts';
 import { extentsSentBy, nodeMadeBy, operationOf } from './operations.ts';
 import { rejectedResult } from './outcome.ts';
 import { failedPreconditions } from './preconditions.ts';
@@ -26,7 +26,7 @@ export function applyCommit(rows: Rows, index: number, commit: Commit): ApplyOut
     return { value: 0, session, duplicate: false, ...outcome };
   } catch (error) {
     if (!(error instanceof DelegatedElsewhere)) throw error;
-    return unrecorded({ $case: 'delegated', value: { inos: [error.directory] } });
+    return unrecorded({ $case: 'delegated', value: { inos: [error.ino] } });
   }
 }
 
@@ -35,7 +35,7 @@ function execute(
   rows: Rows,
   index: number,
   commit: Commit,
-): Pick<ApplyOutcome, 'result' | 'changes' | 'grants'> {
+): Pick<ApplyOutcome, 'result' | 'changes' | 'grants' | 'granted'> {
   const { time, ops } = commit;
   const invalid = (detail: string) => ({ result: rejectedResult(index, 'EINVAL', detail) });
   const resultOf = (body: CommitResult['body']) => ({ result: { index, body } });
@@ -52,10 +52,12 @@ function execute(
   try {
     const { ok, changes } = executeOps(ctx, ops);
     const { grants } = ctx;
+    const granted = commit.delegatesFiles === true && delegateNewFiles(rows, index, commit.session, changes);
     return {
       result: { index, body: { $case: 'ok', value: ok } },
       changes,
       ...(grants.length > 0 && { grants }),
+      ...(granted && { granted }),
     };
   } catch (error) {
     if (!(error instanceof FsError)) throw error;

@@ -4,8 +4,8 @@ import { type ErrnoName, FsError } from '../../base/errno.ts';
 import { OPS_PER_COMMIT_MAX } from '../../base/limits.ts';
 import { fileType, isDirectory, isRegular } from '../../base/posix.ts';
 import type { Attr, Dentry, Edits, Extent, Time } from '../../gen/ringfs/v1/namespace.ts';
-import { checkNotDelegated, coveringDirectory } from './delegations.ts';
-import { chunkKey, dentryKey, inodeKey, orphanKey } from './keys.ts';
+import { coveringDirectory, DelegatedElsewhere, holderOf } from './delegations.ts';
+import { chunkKey, delegationKey, dentryKey, inodeKey, orphanKey } from './keys.ts';
 import { RELATIVE_INO_MAX } from './limits.ts';
 import { lastIn, withoutName } from './names.ts';
 import { ATTR, DENTRY, ORPHAN } from './rows.ts';
@@ -39,6 +39,8 @@ export class CommitContext {
   sent: readonly Extent[] = [];
   /** Each function that writes an entry, a chunk or an extended attribute adds to them. */
   readonly edits: Edits = { entries: [], content: [], xattrs: [] };
+  /** True for a change that its client answers under delegations. */
+  isAnswered = false;
   /** Directories already known not to be delegated to another session. 0 means "no directory". */
   readonly #accessible = [0];
   /** Changed inodes in the order of their first change, with their versions before the commit. */
@@ -70,15 +72,31 @@ export class CommitContext {
 
   /** Throws DelegatedElsewhere. */
   findInode(ino: number): Attr | undefined {
-    const attr = this.#touched.get(ino)?.attr ?? this.rows.read(inodeKey(ino), ATTR);
-    if (attr !== undefined) this.#checkAccess(coveringDirectory(attr));
+    let attr = this.#touched.get(ino)?.attr;
+    if (attr === undefined && !this.isAnswered) this.rows.require([inodeKey(ino), delegationKey(ino)]);
+    attr ??= this.rows.read(inodeKey(ino), ATTR);
+    if (attr !== undefined) this.#checkAccess(attr);
     return attr;
   }
 
-  #checkAccess(directory: number): void {
-    if (this.#accessible.includes(directory)) return;
-    checkNotDelegated(this.rows, this.session, directory);
+  /**
+   * The delegation of a file goes before that of its directory. A batch reads it only if another
+   * session has the directory. A client caches no file that another one holds, so it changes none.
+   */
+  #checkAccess(attr: Attr): void {
+    const directory = coveringDirectory(attr);
+    const isOpen = this.#isAccessible(directory);
+    const holder =
+      isRegular(attr) && !(isOpen && this.isAnswered) ? holderOf(this.rows, attr.ino) : undefined;
+    if (holder === undefined ? isOpen : holder === this.session) return;
+    throw new DelegatedElsewhere(holder === undefined ? directory : attr.ino);
+  }
+
+  #isAccessible(directory: number): boolean {
+    if (this.#accessible.includes(directory)) return true;
+    if ((holderOf(this.rows, directory) ?? this.session) !== this.session) return false;
     this.#accessible.push(directory);
+    return true;
   }
 
   directory(ino: number): Attr {
@@ -137,7 +155,9 @@ export class CommitContext {
     // Inode numbers are never reused, so the store has no row for this one.
     this.rows.knownAbsent(inodeKey(attr.ino));
     this.rows.write(inodeKey(attr.ino), ATTR, attr);
-    if (isRegular(attr)) this.rows.knownAbsent(chunkKey(attr.ino, 0));
+    if (!isRegular(attr)) return;
+    this.rows.knownAbsent(chunkKey(attr.ino, 0));
+    if (!this.isAnswered) this.rows.knownAbsent(delegationKey(attr.ino));
   }
 
   /**
@@ -225,7 +245,7 @@ export class CommitContext {
   /** To be called after the last operation. Throws DelegatedElsewhere. */
   changeSet(): ChangeSet {
     const inodes = [...this.#touched.values()];
-    for (const { attr } of inodes) this.#checkAccess(coveringDirectory(attr));
+    for (const { attr } of inodes) this.#checkAccess(attr);
     // Caches and recalls go by inodes, so they would miss an edit whose inode has not changed.
     const { entries, content, xattrs } = this.edits;
     for (const { parent } of entries) assert(this.#touched.has(parent), 'an entry changes with its parent');

@@ -78,6 +78,8 @@ function commitKeys(commit: Commit): Uint8Array[] {
   const keys = [sessionKey(commit.session), COUNTERS_KEY];
   for (const precondition of commit.preconditions) keys.push(...preconditionKeys(precondition));
   for (const op of commit.ops) keys.push(...opKeys(op, commit.session));
+  for (const key of [...keys]) if (key[0] === TABLE.inode) keys.push(delegationKey(numberOfKey(key)));
+  if (commit.delegatesFiles === true) keys.push(CLUSTER_KEY, sessionGrantsKey(commit.session));
   return keys;
 }
 

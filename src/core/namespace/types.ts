@@ -89,7 +89,9 @@ export interface RowSource {
 /** The delegations and inode numbers that one command gave to a session. */
 export interface Granted {
   readonly session: number;
+  /** Of directories. */
   readonly delegations: readonly Delegation[];
+  readonly files: readonly Delegation[];
   /** Newly reserved inode numbers. Undefined if the session has enough left. */
   readonly inos: InoRange | undefined;
 }
@@ -135,12 +137,12 @@ export interface ApplyOutcome {
   readonly grants?: readonly LockGrant[];
   /** Commit and Batch, if they took effect with this command. */
   readonly changes?: ChangeSet;
-  /** Delegate: what the session received. */
+  /** Delegate, and a Commit that delegates its files: what the session received. */
   readonly granted?: Granted;
   /** ReapOrphans: the inodes that were deleted. */
   readonly reaped?: readonly number[];
   /** Repack: the files that refer to the new pack. */
   readonly repacked?: readonly number[];
-  /** Directories whose delegations the command ended. */
+  /** Directories and files whose delegations the command ended. */
   readonly givenBack?: readonly number[];
 }

@@ -154,6 +154,8 @@ const fields: Rule<Commit> = message({
   ops: listOf(message({ body: required(op) }), OPS_PER_COMMIT_MAX),
   uploadedAt: optional(logIndex),
   after: optional(upTo(SEQUENCE_MAX)),
+  delegatesFiles: (value) =>
+    value === undefined ? undefined : { field: '', problem: 'is set by the leader' },
 });
 
 /**

@@ -68,6 +68,7 @@ const hello: Rule<Hello> = message({
   observer: free,
   relay: free,
   worksAhead: free,
+  takesFiles: free,
   takesTurns: free,
   known,
   principal: optional(textUpTo(PRINCIPAL_LENGTH_MAX)),
@@ -94,7 +95,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
   lookup: message({ parent: judgedLater, name, entriesSince: free }),
   getAttr: message({ ino: judgedLater, entriesSince: free }),
   // The handler cuts `limit` to its own maximum.
-  readDir: message({ ino: judgedLater, after: name, limit: free, withAttrs: free }),
+  readDir: message({ ino: judgedLater, after: name, limit: free, withAttrs: free, sparesFiles: free }),
   getChunks: message({
     ino: judgedLater,
     first: judgedLater,

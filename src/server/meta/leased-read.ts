@@ -1,4 +1,4 @@
-import { coveringDirectory } from '../../core/namespace/delegations.ts';
+import { coveringDirectory, delegableOver } from '../../core/namespace/delegations.ts';
 import { findAttrs } from '../../core/namespace/read.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from './context.ts';
@@ -105,14 +105,14 @@ async function readUndelegated<T>(
     await replica.readBarrier();
     lead.check();
     const named = delegations.mayAffect(session.id, mark)
-      ? (await findAttrs(replica.state, inos)).map(coveringDirectory)
+      ? (await findAttrs(replica.state, inos)).flatMap(delegableOver)
       : [];
     let busy = delegations.heldByOthers(session.id, named);
     if (busy.length === 0) {
       const outcome = await outcomeOf(read());
       lead.check();
       if (!delegations.mayAffect(session.id, mark)) return unwrap(outcome);
-      const found = 'value' in outcome ? outcome.value.attrs.map(coveringDirectory) : [];
+      const found = 'value' in outcome ? outcome.value.attrs.flatMap(delegableOver) : [];
       const directories = [...named, ...found];
       busy = delegations.heldByOthers(session.id, directories);
       const known = named.length > 0 || delegations.ends === mark;

@@ -85,6 +85,8 @@ export class SimClient {
   readonly home: number;
   readonly #random: Random;
   readonly #treeUsers: TreeUser[] = [];
+  /** The file that this client has made last, by group. */
+  readonly #newest: string[] = [];
   #running = 0;
   /** Answers since the cluster last had all changes of this client. */
   #doubtful: (() => void)[] = [];
@@ -173,7 +175,7 @@ export class SimClient {
       const group = this.#group();
       const dice = this.#random.next();
       if (dice < nesting) await this.performInTree(group, this.#treeUser(group).choose(), who);
-      else if (dice < nesting + locking) await this.locks.use(this.#playground.lockFiles[group]!, who);
+      else if (dice < nesting + locking) await this.locks.use(this.#lockFile(group), who);
       else await this.perform(group, this.#choose(group), who);
     }
   }
@@ -187,6 +189,16 @@ export class SimClient {
     return strays ? this.#random.below(groups) : this.home % groups;
   }
 
+  #keepsToOwn(): boolean {
+    const { owning } = this.#c.world.options;
+    return owning > 0 && this.#random.next() < owning;
+  }
+
+  #lockFile(group: number): Ino {
+    const { lockFiles } = this.#playground;
+    return lockFiles[this.#keepsToOwn() ? this.home % lockFiles.length : group]!;
+  }
+
   #pick<T>(from: readonly T[]): T {
     return from[this.#random.below(from.length)]!;
   }
@@ -196,7 +208,8 @@ export class SimClient {
     const directory = (): string => `g${group}${random.below(2) === 0 ? 'a' : 'b'}`;
     const path = (): string => `${directory()}/n${random.below(this.#c.world.options.names)}`;
     const files = this.#playground.files[group]!;
-    const dice = files.length === 0 ? random.below(30) : random.below(100);
+    const own = this.#keepsToOwn() ? this.#newest[group] : undefined;
+    const dice = own === undefined ? random.below(files.length === 0 ? 30 : 100) : 66 + random.below(34);
     const operation = `${this.name}.${++this.#operations}`;
     if (dice < 16) return { kind: 'create', path: path(), id: operation };
     if (dice < 24) return { kind: 'lookup', path: path() };
@@ -207,7 +220,7 @@ export class SimClient {
       const mode = this.#pick(['replace', 'replace', 'noreplace', 'exchange'] as const);
       return { kind: 'rename', from: path(), to: path(), mode };
     }
-    const file = this.#pick(files);
+    const file = own ?? this.#pick(files);
     if (dice < 66) return { kind: 'link', file, path: path() };
     if (dice < 72) return { kind: 'write', file, text: `<${operation}>` };
     if (dice < 82) return { kind: 'append', file, text: `(${operation})` };
@@ -217,7 +230,11 @@ export class SimClient {
 
   /** Performs one operation and records it. Undefined: the outcome is unknown. */
   perform(group: number, input: FileCall, who: string): Promise<FileOutput | undefined> {
-    const learn = (output: FileOutput): void => this.#learn(group, output);
+    const learn = (output: FileOutput): void => {
+      if (input.kind === 'create' && output.ok && output.file !== undefined)
+        this.#newest[group] = output.file;
+      this.#learn(group, output);
+    };
     return this.#record(`files ${group}`, who, input, () => this.#execute(input), learn);
   }
 

@@ -18,6 +18,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['paused', 2],
   ['trees', 3],
   ['shared', 2],
+  ['files', 2],
   ['calm', 1],
 ];
 

@@ -10,11 +10,11 @@ interface Grant {
 
 /**
  * A batch may change a directory only if its session holds the delegation of this directory, or one
- * under which it has made the directory.
+ * under which it has made the directory. No command may change a file that another session holds.
  */
 export class DelegationCheck {
   readonly #world: SimWorld;
-  /** The last grant of each directory. */
+  /** The last grant of each directory and file. */
   readonly #grants = new Map<number, Grant>();
   /** For each directory that a batch has made: the grants of its parent at that time. */
   readonly #covers = new Map<number, readonly Grant[]>();
@@ -37,11 +37,17 @@ export class DelegationCheck {
       const message = `batch ${index} of session ${session} changed directory ${attr.ino} without a delegation`;
       this.#world.fail(new Violation('delegation', message));
     }
+    for (const { attr } of changes?.inodes ?? []) {
+      const grant = isDirectory(attr) ? undefined : this.#grants.get(attr.ino);
+      if (grant === undefined || grant.ended || grant.session === session) continue;
+      const message = `entry ${index} of session ${session} changed file ${attr.ino} of session ${grant.session}`;
+      this.#world.fail(new Violation('delegation', message));
+    }
     for (const ino of givenBack) {
       const grant = this.#grants.get(ino);
       if (grant !== undefined) grant.ended = true;
     }
-    for (const { ino } of granted?.delegations ?? []) {
+    for (const { ino } of granted ? [...granted.delegations, ...granted.files] : []) {
       this.#grants.set(ino, { session: granted!.session, ended: false });
     }
   }

@@ -29,6 +29,7 @@ import { SimProcess } from '../harness/world.ts';
 import type { SimDisk } from './disk.ts';
 import type { Breakable } from './faults.ts';
 import { figure8, ownEntriesLost } from './figure-8.ts';
+import { FILE_MUTATIONS } from './file-mistakes.ts';
 import type { LinkTampering } from './links.ts';
 import type { SimWorld } from './world.ts';
 
@@ -248,6 +249,7 @@ function keepDelegations(replica: Replica): Replica {
 }
 
 export const MUTATIONS = {
+  ...FILE_MUTATIONS,
   /** Every candidate gets every vote. */
   'vote-twice': { links: () => ({ outgoing: (message) => [accept(message)] }) },
   /** Messages leave before the log that they depend on is synced. */

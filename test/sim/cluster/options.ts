@@ -16,6 +16,8 @@ export const DEFAULTS = {
   groups: 2,
   /** Share of operations of a client outside its own group. */
   straying: 1,
+  /** Share of operations on content and locks that go to the client's newest file, or its lock. */
+  owning: 0,
   /** Names in each directory. */
   names: 3,
   /** Share of operations that lock or unlock. */
@@ -246,6 +248,26 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
   },
   /** Two clients share their directories, beside two that work ahead. Reads race with commits. */
   shared: { ...NO_FAULTS, clients: 4, groups: 3, straying: 0.001, thinkMs: 30, slowReads: 0.3 },
+  /** Clients share all directories, and mostly write and lock files of their own there. */
+  files: {
+    ...NO_FAULTS,
+    loss: 0.01,
+    streamBreaks: 0.05,
+    holderCuts: 0.1,
+    clientCrashes: 0.05,
+    partitions: 0.03,
+    kills: 0.05,
+    transfers: 0.05,
+    pauses: 0.05,
+    drift: 0.015,
+    slowReads: 0.1,
+    groups: 3,
+    owning: 0.6,
+    names: 5,
+    workingAhead: 0.9,
+    seconds: 16,
+    thinkMs: 50,
+  },
   calm: NO_FAULTS,
 };
 

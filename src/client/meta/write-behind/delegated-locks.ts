@@ -4,7 +4,6 @@ import { LruMap } from '../../../base/lru-map.ts';
 import { F_UNLCK, F_WRLCK } from '../../../base/posix.ts';
 import { executeOps } from '../../../core/namespace/commit.ts';
 import { CommitContext } from '../../../core/namespace/context.ts';
-import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import { lockKey } from '../../../core/namespace/keys.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../core/namespace/locks/ranges.ts';
 import { hasSubject, nodeMadeBy } from '../../../core/namespace/operations.ts';
@@ -28,8 +27,8 @@ import type { HeldDelegations } from './held-delegations.ts';
 
 /** A file in which no other client has locks. */
 interface LockedFile {
-  /** The directory with all names of the file. */
-  readonly directory: number;
+  /** The directory with all names of the file, or the file if it is delegated by itself. */
+  readonly unit: number;
   held: readonly LockEntry[];
   /** The locks that the cluster has, or gets with the pending changes. */
   reported: readonly LockEntry[];
@@ -211,21 +210,21 @@ export class DelegatedLocks {
 
   #delegationOf(ino: number): Delegation | undefined {
     const attr = this.#c.ownAttr(ino);
-    return attr && this.#c.delegations.delegationOf(coveringDirectory(attr));
+    return attr && this.#c.delegations.delegationOf(this.#c.delegations.unitOf(attr));
   }
 
   #add(attr: Attr, held: readonly LockEntry[]): void {
-    this.#files.set(attr.ino, { directory: coveringDirectory(attr), held, reported: held });
+    this.#files.set(attr.ino, { unit: this.#c.delegations.unitOf(attr), held, reported: held });
     if (this.#files.size <= DELEGATED_LOCK_FILES_MAX) return;
     const [oldest] = this.#files.keys();
     this.#leave(oldest!);
   }
 
-  /** The cluster decides about the files in these delegated directories, and below, from now on. */
+  /** The cluster decides from now on about these files, and those below these directories. */
   giveBack(directories: readonly number[]): void {
     const { delegations } = this.#c;
-    for (const [ino, { directory }] of this.#files) {
-      const delegation = delegations.delegationOf(directory);
+    for (const [ino, { unit }] of this.#files) {
+      const delegation = delegations.delegationOf(unit);
       if (delegation === undefined || directories.includes(delegation.ino)) this.#leave(ino);
     }
   }
@@ -235,7 +234,7 @@ export class DelegatedLocks {
     if (this.#files.size === 0) return;
     for (const { attr } of inodes) {
       const file = this.#files.get(attr.ino);
-      if (file !== undefined && coveringDirectory(attr) !== file.directory) this.#leave(attr.ino);
+      if (file !== undefined && this.#c.delegations.unitOf(attr) !== file.unit) this.#leave(attr.ino);
     }
   }
 
@@ -244,8 +243,8 @@ export class DelegatedLocks {
     if (this.#files.size === 0) return;
     const named = inodesOf(ops.filter(isLeaving));
     if (named.size === 0) return;
-    for (const [ino, { directory }] of this.#files) {
-      if (named.has(ino) || named.has(directory)) this.#leave(ino);
+    for (const [ino, { unit }] of this.#files) {
+      if (named.has(ino) || named.has(unit)) this.#leave(ino);
     }
   }
 
@@ -278,7 +277,7 @@ export class DelegatedLocks {
       [...file.reported, ...file.held].map((lock) => [`${lock.flock}/${lock.owner}`, lock]),
     );
     const releases = [...owners.values()].map((lock) => opOf({ ...requestOf(ino, lock), ...RELEASE }));
-    const delegation = this.#c.delegations.delegationOf(file.directory);
+    const delegation = this.#c.delegations.delegationOf(file.unit);
     file.reported = file.held;
     this.#reporting.add(ino);
     this.#append(

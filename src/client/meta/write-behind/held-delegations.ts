@@ -3,6 +3,7 @@ import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import type { Attr, Delegation, InoRange } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionGrantsRow } from '../../../gen/ringfs/v1/rows.ts';
 import { MOVED_IN_FILES_MAX } from '../../limits.ts';
+import { HeldFiles } from './held-files.ts';
 
 /**
  * The delegation that covers a directory which this client has created. The cover ends with that
@@ -28,11 +29,13 @@ interface Held {
  * latter without a recall, because every path to them goes through a delegated directory.
  */
 export class HeldDelegations {
+  readonly files = new HeldFiles();
   readonly #delegated = new Map<number, Held>();
   #uses = 0;
   readonly #created = new Map<number, Cover>();
   #inos: readonly InoRange[] = [];
 
+  /** Number of delegated directories. */
   get size(): number {
     return this.#delegated.size;
   }
@@ -65,11 +68,19 @@ export class HeldDelegations {
     assert(this.nextIno !== before, 'an inode number is used once');
   }
 
-  /** The delegation that covers a directory. Undefined if there is none. */
+  /**
+   * The inode whose delegation would cover this one: a held file itself, or else a directory. The
+   * cluster may delete a file without a name at any time, so no change of it is answered ahead.
+   */
+  unitOf(attr: Attr): number {
+    return attr.nlink > 0 && this.files.has(attr.ino) ? attr.ino : coveringDirectory(attr);
+  }
+
+  /** The delegation that covers a directory, or that of a held file. Undefined if there is none. */
   delegationOf(directory: number): Delegation | undefined {
     const held = this.#delegated.get(directory);
     if (held !== undefined) return this.#use(directory, held);
-    return this.#coverOf(directory);
+    return this.#coverOf(directory) ?? this.files.delegationOf(directory);
   }
 
   /**
@@ -106,8 +117,8 @@ export class HeldDelegations {
     return byUse.slice(0, count).map(([directory]) => directory);
   }
 
-  covers(attr: Pick<Attr, 'ino' | 'mode' | 'parent'>): boolean {
-    const directory = coveringDirectory(attr);
+  covers(attr: Attr): boolean {
+    const directory = this.unitOf(attr);
     if (this.delegationOf(directory) === undefined) return false;
     const movedIn = this.#created.get(directory)?.movedIn;
     if (movedIn === undefined || directory === attr.ino || this.#delegated.has(directory)) return true;
@@ -131,6 +142,7 @@ export class HeldDelegations {
   /** This also ends the cover of all directories that were created inside of these. */
   giveBack(directories: readonly number[]): void {
     for (const directory of directories) this.#delegated.delete(directory);
+    this.files.end(directories);
     if (this.#delegated.size === 0) this.#created.clear();
   }
 
@@ -142,6 +154,7 @@ export class HeldDelegations {
   clear(): void {
     this.#delegated.clear();
     this.#created.clear();
+    this.files.end(this.files.inos);
     this.#inos = [];
   }
 }

@@ -3,7 +3,6 @@ import { isDirectory } from '../../../base/posix.ts';
 import { isCreated } from '../../../core/namespace/change-set.ts';
 import { executeOps } from '../../../core/namespace/commit.ts';
 import { CommitContext } from '../../../core/namespace/context.ts';
-import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import { splitAtChunks } from '../../../core/namespace/extents.ts';
 import { chunkKey, sessionGrantsKey } from '../../../core/namespace/keys.ts';
 import { nodeMadeBy } from '../../../core/namespace/operations.ts';
@@ -56,7 +55,9 @@ export function commitLocally(
     attr: (ino) => {
       const attr = ownAttr(ino);
       if (attr === undefined) return undefined;
-      reliesOn.push(defined(delegations.delegationOf(coveringDirectory(attr)), 'the delegation of an inode'));
+      reliesOn.push(
+        defined(delegations.delegationOf(delegations.unitOf(attr)), 'the delegation of an inode'),
+      );
       attrs.push(attr);
       return attr;
     },
@@ -74,7 +75,9 @@ export function commitLocally(
     grants: delegations.grants,
   });
   try {
-    const { ok, changes } = executeOps(new CommitContext(rows, 0, time, 0), ops);
+    const ctx = new CommitContext(rows, 0, time, 0);
+    ctx.isAnswered = true;
+    const { ok, changes } = executeOps(ctx, ops);
     for (const { attr } of changes.inodes) {
       const isOwn =
         attrs.some(({ ino }) => ino === attr.ino) || ops.some((op) => nodeMadeBy(op)?.ino === attr.ino);

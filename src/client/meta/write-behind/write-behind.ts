@@ -5,7 +5,7 @@ import { lockRequestedBy, moveBy, nodeMadeBy } from '../../../core/namespace/ope
 import type { ChangeSet } from '../../../core/namespace/types.ts';
 import type { Granted, RecallDelegations } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr, CommitOk, CommitResult, Op } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Timers } from '../../../ports/clock.ts';
+import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { CommitOptions, MetaService } from '../../../ports/meta-service.ts';
 import type { Deadline } from '../../deadline.ts';
@@ -40,12 +40,18 @@ export interface CommitRoute {
   submit(): Promise<CommitResult>;
 }
 
+/**
+ * A file that is not used for this long is given back, after twice this time at the latest. Then no
+ * reader needs a recall, and none waits for a client that has died.
+ */
+const FILE_IDLE_MS = 1_000;
+
 /** Without the blocks in memory, a change whose blocks are missing would be lost. */
 const lacksBlocks = ({ uploadedAt, blocks }: CommitOptions): boolean =>
   uploadedAt !== undefined && blocks === undefined;
 
 /**
- * Answers changes before the cluster has them, in directories that are delegated to this client.
+ * Answers changes before the cluster has them, in delegated directories and files.
  */
 export class WriteBehind {
   readonly delegations = new HeldDelegations();
@@ -69,6 +75,8 @@ export class WriteBehind {
    * The value is the time at which the directory stops counting as one.
    */
   readonly #staging = new LruMap<number, number>(STAGING_DIRECTORIES_MAX);
+  /** Runs while files are held. */
+  #idleFiles: TimerHandle | undefined;
 
   constructor(
     components: { readonly timers: Timers; readonly logger: Logger; readonly cache: MetaCache },
@@ -110,6 +118,8 @@ export class WriteBehind {
     if (ok) return { index: this.#hooks.seenIndex(), body: { $case: 'ok', value: ok } };
     await race(this.#prepare(ops));
     if (lock === undefined && options.sameSession === true) await race(locks.confirmed(ops));
+    // The batch is sent now anyway, and takes these along.
+    void this.#giveBackFiles(this.delegations.files.surplus());
     // The commit must come after every change that was answered, so nothing is awaited in between.
     log.seal();
     const result = await route.submit();
@@ -120,7 +130,8 @@ export class WriteBehind {
   /** Applies `ops` here and adds them to the change log. Undefined if the cluster has to decide. */
   #answer(ops: readonly Op[], options: CommitOptions): CommitOk | undefined {
     const { delegations, log } = this;
-    if (lacksBlocks(options) || delegations.size === 0 || log.full || log.replaying) return undefined;
+    if (delegations.size + delegations.files.size === 0) return undefined;
+    if (lacksBlocks(options) || log.full || log.replaying) return undefined;
     if (ops.some((op) => this.#leavesDelegation(op) || this.#isStaged(op))) return undefined;
     const time = this.#hooks.now();
     const local = commitLocally(this.#tree, ops, { time, underLock: options.sameSession === true });
@@ -149,11 +160,19 @@ export class WriteBehind {
   /** To be called before the cache is dropped. A replay may need the names of changed files. */
   keepNames(): void {
     const { log } = this;
-    if (log.pending > 0) notePlaces(this.#cache, log.inos, log.replays.places);
+    if (log.pending === 0) return;
+    this.#keepFileNames();
+    notePlaces(this.#cache, log.inos, log.replays.places);
+  }
+
+  #keepFileNames(): void {
+    const { log, delegations } = this;
+    delegations.files.notePlaces((ino) => log.touches(ino), log.replays.places);
   }
 
   /** Must be called for each commit that took effect, here or in the cluster. */
-  applied(ops: readonly Op[], { inodes }: AnsweredChangeSet): void {
+  applied(ops: readonly Op[], { inodes, edits }: AnsweredChangeSet): void {
+    this.delegations.files.named(edits?.entries ?? []);
     for (const op of ops) {
       const move = moveBy(op);
       if (move === undefined) continue;
@@ -209,7 +228,12 @@ export class WriteBehind {
     this.locks.asking(ops);
   }
 
-  granted({ delegations, inos, lastInos }: Granted): void {
+  granted({ delegations, files, inos, lastInos }: Granted): void {
+    // A replay changes the local numbers of files.
+    const isRefused = this.#givingAllBack > 0 || this.log.replaying;
+    const unusable = isRefused ? files.map(({ ino }) => ino) : this.delegations.files.granted(files);
+    void this.#giveBackFiles(unusable);
+    this.#watchIdleFiles();
     this.delegations.granted(this.#givingAllBack > 0 ? [] : delegations, lastInos ?? inos);
     if (this.delegations.size >= DELEGATIONS_HELD_MAX) {
       void this.#giveBack(this.delegations.leastUsed(DELEGATIONS_GIVEN_BACK));
@@ -219,7 +243,38 @@ export class WriteBehind {
   /** Never rejects. */
   async recalled({ inos }: RecallDelegations): Promise<void> {
     this.recalls++;
-    await this.#giveBack(inos);
+    const { files } = this.delegations;
+    const isFile = (ino: number): boolean => files.has(ino);
+    // A file that is not held here is among the others, and can be granted again at once.
+    const others = inos.filter((ino) => !isFile(ino));
+    await Promise.all([
+      this.#giveBackFiles(inos.filter(isFile)),
+      others.length > 0 && files.returning(others, () => this.#giveBack(others)),
+    ]);
+  }
+
+  /** The kernel keeps no names under the delegation of a file, so nothing waits. Never rejects. */
+  async #giveBackFiles(inos: readonly number[]): Promise<void> {
+    if (inos.length === 0) return;
+    this.#keepFileNames();
+    this.#end(inos);
+    await this.delegations.files.returning(inos, () => this.log.giveBack(inos));
+  }
+
+  #watchIdleFiles(): void {
+    const { files } = this.delegations;
+    if (files.size === 0) return;
+    this.#idleFiles ??= this.#timers.after(FILE_IDLE_MS, () => {
+      this.#idleFiles = undefined;
+      void this.#giveBackFiles(files.idle());
+      this.#watchIdleFiles();
+    });
+  }
+
+  /** The client closes. Its delegations end with its session. */
+  close(): void {
+    this.#idleFiles?.cancel();
+    this.log.seal();
   }
 
   /**
@@ -228,7 +283,7 @@ export class WriteBehind {
    */
   disconnected(): void {
     this.keepNames();
-    this.#end([...this.delegations.directories]);
+    this.#end([...this.delegations.directories, ...this.delegations.files.inos]);
     this.log.seal();
   }
 

@@ -138,6 +138,10 @@ export interface Hello {
   principal?:
     | string
     | undefined;
+  /** with `works_ahead`: the client takes delegations of single files too */
+  takesFiles?:
+    | boolean
+    | undefined;
   /** the client knows `shared_ms` and `hold_ms` */
   takesTurns?:
     | boolean
@@ -280,6 +284,8 @@ export interface ReadDirRequest {
   /** number of entries */
   limit: number;
   withAttrs: boolean;
+  /** No program has asked for the attributes yet. Those of files that other sessions hold are left out, and not recalled. */
+  sparesFiles?: boolean | undefined;
 }
 
 export interface DirEntry {
@@ -524,6 +530,8 @@ export interface Granted {
   lastInos?:
     | InoRange
     | undefined;
+  /** regular files, each by itself; only after Hello.takes_files */
+  files: Delegation[];
   /** For so long, a recall of these directories is likely. The client shall be able to answer it at once. */
   sharedMs?: number | undefined;
 }
@@ -1349,6 +1357,7 @@ function createBaseHello(): Hello {
     relay: undefined,
     worksAhead: undefined,
     principal: undefined,
+    takesFiles: undefined,
     takesTurns: undefined,
     known: undefined,
   };
@@ -1379,6 +1388,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.principal !== undefined) {
       writer.uint32(66).string(message.principal);
+    }
+    if (message.takesFiles !== undefined) {
+      writer.uint32(160).bool(message.takesFiles);
     }
     if (message.takesTurns !== undefined) {
       writer.uint32(240).bool(message.takesTurns);
@@ -1464,6 +1476,14 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.principal = reader.string();
+            continue;
+          }
+          case 20: {
+            if (tag !== 160) {
+              break;
+            }
+
+            message.takesFiles = reader.bool();
             continue;
           }
           case 30: {
@@ -2411,7 +2431,7 @@ export const GetAttrReply: MessageFns<GetAttrReply> = {
 };
 
 function createBaseReadDirRequest(): ReadDirRequest {
-  return { ino: 0, after: new Uint8Array(0), limit: 0, withAttrs: false };
+  return { ino: 0, after: new Uint8Array(0), limit: 0, withAttrs: false, sparesFiles: undefined };
 }
 
 export const ReadDirRequest: MessageFns<ReadDirRequest> = {
@@ -2427,6 +2447,9 @@ export const ReadDirRequest: MessageFns<ReadDirRequest> = {
     }
     if (message.withAttrs !== false) {
       writer.uint32(32).bool(message.withAttrs);
+    }
+    if (message.sparesFiles !== undefined) {
+      writer.uint32(160).bool(message.sparesFiles);
     }
     return writer;
   },
@@ -2474,6 +2497,14 @@ export const ReadDirRequest: MessageFns<ReadDirRequest> = {
             }
 
             message.withAttrs = reader.bool();
+            continue;
+          }
+          case 20: {
+            if (tag !== 160) {
+              break;
+            }
+
+            message.sparesFiles = reader.bool();
             continue;
           }
         }
@@ -4262,7 +4293,7 @@ export const RecalledInode: MessageFns<RecalledInode> = {
 };
 
 function createBaseGranted(): Granted {
-  return { delegations: [], inos: undefined, lastInos: undefined, sharedMs: undefined };
+  return { delegations: [], inos: undefined, lastInos: undefined, files: [], sharedMs: undefined };
 }
 
 export const Granted: MessageFns<Granted> = {
@@ -4275,6 +4306,9 @@ export const Granted: MessageFns<Granted> = {
     }
     if (message.lastInos !== undefined) {
       InoRange.encode(message.lastInos, writer.uint32(26).fork()).join();
+    }
+    for (const v of message.files) {
+      Delegation.encode(v!, writer.uint32(82).fork()).join();
     }
     if (message.sharedMs !== undefined) {
       writer.uint32(240).uint32(message.sharedMs);
@@ -4317,6 +4351,14 @@ export const Granted: MessageFns<Granted> = {
             }
 
             message.lastInos = InoRange.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.files.push(Delegation.decode(reader, reader.uint32()));
             continue;
           }
           case 30: {

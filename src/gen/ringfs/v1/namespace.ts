@@ -399,12 +399,17 @@ export interface Commit {
     | number
     | undefined;
   /** as in Batch; absent: any time */
-  after?: number | undefined;
+  after?:
+    | number
+    | undefined;
+  /** The regular files that the commit makes are delegated to its session. Only the leader sets this. Needs level 2. */
+  delegatesFiles?: boolean | undefined;
 }
 
 /**
  * A directory that belongs to one session for a while. Nobody else may read or change the directory itself, its entries, or the
  * files whose `parent` it is. The session may therefore answer changes there before the cluster knows of them.
+ * From level 2 on, a regular file can be delegated by itself.
  */
 export interface Delegation {
   ino: number;
@@ -716,7 +721,7 @@ export interface OpenSession {
   time: Time | undefined;
 }
 
-/** Gives directories to a session. Those that have gone or belong to a session already are passed over. */
+/** Gives directories, and from level 2 on regular files, to a session. Those that have gone or belong to a session already are passed over. */
 export interface Delegate {
   session: number;
   inos: number[];
@@ -3488,6 +3493,7 @@ function createBaseCommit(): Commit {
     ops: [],
     uploadedAt: undefined,
     after: undefined,
+    delegatesFiles: undefined,
   };
 }
 
@@ -3516,6 +3522,9 @@ export const Commit: MessageFns<Commit> = {
     }
     if (message.after !== undefined) {
       writer.uint32(72).uint64(message.after);
+    }
+    if (message.delegatesFiles !== undefined) {
+      writer.uint32(160).bool(message.delegatesFiles);
     }
     return writer;
   },
@@ -3595,6 +3604,14 @@ export const Commit: MessageFns<Commit> = {
             }
 
             message.after = longToNumber(reader.uint64());
+            continue;
+          }
+          case 20: {
+            if (tag !== 160) {
+              break;
+            }
+
+            message.delegatesFiles = reader.bool();
             continue;
           }
         }

@@ -34,18 +34,20 @@ async function commitAdmitted(
   decoded: Changes,
 ): Promise<CommitResult> {
   const { lead, session } = ctx;
-  const first = await permitted(ctx, decoded, request.command);
+  const command = withFileGrants(ctx, request, decoded);
+  const first = await permitted(ctx, decoded, command);
   if (decoded.$case === 'commit') {
     const { ops, preconditions } = decoded.value;
     await recallCreators(ctx, [...inodesOf(ops, preconditions)]);
   }
-  const { applied, refused } = await decideUndelegated(ctx, first, () =>
-    permitted(ctx, decoded, request.command),
-  );
+  const { applied, refused } = await decideUndelegated(ctx, first, () => permitted(ctx, decoded, command));
   // A batch changes only delegated directories, which no other client has in its cache.
   if (decoded.$case === 'commit') {
     const ino = inodeLocked(decoded.value, applied);
-    if (ino !== undefined) void lead.grants.used(session.id, ino);
+    if (ino !== undefined) {
+      void lead.grants.used(session.id, ino);
+      lead.fileGrants.used(session.id, ino);
+    }
     await untilAcknowledgeable(ctx, decoded.value, applied);
   }
   // If leadership has ended, the recalls may be unconfirmed. Then only the new leader may answer.
@@ -53,6 +55,17 @@ async function commitAdmitted(
   const { result, changes } = applied.outcome;
   if (changes === undefined || decoded.$case === 'batch') return withRefusals(result, refused);
   return { ...result, edits: editsForAnswer(changes.edits) };
+}
+
+/** The command for the log. It may also delegate the files that it makes, except in a replay. */
+function withFileGrants(
+  { lead }: SessionContext,
+  request: CommitRequest,
+  { $case, value }: Changes,
+): Uint8Array {
+  if ($case !== 'commit' || request.answered === true || !lead.fileGrants.delegatesWith(value))
+    return request.command;
+  return Command.encode({ body: { $case, value: { ...value, delegatesFiles: true } } }).finish();
 }
 
 /** Proposes a command until no delegation of another session is in its way. */

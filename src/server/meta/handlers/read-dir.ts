@@ -1,13 +1,13 @@
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
-import { coveringDirectory } from '../../../core/namespace/delegations.ts';
+import { isDirectory } from '../../../base/posix.ts';
 import { readdir } from '../../../core/namespace/read.ts';
 import type { ReadDirReply, ReadDirRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
 import { leasedRead } from '../leased-read.ts';
 
-function isDelegatedElsewhere(ctx: SessionContext, attr: Attr | undefined): boolean {
-  if (ctx.session === undefined || attr === undefined || coveringDirectory(attr) !== attr.ino) return false;
+function isDelegatedElsewhere(ctx: SessionContext, attr: Attr | undefined): attr is Attr {
+  if (ctx.session === undefined || attr === undefined) return false;
   return ctx.lead.delegations.heldByOthers(ctx.session.id, [attr.ino]).length > 0;
 }
 
@@ -17,11 +17,17 @@ function isDelegatedElsewhere(ctx: SessionContext, attr: Attr | undefined): bool
 export function readDir(ctx: SessionContext, request: ReadDirRequest): Promise<ReadDirReply> {
   const { ino, after, withAttrs } = request;
   const limit = request.limit === 0 ? READDIR_ENTRIES_MAX : Math.min(request.limit, READDIR_ENTRIES_MAX);
+  let sparesFiles = request.sparesFiles === true;
   return leasedRead(ctx, [ino], async () => {
     const { entries, end, attr } = await readdir(ctx.replica.state, ino, after, limit, withAttrs);
     // Leaves out the attributes of delegated subdirectories, because listing a directory should not
     // end their delegations. A client that needs the attributes asks for them.
-    for (const entry of entries) if (isDelegatedElsewhere(ctx, entry.attr)) entry.attr = undefined;
+    for (const entry of entries) {
+      if (isDelegatedElsewhere(ctx, entry.attr) && (sparesFiles || isDirectory(entry.attr)))
+        entry.attr = undefined;
+    }
+    // Delegated files are recalled together, and only once. Their holder may go on making new ones.
+    sparesFiles = true;
     const attrs = entries.flatMap((entry) => (entry.attr === undefined ? [] : [entry.attr]));
     return { reply: { entries, end, attr, leased: false }, attrs: [attr, ...attrs] };
   });

@@ -7,7 +7,7 @@ import { SetMap } from '../../../base/set-map.ts';
 import { RESERVED_INOS_MIN } from '../../../core/namespace/limits.ts';
 import type { SessionGrants } from '../../../core/namespace/read.ts';
 import type { Granted } from '../../../core/namespace/types.ts';
-import type { InoRange } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Delegation, InoRange } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import {
@@ -32,8 +32,8 @@ export interface DelegationComponents {
   /** Whether the disks have room for changes that mounts answer ahead. */
   readonly hasRoom: () => boolean;
   readonly listGrants: () => Promise<readonly SessionGrants[]>;
-  /** The recall of a directory begins. */
-  readonly onRecall: (directory: number) => void;
+  /** The recall of a directory or of a file begins. */
+  readonly onRecall: (ino: number, isFile: boolean) => void;
 }
 
 interface PendingRecall {
@@ -47,7 +47,8 @@ interface PendingRecall {
 /**
  * The delegations of all sessions, and their recalls. The rows are in the state machine, so a new
  * leader reads the grants of former leaders and can recall them. `core/namespace/delegations.ts`
- * defines what a delegation covers. GrantPolicy chooses the directories.
+ * defines what a delegation covers. GrantPolicy chooses the directories, and FileGrants the
+ * files. Where nothing else is said, a delegated file is treated as a directory is.
  *
  * Two rules keep other sessions from seeing an old state:
  *
@@ -59,6 +60,8 @@ export class DelegationTable {
   readonly #c: DelegationComponents;
   /** Session by delegated directory. */
   readonly #holders = new Map<number, number>();
+  /** The same without the inodes that are known to be files. Former leaders' grants are not. */
+  readonly #directories = new Map<number, number>();
   /** Number of delegated directories by session. */
   readonly #held = new Map<number, number>();
   /**
@@ -127,7 +130,7 @@ export class DelegationTable {
    */
   mayAffect(session: number, mark: number): boolean {
     if (this.#ends !== mark) return true;
-    for (const holder of this.#holders.values()) if (holder !== session) return true;
+    for (const holder of this.#held.keys()) if (holder !== session) return true;
     return false;
   }
 
@@ -142,7 +145,7 @@ export class DelegationTable {
    */
   possibleParents(session: number, ino: number): number[] {
     const out: number[] = [];
-    for (const [directory, holder] of this.#holders) {
+    for (const [directory, holder] of this.#directories) {
       const ranges = holder === session ? [] : (this.#reserved.peek(holder) ?? []);
       if (ranges.some(({ next, end }) => next <= ino && ino < end)) out.push(directory);
     }
@@ -155,7 +158,7 @@ export class DelegationTable {
    */
   possibleCovers(session: number, directory: number): number[] {
     const out: number[] = [];
-    for (const [root, holder] of this.#holders) {
+    for (const [root, holder] of this.#directories) {
       if (holder === session || directory < (this.#firstInos.get(root) ?? 0)) continue;
       const ranges = this.#reserved.peek(holder) ?? [];
       // Numbers before the first range may have been reserved too.
@@ -235,7 +238,7 @@ export class DelegationTable {
    * A grant was applied. Its session is told once no other session caches what the delegations
    * cover.
    */
-  granted({ session, delegations, inos }: Granted): void {
+  granted({ session, delegations, files, inos }: Granted): void {
     if (inos !== undefined) this.#reserve(session, inos);
     // Before `load` is done, the session may have lower numbers than the known ones.
     const firstReserved = this.#isLoaded ? this.#reserved.peek(session)?.[0]?.next : undefined;
@@ -245,18 +248,28 @@ export class DelegationTable {
       this.#hold(ino, session);
       this.#firstInos.set(ino, firstIno);
     }
+    for (const { ino } of files) {
+      assert((this.#holders.get(ino) ?? session) === session, 'a file is delegated to one session');
+      this.#hold(ino, session);
+      this.#directories.delete(ino);
+    }
     const mark = this.#ends;
     const announce = (): void => {
       if (this.#closed) return;
       // A recall may have begun meanwhile. The session then gives back a delegation that it never
       // used, and must not begin to use it.
-      const held = delegations.filter(({ ino }) => !this.#recalls.has(ino) && !this.endedSince(mark, [ino]));
+      const held = (all: readonly Delegation[]): Delegation[] =>
+        all.filter(({ ino }) => !this.#recalls.has(ino) && !this.endedSince(mark, [ino]));
       const lastInos = this.#reserved.peek(session)?.at(-1);
-      this.#c.sessions.get(session)?.link?.granted({ delegations: held, inos, lastInos });
+      this.#c.sessions
+        .get(session)
+        ?.link?.granted({ delegations: held(delegations), files: held(files), inos, lastInos });
     };
     const settled = this.#c.leases.recallDirectories(
-      delegations.map(({ ino }) => ino),
+      [...delegations, ...files].map(({ ino }) => ino),
       session,
+      // The holder of a file has its pending changes in its cache.
+      (file) => this.#holders.has(file),
     );
     if (settled === undefined) announce();
     else void settled.then(announce);
@@ -273,9 +286,25 @@ export class DelegationTable {
       pending?.timer?.cancel();
       pending?.done.resolve();
     }
+    this.recallUncovered(directories);
     assert(this.#recalls.size <= this.#holders.size, 'only a delegated directory is being recalled');
     assert(this.#firstInos.size <= this.#holders.size, 'only a delegated directory has a first number');
     assert(this.#held.size <= this.#holders.size, 'only a session with a delegation has a count');
+  }
+
+  /**
+   * A file whose own delegation has ended is covered by that of its directory. Its former holder
+   * must lose its lease, because the holder of the directory changes the file without a recall.
+   */
+  recallUncovered(files: readonly number[]): void {
+    const { leases } = this.#c;
+    for (const file of files) {
+      const directory = leases.directoryOf(file);
+      const holder = directory === undefined ? undefined : this.#holders.get(directory);
+      // Before `load` is done, the holder of the directory is not known.
+      const isUnknown = directory !== undefined && !this.#isLoaded;
+      if (holder !== undefined || isUnknown) leases.recallUnchanged([file], holder);
+    }
   }
 
   /**
@@ -295,6 +324,7 @@ export class DelegationTable {
   #hold(directory: number, session: number): void {
     this.#release(directory);
     this.#holders.set(directory, session);
+    this.#directories.set(directory, session);
     count(this.#held, session, 1);
   }
 
@@ -303,6 +333,7 @@ export class DelegationTable {
     const session = this.#holders.get(directory);
     if (session === undefined) return false;
     this.#holders.delete(directory);
+    this.#directories.delete(directory);
     this.#firstInos.delete(directory);
     count(this.#held, session, -1);
     return true;
@@ -314,7 +345,7 @@ export class DelegationTable {
   }
 
   #begin(directory: number, session: number): PendingRecall {
-    this.#c.onRecall(directory);
+    this.#c.onRecall(directory, !this.#directories.has(directory));
     const pending: PendingRecall = {
       session,
       sinceMs: this.#c.timers.nowMs(),

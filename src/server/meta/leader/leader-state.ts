@@ -4,12 +4,14 @@ import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { S_IFDIR } from '../../../base/posix.ts';
 import { isCreated } from '../../../core/namespace/change-set.ts';
 import { coveringDirectory } from '../../../core/namespace/delegations.ts';
+import { levelOf } from '../../../core/namespace/level.ts';
 import {
   findAttrs,
   listBlockNodes,
   listGrants,
   listOrphans,
   listSessions,
+  readCluster,
   readdir,
 } from '../../../core/namespace/read.ts';
 import type { ApplyOutcome } from '../../../core/namespace/types.ts';
@@ -25,6 +27,7 @@ import { BlockNodeRegistry } from './block-node-registry.ts';
 import { DelegationTable } from './delegation-table.ts';
 import { DirectoryParents } from './directory-parents.ts';
 import { EntryHistory } from './entry-history.ts';
+import { FileGrants } from './file-grants.ts';
 import { type DeleteCopies, GarbageCollector, type GarbageCollectorOptions } from './garbage-collector.ts';
 import { GracePeriod } from './grace-period.ts';
 import { GrantPolicy } from './grant-policy.ts';
@@ -64,6 +67,7 @@ export class LeaderState {
   readonly sessions: SessionTable;
   readonly delegations: DelegationTable;
   readonly grants: GrantPolicy;
+  readonly fileGrants: FileGrants;
   readonly gracePeriod: GracePeriod;
   readonly parents: DirectoryParents;
   readonly reaper: OrphanReaper;
@@ -119,8 +123,9 @@ export class LeaderState {
       leases: this.leases,
       sessions: this.sessions,
       listGrants: () => replica.waitApplied(this.#noticed).then(() => listGrants(state)),
-      onRecall: (directory) => this.grants.recalled(directory),
+      onRecall: (ino, isFile) => (isFile ? this.fileGrants : this.grants).recalled(ino),
     });
+    this.fileGrants = this.#fileGrants();
     this.grants = new GrantPolicy({
       timers,
       logger,
@@ -150,6 +155,12 @@ export class LeaderState {
     });
     this.nodeGate = new BlockNodeGate({ replica, timers, logger, nodes: () => this.registry.states() });
     this.garbage = components.garbage && this.#garbageCollector(components.garbage);
+  }
+
+  #fileGrants(): FileGrants {
+    const { sessions, delegations } = this;
+    const readLevel = async (): Promise<number> => levelOf(await readCluster(this.#c.replica.state));
+    return new FileGrants({ ...this.#c, sessions, delegations, readLevel });
   }
 
   #garbageCollector(options: GarbageOptions): GarbageCollector {
@@ -186,6 +197,7 @@ export class LeaderState {
     this.garbage?.start();
     this.space.start();
     this.#loadDelegations();
+    this.fileGrants.checkLevel();
     this.sessions.load().then(
       (ids) => {
         if (!this.#active) return;
@@ -251,7 +263,9 @@ export class LeaderState {
     }
     // The directories of a batch are delegated already.
     for (const { outcome } of batch) {
-      if (outcome.changes && !isBatch(outcome)) this.grants.committed(outcome.session, outcome.changes);
+      if (outcome.changes === undefined || isBatch(outcome)) continue;
+      this.grants.committed(outcome.session, outcome.changes);
+      this.fileGrants.committed(outcome.session, outcome.changes);
     }
   }
 

@@ -11,6 +11,10 @@ export class LeasedFiles {
     return this.#byDirectory.get(directory) ?? [];
   }
 
+  directoryOf(file: number): number | undefined {
+    return this.#directoryOf.get(file);
+  }
+
   note(attr: Attr): void {
     const { ino } = attr;
     const directory = coveringDirectory(attr);

@@ -239,6 +239,11 @@ export class LeaseTable {
     for (const attr of attrs) if (this.#byIno.has(attr.ino)) this.#files.note(attr);
   }
 
+  /** The directory whose delegation would cover a leased file. */
+  directoryOf(file: number): number | undefined {
+    return this.#files.directoryOf(file);
+  }
+
   /** Whether another session has a lease for this inode. */
   isUsedByOthers(ino: number, session: number): boolean {
     return this.#byIno.get(ino)?.some((holder) => holder.session !== session) === true;
@@ -247,9 +252,17 @@ export class LeaseTable {
   /**
    * Recalls directories and the files in them from all sessions except the one that gets them
    * delegated. Resolves when no other session uses them any more. Undefined: no other session does.
+   * A delegated file counts as a directory without files. Files for which `isSpared` holds stay.
    */
-  recallDirectories(directories: readonly number[], exceptSession: number): Promise<unknown> | undefined {
-    const inos = directories.flatMap((directory) => [directory, ...this.#files.in(directory)]);
+  recallDirectories(
+    directories: readonly number[],
+    exceptSession: number,
+    isSpared: (file: number) => boolean = () => false,
+  ): Promise<unknown> | undefined {
+    const inos = directories.flatMap((ino) => [
+      ino,
+      ...[...this.#files.in(ino)].filter((file) => !isSpared(file)),
+    ]);
     this.recallUnchanged(inos, exceptSession);
     return this.settled(inos, exceptSession);
   }

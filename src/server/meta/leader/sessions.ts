@@ -52,6 +52,8 @@ export interface Session extends NamedSession {
   holder: LeaseHolder | undefined;
   /** The client accepts delegations. */
   worksAhead: boolean;
+  /** It accepts delegations of single files too. */
+  takesFiles?: boolean;
   /** Of the last ping. */
   counts?: ClientCounts;
   hasLost?: true;
@@ -194,12 +196,13 @@ export class SessionTable {
   attach(
     id: number,
     link: SessionLink,
-    { client, worksAhead = false }: Pick<Hello, 'client' | 'worksAhead'>,
+    { client, worksAhead = false, takesFiles = false }: Pick<Hello, 'client' | 'worksAhead' | 'takesFiles'>,
   ): Session {
     const session = this.#ensure(id);
     session.name = client;
     session.remote = link.remote;
     session.worksAhead = worksAhead;
+    session.takesFiles = takesFiles;
     session.client = clientOf(link.principal);
     const former = session.link;
     // The client dropped its cache before it said hello, so its old leases and recalls are over.

@@ -11,7 +11,12 @@ import { DELEGATION_PAUSE_MS_MIN } from '../../../../src/server/meta/limits.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 
-const grant = (epoch: number): Granted => ({ session: 7, delegations: [{ ino: 1, epoch }], inos: undefined });
+const grant = (epoch: number): Granted => ({
+  session: 7,
+  delegations: [{ ino: 1, epoch }],
+  files: [],
+  inos: undefined,
+});
 
 const USED_BY_OTHERS = 15;
 const SUBDIRECTORIES: Readonly<Record<number, number[]>> = {
@@ -48,6 +53,7 @@ async function table(): Promise<{
     logger: new RecordingLogger(),
     sessions: { get: () => ({ link, worksAhead: true, lastContactMs: 0 }) },
     leases: {
+      directoryOf: () => undefined,
       recallDirectories: () => new Promise<void>((resolve) => settled.push(resolve)),
       isUsedByOthers: (ino: number) => ino === USED_BY_OTHERS,
     },

@@ -1,0 +1,43 @@
+import { HeldFiles } from '../../../src/client/meta/write-behind/held-files.ts';
+import { CommitContext } from '../../../src/core/namespace/context.ts';
+import type { Granted } from '../../../src/core/namespace/types.ts';
+import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
+import type { Mutation } from './mutations.ts';
+
+/** Mistakes in the delegations of single files. */
+export const FILE_MUTATIONS = {
+  /** The leader answers reads as if only directories were delegated. */
+  'read-past-files': {
+    methods: (mock) => {
+      const files = new Set<number>();
+      const { granted, heldByOthers } = DelegationTable.prototype;
+      mock.method(DelegationTable.prototype, 'granted', function (this: DelegationTable, grant: Granted) {
+        for (const { ino } of grant.files) files.add(ino);
+        granted.call(this, grant);
+      });
+      mock.method(
+        DelegationTable.prototype,
+        'heldByOthers',
+        function (this: DelegationTable, session: number, inos: readonly number[]) {
+          return heldByOthers.call(this, session, inos).filter((ino) => !files.has(ino));
+        },
+      );
+    },
+  },
+  /** The state machine applies a commit to a file that another session holds. */
+  'commit-past-files': {
+    methods: (mock) => {
+      const { findInode } = CommitContext.prototype;
+      mock.method(CommitContext.prototype, 'findInode', function (this: CommitContext, ino: number) {
+        this.isAnswered = true;
+        return findInode.call(this, ino);
+      });
+    },
+  },
+  /** A client keeps its lease on a file that passes to the holder of its directory. */
+  'lease-uncovered-file': {
+    methods: (mock) => void mock.method(DelegationTable.prototype, 'recallUncovered', () => undefined),
+  },
+  /** A client goes on changing a file that it has given back. */
+  'keep-returned-file': { methods: (mock) => void mock.method(HeldFiles.prototype, 'end', () => undefined) },
+} as const satisfies Readonly<Record<string, Mutation>>;
