@@ -15,9 +15,9 @@ export interface BlockService {
   readonly encryptedLength?: ((length: number) => number) | undefined;
   /**
    * Resolves once a write quorum has the block durably. `data` must not change before that. Throws
-   * FsError ENOSPC, ETIMEDOUT, EIO.
+   * FsError ENOSPC, ETIMEDOUT, EIO. `onNamed` may be told the identifier before the block is sent.
    */
-  put(data: Uint8Array, signal?: AbortSignal): Promise<BlockId>;
+  put(data: Uint8Array, signal?: AbortSignal, onNamed?: (id: BlockId) => void): Promise<BlockId>;
   /**
    * Returns verified content. A cache may share it, so the caller must not change it. Throws
    * FsError EIO if no replica has a good copy, and ETIMEDOUT.

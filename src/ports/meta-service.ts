@@ -132,6 +132,11 @@ export interface MetaService {
   durable(signal?: AbortSignal): Promise<void>;
   /** Whether a change of this inode would probably be answered now without a round trip. */
   answersAhead(attr: Attr): boolean;
+  /**
+   * Bytes of `UnstoredBlocks` that this client may have in answered changes. The ring has room for
+   * them. 0: a commit needs stored blocks.
+   */
+  readonly blockCredit?: number;
   /** From now on, inline extents that are `packable` may be stored in shared blocks. */
   packInto(blocks: BlockService): void;
   /** Whether that would probably happen to a commit of this file that is made now. */
@@ -196,6 +201,16 @@ export interface KeptBlocks {
   contents(): readonly Uint8Array[];
   /** Puts all blocks again. Returns the new value of `uploadedAt`. Throws FsError. */
   uploadAgain(): Promise<number>;
+  /** Present if their first puts may not have ended. The cluster gets the commit only after them. */
+  readonly unstored?: UnstoredBlocks | undefined;
+}
+
+/** Blocks that have their identifiers, and may not be on the ring yet. */
+export interface UnstoredBlocks {
+  /** Waits for the puts under way, or repeats those that have failed. Throws FsError. */
+  store(): Promise<void>;
+  /** Must be called once they are stored, or will never be. Further calls do nothing. */
+  release(): void;
 }
 
 export interface CommitOptions {

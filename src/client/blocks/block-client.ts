@@ -174,11 +174,12 @@ export class BlockClient implements BlockService {
     });
   }
 
-  async put(data: Uint8Array, signal?: AbortSignal): Promise<BlockId> {
+  async put(data: Uint8Array, signal?: AbortSignal, onNamed?: (id: BlockId) => void): Promise<BlockId> {
     const deadline = this.#deadline('storing a block', signal);
     deadline.check();
     const id = await this.#window.run(data.length, deadline, async () => {
       const block = hashBlock(this.#c.cipher?.encrypt(data) ?? data);
+      onNamed?.(block.id);
       await this.#put.store(block.id, fromHex(block.id), block.data, deadline);
       return block.id;
     });

@@ -2,9 +2,10 @@ import { asFsError, type FsError } from '../../base/errno.ts';
 import { PACKED_FILE_BYTES_MAX, PACKED_FILE_BYTES_MIN } from '../../base/limits.ts';
 import { cutIntoBlocks } from '../../content/block-cutter.ts';
 import { BlockUpload } from '../../content/block-upload.ts';
+import type { UnstoredBlocks } from '../../ports/meta-service.ts';
 import type { VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
-import type { WriteSlice } from './write-slice.ts';
+import { isStored, type WriteSlice } from './write-slice.ts';
 
 export interface WriteBackCounters {
   commits: number;
@@ -36,6 +37,44 @@ export class BlockUploads {
   async done(state: InodeState, slice: WriteSlice): Promise<FsError | undefined> {
     this.#store(state, slice);
     return slice.storage.state === 'blocks' ? await slice.storage.attempt : undefined;
+  }
+
+  /**
+   * Whether the slice may enter a commit before it is stored, after `groupBytes` of other such
+   * slices. Waits for the identifiers of its blocks, and for room within the credit.
+   */
+  async mayGoAhead(state: InodeState, slice: WriteSlice, groupBytes: number): Promise<boolean> {
+    const { meta, blocks } = this.#core;
+    const bytes = groupBytes + slice.bytes;
+    // Data under a lock is stored before the lock is given back, which mostly follows at once.
+    if (state.exclusiveLocks > 0 || slice.uncertainFrom !== undefined || state.failedAttempts > 0)
+      return false;
+    for (;;) {
+      const { storage } = slice;
+      const credit = Math.min(meta.blockCredit ?? 0, blocks.promptBytes);
+      if (storage.state !== 'blocks' || storage.attempt === undefined) return false;
+      if (bytes > credit || !meta.answersAhead(state.attr)) return false;
+      const { upload, attempt } = storage;
+      if (upload.isNamed && blocks.bytes + bytes <= credit) return true;
+      await Promise.race([attempt, upload.isNamed ? blocks.nextRelease() : upload.named]);
+    }
+  }
+
+  /** The blocks of `group` that are not stored. Reads find them in memory from now on. */
+  hold(state: InodeState, group: readonly WriteSlice[]): UnstoredBlocks | undefined {
+    const slices = group.filter((slice) => !isStored(slice));
+    if (slices.length === 0) return undefined;
+    const unstored = slices.flatMap(({ storage }) =>
+      storage.state === 'blocks' ? storage.upload.unstored() : [],
+    );
+    return {
+      release: this.#core.blocks.hold(new Map(unstored)),
+      store: async () => {
+        const failures = await Promise.all(slices.map((slice) => this.done(state, slice)));
+        const failure = failures.find((each) => each !== undefined);
+        if (failure !== undefined) throw failure;
+      },
+    };
   }
 
   #store(state: InodeState, slice: WriteSlice): void {

@@ -5,6 +5,7 @@ import type { BlockService } from '../../ports/block-service.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { CommitOptions, MetaService } from '../../ports/meta-service.ts';
+import { BlocksAhead } from './blocks-ahead.ts';
 import { PositionTable } from './directory-positions.ts';
 import { DirectoryReadAhead } from './directory-read-ahead.ts';
 import { DirtyBudget } from './dirty-budget.ts';
@@ -44,7 +45,7 @@ export interface LossCounts {
 /** Services and state that all operations of a mount share. */
 export class VfsCore {
   readonly meta: MetaService;
-  readonly blocks: BlockService;
+  readonly blocks: BlocksAhead;
   readonly timers: Timers;
   readonly logger: Logger;
   readonly options: VfsOptions;
@@ -69,7 +70,7 @@ export class VfsCore {
 
   constructor(components: VfsComponents, options: VfsOptions) {
     this.meta = components.meta;
-    this.blocks = components.blocks;
+    this.blocks = new BlocksAhead(components.blocks, components.timers);
     this.timers = components.timers;
     this.logger = components.logger;
     this.options = options;

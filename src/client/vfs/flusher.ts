@@ -25,6 +25,8 @@ export interface FlushRequest {
   readonly extra?: readonly Op[];
   /** The size that `extra` sets. Data beyond it is not written. */
   readonly truncateTo?: number;
+  /** The commit may be answered while its blocks are being put. It is durable only later anyway. */
+  readonly ahead?: boolean;
 }
 
 /**
@@ -109,7 +111,7 @@ export class Flusher {
     let uploadAttempts = 0;
     while (extra.length > 0 || hasSlices(state, through)) {
       const truncated = truncatedSlices(state, through, truncateTo);
-      const group = await this.#nextGroup(state, through, truncated, extra.length === 0);
+      const group = await this.#nextGroup(state, through, truncated, request);
       const taken = new Set([...group, ...truncated]);
       const isLast = !state.slices.some((slice) => slice.sequence <= through && !taken.has(slice));
       const together = isLast && !separately && !group.some((slice) => slice.uncertainFrom !== undefined);
@@ -186,7 +188,8 @@ export class Flusher {
     group: readonly WriteSlice[],
     rest: Pick<SliceCommit, 'extra' | 'truncated'>,
   ): Promise<Committed> {
-    const ok = await commitSlices(this.#core, state, { group, ...rest });
+    const unstored = this.#uploads.hold(state, group);
+    const ok = await commitSlices(this.#core, state, { group, unstored, ...rest });
     this.counters.commits++;
     state.failedAttempts = 0;
     state.refusedAttempts = 0;
@@ -197,24 +200,27 @@ export class Flusher {
   }
 
   /**
-   * The next slices to commit together. Waits until those up to `through` are stored. Later ones
-   * are included if they are already stored.
+   * The next slices to commit together. Waits until those up to `through` are stored, or may go
+   * ahead. Later ones are included if they are already stored.
    */
   async #nextGroup(
     state: InodeState,
     through: number,
     truncated: ReadonlySet<WriteSlice>,
-    laterToo: boolean,
+    { extra = [], ahead = false }: FlushRequest,
   ): Promise<WriteSlice[]> {
     const group: WriteSlice[] = [];
     const extentsMax = state.fullChunkAttempts > 0 ? VFS_FULL_CHUNK_EXTENTS_MAX : VFS_EXTENTS_PER_COMMIT_MAX;
     let extents = 0;
+    let aheadBytes = 0;
     for (const slice of state.slices.slice()) {
       if (truncated.has(slice)) continue;
-      if (slice.sequence > through && !laterToo) break;
+      if (slice.sequence > through && extra.length > 0) break;
       if (!isStored(slice)) {
         if (slice.sequence > through) break;
-        const failure = await this.#uploads.done(state, slice);
+        const goesAhead = ahead && (await this.#uploads.mayGoAhead(state, slice, aheadBytes));
+        if (goesAhead) aheadBytes += slice.bytes;
+        const failure = goesAhead ? undefined : await this.#uploads.done(state, slice);
         if (failure) throw this.#failed(state, failure);
         // The slice was dropped during the wait, because the last handle of an unlinked file was
         // closed.

@@ -5,7 +5,7 @@ import { keptBlocks } from '../../content/block-upload.ts';
 import { chunkOf } from '../../core/namespace/extents.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
 import { KeyRefused } from '../../ports/key-refused.ts';
-import { type CommitOptions, PreconditionFailed } from '../../ports/meta-service.ts';
+import { type CommitOptions, PreconditionFailed, type UnstoredBlocks } from '../../ports/meta-service.ts';
 import type { Committed, VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
 import { VFS_APPEND_ATTEMPTS_MAX } from './limits.ts';
@@ -19,10 +19,12 @@ export interface SliceCommit {
   readonly truncated?: ReadonlySet<WriteSlice> | undefined;
   /** The commit takes effect only if the inode still has this version. */
   readonly ifVersion?: number | undefined;
+  /** Of the slices that are not stored yet. */
+  readonly unstored?: UnstoredBlocks | undefined;
 }
 
 /**
- * Commits stored slices in order, and `extra` after them. The caller must hold the inode's commit
+ * Commits slices in order, and `extra` after them. The caller must hold the inode's commit
  * lock.
  */
 export async function commitSlices(
@@ -44,7 +46,7 @@ export async function commitSlices(
   try {
     return await core.commit(ops, {
       sameSession: state.exclusiveLocks > 0,
-      ...uploads(core, group),
+      ...uploads(core, commit),
       ...(commit.ifVersion === undefined
         ? {}
         : {
@@ -58,6 +60,7 @@ export async function commitSlices(
       },
     });
   } catch (thrown) {
+    commit.unstored?.release();
     if (thrown instanceof PreconditionFailed) throw thrown;
     const error = asFsError(thrown);
     // An append that got no answer must not simply be sent again, because it could take effect
@@ -72,7 +75,10 @@ export async function commitSlices(
   }
 }
 
-function uploads(core: VfsCore, group: readonly WriteSlice[]): Pick<CommitOptions, 'uploadedAt' | 'blocks'> {
+function uploads(
+  core: VfsCore,
+  { group, unstored }: SliceCommit,
+): Pick<CommitOptions, 'uploadedAt' | 'blocks'> {
   const starts = group.flatMap(({ storage }) =>
     storage.state === 'blocks' ? [storage.upload.uploadedAt] : [],
   );
@@ -83,7 +89,7 @@ function uploads(core: VfsCore, group: readonly WriteSlice[]): Pick<CommitOption
       cutIntoBlocks(buffer.runs(), core.options.blockSizeBytes).map(({ data }) => data),
     );
   const bytes = stored.reduce((sum, slice) => sum + slice.bytes, 0);
-  return { uploadedAt: Math.min(...starts), blocks: keptBlocks(core, bytes, contents) };
+  return { uploadedAt: Math.min(...starts), blocks: { ...keptBlocks(core, bytes, contents), unstored } };
 }
 
 /**

@@ -111,6 +111,12 @@ export const GC_BATCHES_MAX = 128;
 export const GC_DELETES_IN_FLIGHT_MAX = 8;
 /** A block node without a report for this long counts as dead. Block nodes report every second. */
 export const BLOCK_NODE_ALIVE_MS = 3_000;
+/** Bytes of blocks that a mount may have answered and not stored. A recall waits for their puts. */
+export const BLOCK_CREDIT_BYTES = 16 * MIB;
+/** Room that each block node must have beyond all credits: for the writes of a few seconds. */
+export const BLOCK_CREDIT_MARGIN_BYTES = 2048 * MIB;
+/** The room of the block nodes is added up at most this often. */
+export const BLOCK_CREDIT_CHECK_MS = 200;
 /** The row of a block node is rewritten if its used bytes changed by more than this, or by 5 %. */
 export const BLOCK_NODE_USED_CHANGE_BYTES = 1024 * MIB;
 

@@ -42,12 +42,13 @@ export class MemoryBlockService implements BlockService {
     this.#failures.push(error);
   }
 
-  async put(data: Uint8Array, signal?: AbortSignal): Promise<BlockId> {
+  async put(data: Uint8Array, signal?: AbortSignal, onNamed?: (id: BlockId) => void): Promise<BlockId> {
     if (signal?.aborted) throw new FsError('EINTR');
     this.putsInFlight++;
     this.putsInFlightMax = Math.max(this.putsInFlightMax, this.putsInFlight);
     try {
       const before = blockIdOf(data);
+      onNamed?.(this.#cipher === undefined ? before : blockIdOf(this.#cipher.encrypt(data)));
       await this.hooks.beforePut?.(data);
       const failure = this.#failures.shift();
       if (failure) throw failure;

@@ -56,13 +56,19 @@ function listed(xattrs: Xattrs): UnsentXattrs {
   return { names: [...known, ...unknown], values: known.map((name) => xattrs.value(name)!) };
 }
 
+/** The mount may have ended before the first put of a block. */
+const maybeUnstored = (blocks: KeptBlocks): KeptBlocks => ({
+  ...blocks,
+  unstored: { store: async () => void (await blocks.uploadAgain()), release: () => undefined },
+});
+
 function fromMessage(change: UnsentChange, keep: Adoption['keep']): AnsweredChange {
   const { time, ops, uploadedAt, blocks, attrs, entries, xattrs, bases, copied, ok, underLock } = change;
   return {
     time: time!,
     ops,
     uploadedAt,
-    blocks: blocks.length === 0 ? undefined : keep(blocks),
+    blocks: blocks.length === 0 ? undefined : maybeUnstored(keep(blocks)),
     footprint: {
       attrs,
       entries,

@@ -13,6 +13,7 @@ import type { KeptBlocks } from '../../../ports/meta-service.ts';
 import {
   BATCH_BYTES_MAX,
   BATCH_DELAY_MS,
+  BATCH_KEPT_BYTES_MAX,
   BATCHES_IN_FLIGHT_MAX,
   KEPT_BLOCK_BYTES_MAX,
   UPLOADS_AGAIN_MAX,
@@ -24,6 +25,7 @@ import type { AnsweredChange, Footprint } from '../replay/steps.ts';
 import { StrandedChanges } from '../replay/stranded-changes.ts';
 import { type Adoption, strandedBatches, toUnsent, type UnsentChanges } from '../replay/unsent.ts';
 import type { Packer } from './packer.ts';
+import { storeAnswered } from './storing-blocks.ts';
 
 /** Room for the fields of an operation, and of an extent, that are not byte strings. */
 const OP_NUMBERS_BYTES = 100;
@@ -51,6 +53,7 @@ const isTreeChange = (change: PendingChange): change is TreeChange => change.foo
 interface Stranded {
   readonly number: number;
   readonly changes: readonly PendingChange[];
+  readonly uploads: ChangeBatch['uploads'];
   readonly maybeApplied: boolean;
 }
 
@@ -60,6 +63,9 @@ interface ChangeBatch {
   readonly giveBack: number[];
   /** Files whose base one of the changes keeps. */
   readonly based: Set<number>;
+  /** The batch is held back until these uploads have ended. They never reject. */
+  readonly uploads: Promise<void>[];
+  keptBytes: number;
   bytes: number;
   ops: number;
   costlyOps: number;
@@ -86,6 +92,8 @@ const newBatch = (): ChangeBatch => ({
   reliesOn: new Map(),
   giveBack: [],
   based: new Set(),
+  uploads: [],
+  keptBytes: 0,
   bytes: 0,
   ops: 0,
   costlyOps: 0,
@@ -110,6 +118,8 @@ export class ChangeLog {
   readonly #unanswered = new Set<Promise<unknown>>();
   readonly #stranded: Stranded[] = [];
   #replay: Promise<void> | undefined;
+  /** The replay has begun to commit. Before, it may wait for answers and for blocks. */
+  #isReplayBegun = false;
   readonly replays: StrandedChanges;
   /** Number of pending changes for each inode. */
   readonly #pendingByIno = new Map<number, number>();
@@ -182,6 +192,8 @@ export class ChangeLog {
     }
     batch.changes.push(change);
     this.#keptBytes += blocks?.bytes ?? 0;
+    batch.keptBytes += blocks?.bytes ?? 0;
+    if (blocks?.unstored !== undefined) batch.uploads.push(this.#store(change));
     for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
     batch.bytes += bytes;
     batch.ops += ops.length;
@@ -190,8 +202,17 @@ export class ChangeLog {
     for (const ino of directories) count(this.#pendingEntries, ino, 1);
     this.#pending++;
     this.changes++;
-    if (batch.changes.length >= CHANGES_PER_BATCH_MAX || batch.bytes >= BATCH_BYTES_MAX) this.seal();
+    if (isComplete(batch)) this.seal();
     else this.#arm();
+  }
+
+  /** A change whose blocks are refused for good is lost. The others of its batch are applied. */
+  async #store(change: PendingChange): Promise<void> {
+    const components = { port: this.#hooks.replay, logger: this.#logger };
+    const error = await storeAnswered(components, change.blocks!.unstored!);
+    if (error === undefined) return;
+    this.#lost([change], error);
+    change.ops = [];
   }
 
   /**
@@ -233,7 +254,7 @@ export class ChangeLog {
   }
 
   #unsentBatches(): AnsweredChange[][] {
-    if (this.replaying) return [];
+    if (this.#isReplayBegun) return [];
     return [...this.#inFlight.values(), this.#open]
       .map(({ changes }) => changes.filter(isTreeChange).filter(({ ops }) => ops.length > 0))
       .filter((changes) => changes.length > 0);
@@ -244,14 +265,19 @@ export class ChangeLog {
     this.#isAbandoned = true;
   }
 
-  /** Replays the changes of a client that has ended. This one has made none. Never rejects. */
+  /** Replays the changes of a client that has ended. This one has made none. Throws FsError. */
   async adopt(unsent: UnsentChanges, adoption: Adoption): Promise<ReplayReport> {
     assert(this.changes === 0, 'a client adopts changes before it makes any');
     const { replays } = this;
     for (const place of unsent.places) replays.places.set(place.ino, place);
     if (adoption.isOldEpoch) replays.epochEnded();
+    const batches = strandedBatches(unsent, adoption);
+    const unstored = batches.flatMap(({ changes }) =>
+      changes.flatMap(({ blocks }) => blocks?.unstored ?? []),
+    );
+    await forEachLimited(unstored, UPLOADS_AGAIN_MAX, (blocks) => blocks.store());
     this.#pending++;
-    const report = await replays.replay(strandedBatches(unsent, adoption));
+    const report = await replays.replay(batches);
     this.#pending--;
     replays.idle();
     return report;
@@ -295,16 +321,18 @@ export class ChangeLog {
       await forEachLimited(batch.changes, UPLOADS_AGAIN_MAX, (change) => this.#uploadAgain(change));
       return body();
     };
-    const plain = body();
-    const packed = this.packer?.pack(plain.changes)?.then((changes) => ({ ...plain, changes }));
+    const packed = (): BatchBody | Promise<BatchBody> => {
+      const plain = body();
+      return this.packer?.pack(plain.changes)?.then((changes) => ({ ...plain, changes })) ?? plain;
+    };
     const answer = this.#hooks
-      .send(packed ?? plain, uploadAgain)
+      .send(batch.uploads.length === 0 ? packed() : Promise.all(batch.uploads).then(packed), uploadAgain)
       .then((result) => this.#answered(batch, result))
       .catch((error: unknown) => this.#failed(batch, error))
       .then((stranded) => {
         this.#unanswered.delete(answer);
         if (stranded === undefined) return false;
-        this.#stranded.push({ number, changes: batch.changes, ...stranded });
+        this.#stranded.push({ number, changes: batch.changes, uploads: batch.uploads, ...stranded });
         this.#replay ??= this.#replayStranded();
         return true;
       });
@@ -336,10 +364,13 @@ export class ChangeLog {
       do await Promise.all(this.#unanswered);
       while (this.#unanswered.size > 0);
       const batches = this.#stranded.splice(0).sort((a, b) => a.number - b.number);
+      await Promise.all(batches.flatMap(({ uploads }) => uploads));
+      this.#isReplayBegun = true;
       await this.#replayBatches(batches);
       for (const { changes } of batches) for (const { onLost } of changes) onLost?.();
     } while (this.#stranded.length > 0);
     this.#replay = undefined;
+    this.#isReplayBegun = false;
   }
 
   async #replayBatches(stranded: readonly Stranded[]): Promise<void> {
@@ -422,6 +453,9 @@ export class ChangeLog {
     for (const { onLost } of changes) onLost?.();
   }
 }
+
+const isComplete = ({ changes, bytes, keptBytes }: ChangeBatch): boolean =>
+  changes.length >= CHANGES_PER_BATCH_MAX || bytes >= BATCH_BYTES_MAX || keptBytes >= BATCH_KEPT_BYTES_MAX;
 
 /** Whether `more` fits into a batch. A change that is larger than a batch travels alone. */
 function hasRoom(batch: ChangeBatch, more: { ops: number; costlyOps: number; bytes: number }): boolean {

@@ -1,4 +1,5 @@
 import type { VfsContext } from '../context.ts';
+import type { FlushRequest } from '../flusher.ts';
 import type { OpenFile } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import { interruptible } from '../wait.ts';
@@ -14,9 +15,13 @@ export async function fsync(ctx: VfsContext, file: OpenFile): Promise<void> {
 }
 
 /** When it resolves, other mounts see everything that was written to the inode before. */
-async function commitWritten({ writeBack, signal }: VfsContext, file: OpenFile): Promise<void> {
+async function commitWritten(
+  { writeBack, signal }: VfsContext,
+  file: OpenFile,
+  request?: FlushRequest,
+): Promise<void> {
   try {
-    await interruptible(writeBack.flush(file.state), signal);
+    await interruptible(writeBack.flush(file.state, request), signal);
   } catch (thrown) {
     // Throwing the error reports it. An interrupted wait does not mean that the data has failed.
     if (!signal?.aborted) file.errorSeen = file.state.errorSequence;
@@ -27,13 +32,14 @@ async function commitWritten({ writeBack, signal }: VfsContext, file: OpenFile):
 
 /**
  * close(2) of one descriptor. Waits until the data is committed, so no later change overtakes it.
+ * Under a delegation, the log of changes waits for the blocks instead.
  * The data of an unnamed file without another handle is not needed: it cannot be opened again.
  */
 export async function flush(ctx: VfsContext, file: OpenFile): Promise<void> {
   if (!file.writable) return;
   const { state } = file;
   if (state.unnamed && state.handles === 1) return;
-  if (state.dirty) await commitWritten(ctx, file);
+  if (state.dirty) await commitWritten(ctx, file, { ahead: true });
   else reportError(file);
 }
 

@@ -8,6 +8,7 @@ import type { Timers } from '../../../ports/clock.ts';
 import { BLOCK_NODE_ALIVE_MS, BLOCK_NODE_USED_CHANGE_BYTES } from '../limits.ts';
 import { proposeCommand } from '../propose.ts';
 import type { Replica } from '../replica.ts';
+import { BlockCredit } from './block-credit.ts';
 import { availableBytes, type Capacity, CapacityMeter } from './capacity.ts';
 
 export interface BlockNodeRegistryComponents {
@@ -46,10 +47,12 @@ export class BlockNodeRegistry {
   readonly #registering = new Map<string, Promise<void>>();
   readonly #sinceMs: number;
   readonly #meter = new CapacityMeter();
+  readonly credit: BlockCredit;
 
   constructor(components: BlockNodeRegistryComponents) {
     this.#c = components;
     this.#sinceMs = components.timers.nowMs();
+    this.credit = new BlockCredit(components.timers, () => this.states());
   }
 
   /**

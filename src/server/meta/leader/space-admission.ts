@@ -69,6 +69,11 @@ export class SpaceAdmission {
     this.#timer?.cancel();
   }
 
+  /** The number of sessions that take delegations, as of the last check. */
+  get mounts(): number {
+    return this.#mounts;
+  }
+
   /** Room for more metadata. 0 while growth is refused. */
   get roomBytes(): number {
     const bytes = this.#c.replica.roomBytes() - 2 * this.#underWayBytes;
