@@ -5,5 +5,5 @@ cd "$(dirname "$0")/.."
 node_modules/.bin/buf lint
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
-PATH="$PWD/node_modules/.bin:$PATH" buf generate --output "$scratch"
-diff -r src/gen "$scratch/src/gen"
+sh scripts/generate.sh "$scratch"
+diff -r src/gen/ringfs "$scratch/src/gen/ringfs"

@@ -63,10 +63,12 @@ const APPLY_MAX = 4096;
 const CODES = Array.from({ length: 80 }, (_, length) => Array.from({ length }, () => 0));
 
 // Spread uses an iterator. `apply` takes a slow way through the runtime for all but plain arrays.
-function charactersOf(bytes: Uint8Array): string {
-  const codes = CODES[bytes.length];
-  if (codes === undefined) return String.fromCharCode.apply(undefined, bytes as unknown as number[]);
-  for (let i = 0; i < codes.length; i++) codes[i] = bytes[i]!;
+function charactersOf(bytes: Uint8Array, from: number, to: number): string {
+  const codes = CODES[to - from];
+  if (codes === undefined) {
+    return String.fromCharCode.apply(undefined, bytes.subarray(from, to) as unknown as number[]);
+  }
+  for (let i = 0; i < codes.length; i++) codes[i] = bytes[from + i]!;
   return String.fromCharCode.apply(undefined, codes);
 }
 
@@ -75,9 +77,13 @@ function charactersOf(bytes: Uint8Array): string {
  * the inverse.
  */
 export function toBinary(bytes: Uint8Array): string {
-  if (bytes.length <= APPLY_MAX) return charactersOf(bytes);
+  return rangeToBinary(bytes, 0, bytes.length);
+}
+
+export function rangeToBinary(bytes: Uint8Array, from: number, to: number): string {
+  if (to - from <= APPLY_MAX) return charactersOf(bytes, from, to);
   let out = '';
-  for (let i = 0; i < bytes.length; i += APPLY_MAX) out += charactersOf(bytes.subarray(i, i + APPLY_MAX));
+  for (let at = from; at < to; at += APPLY_MAX) out += charactersOf(bytes, at, Math.min(to, at + APPLY_MAX));
   return out;
 }
 

@@ -1,4 +1,4 @@
-import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
+import { BinaryReader, BinaryWriter } from '../../gen/protobuf.ts';
 import {
   Attr,
   Chunk,
@@ -35,37 +35,17 @@ import type { RowCodec } from './types.ts';
  * in rows of earlier versions are read as 2^53 - 1.
  */
 
-const INTEGER_MAX = BigInt(Number.MAX_SAFE_INTEGER);
-
-type Integer = string | number | bigint;
-
-function readable(value: Integer): Integer {
-  return typeof value === 'number' && value > Number.MAX_SAFE_INTEGER ? Number.MAX_SAFE_INTEGER : value;
-}
+const readable = (value: number): number => Math.min(value, Number.MAX_SAFE_INTEGER);
 
 class RowWriter extends BinaryWriter {
-  override uint64(value: Integer): this {
+  override uint64(value: number): this {
     return super.uint64(readable(value));
   }
 }
 
 class SaturatingReader extends BinaryReader {
-  override uint64(): bigint | string {
-    const value = BigInt(super.uint64());
-    return value > INTEGER_MAX ? INTEGER_MAX : value;
-  }
-}
-
-/** Shared by all rows. A writer keeps its buffer; `finish` copies the bytes out and resets it. */
-let writer = new RowWriter();
-
-function encodeRow<T>(message: MessageFns<T>, value: T): Uint8Array {
-  try {
-    return message.encode(value, writer).finish();
-  } catch (error) {
-    // A new writer, because the old one still has the first part of this row.
-    writer = new RowWriter();
-    throw error;
+  override uint64(): number {
+    return readable(super.uint64());
   }
 }
 
@@ -79,7 +59,7 @@ function decodeRow<T>(message: MessageFns<T>, bytes: Uint8Array): T {
 
 function codec<T>(message: MessageFns<T>): RowCodec<T> {
   return {
-    encode: (value) => encodeRow(message, value),
+    encode: (value) => message.encode(value, new RowWriter()).finish(),
     decode: (bytes) => decodeRow(message, bytes),
   };
 }

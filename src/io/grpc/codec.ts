@@ -1,4 +1,4 @@
-import type { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
+import type { BinaryReader, BinaryWriter } from '../../gen/protobuf.ts';
 
 /** The part that is used here of what ts-proto generates for each message. */
 export interface MessageCodec<T> {

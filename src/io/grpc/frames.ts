@@ -1,6 +1,6 @@
 import { unzipSync } from 'node:zlib';
-import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { status } from '@grpc/grpc-js';
+import { BinaryWriter } from '../../gen/protobuf.ts';
 import { MESSAGE_BYTES_MAX } from '../limits.ts';
 import type { MessageCodec } from './codec.ts';
 
@@ -38,7 +38,7 @@ export function frameOf<T>(codec: MessageCodec<T>, message: T): Frame {
   const writer = new BinaryWriter().raw(EMPTY_PREFIX);
   const tail = codec.encodeHead?.(message, writer);
   if (tail === undefined) codec.encode(message, writer);
-  const head = writer.finish();
+  const head = writer.finishInto(Buffer.allocUnsafe);
   const bytes = head.length + (tail?.length ?? 0);
   const length = bytes - FRAME_PREFIX_BYTES;
   if (length > MESSAGE_BYTES_MAX) throw tooLarge(length);

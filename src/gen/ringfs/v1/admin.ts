@@ -5,7 +5,7 @@
 // source: ringfs/v1/admin.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
 import { NodeInfo } from "./block.ts";
 import { BlockNodeState, ClientCounts } from "./meta.ts";
 import { BlockNodeMode, ClientRights, ClusterStamp, LockRange, Time } from "./namespace.ts";
@@ -4335,8 +4335,7 @@ export const InitialMember: MessageFns<InitialMember> = {
   },
 };
 
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
+function longToNumber(num: number): number {
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }

@@ -5,7 +5,7 @@
 // source: ringfs/v1/meta.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
 import {
   Attr,
   BlockCopy,
@@ -5284,8 +5284,7 @@ export const RequestError: MessageFns<RequestError> = {
   },
 };
 
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
+function longToNumber(num: number): number {
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }

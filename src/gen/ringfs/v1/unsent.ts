@@ -5,7 +5,7 @@
 // source: ringfs/v1/unsent.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
 import { Attr, Chunk, ClientRights, CommitOk, KnownCluster, Op, Time } from "./namespace.ts";
 
 export const protobufPackage = "ringfs.v1";
@@ -579,8 +579,7 @@ export const UnsentBase: MessageFns<UnsentBase> = {
   },
 };
 
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
+function longToNumber(num: number): number {
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
