@@ -1,3 +1,4 @@
+import { shareListener } from '../../src/base/abort.ts';
 import { asFsError, ERRNO, type ErrnoName, FsError } from '../../src/base/errno.ts';
 import type { Ino } from '../../src/base/ids.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
@@ -37,6 +38,12 @@ export interface DispatcherComponents {
   /** Default: an interrupted request ends at once. */
   readonly interrupts?: InterruptPolicy;
   readonly profiler?: Profiler | undefined;
+}
+
+function newController(): AbortController {
+  const controller = new AbortController();
+  shareListener(controller.signal);
+  return controller;
 }
 
 /** Passes every request to its handler and sends the reply. No request makes it throw. */
@@ -181,7 +188,7 @@ export class Dispatcher {
   }
 
   #answer(header: RequestHeader, body: RequestReader, done: () => void): void {
-    const controller = this.#controllers.pop() ?? new AbortController();
+    const controller = this.#controllers.pop() ?? newController();
     this.#profile?.begin(header);
     try {
       const answer = this.#handle(header, body, controller.signal);

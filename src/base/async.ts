@@ -1,12 +1,5 @@
+import { type AbortSignalLike, offAbort, onAbort } from './abort.ts';
 import { assert } from './assert.ts';
-
-/** The part of AbortSignal that is used here: src/base compiles without platform types. */
-export interface AbortSignalLike {
-  readonly aborted: boolean;
-  readonly reason: unknown;
-  addEventListener(type: 'abort', listener: () => void): void;
-  removeEventListener(type: 'abort', listener: () => void): void;
-}
 
 export interface Deferred<T> {
   readonly promise: Promise<T>;
@@ -35,12 +28,19 @@ export function raceAbort<T>(
   reason: () => unknown = () => signal?.reason,
 ): Promise<T> {
   if (signal === undefined) return promise;
-  const first = deferred<T>();
-  const onAbort = (): void => first.reject(reason());
-  if (signal.aborted) onAbort();
-  else signal.addEventListener('abort', onAbort);
-  promise.then(first.resolve, first.reject);
-  return first.promise.finally(() => signal.removeEventListener('abort', onAbort));
+  return new Promise((resolve, reject) => {
+    const fail = (error: unknown): void => {
+      offAbort(signal, abort);
+      reject(error);
+    };
+    const abort = (): void => fail(reason());
+    if (signal.aborted) abort();
+    else onAbort(signal, abort);
+    promise.then((value) => {
+      offAbort(signal, abort);
+      resolve(value);
+    }, fail);
+  });
 }
 
 /**

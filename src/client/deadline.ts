@@ -1,3 +1,4 @@
+import { offAbort, onAbort } from '../base/abort.ts';
 import { FsError } from '../base/errno.ts';
 import type { Timers } from '../ports/clock.ts';
 import type { RpcCallOptions } from '../ports/rpc.ts';
@@ -87,9 +88,9 @@ export class Deadline {
       const finish = (): void => {
         timer.cancel();
         ignoreRefusal?.();
-        this.signal?.removeEventListener('abort', onAbort);
+        offAbort(this.signal, interrupt);
       };
-      const onAbort = (): void => {
+      const interrupt = (): void => {
         finish();
         reject(this.interrupted());
       };
@@ -107,7 +108,7 @@ export class Deadline {
       };
       let timer = this.#timers.after(this.remainingMs, onTime);
       const ignoreRefusal = this.#refusal?.onBegin(onRefusal);
-      this.signal?.addEventListener('abort', onAbort, { once: true });
+      onAbort(this.signal, interrupt);
       promise.then(
         (value) => {
           finish();
@@ -118,7 +119,7 @@ export class Deadline {
           reject(error instanceof Error ? error : new Error(String(error)));
         },
       );
-      if (this.signal?.aborted) onAbort();
+      if (this.signal?.aborted) interrupt();
       else if (this.#refusal?.error !== undefined) {
         // A promise that is already settled wins: an fsync with nothing to store succeeds.
         const { error } = this.#refusal;

@@ -1,3 +1,4 @@
+import { offAbort, onAbort } from '../../base/abort.ts';
 import { CALL_SILENCE_MS } from '../../base/limits.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import { type RpcCallOptions, RpcError } from '../../ports/rpc.ts';
@@ -91,7 +92,7 @@ export class PendingCalls<Reply> {
       this.#calls.set(id, call);
       this.#checkLater(call);
       if (options.signal?.aborted) call.onAbort();
-      else options.signal?.addEventListener('abort', call.onAbort);
+      else onAbort(options.signal, call.onAbort);
     });
   }
 
@@ -132,7 +133,7 @@ export class PendingCalls<Reply> {
     this.#calls.delete(id);
     this.#slow.delete(id);
     call.timer?.cancel();
-    call.options.signal?.removeEventListener('abort', call.onAbort);
+    offAbort(call.options.signal, call.onAbort);
     return call;
   }
 

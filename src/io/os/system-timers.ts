@@ -1,12 +1,13 @@
 import { assert } from '../../base/assert.ts';
 import { deferred, raceAbort } from '../../base/async.ts';
 import type { Instant, TimerHandle, Timers } from '../../ports/clock.ts';
+import { startTimer } from './young-timers.ts';
 
 /** About 24 days. With a longer delay, Node's timers overflow and fire at once. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
 function checkDelay(delayMs: number): void {
-  assert(delayMs <= DELAY_MS_MAX, `a delay of ${delayMs} ms does not fit into a timer`);
+  assert(delayMs <= DELAY_MS_MAX, 'the delay fits into a timer');
 }
 
 /** The clocks and timers of this machine. */
@@ -49,9 +50,7 @@ export class SystemTimers implements Timers {
 
   after(delayMs: number, callback: () => void): TimerHandle {
     checkDelay(delayMs);
-    const timer = setTimeout(callback, delayMs);
-    timer.unref();
-    return { cancel: () => clearTimeout(timer) };
+    return startTimer(delayMs, callback);
   }
 
   async sleep(delayMs: number, signal?: AbortSignal): Promise<void> {

@@ -1,10 +1,24 @@
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { describe, it } from 'node:test';
+import { shareListener } from '../../../src/base/abort.ts';
 import { deferred, forEachLimited, QueueFullError, raceAbort, Semaphore } from '../../../src/base/async.ts';
 import { settle } from '../../support/clock/virtual-timers.ts';
 
 describe('raceAbort', () => {
+  it('needs no listener of its own on a signal that serves many requests', async () => {
+    const controller = new AbortController();
+    shareListener(controller.signal);
+    let reasons = 0;
+    const reason = (): Error => new Error(`reason ${++reasons}`);
+    assert.equal(await raceAbort(Promise.resolve(7), controller.signal, reason), 7);
+    const waiting = [1, 2].map(() => raceAbort(deferred().promise, controller.signal, reason));
+    assert.equal(getEventListeners(controller.signal, 'abort').length, 1);
+    controller.abort();
+    await Promise.all(waiting.map((wait) => assert.rejects(wait, /reason/)));
+    assert.equal(reasons, 2);
+  });
+
   it('settles as the promise does, and leaves no listener on the signal', async () => {
     const { signal } = new AbortController();
     assert.equal(await raceAbort(Promise.resolve(7), signal), 7);
