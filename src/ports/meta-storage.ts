@@ -1,5 +1,14 @@
 import type { DiskUse } from '../core/space/budget.ts';
-import type { KvStore } from './kv-store.ts';
+import type { KvStore, KvWrite } from './kv-store.ts';
+
+export interface LogKv extends KvStore {
+  /**
+   * Moves the rows into files that earlier releases cannot read. Those releases find only `notice`
+   * afterwards. Atomic and idempotent; no write may run meanwhile. After a failure the store still
+   * works. Absent if the store has only one form.
+   */
+  moveToFiles?(notice: readonly KvWrite[]): Promise<void>;
+}
 
 /**
  * Storage of a metadata replica. The Raft log and the state machine have separate stores, because
@@ -10,7 +19,7 @@ export interface MetaStorage {
   /** Describes the storage in messages. */
   readonly location: string;
   /** Opens or creates the log. Only one handle may be open. */
-  openLog(): Promise<KvStore>;
+  openLog(): Promise<LogKv>;
   /** Opens or creates the state with this name. Only one handle may be open. */
   openState(name: string): Promise<KvStore>;
   /** Names of all states, live and left over. */

@@ -46,6 +46,11 @@ export function mayPrecedePersistence(message: RaftMessage): boolean {
   return message.type === RaftMessageType.APPEND || message.type === RaftMessageType.HEARTBEAT;
 }
 
+/** Heartbeats and their plain answers. Of the stored state they promise only the term. */
+export function isSignOfLife({ type, reject }: RaftMessage): boolean {
+  return type === RaftMessageType.HEARTBEAT || (type === RaftMessageType.HEARTBEAT_RESPONSE && !reject);
+}
+
 function isCount(value: number): boolean {
   return Number.isInteger(value) && value >= 0 && value <= LOG_INDEX_MAX;
 }

@@ -18,6 +18,7 @@ import {
   restoreSnapshot,
   wantsSnapshot,
 } from './membership.ts';
+import { isSignOfLife } from './messages.ts';
 import { flushReads, readIndex } from './reads.ts';
 import {
   acknowledgeOwnEntries,
@@ -181,6 +182,15 @@ export class RawNode implements RaftCore {
     s.readStates = [];
     this.#outstanding = ready;
     return ready;
+  }
+
+  takeHeartbeats(): RaftMessage[] {
+    const s = this.#s;
+    if (s.outbox.length === 0 || s.term !== s.persisted.term || s.votedFor !== s.persisted.votedFor)
+      return [];
+    const taken = s.outbox.filter(isSignOfLife);
+    if (taken.length > 0) s.outbox = s.outbox.filter((message) => !isSignOfLife(message));
+    return taken;
   }
 
   advance(ready: Ready): void {

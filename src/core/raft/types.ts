@@ -180,6 +180,11 @@ export interface RaftCore {
   compact(index: number): void;
   hasReady(): boolean;
   ready(): Ready;
+  /**
+   * Takes heartbeats and their answers out of the next Ready. They may be sent at once, also while
+   * a Ready is being persisted. Returns none while the term or the vote is not persisted.
+   */
+  takeHeartbeats(): RaftMessage[];
   advance(ready: Ready): void;
   status(): RaftCoreStatus;
   /** Bytes of the uncompacted entries, with an allowance for the overhead of each. */

@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { lstat, readdir, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { FsError } from '../../base/errno.ts';
 
 export interface FileSystemSpace {
   readonly totalBytes: number;
@@ -79,4 +80,10 @@ const ifGone =
 export function isDiskFull(thrown: unknown): boolean {
   const { code } = thrown as NodeJS.ErrnoException;
   return code === 'ENOSPC' || code === 'EDQUOT';
+}
+
+/** The error of a system call as ENOSPC or EIO. */
+export function fileError(thrown: unknown): FsError {
+  if (thrown instanceof FsError) return thrown;
+  return new FsError(isDiskFull(thrown) ? 'ENOSPC' : 'EIO', (thrown as Error).message, { cause: thrown });
 }

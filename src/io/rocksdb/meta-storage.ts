@@ -4,15 +4,18 @@ import { assert } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
 import { type DiskUse, diskBudget, roomBytes } from '../../core/space/budget.ts';
 import type { KvDamagedError, KvStore } from '../../ports/kv-store.ts';
-import type { MetaStorage } from '../../ports/meta-storage.ts';
-import { fileSystemSpace, folderBytes, isDiskFull } from '../os/disk-usage.ts';
+import type { LogKv, MetaStorage } from '../../ports/meta-storage.ts';
+import { fileError, fileSystemSpace, folderBytes } from '../os/disk-usage.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
+import { LogFolder } from '../wal/log-folder.ts';
+import { MovableLog } from './movable-log.ts';
 import { Reclaimer } from './reclaimer.ts';
 import { openRocksKv, type RocksKvOptions, type RocksStore } from './rocks-kv.ts';
 
 /** With more room than this, the files are not counted. A large state has thousands. */
 const COUNTED_BELOW_BYTES = 2 ** 30;
 const LOG = 'log';
+const LOG_FILES = 'wal';
 const STATE_NAME = /^state-\d+$/;
 /** Folder names. `rows-<n>` has a checksum in each row, the older `state-<n>` has none. */
 const SEALED = 'rows-';
@@ -26,8 +29,8 @@ export interface MetaStorageOptions {
 
 /**
  * Opens the metadata of a server. `<directory>/log` and `<directory>/rows-<n>` are RocksDB
- * databases. `<directory>/CURRENT` holds the name of the live state's folder. The folder of an
- * older version, `state-<n>`, is used as it is.
+ * databases. The log moves to `<directory>/wal`. `<directory>/CURRENT` holds the name of the live
+ * state's folder. The folder of an older version, `state-<n>`, is used as it is.
  */
 export async function openMetaStorage(
   directory: string,
@@ -39,7 +42,7 @@ export async function openMetaStorage(
     const { totalBytes } = await fileSystemSpace(directory);
     return new RocksMetaStorage(directory, options, diskBudget(totalBytes).writeBufferBytes);
   } catch (error) {
-    throw mapFileError(error);
+    throw fileError(error);
   }
 }
 
@@ -61,9 +64,12 @@ class RocksMetaStorage implements MetaStorage {
     this.#options = options;
   }
 
-  openLog(): Promise<KvStore> {
+  async openLog(): Promise<LogKv> {
     // Entries are written once, read at the next start, and deleted. Compression would not pay.
-    return this.#openStore(LOG, { openFilesMax: 64, compression: false });
+    const database = await this.#openStore(LOG, { openFilesMax: 64, compression: false });
+    // The spare files then fit into the space that the budget has for the database.
+    const segmentBytes = Math.floor(this.#writeBufferBytes / 4);
+    return await MovableLog.open(database, new LogFolder(join(this.location, LOG_FILES)), segmentBytes);
   }
 
   async openState(name: string): Promise<KvStore> {
@@ -119,7 +125,7 @@ class RocksMetaStorage implements MetaStorage {
       text = await readFile(join(this.location, 'CURRENT'), 'utf8');
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-      throw mapFileError(error);
+      throw fileError(error);
     }
     const folder = text.trim();
     if (!FOLDER_NAME.test(folder)) {
@@ -161,15 +167,10 @@ class RocksMetaStorage implements MetaStorage {
     try {
       return await work();
     } catch (error) {
-      throw mapFileError(error);
+      throw fileError(error);
     }
   }
 }
 
 /** The name of the state in a folder. Both kinds of folders have the same names. */
 const nameOf = (folder: string): string => folder.replace(SEALED, UNSEALED);
-
-function mapFileError(thrown: unknown): FsError {
-  if (thrown instanceof FsError) return thrown;
-  return new FsError(isDiskFull(thrown) ? 'ENOSPC' : 'EIO', (thrown as Error).message, { cause: thrown });
-}

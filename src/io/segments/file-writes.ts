@@ -2,28 +2,14 @@ import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { Semaphore } from '../../base/async.ts';
 import { MIB } from '../../base/limits.ts';
+import { ALIGNMENT_BYTES, alignedBuffer } from '../os/aligned-buffer.ts';
 
-/** Of offsets, lengths and memory in direct I/O. It is the largest sector of common disks. */
-const ALIGNMENT_BYTES = 4096;
 /** Smaller writes would spend more time on waiting for the disk than they save. */
 const DIRECT_BYTES_MIN = 1 * MIB;
 /** Size of the aligned buffer, and so of one direct write. */
 const DIRECT_BYTES_MAX = 4 * MIB;
 /** Writes through the page cache that run at the same time. The thread pool runs fewer. */
 const CACHED_WRITES_MAX = 64;
-const WASM_PAGE_BYTES = 65_536;
-
-/** The types of Node.js lack it. It is missing with `--jitless`. */
-declare const WebAssembly: { Memory: new (size: { initial: number }) => { buffer: ArrayBuffer } };
-
-/** The only memory in JavaScript that is known to begin at a page is that of WebAssembly. */
-function alignedBuffer(): Uint8Array | undefined {
-  try {
-    return new Uint8Array(new WebAssembly.Memory({ initial: DIRECT_BYTES_MAX / WASM_PAGE_BYTES }).buffer);
-  } catch {
-    return undefined; // it reserves several GiB of addresses, which `ulimit -v` may forbid
-  }
-}
 
 /** A file that is open for writing, through the page cache and past it. */
 export interface WrittenFile {
@@ -66,7 +52,7 @@ export class FileWrites {
     parts: readonly Uint8Array[],
     offset: number,
   ): Promise<void> {
-    if (this.#aligned === null) this.#aligned = alignedBuffer();
+    if (this.#aligned === null) this.#aligned = alignedBuffer(DIRECT_BYTES_MAX);
     const total = lengthOf(parts);
     let done = (ALIGNMENT_BYTES - (offset % ALIGNMENT_BYTES)) % ALIGNMENT_BYTES;
     await writeAll(cached, slice(parts, 0, done), offset);

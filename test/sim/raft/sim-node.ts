@@ -274,7 +274,10 @@ export class SimNode {
 
   #pump(): void {
     const core = this.#core!;
-    if (this.#busy) return;
+    if (this.#busy) {
+      if (this.#world.earlySend && !this.#installing) this.#send(core.takeHeartbeats());
+      return;
+    }
     const offered = this.#snapshots.shift();
     if (offered !== undefined) {
       this.#install(offered.snapshot, offered.done);

@@ -2,8 +2,7 @@ import { strict as assert } from 'node:assert';
 import { ROOT_INO, type ServerId } from '../../../src/base/ids.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { Command, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { KvStore } from '../../../src/ports/kv-store.ts';
-import type { MetaStorage } from '../../../src/ports/meta-storage.ts';
+import type { LogKv, MetaStorage } from '../../../src/ports/meta-storage.ts';
 import type { LogLimits } from '../../../src/server/meta/raft/compactor.ts';
 import type { Failpoint } from '../../../src/server/meta/raft/failpoint.ts';
 import { RaftReplica } from '../../../src/server/meta/raft/raft-replica.ts';
@@ -46,6 +45,8 @@ export class ReplicaCluster {
   readonly failures: { readonly id: ServerId; readonly reason: string }[] = [];
   /** Addresses in --peers that are not `ID:1`. */
   readonly peers = new Map<string, string>();
+  /** Writes of these replicas begin when the promise resolves. Time passes meanwhile. */
+  readonly stalls = new Map<ServerId, Promise<void>>();
   readonly #options: ClusterOptions;
   readonly #busy = { calls: 0 };
   #seed = 1;
@@ -82,7 +83,7 @@ export class ReplicaCluster {
         random: seededRandom(this.#seed++),
         logger: this.logger,
         transport: this.network.transport(id),
-        storage: countCalls(await this.#options.storage(id), this.#busy),
+        storage: countCalls(await this.#options.storage(id), this.#busy, () => this.stalls.get(id)),
         onFailed: (reason) => this.failures.push({ id, reason }),
         ...(this.#options.failpoint === undefined ? {} : { failpoint: this.#options.failpoint(id) }),
         ...this.#beforeTakingPart(id),
@@ -207,7 +208,11 @@ export function createFileCommand(session: number, sequence: number, name: strin
   return commitCommand(session, sequence, [mkfile(ROOT_INO, name)]);
 }
 
-function countCalls(storage: MetaStorage, busy: { calls: number }): MetaStorage {
+function countCalls(
+  storage: MetaStorage,
+  busy: { calls: number },
+  stall: () => Promise<void> | undefined,
+): MetaStorage {
   const count = async <T>(work: Promise<T>): Promise<T> => {
     busy.calls++;
     try {
@@ -216,10 +221,14 @@ function countCalls(storage: MetaStorage, busy: { calls: number }): MetaStorage 
       busy.calls--;
     }
   };
-  const wrap = (kv: KvStore): KvStore => ({
+  const wrap = (kv: LogKv): LogKv => ({
+    ...(kv.moveToFiles && { moveToFiles: (notice) => count(kv.moveToFiles!(notice)) }),
     get: (key) => count(kv.get(key)),
     getMany: (keys) => count(kv.getMany(keys)),
-    write: (batch, options) => count(kv.write(batch, options)),
+    write: (batch, options) => {
+      const write = (): Promise<void> => count(kv.write(batch, options));
+      return stall()?.then(write) ?? write();
+    },
     scan: (range) => {
       const scan = kv.scan(range);
       return {

@@ -3,7 +3,7 @@ import { decodeConfChange } from '../../../core/raft/conf-change.ts';
 import type { HardState } from '../../../core/raft/types.ts';
 import { Command } from '../../../gen/ringfs/v1/namespace.ts';
 import { EntryType, type RaftEntry, type RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';
-import type { KvStore } from '../../../ports/kv-store.ts';
+import { KvDamagedError, type KvStore } from '../../../ports/kv-store.ts';
 import {
   decodeEntry,
   decodeHardState,
@@ -56,7 +56,12 @@ export async function checkLog(
     );
   }
   const walk = new LogWalk(snapshot, applied, report);
-  for await (const [key, value] of kv.scan(entryRange(0))) walk.add(indexOfKey(key), key, value);
+  try {
+    for await (const [key, value] of kv.scan(entryRange(0))) walk.add(indexOfKey(key), key, value);
+  } catch (error) {
+    if (!(error instanceof KvDamagedError)) throw error;
+    report('log-file', error.reason);
+  }
   walk.finish(hardState);
   return {
     identity,

@@ -1,3 +1,4 @@
+import { LEVEL } from '../../../core/namespace/level.ts';
 import type { RawNode } from '../../../core/raft/raw-node.ts';
 import type { DiskBudget } from '../../../core/space/budget.ts';
 import type { Logger } from '../../../ports/logger.ts';
@@ -9,6 +10,7 @@ import {
 } from '../limits.ts';
 import type { Failpoint } from './failpoint.ts';
 import type { RaftLogStore } from './log-store.ts';
+import type { PeerGate } from './peer-gate.ts';
 import type { StateStore } from './state-store.ts';
 
 export interface LogLimits {
@@ -32,7 +34,12 @@ export function logLimitsOf({ logBytesMax }: DiskBudget): LogLimits {
   return { ...LOG_LIMITS, bytesMax: RAFT_LOG_BYTES_MAX * part, bytesHeldMax: RAFT_LOG_BYTES_HELD_MAX * part };
 }
 
+/** Calls of `consider` between two attempts to move the log: a minute. */
+const MOVE_PAUSE_TICKS = 1200;
+
 export interface CompactorComponents {
+  readonly gate: Pick<PeerGate, 'level'>;
+  readonly identity: Parameters<RaftLogStore['moveToFiles']>[0];
   readonly core: RawNode;
   readonly log: RaftLogStore;
   readonly state: StateStore;
@@ -44,16 +51,19 @@ export interface CompactorComponents {
 
 /**
  * Deletes the oldest log entries when the log is too long. First the state is synced, then the new
- * start of the log is recorded.
+ * start of the log is recorded. It also moves the log to its files once the cluster level allows.
  */
 export class LogCompactor {
   readonly #components: CompactorComponents;
   readonly #limits: LogLimits;
   #running: Promise<void> | undefined;
+  /** Undefined: the log has moved, or cannot. */
+  #ticksUntilMove: number | undefined;
 
   constructor(components: CompactorComponents, limits: LogLimits) {
     this.#components = components;
     this.#limits = limits;
+    this.#ticksUntilMove = components.log.canMove ? 0 : undefined;
   }
 
   /**
@@ -61,11 +71,16 @@ export class LogCompactor {
    * the entries after it.
    */
   consider(held: boolean): void {
-    if (this.#running !== undefined || !this.#due(held)) return;
-    this.#running = this.#compact()
+    if (this.#running !== undefined) return;
+    if (this.#moveIsDue()) this.#run(this.#move(), 'could not move the log to its own files');
+    else if (this.#due(held)) this.#run(this.#compact(), 'could not compact the log');
+  }
+
+  #run(work: Promise<void>, failure: string): void {
+    this.#running = work
       .catch((error: unknown) => {
-        // No data is lost. The log stays too long until the next attempt.
-        this.#components.logger.warn({ err: error }, 'could not compact the log');
+        // No data is lost. The log stays as it is until the next attempt.
+        this.#components.logger.warn({ err: error }, failure);
       })
       .finally(() => {
         this.#running = undefined;
@@ -74,6 +89,18 @@ export class LogCompactor {
 
   async idle(): Promise<void> {
     await this.#running;
+  }
+
+  #moveIsDue(): boolean {
+    if (this.#ticksUntilMove === undefined || this.#components.gate.level < LEVEL.epochs) return false;
+    return this.#ticksUntilMove-- <= 0;
+  }
+
+  async #move(): Promise<void> {
+    const { log, identity, exclusive } = this.#components;
+    this.#ticksUntilMove = MOVE_PAUSE_TICKS;
+    await exclusive(() => log.moveToFiles(identity));
+    this.#ticksUntilMove = undefined;
   }
 
   #due(held: boolean): boolean {

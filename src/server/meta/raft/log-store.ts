@@ -1,8 +1,8 @@
 import { assert } from '../../../base/assert.ts';
 import type { HardState } from '../../../core/raft/types.ts';
 import type { RaftEntry, RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';
-import type { KvStore, KvWrite } from '../../../ports/kv-store.ts';
-import type { MetaStorage } from '../../../ports/meta-storage.ts';
+import { KvDamagedError, type KvWrite } from '../../../ports/kv-store.ts';
+import type { LogKv, MetaStorage } from '../../../ports/meta-storage.ts';
 import { DataDirectoryError } from './errors.ts';
 import {
   ChecksumError,
@@ -25,6 +25,9 @@ import {
   unseal,
 } from './log-codec.ts';
 
+/** Earlier releases find this format version in place of a log that has moved, and refuse it. */
+const MOVED_FORMAT_VERSION = 2;
+
 export interface LoadedLog {
   readonly identity: Identity | undefined;
   readonly hardState: HardState;
@@ -39,7 +42,7 @@ export interface LoadedLog {
  */
 export class RaftLogStore {
   readonly #storage: MetaStorage;
-  readonly #kv: KvStore;
+  readonly #kv: LogKv;
   /** Index before the first stored entry. */
   #start = 0;
   /** Stored bytes of each entry from #start + 1 on. */
@@ -47,7 +50,7 @@ export class RaftLogStore {
   #bytes = 0;
   #hardState: HardState = { term: 0, votedFor: undefined, commit: 0 };
 
-  private constructor(storage: MetaStorage, kv: KvStore) {
+  private constructor(storage: MetaStorage, kv: LogKv) {
     this.#storage = storage;
     this.#kv = kv;
   }
@@ -86,17 +89,35 @@ export class RaftLogStore {
     const hardState = await this.#row(HARD_STATE_KEY, decodeHardState, 'hard state');
     const snapshot = await this.#row(SNAPSHOT_META_KEY, decodeSnapshotMeta, 'start of the log');
     this.#start = snapshot?.index ?? 0;
-    await this.dropCompacted();
-    const entries = await this.#loadEntries();
     this.#hardState = hardState ?? this.#hardState;
-    return { identity, hardState: this.#hardState, snapshot, entries };
+    try {
+      const entries = await this.#loadEntries();
+      // This write also makes durable what the former process wrote last.
+      await this.dropCompacted();
+      return { identity, hardState: this.#hardState, snapshot, entries };
+    } catch (error) {
+      throw error instanceof KvDamagedError ? this.#damaged(error.reason, error) : error;
+    }
+  }
+
+  /**
+   * Moves the log into files of its own, which only cluster level 2 allows. No other write may run
+   * meanwhile.
+   */
+  async moveToFiles(identity: Omit<Identity, 'formatVersion'>): Promise<void> {
+    const notice = encodeIdentity({ ...identity, formatVersion: MOVED_FORMAT_VERSION });
+    await this.#kv.moveToFiles?.([putSealed(IDENTITY_KEY, notice)]);
+  }
+
+  get canMove(): boolean {
+    return this.#kv.moveToFiles !== undefined;
   }
 
   async #loadEntries(): Promise<RaftEntry[]> {
     const entries: RaftEntry[] = [];
     this.#sizes.length = 0;
     this.#bytes = 0;
-    for await (const [key, value] of this.#kv.scan(entryRange(0))) {
+    for await (const [key, value] of this.#kv.scan(entryRange(this.#start + 1))) {
       const index = indexOfKey(key);
       const expected = this.#start + 1 + entries.length;
       if (index !== expected) throw this.#damaged(`entries ${expected} to ${index - 1} are missing`);
@@ -204,6 +225,8 @@ export class RaftLogStore {
     this.#truncateSizes(this.#start + 1);
     this.#start = meta.index;
     this.#hardState = hardState;
+    // Files give their space back only now.
+    await this.dropCompacted();
   }
 
   /**

@@ -244,7 +244,10 @@ export class RaftReplica implements Replica, RaftReceiver {
       ...{ core, log, state, gate, faults, leadership, reads, checks, snapshots, messenger, applyLoop, loop },
       ...{ disk, watch },
       ticker: new Ticker(timers, () => this.#onTick()),
-      compactor: new LogCompactor({ ...base, exclusive: (work) => loop.exclusive(work) }, logLimits),
+      compactor: new LogCompactor(
+        { ...base, identity: { clusterId, serverId: id }, exclusive: (work) => loop.exclusive(work) },
+        logLimits,
+      ),
       membership: new Membership(core, this.#logger),
       auditor: new StateAuditor({ ...base, faults }, stateChecks),
     };

@@ -1,5 +1,5 @@
 import { asFsError, FsError } from '../../../base/errno.ts';
-import { mayPrecedePersistence } from '../../../core/raft/messages.ts';
+import { isSignOfLife, mayPrecedePersistence } from '../../../core/raft/messages.ts';
 import type { RawNode } from '../../../core/raft/raw-node.ts';
 import type { HardState, Ready } from '../../../core/raft/types.ts';
 import {
@@ -34,12 +34,19 @@ export interface ReadyLoopComponents {
   readonly timers: Pick<Clock, 'nowMs'>;
 }
 
+/**
+ * A replica sends heartbeats and answers them for so long while it waits for one write. Then it
+ * falls silent, so that a leader with a dead disk is replaced.
+ */
+export const DISK_WAIT_MS_MAX = 5_000;
+
 const isEmpty = ({ type, data }: RaftEntry): boolean => type === EntryType.NORMAL && data.length === 0;
 const isOtherVote = (a: HardState, b: HardState): boolean => a.term !== b.term || a.votedFor !== b.votedFor;
 
 /**
  * Handles one Ready at a time; see `#handle`. The ApplyLoop applies committed entries meanwhile.
- * Proposals and messages that arrive during a sync share the next Ready.
+ * Proposals and messages that arrive during a sync share the next Ready. Only heartbeats and their
+ * answers do not wait for it, so a slow disk causes no election.
  */
 export class ReadyLoop {
   readonly #c: ReadyLoopComponents;
@@ -50,6 +57,8 @@ export class ReadyLoop {
    */
   #hardState: HardState;
   #running: Promise<void> | undefined;
+  /** When the present Ready or task began. Undefined between them. */
+  #busySinceMs: number | undefined;
   #halted = false;
 
   constructor(components: ReadyLoopComponents) {
@@ -61,6 +70,10 @@ export class ReadyLoop {
   kick(): void {
     if (this.#halted) return;
     this.#running ??= this.#run();
+    if (this.#busySinceMs === undefined) return;
+    const { core, timers, faults } = this.#c;
+    if (!faults.usable || timers.nowMs() - this.#busySinceMs > DISK_WAIT_MS_MAX) return;
+    this.#send(core.takeHeartbeats());
   }
 
   /**
@@ -108,6 +121,7 @@ export class ReadyLoop {
     await Promise.resolve();
     try {
       for (;;) {
+        this.#busySinceMs = this.#c.timers.nowMs();
         const task = this.#tasks.shift();
         if (task !== undefined) await task();
         else if (!this.#halted && this.#c.core.hasReady()) await this.#handle(this.#c.core.ready());
@@ -117,6 +131,7 @@ export class ReadyLoop {
       this.#halted = true;
       this.#c.faults.fail(error);
     } finally {
+      this.#busySinceMs = undefined;
       this.#running = undefined;
       if (this.#tasks.length > 0) this.#running = this.#run();
     }
@@ -139,7 +154,8 @@ export class ReadyLoop {
     // which it had sent messages.
     const voteChanged = isOtherVote(hardState, log.hardState);
     const mustPersist = ready.entries.length > 0 || voteChanged;
-    const isEarly = (m: RaftMessage): boolean => !mustPersist || (!voteChanged && mayPrecedePersistence(m));
+    const isEarly = (m: RaftMessage): boolean =>
+      !mustPersist || (!voteChanged && (mayPrecedePersistence(m) || isSignOfLife(m)));
     const stableEnd = ready.entries[0]?.index ?? Number.POSITIVE_INFINITY;
     this.#send(ready.messages.filter(isEarly));
     applyLoop.enqueue(ready.committedEntries.filter((e) => e.index < stableEnd));

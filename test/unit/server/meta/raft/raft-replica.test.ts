@@ -161,30 +161,49 @@ for (const [kind, storageKind] of Object.entries(KINDS)) {
 }
 
 describe('Raft driver on a damaged disk', () => {
-  // RocksDB opens such a directory without an error. Everything after the damage is gone.
-  it('refuses a log whose end RocksDB dropped', async () => {
-    let base = join(root, 'running');
+  /** The start of a sole server after a crash, and after `damage` to its folder. */
+  async function startDamaged(level: number, damage: (folder: string) => Promise<void>): Promise<unknown> {
+    let base = join(root, `running-${level}`);
     const storage = (id: ServerId): Promise<MetaStorage> => openMetaStorage(join(base, id));
-    const cluster = new ReplicaCluster({ ids: ['s1'], storage });
+    const cluster = new ReplicaCluster({ ids: ['s1'], storage, levelMax: () => level });
     await cluster.startAll();
     await proposeMany(cluster, 0, 50);
+    const { timers } = cluster;
+    const laterMs = timers.nowMs() + 200;
+    await cluster.until(() => timers.nowMs() >= laterMs, 'the log has moved, if it may');
     for (let i = 0; i < 10; i++) await proposeMany(cluster, 100 + i, 1);
     // Copy the files as after a crash. Closing the database would flush its log and begin an empty
     // one.
-    await cp(base, join(root, 'damaged'), { recursive: true });
+    await cp(base, join(root, `damaged-${level}`), { recursive: true });
     await cluster.stopAll();
-    base = join(root, 'damaged');
-    const directory = join(base, 's1', 'log');
-    const files = (await readdir(directory)).filter((name) => name.endsWith('.log'));
-    assert.equal(files.length, 1);
-    const path = join(directory, files[0]!);
-    const bytes = await readFile(path);
-    bytes[bytes.length >> 1]! ^= 0x40;
-    await writeFile(path, bytes);
-    await assert.rejects(
-      cluster.start('s1' as ServerId),
-      /has applied entry \d+, which the log does not have/,
-    );
+    base = join(root, `damaged-${level}`);
+    await damage(join(base, 's1'));
+    return await cluster.start('s1' as ServerId);
+  }
+
+  it('refuses log files with a damaged record', async () => {
+    const start = startDamaged(2, async (folder) => {
+      const path = join(folder, 'wal', '1.wal');
+      const bytes = await readFile(path);
+      bytes[1000]! ^= 0x40;
+      await writeFile(path, bytes);
+    });
+    await assert.rejects(start, /is damaged \(.*the record at byte \d+ of file 1 is not what was written/);
+  });
+
+  // RocksDB opens such a directory without an error. Everything after the damage is gone.
+  it('refuses a log of level 1 whose end RocksDB dropped', async () => {
+    const start = startDamaged(1, async (folder) => {
+      assert(!(await readdir(folder)).includes('wal'), 'an earlier release can read the log');
+      const directory = join(folder, 'log');
+      const files = (await readdir(directory)).filter((name) => name.endsWith('.log'));
+      assert.equal(files.length, 1);
+      const path = join(directory, files[0]!);
+      const bytes = await readFile(path);
+      bytes[bytes.length >> 1]! ^= 0x40;
+      await writeFile(path, bytes);
+    });
+    await assert.rejects(start, /has applied entry \d+, which the log does not have/);
   });
 });
 

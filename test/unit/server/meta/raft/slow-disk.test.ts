@@ -1,0 +1,64 @@
+import { strict as assert } from 'node:assert';
+import { describe, it } from 'node:test';
+import { deferred } from '../../../../../src/base/async.ts';
+import type { ServerId } from '../../../../../src/base/ids.ts';
+import { DISK_WAIT_MS_MAX } from '../../../../../src/server/meta/raft/ready-loop.ts';
+import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
+import { openSessionCommand, ReplicaCluster } from '../../../../support/raft/replica-cluster.ts';
+
+/** Three replicas with a leader. `stall` holds the writes of some until its result is called. */
+async function start() {
+  const cluster = new ReplicaCluster({
+    storage: async () => new MemoryMetaStorage(),
+  });
+  await cluster.startAll();
+  const leader = await cluster.elect();
+  await cluster.untilCaughtUp();
+  const stall = (ids: readonly ServerId[]): (() => void) => {
+    const end = deferred();
+    for (const id of ids) cluster.stalls.set(id, end.promise);
+    return () => {
+      cluster.stalls.clear();
+      end.resolve();
+    };
+  };
+  return { cluster, leader, stall };
+}
+
+describe('Raft driver on a slow disk', () => {
+  const slow = {
+    'the leader': (_: readonly ServerId[], leader: ServerId) => [leader],
+    'both followers': (all: readonly ServerId[], leader: ServerId) => all.filter((id) => id !== leader),
+    'all servers': (all: readonly ServerId[]) => all,
+  };
+  for (const [who, choose] of Object.entries(slow)) {
+    it(`keeps leader and lease during a long write of ${who}`, async () => {
+      const { cluster, leader, stall } = await start();
+      const roles = [...cluster.roles];
+      const resume = stall(choose(cluster.ids, leader.id));
+      let answered = false;
+      const proposal = leader.propose(openSessionCommand(1)).then(() => (answered = true));
+      const endMs = cluster.timers.nowMs() + DISK_WAIT_MS_MAX - 100;
+      await cluster.until(() => !leader.leaseValid() || cluster.timers.nowMs() >= endMs, 'the end');
+      assert(leader.leaseValid());
+      assert(!answered, 'the commit waits for the disks');
+      resume();
+      await cluster.during(proposal, 'the commit');
+      assert.deepEqual(cluster.roles, roles);
+      await cluster.stopAll();
+    });
+  }
+
+  it('replaces a leader whose write does not end', async () => {
+    const { cluster, leader, stall } = await start();
+    const resume = stall([leader.id]);
+    const lost = assert.rejects(leader.propose(openSessionCommand(1)));
+    const other = () => [...cluster.replicas.values()].find((one) => one !== leader && one.isLeader());
+    await cluster.until(() => other() !== undefined, 'another leader');
+    assert(!leader.leaseValid());
+    await cluster.during(other()!.propose(openSessionCommand(2)), 'a commit');
+    resume();
+    await cluster.during(lost, 'the end of the first proposal');
+    await cluster.stopAll();
+  });
+});
