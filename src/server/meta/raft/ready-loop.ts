@@ -71,9 +71,10 @@ export class ReadyLoop {
     if (this.#halted) return;
     this.#running ??= this.#run();
     if (this.#busySinceMs === undefined) return;
-    const { core, timers, faults } = this.#c;
+    const { core, timers, faults, messenger } = this.#c;
     if (!faults.usable || timers.nowMs() - this.#busySinceMs > DISK_WAIT_MS_MAX) return;
-    this.#send(core.takeHeartbeats());
+    const heartbeats = core.takeHeartbeats();
+    if (heartbeats.length > 0) messenger.send(heartbeats);
   }
 
   /**
