@@ -50,6 +50,8 @@ const META: Readonly<Record<MetaCase, string>> = {
   statFs: 'sca',
   topology: 'sca',
   knownBlocks: 'sca',
+  looked: 'sca',
+  reclaim: 'sca',
   recallAck: 'sca',
   openInodesReply: 'sca',
   getLock: 'sca',

@@ -3,11 +3,11 @@ import { FsError } from '../../base/errno.ts';
 import { type Ino, ROOT_INO } from '../../base/ids.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
 import { changeSetOfAnswer, recallOf } from '../../core/namespace/change-set.ts';
-import type { ClientCounts, Topology } from '../../gen/ringfs/v1/meta.ts';
+import type { ClientCounts, MetaRequest, Topology } from '../../gen/ringfs/v1/meta.ts';
 import type { CommitResult } from '../../gen/ringfs/v1/namespace.ts';
 import type { InodeChange } from '../../ports/meta-service.ts';
 import { Deadline } from '../deadline.ts';
-import { SESSION_CONFIRMED_MS_MAX } from '../limits.ts';
+import { CLIENT_CALL_SILENCE_MS, SESSION_CONFIRMED_MS_MAX } from '../limits.ts';
 import { RunningTime } from '../running-time.ts';
 import { type CacheToken, MetaCache } from './cache/meta-cache.ts';
 import { StaleCache } from './cache/stale-cache.ts';
@@ -149,6 +149,7 @@ export class ClientState {
         now: () => this.time.now(),
         seenIndex: () => this.session.seenIndex,
         send: (batch, uploadAgain) => this.commits.submitBatch(batch, uploadAgain),
+        reclaim: (inos) => this.#tell(this.leader.link?.connection, { $case: 'reclaim', value: { inos } }),
         namesEnd: () => this.listeners.namesEnd(),
         readLocks: async (wanted) => {
           const { value } = await this.requests.ask('getLock', { wanted }, this.deadline('setlk', undefined));
@@ -278,9 +279,30 @@ export class ClientState {
       this.writeBehind?.granted(body.value);
     } else if (body.$case === 'recallDelegations') {
       void this.writeBehind?.recalled(body.value);
+    } else if (body.$case === 'look') {
+      const looked = this.writeBehind?.lending.look(body.value);
+      void looked?.then((value) => this.#tell(connection, { $case: 'looked', value }));
+    } else if (body.$case === 'reclaimed') {
+      this.writeBehind?.lending.reclaimed(body.value);
     } else if (body.$case === 'notLeader') {
       const link = this.leader.link;
       if (link?.connection === connection) this.leader.lost(link, 'not the leader any more', body.value);
+    }
+  }
+
+  /** Sends a request that means nothing on another connection. Resolves with false if it fails. */
+  async #tell(
+    connection: MetaConnection | undefined,
+    body: NonNullable<MetaRequest['body']>,
+  ): Promise<boolean> {
+    try {
+      const reply = await connection?.call(this.numbers.toCluster(body), {
+        silenceMs: CLIENT_CALL_SILENCE_MS,
+      });
+      return reply?.$case === body.$case;
+    } catch (error) {
+      this.#c.logger.debug({ err: error, request: body.$case }, 'a request about a loan has failed');
+      return false;
     }
   }
 

@@ -73,6 +73,8 @@ export const META_ACCESS: Table<MetaCase> = {
   statFs: ALL,
   topology: ALL,
   knownBlocks: ALL,
+  looked: ALL,
+  reclaim: ALL,
   recallAck: ALL,
   openInodesReply: ALL,
   getLock: ALL,

@@ -13,6 +13,7 @@ import {
 import type { Hello, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
 import type { KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
 import { FORMER_EPOCHS_MAX } from '../namespace/identity.ts';
+import { BUSY_DIRECTORIES_MAX } from '../namespace/lending.ts';
 import { setLock } from './commit.ts';
 import {
   blockCopy,
@@ -68,6 +69,7 @@ const hello: Rule<Hello> = message({
   observer: free,
   relay: free,
   worksAhead: free,
+  lends: free,
   takesFiles: free,
   takesTurns: free,
   known,
@@ -123,6 +125,12 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     levelMax: free,
     disk: optional(message({ id: clusterId, availableBytes: free })),
   }),
+  looked: message({
+    id: free,
+    inos: listOf(free, BUSY_DIRECTORIES_MAX),
+    unused: optional(message({ next: free, end: free })),
+  }),
+  reclaim: message({ inos: listOf(free, BUSY_DIRECTORIES_MAX) }),
   recallAck: message({ recallId: free }),
   openInodesReply: message({ queryId: free, open: listOf(free, ORPHAN_BATCH_MAX) }),
   knownBlocks: message({ blockIds: listOf(blockId, KNOWN_BLOCKS_PER_REQUEST_MAX) }),

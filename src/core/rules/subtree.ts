@@ -53,6 +53,9 @@ const READ: Table<RequestBody, readonly number[]> = {
   statFs: none,
   topology: none,
   knownBlocks: none,
+  // These two concern only what the client has lent.
+  looked: none,
+  reclaim: none,
   recallAck: none,
   openInodesReply: none,
   // Only servers may send these.

@@ -9,11 +9,13 @@ import type {
   Granted,
   Hello,
   LockGranted,
+  Look,
   MetaReply,
   MetaRequest,
   OpenInodesQuery,
   Recall,
   RecallDelegations,
+  Reclaimed,
 } from '../../gen/ringfs/v1/meta.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import type { Audit, AuditPeer } from '../../ports/audit.ts';
@@ -138,6 +140,14 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
 
   granted(granted: Granted): void {
     this.#c.peer.push({ $case: 'granted', value: granted });
+  }
+
+  look(look: Look): void {
+    this.#c.peer.push({ $case: 'look', value: look });
+  }
+
+  reclaimed(reclaimed: Reclaimed): void {
+    this.#c.peer.push({ $case: 'reclaimed', value: reclaimed });
   }
 
   recallDelegations(recall: RecallDelegations): void {

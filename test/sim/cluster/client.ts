@@ -174,10 +174,30 @@ export class SimClient {
       if (world.healing) return;
       const group = this.#group();
       const dice = this.#random.next();
-      if (dice < nesting) await this.performInTree(group, this.#treeUser(group).choose(), who);
-      else if (dice < nesting + locking) await this.locks.use(this.#lockFile(group), who);
-      else await this.perform(group, this.#choose(group), who);
+      const onlyReads = this.#onlyReads(group);
+      const pick = <I extends Input>(choose: () => I): I => {
+        const input = choose();
+        return onlyReads && !isRead(input) ? pick(choose) : input;
+      };
+      if (dice < nesting)
+        await this.performInTree(
+          group,
+          pick(() => this.#treeUser(group).choose()),
+          who,
+        );
+      else if (dice < nesting + locking && !onlyReads) await this.locks.use(this.#lockFile(group), who);
+      else
+        await this.perform(
+          group,
+          pick(() => this.#choose(group)),
+          who,
+        );
     }
+  }
+
+  #onlyReads(group: number): boolean {
+    const { looking, groups } = this.#c.world.options;
+    return looking > 0 && group !== this.home % groups && this.#random.next() < looking;
   }
 
   #group(): number {

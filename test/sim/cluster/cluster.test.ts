@@ -19,6 +19,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['trees', 3],
   ['shared', 2],
   ['files', 2],
+  ['looks', 1],
   ['calm', 1],
 ];
 

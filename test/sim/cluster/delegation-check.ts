@@ -43,6 +43,12 @@ export class DelegationCheck {
       const message = `entry ${index} of session ${session} changed file ${attr.ino} of session ${grant.session}`;
       this.#world.fail(new Violation('delegation', message));
     }
+    for (const { attr } of changes?.inodes ?? []) {
+      if (this.#covers.get(attr.ino)?.some((cover) => !cover.ended && cover.session !== session) !== true)
+        continue;
+      const message = `entry ${index} of session ${session} changed directory ${attr.ino} under another's cover`;
+      this.#world.fail(new Violation('delegation', message));
+    }
     for (const ino of givenBack) {
       const grant = this.#grants.get(ino);
       if (grant !== undefined) grant.ended = true;

@@ -10,18 +10,14 @@ export const FILE_MUTATIONS = {
   'read-past-files': {
     methods: (mock) => {
       const files = new Set<number>();
-      const { granted, heldByOthers } = DelegationTable.prototype;
+      const { granted, holderOf } = DelegationTable.prototype;
       mock.method(DelegationTable.prototype, 'granted', function (this: DelegationTable, grant: Granted) {
         for (const { ino } of grant.files) files.add(ino);
         granted.call(this, grant);
       });
-      mock.method(
-        DelegationTable.prototype,
-        'heldByOthers',
-        function (this: DelegationTable, session: number, inos: readonly number[]) {
-          return heldByOthers.call(this, session, inos).filter((ino) => !files.has(ino));
-        },
-      );
+      mock.method(DelegationTable.prototype, 'holderOf', function (this: DelegationTable, ino: number) {
+        return files.has(ino) ? undefined : holderOf.call(this, ino);
+      });
     },
   },
   /** The state machine applies a commit to a file that another session holds. */

@@ -106,6 +106,12 @@ const CASES: readonly Case[] = [
   { mistake: 'commit-past-files', checks: ['delegation'], profile: 'files', from: 1, finds: /file/ },
   { mistake: 'lease-uncovered-file', checks: ['linearizability'], profile: 'files', from: 1 },
   { mistake: 'keep-returned-file', checks: ['linearizability'], profile: 'files', from: 1 },
+  { mistake: 'lend-unsent', checks: ['linearizability'], profile: 'looks', from: 1 },
+  { mistake: 'reclaim-alone', checks: ['linearizability'], profile: 'looks', from: 1 },
+  { mistake: 'reclaim-all', checks: ['linearizability'], profile: 'looks', from: 1 },
+  { mistake: 'lend-busy', checks: ['linearizability'], profile: 'looks', from: 1 },
+  { mistake: 'lend-old-rows', checks: ['linearizability'], profile: 'looks', from: 1 },
+  { mistake: 'commit-past-cover', checks: ['delegation'], profile: 'looks', from: 1 },
   { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 1 },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];

@@ -18,6 +18,7 @@ import type { KvWrite } from '../../../src/ports/kv-store.ts';
 import type { RpcConnection, RpcConnector } from '../../../src/ports/rpc.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
 import { LeaseTable } from '../../../src/server/meta/leader/leases.ts';
+import { Loans } from '../../../src/server/meta/leader/loans.ts';
 import {
   encodeSnapshot,
   type Row,
@@ -31,6 +32,7 @@ import type { Breakable } from './faults.ts';
 import { figure8, ownEntriesLost } from './figure-8.ts';
 import { FILE_MUTATIONS } from './file-mistakes.ts';
 import type { LinkTampering } from './links.ts';
+import { LOAN_MUTATIONS } from './loan-mistakes.ts';
 import type { SimWorld } from './world.ts';
 
 /** A deposed leader answers reads for this long. */
@@ -250,6 +252,7 @@ function keepDelegations(replica: Replica): Replica {
 
 export const MUTATIONS = {
   ...FILE_MUTATIONS,
+  ...LOAN_MUTATIONS,
   /** Every candidate gets every vote. */
   'vote-twice': { links: () => ({ outgoing: (message) => [accept(message)] }) },
   /** Messages leave before the log that they depend on is synced. */
@@ -370,7 +373,7 @@ export const MUTATIONS = {
   'endless-recall': { replica: keepDelegations },
   /** The leader answers reads without a recall of delegations. */
   'read-past-delegations': {
-    methods: (mock) => mock.method(DelegationTable.prototype, 'heldByOthers', () => []),
+    methods: (mock) => mock.method(Loans.prototype, 'lend', () => true),
   },
   /** A new directory keeps its cover when it moves out of the delegation in which it was made. */
   'move-with-cover': { methods: (mock) => mock.method(HeldDelegations.prototype, 'hasCover', () => false) },

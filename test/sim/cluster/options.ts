@@ -18,6 +18,8 @@ export const DEFAULTS = {
   straying: 1,
   /** Share of operations on content and locks that go to the client's newest file, or its lock. */
   owning: 0,
+  /** Share of operations outside the own group that only read. */
+  looking: 0,
   /** Names in each directory. */
   names: 3,
   /** Share of operations that lock or unlock. */
@@ -267,6 +269,28 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     workingAhead: 0.9,
     seconds: 16,
     thinkMs: 50,
+  },
+  /** Clients keep changing their own directories and trees, and read those of the others. */
+  looks: {
+    ...NO_FAULTS,
+    loss: 0.01,
+    streamBreaks: 0.05,
+    holderCuts: 0.05,
+    clientCrashes: 0.05,
+    partitions: 0.03,
+    kills: 0.05,
+    transfers: 0.05,
+    pauses: 0.05,
+    drift: 0.015,
+    slowReads: 0.2,
+    groups: 3,
+    straying: 0.4,
+    looking: 0.99,
+    workingAhead: 1,
+    seconds: 8,
+    thinkMs: 12,
+    locking: 0.02,
+    nesting: 0.5,
   },
   calm: NO_FAULTS,
 };

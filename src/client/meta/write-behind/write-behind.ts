@@ -20,10 +20,11 @@ import { notePlaces } from '../replay/footprints.ts';
 import { ChangeLog, type ChangeLogHooks } from './change-log.ts';
 import { DelegatedLocks, type DelegatedLocksHooks } from './delegated-locks.ts';
 import { HeldDelegations } from './held-delegations.ts';
+import { Lending, type LendingHooks, RECLAIMS_PER_CHANGE_MAX } from './lending.ts';
 import { commitLocally, type DelegatedTree, directoriesOf } from './local-commit.ts';
 import { missingRows } from './missing-rows.ts';
 
-export interface WriteBehindHooks extends DelegatedLocksHooks, ChangeLogHooks {
+export interface WriteBehindHooks extends DelegatedLocksHooks, ChangeLogHooks, LendingHooks {
   seenIndex(): number;
   /** Resolves when the kernel keeps no names of directories that are being given back. */
   namesEnd(): Promise<void>;
@@ -57,6 +58,7 @@ export class WriteBehind {
   readonly delegations = new HeldDelegations();
   readonly log: ChangeLog;
   readonly locks: DelegatedLocks;
+  readonly lending: Lending;
   readonly #cache: MetaCache;
   readonly #tree: DelegatedTree;
   readonly #timers: Timers;
@@ -92,6 +94,7 @@ export class WriteBehind {
       return attr !== undefined && delegations.covers(attr) ? attr : undefined;
     };
     this.#tree = { cache: components.cache, delegations, ownAttr };
+    this.lending = new Lending({ ...components, delegations, log }, hooks);
     this.locks = new DelegatedLocks({ ...components, delegations, log, ownAttr }, hooks);
   }
 
@@ -114,7 +117,11 @@ export class WriteBehind {
     const lock = ops.length === 1 ? lockRequestedBy(first!) : undefined;
     const preparing = lock && locks.prepare(lock);
     if (preparing !== undefined) await race(preparing);
-    const ok = lock === undefined ? isLocal && this.#answer(ops, options) : locks.decide(lock);
+    let ok = lock === undefined ? isLocal && this.#answer(ops, options) : locks.decide(lock);
+    for (let tries = 0; Array.isArray(ok); tries++) {
+      if (tries < RECLAIMS_PER_CHANGE_MAX) await race(this.lending.reclaim(ok));
+      ok = tries < RECLAIMS_PER_CHANGE_MAX && this.#answer(ops, options);
+    }
     if (ok) return { index: this.#hooks.seenIndex(), body: { $case: 'ok', value: ok } };
     await race(this.#prepare(ops));
     if (lock === undefined && options.sameSession === true) await race(locks.confirmed(ops));
@@ -127,8 +134,11 @@ export class WriteBehind {
     return result;
   }
 
-  /** Applies `ops` here and adds them to the change log. Undefined if the cluster has to decide. */
-  #answer(ops: readonly Op[], options: CommitOptions): CommitOk | undefined {
+  /**
+   * Applies `ops` here and adds them to the change log. Undefined if the cluster has to decide. A
+   * list has the lent directories that are in the way.
+   */
+  #answer(ops: readonly Op[], options: CommitOptions): CommitOk | number[] | undefined {
     const { delegations, log } = this;
     if (delegations.size + delegations.files.size === 0) return undefined;
     if (lacksBlocks(options) || log.full || log.replaying) return undefined;
@@ -136,6 +146,8 @@ export class WriteBehind {
     const time = this.#hooks.now();
     const local = commitLocally(this.#tree, ops, { time, underLock: options.sameSession === true });
     if (local === undefined) return undefined;
+    const lent = this.lending.admit(local);
+    if (lent !== undefined) return lent;
     const { changes, reliesOn, footprint } = local;
     this.#followDirectories(changes);
     this.#cache.apply(changes, 'delegated');
@@ -282,6 +294,7 @@ export class WriteBehind {
    * it.
    */
   disconnected(): void {
+    this.lending.disconnected();
     this.keepNames();
     this.#end([...this.delegations.directories, ...this.delegations.files.inos]);
     this.log.seal();

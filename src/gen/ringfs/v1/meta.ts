@@ -53,6 +53,8 @@ export interface MetaRequest {
     | { $case: "lockWait"; value: LockWaitRequest }
     | { $case: "readPoint"; value: ReadPointRequest }
     | { $case: "getXattrs"; value: GetXattrsRequest }
+    | { $case: "looked"; value: Looked }
+    | { $case: "reclaim"; value: Reclaim }
     | undefined;
 }
 
@@ -100,6 +102,14 @@ export interface MetaReply {
     /** push */
     { $case: "recallDelegations"; value: RecallDelegations }
     | { $case: "getXattrs"; value: GetXattrsReply }
+    | { $case: "looked"; value: LendingReply }
+    | { $case: "reclaim"; value: LendingReply }
+    | //
+    /** push */
+    { $case: "look"; value: Look }
+    | //
+    /** push */
+    { $case: "reclaimed"; value: Reclaimed }
     | undefined;
 }
 
@@ -147,7 +157,11 @@ export interface Hello {
     | boolean
     | undefined;
   /** the leader refuses it if its metadata does not continue this */
-  known?: KnownCluster | undefined;
+  known?:
+    | KnownCluster
+    | undefined;
+  /** with `works_ahead`: the client answers Look */
+  lends?: boolean | undefined;
 }
 
 export interface HelloReply {
@@ -543,6 +557,37 @@ export interface RecallDelegations {
   holdMs?: number | undefined;
 }
 
+/** Another client wants to read these directories or files. The delegations stay. */
+export interface Look {
+  id: number;
+  inos: number[];
+}
+
+/**
+ * The cluster has all changes that the client had answered at the look. Until the next Reclaimed, it
+ * answers changes ahead only in `inos` and `unused`.
+ */
+export interface Looked {
+  id: number;
+  /** directories and files in which it is busy */
+  inos: number[];
+  /** numbers of the directories that it makes next */
+  unused?: InoRange | undefined;
+}
+
+/** The client has a change for these directories or files, which it has lent. Only sent after a Look. */
+export interface Reclaim {
+  inos: number[];
+}
+
+/** No other client has leases in what is delegated to the session, except in these. */
+export interface Reclaimed {
+  inos: number[];
+}
+
+export interface LendingReply {
+}
+
 export interface RecallAck {
   recallId: number;
 }
@@ -703,6 +748,12 @@ export const MetaRequest: MessageFns<MetaRequest> = {
         break;
       case "getXattrs":
         GetXattrsRequest.encode(message.body.value, writer.uint32(290).fork()).join();
+        break;
+      case "looked":
+        Looked.encode(message.body.value, writer.uint32(482).fork()).join();
+        break;
+      case "reclaim":
+        Reclaim.encode(message.body.value, writer.uint32(490).fork()).join();
         break;
     }
     return writer;
@@ -897,6 +948,22 @@ export const MetaRequest: MessageFns<MetaRequest> = {
             message.body = { $case: "getXattrs", value: GetXattrsRequest.decode(reader, reader.uint32()) };
             continue;
           }
+          case 60: {
+            if (tag !== 482) {
+              break;
+            }
+
+            message.body = { $case: "looked", value: Looked.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 61: {
+            if (tag !== 490) {
+              break;
+            }
+
+            message.body = { $case: "reclaim", value: Reclaim.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1000,6 +1067,18 @@ export const MetaReply: MessageFns<MetaReply> = {
         break;
       case "getXattrs":
         GetXattrsReply.encode(message.body.value, writer.uint32(290).fork()).join();
+        break;
+      case "looked":
+        LendingReply.encode(message.body.value, writer.uint32(482).fork()).join();
+        break;
+      case "reclaim":
+        LendingReply.encode(message.body.value, writer.uint32(490).fork()).join();
+        break;
+      case "look":
+        Look.encode(message.body.value, writer.uint32(498).fork()).join();
+        break;
+      case "reclaimed":
+        Reclaimed.encode(message.body.value, writer.uint32(506).fork()).join();
         break;
     }
     return writer;
@@ -1242,6 +1321,38 @@ export const MetaReply: MessageFns<MetaReply> = {
             message.body = { $case: "getXattrs", value: GetXattrsReply.decode(reader, reader.uint32()) };
             continue;
           }
+          case 60: {
+            if (tag !== 482) {
+              break;
+            }
+
+            message.body = { $case: "looked", value: LendingReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 61: {
+            if (tag !== 490) {
+              break;
+            }
+
+            message.body = { $case: "reclaim", value: LendingReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 62: {
+            if (tag !== 498) {
+              break;
+            }
+
+            message.body = { $case: "look", value: Look.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 63: {
+            if (tag !== 506) {
+              break;
+            }
+
+            message.body = { $case: "reclaimed", value: Reclaimed.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1360,6 +1471,7 @@ function createBaseHello(): Hello {
     takesFiles: undefined,
     takesTurns: undefined,
     known: undefined,
+    lends: undefined,
   };
 }
 
@@ -1397,6 +1509,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.known !== undefined) {
       KnownCluster.encode(message.known, writer.uint32(322).fork()).join();
+    }
+    if (message.lends !== undefined) {
+      writer.uint32(480).bool(message.lends);
     }
     return writer;
   },
@@ -1500,6 +1615,14 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.known = KnownCluster.decode(reader, reader.uint32());
+            continue;
+          }
+          case 60: {
+            if (tag !== 480) {
+              break;
+            }
+
+            message.lends = reader.bool();
             continue;
           }
         }
@@ -4440,6 +4563,314 @@ export const RecallDelegations: MessageFns<RecallDelegations> = {
             message.holdMs = reader.uint32();
             continue;
           }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLook(): Look {
+  return { id: 0, inos: [] };
+}
+
+export const Look: MessageFns<Look> = {
+  encode(message: Look, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== 0) {
+      writer.uint32(8).uint64(message.id);
+    }
+    if (message.inos.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.inos) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Look {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLook();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag === 16) {
+              message.inos.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.inos.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLooked(): Looked {
+  return { id: 0, inos: [], unused: undefined };
+}
+
+export const Looked: MessageFns<Looked> = {
+  encode(message: Looked, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== 0) {
+      writer.uint32(8).uint64(message.id);
+    }
+    if (message.inos.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.inos) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.unused !== undefined) {
+      InoRange.encode(message.unused, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Looked {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLooked();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag === 16) {
+              message.inos.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.inos.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.unused = InoRange.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReclaim(): Reclaim {
+  return { inos: [] };
+}
+
+export const Reclaim: MessageFns<Reclaim> = {
+  encode(message: Reclaim, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.inos.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.inos) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Reclaim {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReclaim();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.inos.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.inos.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReclaimed(): Reclaimed {
+  return { inos: [] };
+}
+
+export const Reclaimed: MessageFns<Reclaimed> = {
+  encode(message: Reclaimed, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.inos.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.inos) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Reclaimed {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReclaimed();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.inos.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.inos.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLendingReply(): LendingReply {
+  return {};
+}
+
+export const LendingReply: MessageFns<LendingReply> = {
+  encode(_: LendingReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LendingReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLendingReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;

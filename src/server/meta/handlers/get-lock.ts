@@ -13,7 +13,9 @@ export async function getLock(ctx: SessionContext, { wanted }: GetLockRequest): 
   if (wanted === undefined) throw new FsError('EINVAL', 'the request names no lock');
   const { ino } = wanted;
   const { id } = ctx.session;
-  const { held, waiting } = await plainRead(ctx, [ino], () => readLocks(ctx.replica.state, ino));
+  const { held, waiting } = await plainRead(ctx, [ino], () => readLocks(ctx.replica.state, ino), {
+    needsRecall: true,
+  });
   const lock = conflictingLock(held, id, wanted);
   const shared = waiting.length > 0 || held.some(({ session }) => session !== id);
   return {

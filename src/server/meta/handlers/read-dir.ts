@@ -6,9 +6,9 @@ import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
 import { leasedRead } from '../leased-read.ts';
 
-function isDelegatedElsewhere(ctx: SessionContext, attr: Attr | undefined): attr is Attr {
+function isBusyElsewhere(ctx: SessionContext, attr: Attr | undefined): attr is Attr {
   if (ctx.session === undefined || attr === undefined) return false;
-  return ctx.lead.delegations.heldByOthers(ctx.session.id, [attr.ino]).length > 0;
+  return ctx.lead.loans.isBusy(ctx.session.id, attr.ino);
 }
 
 /**
@@ -20,13 +20,13 @@ export function readDir(ctx: SessionContext, request: ReadDirRequest): Promise<R
   let sparesFiles = request.sparesFiles === true;
   return leasedRead(ctx, [ino], async () => {
     const { entries, end, attr } = await readdir(ctx.replica.state, ino, after, limit, withAttrs);
-    // Leaves out the attributes of delegated subdirectories, because listing a directory should not
-    // end their delegations. A client that needs the attributes asks for them.
+    // Leaves out the attributes of subdirectories that are not lent, because a listing should not
+    // stop their holders. A client that needs the attributes asks for them.
     for (const entry of entries) {
-      if (isDelegatedElsewhere(ctx, entry.attr) && (sparesFiles || isDirectory(entry.attr)))
+      if (isBusyElsewhere(ctx, entry.attr) && (sparesFiles || isDirectory(entry.attr)))
         entry.attr = undefined;
     }
-    // Delegated files are recalled together, and only once. Their holder may go on making new ones.
+    // Delegated files are borrowed together, and only once. Their holder may go on making new ones.
     sparesFiles = true;
     const attrs = entries.flatMap((entry) => (entry.attr === undefined ? [] : [entry.attr]));
     return { reply: { entries, end, attr, leased: false }, attrs: [attr, ...attrs] };

@@ -11,6 +11,7 @@ import { getXattr } from './get-xattr.ts';
 import { getXattrs } from './get-xattrs.ts';
 import { goodbye } from './goodbye.ts';
 import { knownBlocks } from './known-blocks.ts';
+import { looked, reclaim } from './lending.ts';
 import { listXattr } from './list-xattr.ts';
 import { lockWait } from './lock-wait.ts';
 import { lookup } from './lookup.ts';
@@ -63,6 +64,8 @@ const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: 
   commit: { needs: 'session', run: commit },
   getLock: { needs: 'session', run: getLock },
   lockWait: { needs: 'session', run: lockWait },
+  looked: { needs: 'session', run: looked },
+  reclaim: { needs: 'session', run: reclaim },
   goodbye: { needs: 'session', run: goodbye },
 };
 

@@ -52,8 +52,8 @@ interface PendingRecall {
  *
  * Two rules keep other sessions from seeing an old state:
  *
- * - A read waits until the delegations that cover it have ended. It is repeated if one of them
- *   ended while the rows were read.
+ * - A read waits until what it needs is lent (Loans), or the delegations have ended. It is repeated
+ *   if one of them ended while the rows were read.
  * - The state machine refuses a commit if a delegation of another session covers what it needs.
  */
 export class DelegationTable {
@@ -131,6 +131,19 @@ export class DelegationTable {
   mayAffect(session: number, mark: number): boolean {
     if (this.#ends !== mark) return true;
     for (const holder of this.#held.keys()) if (holder !== session) return true;
+    return false;
+  }
+
+  holderOf(directory: number): number | undefined {
+    return this.#holders.get(directory);
+  }
+
+  /** Whether an applied batch has used up this reserved number. Not known for former leaders. */
+  wasMade(ino: number): boolean {
+    for (const session of this.#held.keys()) {
+      if (ino >= (this.#nextInos.peek(session) ?? 0)) continue;
+      if (this.#reserved.peek(session)?.some(({ next, end }) => next <= ino && ino < end)) return true;
+    }
     return false;
   }
 

@@ -32,6 +32,7 @@ import { type DeleteCopies, GarbageCollector, type GarbageCollectorOptions } fro
 import { GracePeriod } from './grace-period.ts';
 import { GrantPolicy } from './grant-policy.ts';
 import { LeaseTable, type SessionChange } from './leases.ts';
+import { Loans } from './loans.ts';
 import { OrphanReaper } from './orphan-reaper.ts';
 import { Repacker } from './repacker.ts';
 import { SessionTable } from './sessions.ts';
@@ -66,6 +67,7 @@ export class LeaderState {
   readonly entries = new EntryHistory();
   readonly sessions: SessionTable;
   readonly delegations: DelegationTable;
+  readonly loans: Loans;
   readonly grants: GrantPolicy;
   readonly fileGrants: FileGrants;
   readonly gracePeriod: GracePeriod;
@@ -102,10 +104,17 @@ export class LeaderState {
         listSessions: async () => (await listSessions(state)).map((row) => row.session),
       },
       {
-        onAttached: (session) => this.gracePeriod.heard(session.id),
-        onDetached: (session) => this.reaper.onDetached(session),
+        onAttached: (session) => {
+          this.loans.detached(session.id);
+          this.gracePeriod.heard(session.id);
+        },
+        onDetached: (session) => {
+          this.loans.detached(session.id);
+          this.reaper.onDetached(session);
+        },
         onExpired: (session) => {
           this.gracePeriod.heard(session.id);
+          this.loans.detached(session.id);
           this.reaper.onExpired(session);
         },
       },
@@ -126,6 +135,12 @@ export class LeaderState {
       onRecall: (ino, isFile) => (isFile ? this.fileGrants : this.grants).recalled(ino),
     });
     this.fileGrants = this.#fileGrants();
+    this.loans = new Loans({
+      timers,
+      leases: this.leases,
+      sessions: this.sessions,
+      delegations: this.delegations,
+    });
     this.grants = new GrantPolicy({
       timers,
       logger,
@@ -278,6 +293,7 @@ export class LeaderState {
     this.reaper.close();
     this.space.close();
     this.garbage?.close();
+    this.loans.close();
     this.delegations.close();
     this.sessions.close();
     this.leases.close();

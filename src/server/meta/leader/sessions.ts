@@ -11,9 +11,11 @@ import type {
   Granted,
   Hello,
   LockGranted,
+  Look,
   OpenInodesQuery,
   Recall,
   RecallDelegations,
+  Reclaimed,
 } from '../../../gen/ringfs/v1/meta.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
@@ -40,6 +42,8 @@ export interface SessionLink {
   lockGranted(granted: LockGranted): void;
   granted(granted: Granted): void;
   recallDelegations(recall: RecallDelegations): void;
+  look(look: Look): void;
+  reclaimed(reclaimed: Reclaimed): void;
   close(): void;
 }
 
@@ -54,6 +58,8 @@ export interface Session extends NamedSession {
   worksAhead: boolean;
   /** It accepts delegations of single files too. */
   takesFiles?: boolean;
+  /** It answers looks. */
+  lends?: boolean;
   /** Of the last ping. */
   counts?: ClientCounts;
   hasLost?: true;
@@ -196,12 +202,18 @@ export class SessionTable {
   attach(
     id: number,
     link: SessionLink,
-    { client, worksAhead = false, takesFiles = false }: Pick<Hello, 'client' | 'worksAhead' | 'takesFiles'>,
+    {
+      client,
+      worksAhead = false,
+      takesFiles = false,
+      lends = false,
+    }: Pick<Hello, 'client' | 'lends' | 'worksAhead' | 'takesFiles'>,
   ): Session {
     const session = this.#ensure(id);
     session.name = client;
     session.remote = link.remote;
     session.worksAhead = worksAhead;
+    session.lends = lends;
     session.takesFiles = takesFiles;
     session.client = clientOf(link.principal);
     const former = session.link;

@@ -1,0 +1,133 @@
+import { type Deferred, deferred } from '../../../base/async.ts';
+import { LruMap } from '../../../base/lru-map.ts';
+import { BUSY_DIRECTORIES_MAX, type Exceptions, isExcepted } from '../../../core/namespace/lending.ts';
+import type { Look, Looked, Reclaimed } from '../../../gen/ringfs/v1/meta.ts';
+import type { Attr, InoRange } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import type { ChangeLog } from './change-log.ts';
+import type { HeldDelegations } from './held-delegations.ts';
+import type { LocalCommit } from './local-commit.ts';
+
+/** A directory is busy for this long after a change. A pause between two files is shorter. */
+export const BUSY_MS = 10;
+
+/** A change that finds its directories lent again this often goes to the cluster. */
+export const RECLAIMS_PER_CHANGE_MAX = 3;
+
+export interface LendingComponents {
+  readonly timers: Timers;
+  readonly log: Pick<ChangeLog, 'giveBack'>;
+  readonly delegations: Pick<HeldDelegations, 'grants' | 'unitOf'>;
+}
+
+export interface LendingHooks {
+  /** Asks the leader for these directories. Resolves with false if the request has failed. */
+  reclaim(inos: number[]): Promise<boolean>;
+}
+
+/**
+ * Lets other clients read the directories that are delegated to this one. The leader gives them
+ * leases there, so this client must reclaim such a directory before it answers a change in it.
+ * `server/meta/leader/loans.ts` is the other side. All of this lasts for one connection. A file with
+ * a delegation of its own counts as a directory here.
+ */
+export class Lending {
+  readonly #c: LendingComponents;
+  readonly #hooks: LendingHooks;
+  /** Time of the last change, for the directories that were changed last. */
+  readonly #changedMs = new LruMap<number, number>(BUSY_DIRECTORIES_MAX);
+  /** Set from a look until the next reclaim. The leader may lend all other directories. */
+  #except: Exceptions | undefined;
+  /** Directories that were still lent at the last reclaim. */
+  #lent: ReadonlySet<number> = new Set();
+  #reclaiming: Deferred<void> | undefined;
+  looks = 0;
+  reclaims = 0;
+
+  constructor(components: LendingComponents, hooks: LendingHooks) {
+    this.#c = components;
+    this.#hooks = hooks;
+  }
+
+  /** The directories and held files that cover what a change changes, before it and after it. */
+  #unitsOf({ changes, footprint }: LocalCommit): number[] {
+    const units: number[] = [];
+    const add = (attr: Attr): void => {
+      const unit = this.#c.delegations.unitOf(attr);
+      if (unit !== 0 && !units.includes(unit)) units.push(unit);
+    };
+    for (const { attr } of changes.inodes) {
+      add(attr);
+      for (const before of footprint.attrs) if (before.ino === attr.ino) add(before);
+    }
+    return units;
+  }
+
+  /** Whether other clients may have leases in the directory. */
+  #isLent(directory: number): boolean {
+    return this.#lent.has(directory) || (this.#except !== undefined && !isExcepted(this.#except, directory));
+  }
+
+  /** The lent directories that keep a change from being answered here. Undefined: it will be. */
+  admit(change: LocalCommit): number[] | undefined {
+    const units = this.#unitsOf(change);
+    if (units.some((unit) => this.#isLent(unit))) return units.filter((unit) => this.#isLent(unit));
+    const now = this.#c.timers.nowMs();
+    for (const unit of units) this.#changedMs.set(unit, now);
+    return undefined;
+  }
+
+  /**
+   * Lends the directories of the look, and all that are not busy. Resolves when the cluster has all
+   * changes that were answered before. Never rejects.
+   */
+  async look({ id, inos }: Look): Promise<Looked> {
+    this.looks++;
+    const since = this.#c.timers.nowMs() - BUSY_MS;
+    // The leader relies on the answer to an earlier look. So the exceptions can only shrink.
+    const busy = [...this.#changedMs.keys()].filter(
+      (ino) => this.#changedMs.peek(ino)! > since && !inos.includes(ino) && !this.#isLent(ino),
+    );
+    const unused = this.#unused();
+    this.#except = { busy: new Set(busy), unused };
+    await this.#c.log.giveBack([]);
+    return { id, inos: busy, unused };
+  }
+
+  #unused(): InoRange | undefined {
+    const range = this.#c.delegations.grants.inos.find(({ next, end }) => next < end);
+    return this.#except === undefined || this.#except.unused?.end === range?.end ? range : undefined;
+  }
+
+  /**
+   * Asks for lent directories. Resolves with the next answer, which may be that to an earlier
+   * request. Never rejects.
+   */
+  reclaim(directories: readonly number[]): Promise<void> {
+    if (this.#reclaiming !== undefined) return this.#reclaiming.promise;
+    const reclaiming = deferred();
+    this.#reclaiming = reclaiming;
+    this.reclaims++;
+    void this.#hooks.reclaim(directories.slice(0, BUSY_DIRECTORIES_MAX)).then((isAccepted) => {
+      if (!isAccepted && this.#reclaiming === reclaiming) this.#endReclaim();
+    });
+    return reclaiming.promise;
+  }
+
+  /** No other client has leases in the directories of this one, except in `inos`. */
+  reclaimed({ inos }: Reclaimed): void {
+    this.#except = undefined;
+    this.#lent = new Set(inos);
+    this.#endReclaim();
+  }
+
+  /** This client uses none of its delegations any more. A new grant recalls the leases. */
+  disconnected(): void {
+    this.reclaimed({ inos: [] });
+  }
+
+  #endReclaim(): void {
+    this.#reclaiming?.resolve();
+    this.#reclaiming = undefined;
+  }
+}

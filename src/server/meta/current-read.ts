@@ -1,0 +1,90 @@
+import { LEVEL, levelOf } from '../../core/namespace/level.ts';
+import { findAttrs } from '../../core/namespace/read.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { SessionContext } from './context.ts';
+import type { Obstacle } from './leader/loans.ts';
+import { outcomeOf, unwrap } from './outcome.ts';
+import { Reach, recallCreators } from './reach.ts';
+
+/** The reply to a read, and the attributes of all inodes that it depends on. */
+export interface ReadResult<T> {
+  readonly reply: T;
+  readonly attrs: readonly Attr[];
+}
+
+export interface CurrentRead<T> {
+  /** The inodes that the request names. */
+  readonly inos: readonly number[];
+  readonly read: () => Promise<ReadResult<T>>;
+  /** A loan is not enough. The holder of a lent directory goes on deciding about locks. */
+  readonly needsRecall?: boolean;
+  /** A try begins. Changes that the leader announces from now on may be missing in its rows. */
+  readonly onBegin?: () => void;
+  /** Called in the turn of the event loop in which the inodes of the result may be leased. */
+  readonly onRead?: (result: ReadResult<T>) => void;
+}
+
+/** A read that has lost its loans this often recalls the delegations. */
+const LOOKS_PER_READ_MAX = 6;
+
+/**
+ * Reads rows that have all changes of all sessions. The holder of a delegation can make changes
+ * that the cluster does not have yet. So it must have lent the directories since before the barrier,
+ * or else its delegations are recalled.
+ */
+export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T>): Promise<ReadResult<T>> {
+  const { lead } = ctx;
+  // An inode that a batch has made is in the rows after the barrier, or was removed since.
+  const unmade = request.inos.filter((ino) => !lead.delegations.wasMade(ino));
+  await recallCreators(ctx, unmade);
+  const reach = new Reach(ctx);
+  const releases: (() => void)[] = [];
+  try {
+    for (let looks = 0; ; ) {
+      const outcome = await tryRead(ctx, request, reach);
+      if (!Array.isArray(outcome)) return outcome;
+      if (outcome.length === 0) continue;
+      // A leader of level 1 may follow, which lets a commit pass the cover of a lent directory.
+      const mayLook = request.needsRecall !== true && levelOf(await ctx.cluster()) >= LEVEL.epochs;
+      if (mayLook && looks++ < LOOKS_PER_READ_MAX) await lead.loans.borrow(outcome, releases);
+      else await lead.delegations.recall(outcome.map(({ root }) => root));
+      lead.check();
+    }
+  } finally {
+    for (const release of releases) release();
+  }
+}
+
+/** Returns the result, or what is in its way. Nothing in the way: the rows must be read again. */
+async function tryRead<T>(
+  { lead, session, replica }: SessionContext,
+  { inos, read, needsRecall = false, onBegin, onRead }: CurrentRead<T>,
+  reach: Reach,
+): Promise<ReadResult<T> | Obstacle[]> {
+  const { delegations } = lead;
+  onBegin?.();
+  const mark = delegations.ends;
+  const tick = needsRecall ? -1 : lead.loans.tick;
+  await replica.readBarrier();
+  lead.check();
+  const isAffected = delegations.mayAffect(session.id, mark);
+  const named = isAffected ? await findAttrs(replica.state, inos) : [];
+  // Set if this try cannot name all delegations that were in its way when it began.
+  let isUnsure = named.length === 0 || (await reach.learn(named));
+  const early = reach.borrow(named, tick);
+  if (early.length > 0) return early;
+  const outcome = await outcomeOf(read());
+  lead.check();
+  if (delegations.mayAffect(session.id, mark)) {
+    const attrs = 'value' in outcome ? [...named, ...outcome.value.attrs] : named;
+    isUnsure = (await reach.learn(attrs)) || isUnsure;
+    lead.check();
+    const obstacles = reach.borrow(attrs, tick);
+    if (obstacles.length > 0) return obstacles;
+    // The rows may lack the last changes of a delegation that has ended meanwhile.
+    if (isUnsure ? delegations.ends !== mark : delegations.endedSince(mark, reach.rootsOf(attrs))) return [];
+  }
+  const result = unwrap(outcome);
+  onRead?.(result);
+  return result;
+}

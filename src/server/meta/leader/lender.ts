@@ -1,0 +1,175 @@
+import { type Deferred, deferred } from '../../../base/async.ts';
+import { type Exceptions, isExcepted } from '../../../core/namespace/lending.ts';
+import type { Looked } from '../../../gen/ringfs/v1/meta.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import { LoanPace } from './loan-pace.ts';
+import type { SessionLink } from './sessions.ts';
+
+/** Lent directories of one holder. Each answer to a reclaim lists them. */
+export const LOANS_MAX = 16_384;
+/** A holder that does not answer a look within this time has its delegations recalled. */
+export const LOOK_PATIENCE_MS = 2_000;
+/** A holder that reclaims this often, while nothing more is lent, gets all directories back. */
+export const RECLAIMS_IN_A_ROW_MAX = 3;
+
+export interface LenderComponents {
+  readonly timers: Timers;
+  /** Resolves when no other session has leases in the directories. */
+  readonly recallLeases: (directories: readonly number[]) => Promise<unknown> | undefined;
+  readonly link: Pick<SessionLink, 'look' | 'reclaimed'>;
+  /** Counts the answers to looks, of all holders. */
+  readonly tick: () => number;
+}
+
+interface Loan {
+  /** The tick since which the cluster has all changes of the directory. Infinite before. */
+  since: number;
+  /** The answer to this look, or to a later one, sets `since`. */
+  readonly look: number;
+  usedMs: number;
+  /** Reads that have waited for a look, and have not got their leases yet. */
+  readers: number;
+}
+
+interface PendingLook {
+  readonly inos: readonly number[];
+  /** The value of `#reclaims` when it was sent. */
+  readonly reclaims: number;
+  readonly answered: Deferred<boolean>;
+}
+
+/**
+ * The directories that one holder of delegations has lent to readers, for one stream.
+ *
+ * Invariant: the holder answers no change in a directory of `#loans` whose `since` is finite, nor
+ * outside of `#except`. Looks and answers to reclaims are pushes on one ordered stream. Each answer
+ * to a reclaim lists `#loans`, and ends `#except` on both sides.
+ */
+export class Lender {
+  readonly #c: LenderComponents;
+  readonly #pace: LoanPace;
+  readonly #loans = new Map<number, Loan>();
+  /** Set if the holder has lent all directories but these. */
+  #except: (Exceptions & { readonly since: number }) | undefined;
+  readonly #looks = new Map<number, PendingLook>();
+  #lastLook = 0;
+  #reclaims = 0;
+  #reclaimsInARow = 0;
+  /** Set while leases are recalled for the holder. Nothing more is lent meanwhile. */
+  #returning: Promise<void> | undefined;
+  #closed = false;
+
+  constructor(components: LenderComponents) {
+    this.#c = components;
+    this.#pace = new LoanPace(components.timers);
+  }
+
+  /** Whether the holder has said that it goes on in the directory. */
+  keeps(directory: number): boolean {
+    return this.#except !== undefined && isExcepted(this.#except, directory);
+  }
+
+  /** Whether the cluster has had all changes of the directory since `tick`, and will have them. */
+  canLend(directory: number, tick: number): boolean {
+    const loan = this.#loans.get(directory);
+    if (loan !== undefined && loan.since <= tick) return true;
+    if (this.#except === undefined || this.#except.since > tick || this.keeps(directory)) return false;
+    return loan !== undefined || this.#loans.size < LOANS_MAX;
+  }
+
+  /** Like `canLend`. If so, the directory may be leased until the holder reclaims it. */
+  lend(directory: number, tick: number): boolean {
+    if (!this.canLend(directory, tick)) return false;
+    const loan = this.#loanOf(directory);
+    if (loan.since > tick) loan.since = this.#except!.since;
+    loan.usedMs = this.#c.timers.nowMs();
+    return true;
+  }
+
+  /**
+   * Has the holder lend these directories. Resolves with false if it does not answer. A reclaim
+   * waits until the functions that are added to `releases` were called.
+   */
+  async look(inos: readonly number[], releases: (() => void)[]): Promise<boolean> {
+    if (this.#loans.size + inos.length > LOANS_MAX) await this.#takeBack([...this.#loans.keys()]);
+    while (this.#returning !== undefined) await this.#returning;
+    const turn = this.#pace.holdersTurn();
+    if (turn !== undefined) await turn;
+    while (this.#returning !== undefined) await this.#returning;
+    if (this.#closed) return false;
+    for (const ino of inos) {
+      const loan = this.#loanOf(ino);
+      loan.readers++;
+      releases.push(() => loan.readers--);
+    }
+    if (inos.every((ino) => this.lend(ino, Number.MAX_SAFE_INTEGER))) return true;
+    const id = ++this.#lastLook;
+    const answered = deferred<boolean>();
+    this.#looks.set(id, { inos, reclaims: this.#reclaims, answered });
+    const timer = this.#c.timers.after(LOOK_PATIENCE_MS, () => answered.resolve(false));
+    this.#c.link.look({ id, inos: [...inos] });
+    const isAnswered = await answered.promise;
+    timer.cancel();
+    this.#looks.delete(id);
+    return isAnswered;
+  }
+
+  /** The cluster has all changes that the holder had answered when it got the look. */
+  looked({ id, inos: busy, unused }: Looked): void {
+    const look = this.#looks.get(id);
+    if (look === undefined) return;
+    const since = this.#c.tick();
+    if (look.reclaims === this.#reclaims) this.#except = { busy: new Set(busy), unused, since };
+    for (const ino of look.inos) {
+      const loan = this.#loans.get(ino);
+      if (loan !== undefined && loan.look <= id) loan.since = Math.min(loan.since, since);
+    }
+    look.answered.resolve(true);
+  }
+
+  /** The holder has a change for these directories. Resolves when it was sent the answer. */
+  async reclaim(inos: readonly number[]): Promise<void> {
+    const startMs = this.#c.timers.nowMs();
+    await this.#pace.readersTurn(() =>
+      this.#closed ? [] : inos.flatMap((ino) => this.#loans.get(ino) ?? []),
+    );
+    const isWalking = ++this.#reclaimsInARow > RECLAIMS_IN_A_ROW_MAX;
+    await this.#takeBack(isWalking ? [...this.#loans.keys()] : inos, startMs);
+  }
+
+  /** The stream has ended. */
+  close(): void {
+    this.#closed = true;
+    this.#except = undefined;
+    this.#loans.clear();
+    for (const { answered } of this.#looks.values()) answered.resolve(false);
+  }
+
+  #loanOf(directory: number): Loan {
+    let loan = this.#loans.get(directory);
+    if (loan === undefined) {
+      const usedMs = this.#c.timers.nowMs();
+      loan = { since: Number.POSITIVE_INFINITY, look: this.#lastLook + 1, usedMs, readers: 0 };
+      this.#loans.set(directory, loan);
+      this.#reclaimsInARow = 0;
+    }
+    return loan;
+  }
+
+  /** Recalls the leases in these directories, and then tells the holder what is still lent. */
+  async #takeBack(directories: readonly number[], askedMs?: number): Promise<void> {
+    while (this.#returning !== undefined) await this.#returning;
+    const { link } = this.#c;
+    const returning = deferred();
+    this.#returning = returning.promise;
+    this.#reclaims++;
+    this.#except = undefined;
+    for (const directory of directories) this.#loans.delete(directory);
+    await this.#c.recallLeases(directories);
+    // The wait also ends with the leadership, without a confirmation. The stream is closed then.
+    if (!this.#closed) link.reclaimed({ inos: [...this.#loans.keys()] });
+    if (askedMs !== undefined) this.#pace.holderWaited(askedMs);
+    this.#returning = undefined;
+    returning.resolve();
+  }
+}

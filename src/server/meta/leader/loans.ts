@@ -1,0 +1,120 @@
+import { SetMap } from '../../../base/set-map.ts';
+import type { Looked } from '../../../gen/ringfs/v1/meta.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import type { DelegationTable } from './delegation-table.ts';
+import type { LeaseTable } from './leases.ts';
+import { Lender } from './lender.ts';
+import type { SessionTable } from './sessions.ts';
+
+export interface LoansComponents {
+  readonly timers: Timers;
+  readonly leases: Pick<LeaseTable, 'recallDirectories'>;
+  readonly sessions: Pick<SessionTable, 'get'>;
+  readonly delegations: Pick<DelegationTable, 'recall' | 'holderOf'>;
+}
+
+/** A read needs `directory`, which the delegation of `root` covers, or may cover. */
+export interface Obstacle {
+  readonly holder: number;
+  readonly root: number;
+  readonly directory: number;
+}
+
+/** Directories that one look names. The holder lends all that are not busy anyway. */
+const LOOK_DIRECTORIES_MAX = 1024;
+
+/**
+ * Lets sessions read and cache what is delegated to others, while the delegations stay. A holder
+ * that gets a look sends its pending changes, and lends its directories. It reclaims a directory
+ * before its next change there, which recalls the leases of the readers.
+ *
+ * Invariant: no session has a lease on an inode that another one may change ahead of the cluster.
+ */
+export class Loans {
+  readonly #c: LoansComponents;
+  readonly #lenders = new Map<number, Lender>();
+  #tick = 0;
+
+  constructor(components: LoansComponents) {
+    this.#c = components;
+  }
+
+  /** Number of answered looks. A read takes it before its barrier, and passes it to `lend`. */
+  get tick(): number {
+    return this.#tick;
+  }
+
+  /**
+   * Whether rows that were read after `tick` have all changes of `holder` in the directory. If so,
+   * they may be leased in this turn of the event loop.
+   */
+  lend(holder: number, directory: number, tick: number): boolean {
+    return this.#lenders.get(holder)?.lend(directory, tick) === true;
+  }
+
+  /** Whether a read of the directory by `session` probably needs a look. Only a hint. */
+  isBusy(session: number, directory: number): boolean {
+    const holder = this.#c.delegations.holderOf(directory) ?? session;
+    if (holder !== session) return this.#lenders.get(holder)?.canLend(directory, this.#tick) !== true;
+    for (const [other, lender] of this.#lenders)
+      if (other !== session && lender.keeps(directory)) return true;
+    return false;
+  }
+
+  /**
+   * Resolves when the directories are lent, or their delegations have ended. Holders that cannot
+   * lend, or do not answer, are recalled. The caller must call all that is added to `releases`.
+   */
+  async borrow(obstacles: readonly Obstacle[], releases: (() => void)[]): Promise<void> {
+    const byHolder = new SetMap<number, Obstacle>();
+    for (const obstacle of obstacles) byHolder.add(obstacle.holder, obstacle);
+    const ask = async (holder: number, own: readonly Obstacle[]): Promise<void> => {
+      const directories = [...new Set(own.map(({ directory }) => directory))].slice(0, LOOK_DIRECTORIES_MAX);
+      if (await this.#lenderOf(holder)?.look(directories, releases)) return;
+      await this.#c.delegations.recall(own.map(({ root }) => root));
+    };
+    await Promise.all([...byHolder].map(([holder, [...own]]) => ask(holder, own)));
+  }
+
+  looked(holder: number, looked: Looked): void {
+    this.#lenders.get(holder)?.looked(looked);
+  }
+
+  /** Resolves with false if the session cannot lend. */
+  async reclaim(holder: number, directories: readonly number[]): Promise<boolean> {
+    const lender = this.#lenderOf(holder);
+    await lender?.reclaim(directories);
+    return lender !== undefined;
+  }
+
+  /**
+   * The stream of the session has ended. Its client keeps its word until it notices that, and then
+   * gives all delegations back. So the leases of readers may stay.
+   */
+  detached(session: number): void {
+    this.#lenders.get(session)?.close();
+    this.#lenders.delete(session);
+  }
+
+  close(): void {
+    for (const session of [...this.#lenders.keys()]) this.detached(session);
+  }
+
+  #lenderOf(session: number): Lender | undefined {
+    const { link, lends } = this.#c.sessions.get(session) ?? {};
+    if (link === undefined || lends !== true) return undefined;
+    const known = this.#lenders.get(session);
+    if (known !== undefined) return known;
+    const { timers, leases, delegations } = this.#c;
+    // The holder of a file has its pending changes in its cache.
+    const isSpared = (file: number): boolean => (delegations.holderOf(file) ?? session) !== session;
+    const lender = new Lender({
+      timers,
+      link,
+      tick: () => ++this.#tick,
+      recallLeases: (directories) => leases.recallDirectories(directories, session, isSpared),
+    });
+    this.#lenders.set(session, lender);
+    return lender;
+  }
+}

@@ -1,0 +1,119 @@
+import { coveringDirectory } from '../../core/namespace/delegations.ts';
+import { findAttrs } from '../../core/namespace/read.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { SessionContext } from './context.ts';
+import type { Obstacle } from './leader/loans.ts';
+
+type Context = Pick<SessionContext, 'lead' | 'session' | 'replica'>;
+
+/**
+ * The delegations of other sessions that one request meets. A delegation also covers the
+ * directories that its holder has made below it, and no row says so. A cover begins only with its
+ * directory, so what was learned stays true or becomes too cautious.
+ */
+export class Reach {
+  readonly #ctx: Context;
+  /** For each known directory: itself, and the directories whose delegations may cover it. */
+  readonly #roots = new Map<number, readonly number[]>([[0, []]]);
+
+  constructor(ctx: Context) {
+    this.#ctx = ctx;
+  }
+
+  /**
+   * Finds the covers of these inodes. It reads nothing for a directory that comes after its parent.
+   * Resolves with true if it had to ask which delegations exist now.
+   */
+  async learn(attrs: Iterable<Attr>): Promise<boolean> {
+    let hasAsked = false;
+    for (const attr of attrs) {
+      const directory = coveringDirectory(attr);
+      if (this.#roots.has(directory)) continue;
+      const above = directory === attr.ino && attr.parent !== 0 ? this.#roots.get(attr.parent) : undefined;
+      hasAsked ||= above === undefined;
+      this.#roots.set(directory, [directory, ...(above ?? (await coversOver(this.#ctx, directory)))]);
+    }
+    return hasAsked;
+  }
+
+  /** The inodes whose delegations may cover these. `learn` must have been given them. */
+  *rootsOf(attrs: Iterable<Attr>): Iterable<number> {
+    for (const attr of attrs) {
+      yield attr.ino;
+      yield* this.#roots.get(coveringDirectory(attr))!;
+    }
+  }
+
+  /**
+   * Returns what keeps these inodes from being leased in this turn of the event loop. All else is
+   * noted as lent. `learn` must have been given them, and their rows were read after `tick`.
+   */
+  borrow(attrs: Iterable<Attr>, tick = this.#ctx.lead.loans.tick): Obstacle[] {
+    const { lead, session } = this.#ctx;
+    const obstacles: Obstacle[] = [];
+    const check = (root: number, directory: number): void => {
+      const holder = lead.delegations.holderOf(root) ?? session.id;
+      if (holder === session.id || lead.loans.lend(holder, directory, tick)) return;
+      obstacles.push({ holder, root, directory });
+    };
+    let last = 0;
+    for (const attr of attrs) {
+      const directory = coveringDirectory(attr);
+      if (directory !== attr.ino) check(attr.ino, attr.ino);
+      if (directory !== last) for (const root of this.#roots.get(directory)!) check(root, directory);
+      last = directory;
+    }
+    return obstacles;
+  }
+
+  /**
+   * Recalls the delegations that cover `inos` without a row. The state machine cannot refuse a
+   * commit for them, and a client may know such a directory from a loan or from a file handle.
+   */
+  async recallCovers(inos: readonly number[]): Promise<void> {
+    const { lead, session, replica } = this.#ctx;
+    const covers: number[] = [];
+    for (const directory of new Set((await findAttrs(replica.state, inos)).map(coveringDirectory))) {
+      covers.push(...(await coversOver(this.#ctx, directory)));
+    }
+    await lead.delegations.recall(lead.delegations.heldByOthers(session.id, covers));
+    lead.check();
+  }
+}
+
+/** The delegations of other sessions under which `directory` may have been made. */
+async function coversOver({ lead, session, replica }: Context, directory: number): Promise<number[]> {
+  const { delegations } = lead;
+  const covers: number[] = [];
+  const passed = new Set([0]);
+  // Each directory on the way up to the delegated one has the same cover.
+  let roots = delegations.possibleCovers(session.id, directory);
+  for (let at = directory; roots.length > 0 && !passed.has(at); ) {
+    passed.add(at);
+    const [attr] = await findAttrs(replica.state, [at]);
+    // If the holder has removed a directory meanwhile, the way is not known.
+    if (attr === undefined || attr.nlink === 0) return [...covers, ...roots];
+    at = attr.parent;
+    if (roots.includes(at)) covers.push(at);
+    const above = new Set(delegations.possibleCovers(session.id, at));
+    roots = roots.filter((root) => above.has(root));
+  }
+  return covers;
+}
+
+/**
+ * The holder of a delegation can create inodes that the cluster does not have yet. If an inode of
+ * `inos` may be one of them, this recalls the delegation and waits for its end. It also waits until
+ * the delegations of former leaders are loaded.
+ */
+export async function recallCreators(ctx: Context, inos: readonly number[]): Promise<void> {
+  const { lead, session, replica } = ctx;
+  const { delegations } = lead;
+  await delegations.ready();
+  const suspects = inos.filter((ino) => delegations.possibleParents(session.id, ino).length > 0);
+  if (suspects.length === 0) return;
+  const known = new Set((await findAttrs(replica.state, suspects)).map(({ ino }) => ino));
+  const missing = suspects.filter((ino) => !known.has(ino));
+  await delegations.recall(missing.flatMap((ino) => delegations.possibleParents(session.id, ino)));
+  lead.check();
+}

@@ -1,0 +1,150 @@
+/**
+ * Measures what a reader and a writer on two mounts cost each other: the first look at what was just
+ * written, the first change of it, and the rate of a writer beside a reader that polls. The systems
+ * take turns. Prints a table of medians.
+ *
+ *     node dist/test/bench/looks.js [--rounds 3] [--files 2000] [--only a,b] NAME=DIR,SECOND ...
+ *
+ * DIR and SECOND are separate mounts of one tree (RingFS: `-o nosharecache`).
+ */
+import { execFileSync, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import * as fs from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    rounds: { type: 'string', default: '3' },
+    files: { type: 'string', default: '2000' },
+    only: { type: 'string', default: '' },
+  },
+});
+const FILES = Number(values.files);
+const LOOKS = 5;
+const TREE_DIRECTORIES = 100;
+const CONTENT = randomBytes(1024);
+
+/** One new directory, through the mount of the writer and through that of the reader. */
+type Case = (a: string, b: string) => Promise<number> | number;
+
+const median = (all: readonly number[]): number => all.toSorted((x, y) => x - y)[all.length >> 1]!;
+
+function elapsedMs(work: () => void): number {
+  const start = performance.now();
+  work();
+  return performance.now() - start;
+}
+
+function fill(directory: string, files: number, prefix = 'f'): void {
+  fs.mkdirSync(directory, { recursive: true });
+  for (let i = 0; i < files; i++) fs.writeFileSync(`${directory}/${prefix}${i}`, CONTENT);
+}
+
+function plant(root: string): void {
+  for (let i = 0; i < TREE_DIRECTORIES; i++) fill(`${root}/${i % 10}/${i}`, 5);
+}
+
+function expectNames(directory: string, count: number): void {
+  const { length } = fs.readdirSync(directory);
+  if (length !== count) throw new Error(`${directory} has ${length} names instead of ${count}`);
+}
+
+/** Runs `work` while a shell repeats `command` with `directory` as $1. */
+async function beside<T>(command: string, directory: string, work: () => Promise<T> | T): Promise<T> {
+  const script = `trap exit TERM; echo; i=0; while :; do i=$((i+1)); ${command}; done >/dev/null`;
+  const child = spawn('sh', ['-c', script, 'sh', directory], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const ended = once(child, 'exit');
+  await once(child.stdout, 'data');
+  try {
+    return await work();
+  } finally {
+    child.kill();
+    await ended;
+  }
+}
+
+/** The median time of `visit`, each time just after `write`. */
+async function firstVisitMs(write: (at: number) => void, visit: (at: number) => void): Promise<number> {
+  const times: number[] = [];
+  for (let at = 0; at < LOOKS; at++) {
+    await sleep(50);
+    write(at);
+    times.push(elapsedMs(() => visit(at)));
+  }
+  return median(times);
+}
+
+const writeRate = (directory: string): number => (1000 * FILES) / elapsedMs(() => fill(directory, FILES));
+
+const CASES: Readonly<Record<string, Case>> = {
+  'first look at 20 new files (ms)': (a, b) =>
+    firstVisitMs(
+      (at) => fill(`${a}/${at}`, 20),
+      (at) => expectNames(`${b}/${at}`, 20),
+    ),
+  'first look at a busy directory (ms)': (a, b) =>
+    beside('echo $i > "$1/$i"', a, () =>
+      firstVisitMs(
+        () => undefined,
+        () => fs.statSync(`${b}/1`),
+      ),
+    ),
+  'first look into a new tree (ms)': (a, b) => {
+    plant(a);
+    return elapsedMs(() => expectNames(`${b}/9/99`, 5));
+  },
+  'ls -lR of a new tree (ms)': (a, b) => {
+    plant(a);
+    return elapsedMs(() => execFileSync('ls', ['-lR', b], { stdio: 'ignore' }));
+  },
+  'first change among 20 new files (ms)': (a, b) =>
+    firstVisitMs(
+      (at) => fill(`${a}/${at}`, 20),
+      (at) => fs.unlinkSync(`${b}/${at}/f0`),
+    ),
+  'writer alone (files/s)': (a) => writeRate(a),
+  'writer just after a look (files/s)': (a, b) => {
+    fill(a, 20, 'seen');
+    execFileSync('ls', ['-l', b], { stdio: 'ignore' });
+    return writeRate(a);
+  },
+  'writer beside ls, 10 a second (files/s)': (a, b) => beside('ls "$1"; sleep 0.1', b, () => writeRate(a)),
+  'writer beside ls -l, 10 a second (files/s)': (a, b) =>
+    beside('ls -l "$1"; sleep 0.1', b, () => writeRate(a)),
+  'writer beside ls -lR of its last tree (files/s)': (a, b) => {
+    plant(`${a}/old`);
+    return beside('ls -lR "$1"', `${b}/old`, () => writeRate(`${a}/new`));
+  },
+  'ls -l of 200 files beside their writer (ms)': (a, b) => {
+    fill(a, 200);
+    const list = (): unknown => execFileSync('ls', ['-l', b], { stdio: 'ignore' });
+    return beside('echo $i > "$1/f0"', a, () => elapsedMs(list));
+  },
+};
+
+const systems = positionals.map((argument) => argument.split(/[=,]/));
+if (systems.length === 0 || systems.some((parts) => parts.length !== 3)) {
+  process.stderr.write('usage: looks.js [--rounds N] [--files N] [--only a,b] NAME=DIR,SECOND ...\n');
+  process.exit(2);
+}
+const top = `looks-${process.pid}`;
+const only = values.only.split(',');
+console.log(
+  `| case | ${systems.map(([name]) => name).join(' | ')} |\n|---|${'---:|'.repeat(systems.length)}`,
+);
+for (const [at, [name, run]] of Object.entries(CASES).entries()) {
+  if (!only.some((part) => name.includes(part))) continue;
+  const results = systems.map((): number[] => []);
+  for (let round = 0; round < Number(values.rounds); round++) {
+    for (const [system, [, a, b]] of systems.entries()) {
+      const place = `${top}/${at}-${round}`;
+      fs.mkdirSync(`${a}/${place}`, { recursive: true });
+      results[system]!.push(await run(`${a}/${place}`, `${b}/${place}`));
+    }
+  }
+  console.log(`| ${name} | ${results.map((all) => median(all).toFixed(1)).join(' | ')} |`);
+}
+for (const [, a] of systems) fs.rmSync(`${a}/${top}`, { recursive: true, force: true });

@@ -1,0 +1,45 @@
+import { ChangeLog } from '../../../src/client/meta/write-behind/change-log.ts';
+import { Lending } from '../../../src/client/meta/write-behind/lending.ts';
+import { Lender } from '../../../src/server/meta/leader/lender.ts';
+import { Loans } from '../../../src/server/meta/leader/loans.ts';
+import { Reach } from '../../../src/server/meta/reach.ts';
+import type { Mutation } from './mutations.ts';
+
+/** Mistakes in the lending of delegated directories to readers. */
+export const LOAN_MUTATIONS = {
+  /** A holder answers a look before the cluster has its changes. */
+  'lend-unsent': {
+    methods: (mock) => {
+      const { giveBack } = ChangeLog.prototype;
+      mock.method(ChangeLog.prototype, 'giveBack', function (this: ChangeLog, inos: number[] | 'all') {
+        const answered = giveBack.call(this, inos);
+        return inos.length === 0 ? Promise.resolve() : answered;
+      });
+    },
+  },
+  /** A holder goes on without waiting until the leases of the readers are recalled. */
+  'reclaim-alone': {
+    methods: (mock) =>
+      mock.method(Lending.prototype, 'reclaim', function (this: Lending) {
+        this.reclaimed({ inos: [] });
+        return Promise.resolve();
+      }),
+  },
+  /** A holder that has reclaimed one directory takes all for its own. */
+  'reclaim-all': {
+    methods: (mock) => {
+      const { reclaimed } = Lending.prototype;
+      mock.method(Lending.prototype, 'reclaimed', function (this: Lending) {
+        reclaimed.call(this, { inos: [] });
+      });
+    },
+  },
+  /** The leader also lends the directories in which the holder goes on. */
+  'lend-busy': { methods: (mock) => void mock.method(Lender.prototype, 'keeps', () => false) },
+  /** The leader lends rows that it has read before the holder answered the look. */
+  'lend-old-rows': { methods: (mock) => void mock.getter(Loans.prototype, 'tick', () => 2 ** 50) },
+  /** A reader changes a new directory that was lent to it, and the delegation above it stays. */
+  'commit-past-cover': {
+    methods: (mock) => void mock.method(Reach.prototype, 'recallCovers', () => Promise.resolve()),
+  },
+} as const satisfies Readonly<Record<string, Mutation>>;

@@ -1,0 +1,170 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
+import { F_WRLCK } from '../../../src/base/posix.ts';
+import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { BUSY_MS } from '../../../src/client/meta/write-behind/lending.ts';
+import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
+import type { Hello } from '../../../src/gen/ringfs/v1/meta.ts';
+import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { RECLAIMS_IN_A_ROW_MAX } from '../../../src/server/meta/leader/lender.ts';
+import { MetaCluster } from '../../support/meta/meta-cluster.ts';
+import { bytes, mkdir, mkfile, text, unlink } from '../../support/namespace/namespace-ops.ts';
+
+/** A writer that holds the root directory, and a reader. */
+class Scene {
+  readonly cluster = new MetaCluster({ latencyMs: () => 0.2 });
+  readonly timers = this.cluster.timers;
+  readonly looks = this.cluster.count('looked');
+  readonly reclaims = this.cluster.count('reclaim');
+  writer!: MetaClient;
+  reader!: MetaClient;
+  namesEnds = 0;
+
+  static async start(prepare?: (cluster: MetaCluster) => void): Promise<Scene> {
+    const scene = new Scene();
+    const { cluster, timers } = scene;
+    prepare?.(cluster);
+    scene.writer = await cluster.leased('a', { worksAhead: true });
+    scene.reader = await cluster.leased('b', { worksAhead: true });
+    scene.writer.onNamesEnd(async () => void scene.namesEnds++);
+    await scene.make(mkdir(ROOT_INO, 'first'));
+    await timers.until(() => scene.writer.mayKeepNames(ROOT_INO), 1000, 'a delegation');
+    await timers.resolve(scene.writer.readdir(ROOT_INO, bytes(''), 100, true));
+    return scene;
+  }
+
+  async make(op: Op): Promise<Ino> {
+    return (await this.timers.resolve(this.writer.commit([op]))).results[0]!.ino as Ino;
+  }
+
+  /** Directories below the root with one file each. The writer is idle afterwards. */
+  async tree(count: number): Promise<Ino[]> {
+    const directories: Ino[] = [];
+    for (let i = 0; i < count; i++) {
+      directories.push(await this.make(mkdir(ROOT_INO, `d${i}`)));
+      await this.make(mkfile(directories[i]!, 'f'));
+    }
+    await this.timers.resolve(this.timers.sleep(BUSY_MS));
+    return directories;
+  }
+
+  async list(directory: Ino): Promise<string> {
+    const { entries } = await this.timers.resolve(this.reader.readdir(directory, bytes(''), 1000, true));
+    return entries.map(({ name }) => text(name)).join();
+  }
+
+  /** Makes a file, and asserts that the writer has not waited for a commit. */
+  async makeAhead(directory: Ino, name: string): Promise<void> {
+    const before = this.writer.stats().changesAhead;
+    await this.make(mkfile(directory, name));
+    assert.equal(this.writer.stats().changesAhead, before + 1);
+  }
+}
+
+test('one look serves a whole tree, and ends neither a delegation nor the names in the kernel', async () => {
+  const scene = await Scene.start();
+  const directories = await scene.tree(20);
+  await scene.list(ROOT_INO);
+  for (const directory of directories) assert.equal(await scene.list(directory), 'f');
+  const { requests } = scene.reader.stats();
+  for (const directory of directories) await scene.list(directory);
+  assert.equal(scene.reader.stats().requests, requests);
+  assert.deepEqual([scene.looks(), scene.namesEnds, scene.writer.stats().delegationsRecalled], [1, 0, 0]);
+});
+
+test('after each look the writer goes on ahead, and the reader sees that at once', async () => {
+  const scene = await Scene.start();
+  const [directory] = await scene.tree(1);
+  for (let round = 1; round <= 5; round++) {
+    for (let i = 0; i < 10; i++) await scene.makeAhead(directory!, `${round}-${i}`);
+    assert.equal((await scene.list(directory!)).split(',').length, 1 + 10 * round);
+  }
+  assert.deepEqual([scene.looks(), scene.reclaims()], [5, 4]);
+});
+
+test('a reader of old directories does not stop a writer in busy and new ones', async () => {
+  const scene = await Scene.start();
+  const [busy, ...old] = await scene.tree(10);
+  await scene.makeAhead(busy!, 'before');
+  for (const [at, directory] of old.entries()) {
+    await scene.list(directory);
+    await scene.makeAhead(await scene.make(mkdir(busy!, `new${at}`)), 'f');
+  }
+  assert.deepEqual([scene.looks(), scene.reclaims()], [1, 0]);
+});
+
+test('a reclaim leaves the other leases, until the writer walks through the tree', async () => {
+  const scene = await Scene.start();
+  const directories = await scene.tree(20);
+  for (const directory of directories) await scene.list(directory);
+  await scene.makeAhead(directories[0]!, 'g');
+  assert.ok(scene.reader.watches(directories[1]!));
+  for (const directory of directories.slice(1)) await scene.makeAhead(directory, 'g');
+  assert.equal(scene.reclaims(), RECLAIMS_IN_A_ROW_MAX + 1);
+  for (const directory of directories) assert.equal(await scene.list(directory), 'f,g');
+});
+
+test('a writer and a reader that never pause both go on, and the writer has most of the time', async () => {
+  const scene = await Scene.start();
+  const { timers, writer, reader } = scene;
+  const [directory] = await scene.tree(1);
+  const endMs = timers.nowMs() + 500;
+  const repeat = async (work: (at: number) => Promise<unknown>): Promise<number> => {
+    let count = 0;
+    for (; timers.nowMs() < endMs; await timers.sleep(1)) await work(count++);
+    return count;
+  };
+  const [written, read] = await timers.resolve(
+    Promise.all([
+      repeat((at) => writer.commit([mkfile(directory!, `n${at}`)])),
+      repeat(() => reader.getattr(directory!)),
+    ]),
+  );
+  assert.ok(written > 300 && read > 30, `${written} changes, ${read} reads`);
+  assert.equal(writer.stats().delegationsRecalled, 0);
+});
+
+test('a change by the reader waits for the names in the kernel, also in a new directory', async () => {
+  const scene = await Scene.start();
+  const [directory] = await scene.tree(1);
+  await scene.list(directory!);
+  await scene.timers.resolve(scene.reader.commit([unlink(directory!, 'f')]));
+  assert.equal(scene.namesEnds, 1);
+  assert.equal(await scene.timers.resolve(scene.writer.lookup(directory!, bytes('f'))), undefined);
+});
+
+test('a question about locks sees one that was taken in a lent directory', async () => {
+  const scene = await Scene.start();
+  const ino = await scene.make(mkfile(ROOT_INO, 'db'));
+  await scene.list(ROOT_INO);
+  const range = rangeMessage(0n, LOCK_END_MAX);
+  const lock = { ino, owner: 1, flock: false, type: F_WRLCK, range, pid: 7, ticket: 0 };
+  await scene.make({ body: { $case: 'setLock', value: lock } });
+  assert.equal(scene.writer.stats().locksUnreported, 1);
+  assert.equal((await scene.timers.resolve(scene.reader.getLock(lock)))?.held.pid, 7);
+});
+
+test('a holder of the last release gets a recall instead of a look', async () => {
+  const scene = await Scene.start(({ network }) => {
+    const { onDeliver } = network;
+    network.onDeliver = (message) => {
+      if (message.kind === 'request' && message.body.$case === 'hello') (message.body.value as Hello).lends = undefined;
+      return onDeliver?.(message);
+    };
+  });
+  const [directory] = await scene.tree(1);
+  assert.equal(await scene.list(directory!), 'f');
+  assert.deepEqual([scene.looks(), scene.writer.stats().delegationsRecalled], [0, 1]);
+});
+
+test('a new leader shows what the writer changed after a reclaim', async () => {
+  const scene = await Scene.start();
+  const [directory] = await scene.tree(1);
+  await scene.list(directory!);
+  await scene.makeAhead(directory!, 'g');
+  scene.cluster.elect(1);
+  assert.equal(await scene.list(directory!), 'f,g');
+  await scene.make(mkfile(directory!, 'h'));
+  assert.equal(await scene.list(directory!), 'f,g,h');
+});
