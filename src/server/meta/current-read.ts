@@ -4,7 +4,7 @@ import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from './context.ts';
 import type { Obstacle } from './leader/loans.ts';
 import { outcomeOf, unwrap } from './outcome.ts';
-import { Reach, recallCreators } from './reach.ts';
+import { creatorsOf, Reach } from './reach.ts';
 
 /** The reply to a read, and the attributes of all inodes that it depends on. */
 export interface ReadResult<T> {
@@ -34,9 +34,11 @@ const LOOKS_PER_READ_MAX = 6;
  */
 export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T>): Promise<ReadResult<T>> {
   const { lead } = ctx;
-  // An inode that a batch has made is in the rows after the barrier, or was removed since.
-  const unmade = request.inos.filter((ino) => !lead.delegations.wasMade(ino));
-  await recallCreators(ctx, unmade);
+  const creators = await creatorsOf(ctx, request.inos);
+  if (creators.length > 0) {
+    await ((await mayLook(ctx)) ? lead.loans.catchUp(creators) : lead.delegations.recall(creators));
+  }
+  lead.check();
   const reach = new Reach(ctx);
   const releases: (() => void)[] = [];
   try {
@@ -44,9 +46,8 @@ export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T
       const outcome = await tryRead(ctx, request, reach);
       if (!Array.isArray(outcome)) return outcome;
       if (outcome.length === 0) continue;
-      // A leader of level 1 may follow, which lets a commit pass the cover of a lent directory.
-      const mayLook = request.needsRecall !== true && levelOf(await ctx.cluster()) >= LEVEL.epochs;
-      if (mayLook && looks++ < LOOKS_PER_READ_MAX) await lead.loans.borrow(outcome, releases);
+      const isEnough = request.needsRecall !== true && looks++ < LOOKS_PER_READ_MAX;
+      if (isEnough && (await mayLook(ctx))) await lead.loans.borrow(outcome, releases);
       else await lead.delegations.recall(outcome.map(({ root }) => root));
       lead.check();
     }
@@ -54,6 +55,9 @@ export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T
     for (const release of releases) release();
   }
 }
+
+/** At level 1, a leader may follow that lets a commit pass the cover of a lent directory. */
+const mayLook = async (ctx: SessionContext): Promise<boolean> => levelOf(await ctx.cluster()) >= LEVEL.epochs;
 
 /** Returns the result, or what is in its way. Nothing in the way: the rows must be read again. */
 async function tryRead<T>(

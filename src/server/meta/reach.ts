@@ -68,10 +68,11 @@ export class Reach {
 
   /**
    * Recalls the delegations that cover `inos` without a row. The state machine cannot refuse a
-   * commit for them, and a client may know such a directory from a loan or from a file handle.
+   * commit for them, and a client may know such an inode from a loan or from a file handle.
    */
   async recallCovers(inos: readonly number[]): Promise<void> {
     const { lead, session, replica } = this.#ctx;
+    await lead.delegations.recall(await creatorsOf(this.#ctx, inos));
     const covers: number[] = [];
     for (const directory of new Set((await findAttrs(replica.state, inos)).map(coveringDirectory))) {
       covers.push(...(await coversOver(this.#ctx, directory)));
@@ -102,18 +103,18 @@ async function coversOver({ lead, session, replica }: Context, directory: number
 }
 
 /**
- * The holder of a delegation can create inodes that the cluster does not have yet. If an inode of
- * `inos` may be one of them, this recalls the delegation and waits for its end. It also waits until
- * the delegations of former leaders are loaded.
+ * The holder of a delegation can create inodes that the cluster does not have yet. Returns the
+ * delegations under which an inode of `inos` may be one of them. It first waits until the
+ * delegations of former leaders are loaded.
  */
-export async function recallCreators(ctx: Context, inos: readonly number[]): Promise<void> {
-  const { lead, session, replica } = ctx;
+export async function creatorsOf(
+  { lead, session, replica }: Context,
+  inos: readonly number[],
+): Promise<number[]> {
   const { delegations } = lead;
   await delegations.ready();
   const suspects = inos.filter((ino) => delegations.possibleParents(session.id, ino).length > 0);
-  if (suspects.length === 0) return;
+  if (suspects.length === 0) return [];
   const known = new Set((await findAttrs(replica.state, suspects)).map(({ ino }) => ino));
-  const missing = suspects.filter((ino) => !known.has(ino));
-  await delegations.recall(missing.flatMap((ino) => delegations.possibleParents(session.id, ino)));
-  lead.check();
+  return suspects.flatMap((ino) => (known.has(ino) ? [] : delegations.possibleParents(session.id, ino)));
 }

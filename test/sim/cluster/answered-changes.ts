@@ -44,6 +44,8 @@ export class AnsweredChanges {
   readonly #world: SimWorld;
   /** By key, in the order of the answers. */
   readonly #ahead = new Map<string, AheadChange>();
+  /** Keys of several changes. */
+  readonly #ambiguous = new Set<string>();
   /** When the cluster has first applied each change or commit. */
   readonly #appliedAt = new Map<string, number>();
   /** Commits that the cluster has decided, with the time of their call. */
@@ -147,6 +149,9 @@ export class AnsweredChanges {
     // A replay leaves out changes of attributes of a removed directory.
     if (first === undefined || touched.every(({ removed }) => removed)) return;
     const key = keyOf(client, first.ctimeSec, first.ctimeNsec, ops);
+    // Callers that waited for one reclaim go on at one virtual time, so their keys can be equal.
+    if (this.#ahead.delete(key)) this.#ambiguous.add(key);
+    if (this.#ambiguous.has(key)) return;
     if (this.#appliedAt.has(key)) {
       const firstCall = Math.min(calledAt, this.#decided.get(key)?.calledAt ?? calledAt);
       this.#decided.set(key, { client, key, calledAt: firstCall });

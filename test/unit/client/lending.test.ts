@@ -45,7 +45,7 @@ class Scene {
       directories.push(await this.make(mkdir(ROOT_INO, `d${i}`)));
       await this.make(mkfile(directories[i]!, 'f'));
     }
-    await this.timers.resolve(this.timers.sleep(BUSY_MS));
+    await this.timers.resolve(Promise.all([this.writer.durable(), this.timers.sleep(BUSY_MS)]));
     return directories;
   }
 
@@ -149,7 +149,8 @@ test('a holder of the last release gets a recall instead of a look', async () =>
   const scene = await Scene.start(({ network }) => {
     const { onDeliver } = network;
     network.onDeliver = (message) => {
-      if (message.kind === 'request' && message.body.$case === 'hello') (message.body.value as Hello).lends = undefined;
+      if (message.kind === 'request' && message.body.$case === 'hello')
+        (message.body.value as Hello).lends = undefined;
       return onDeliver?.(message);
     };
   });

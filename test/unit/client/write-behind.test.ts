@@ -445,16 +445,18 @@ test('a client stays ahead below a directory with a default access list, after o
   );
 });
 
-test('a reader in a new directory recalls the delegation above it only while that covers it', async () => {
+test('a change in a new directory recalls the delegation above it only while that covers it', async () => {
   const { cluster, client } = await ahead();
   const other = await cluster.leased('b');
   const inner = await inoOf(cluster, client, mkdir(await inoOf(cluster, client, mkdir(ROOT_INO, 'd')), 'e'));
   await cluster.timers.resolve(client.durable());
   const file = await inoOf(cluster, client, mkfile(inner, 'f'));
   assert.equal((await cluster.timers.resolve(other.lookup(inner, bytes('f'))))?.ino, file);
+  await cluster.timers.resolve(other.commit([setAttr(file, { mode: 0o600 })]));
+  assert.equal(client.stats().delegationsRecalled, 1);
   await cluster.timers.advance(2000);
   await inoOf(cluster, client, mkfile(ROOT_INO, 'again'));
   await cluster.timers.until(() => client.stats().delegations === 1, 1000, 'a new delegation');
-  await cluster.timers.resolve(other.getChunks(file, 0, 1));
+  await cluster.timers.resolve(other.commit([setAttr(file, { mode: 0o644 })]));
   assert.equal(client.stats().delegationsRecalled, 1);
 });

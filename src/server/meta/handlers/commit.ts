@@ -15,7 +15,7 @@ import {
 } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
 import { type Changes, type PermittedCommand, permitted, withRefusals } from '../permission.ts';
-import { Reach, recallCreators } from '../reach.ts';
+import { Reach } from '../reach.ts';
 import type { Applied } from '../replica.ts';
 
 /**
@@ -38,10 +38,10 @@ async function commitAdmitted(
   const first = await permitted(ctx, decoded, command);
   if (decoded.$case === 'commit') {
     const { ops, preconditions } = decoded.value;
-    const inos = [...inodesOf(ops, preconditions)];
-    await recallCreators(ctx, inos);
-    if (lead.delegations.mayAffect(session.id, lead.delegations.ends))
-      await new Reach(ctx).recallCovers(inos);
+    const { delegations } = lead;
+    if (delegations.ready() !== undefined || delegations.mayAffect(session.id, delegations.ends)) {
+      await new Reach(ctx).recallCovers([...inodesOf(ops, preconditions)]);
+    }
   }
   const { applied, refused } = await decideUndelegated(ctx, first, () => permitted(ctx, decoded, command));
   // A batch changes only delegated directories, which no other client has in its cache.

@@ -138,15 +138,6 @@ export class DelegationTable {
     return this.#holders.get(directory);
   }
 
-  /** Whether an applied batch has used up this reserved number. Not known for former leaders. */
-  wasMade(ino: number): boolean {
-    for (const session of this.#held.keys()) {
-      if (ino >= (this.#nextInos.peek(session) ?? 0)) continue;
-      if (this.#reserved.peek(session)?.some(({ next, end }) => next <= ino && ino < end)) return true;
-    }
-    return false;
-  }
-
   /** The elements of `directories` that are delegated to another session. */
   heldByOthers(session: number, directories: readonly number[]): number[] {
     return directories.filter((directory) => (this.#holders.get(directory) ?? session) !== session);

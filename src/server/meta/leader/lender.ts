@@ -102,7 +102,7 @@ export class Lender {
       loan.readers++;
       releases.push(() => loan.readers--);
     }
-    if (inos.every((ino) => this.lend(ino, Number.MAX_SAFE_INTEGER))) return true;
+    if (inos.length > 0 && inos.every((ino) => this.lend(ino, Number.MAX_SAFE_INTEGER))) return true;
     const id = ++this.#lastLook;
     const answered = deferred<boolean>();
     this.#looks.set(id, { inos, reclaims: this.#reclaims, answered });

@@ -76,6 +76,16 @@ export class Loans {
     await Promise.all([...byHolder].map(([holder, [...own]]) => ask(holder, own)));
   }
 
+  /** Resolves when the cluster has all changes that the holders of `roots` have answered so far. */
+  async catchUp(roots: readonly number[]): Promise<void> {
+    const { delegations } = this.#c;
+    const ask = async (holder: number | undefined): Promise<void> => {
+      if (holder === undefined || (await this.#lenderOf(holder)?.look([], []))) return;
+      await delegations.recall(roots.filter((root) => delegations.holderOf(root) === holder));
+    };
+    await Promise.all([...new Set(roots.map((root) => delegations.holderOf(root)))].map(ask));
+  }
+
   looked(holder: number, looked: Looked): void {
     this.#lenders.get(holder)?.looked(looked);
   }
