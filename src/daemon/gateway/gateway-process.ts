@@ -6,6 +6,7 @@ import { contactAdvice } from '../../admin/no-servers.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
 import { type Certificate, HttpServer } from '../../io/http/http-server.ts';
 import { AuditLog } from '../../io/log/audit-log.ts';
+import { limitHeapGrowth } from '../../io/os/heap-growth.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { SocketOwners } from '../../io/tcp/socket-owners.ts';
@@ -28,7 +29,6 @@ import {
   TOKEN_CLIENTS_TIMEOUT_MS,
 } from '../limits.ts';
 import { listenReason } from '../listen-reasons.ts';
-import { growHeapSlowly } from '../mount/heap-growth.ts';
 import { StartStoppedError } from '../server/first-start.ts';
 import { ClientTokens } from './client-tokens.ts';
 import { gatewayAssets } from './gateway-assets.ts';
@@ -215,7 +215,7 @@ export class GatewayProcess implements MetricsSource {
   }
 
   async #connect(): Promise<void> {
-    growHeapSlowly();
+    limitHeapGrowth();
     const { id, addresses, cacheBytes, timeoutMs, alone } = this.#options;
     const clientName = `${hostname()}:${process.pid}:gateway ${id}`;
     const components = { timers: this.#timers, logger: this.#logger };

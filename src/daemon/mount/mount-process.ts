@@ -18,6 +18,7 @@ import {
 } from '../../../mount/shared-mount.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
+import { limitHeapGrowth } from '../../io/os/heap-growth.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { unsentFolder } from '../../io/os/unsent-folder.ts';
 import { TreeClient } from '../../library/tree-client.ts';
@@ -25,7 +26,6 @@ import type { Logger } from '../../ports/logger.ts';
 import type { MetricsSource } from '../../ports/metrics.ts';
 import type { DriverChoice } from '../../text/values.ts';
 import { DataKeeper } from './data-keeper.ts';
-import { growHeapSlowly } from './heap-growth.ts';
 import { describer, problemOf } from './mount-description.ts';
 import { chooseDriver, type Driver } from './mount-driver.ts';
 import { limitsOfMount, type MountOutcome } from './mount-limits.ts';
@@ -239,7 +239,7 @@ async function connect(
   components: { readonly timers: SystemTimers; readonly logger: Logger },
   signal: AbortSignal | undefined,
 ): Promise<TreeClient> {
-  growHeapSlowly();
+  limitHeapGrowth();
   const { addresses, timeoutMs, cacheBytes, followers, durable } = mount;
   const options = {
     addresses,

@@ -8,6 +8,7 @@ import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import { type BlockCopy, BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { blockConnector, metaConnector } from '../../io/grpc/connectors.ts';
+import { freeMessage } from '../../io/grpc/free-message.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { QUARANTINE_FOLDER } from '../../io/segments/files.ts';
 import { openBlockStore } from '../../io/segments/open-block-store.ts';
@@ -169,7 +170,15 @@ export class BlockRole {
       [...new Set([...this.#knownNodes, ...contacts])].filter((address) => address !== advertise);
     const reconcile = (copies: readonly BlockCopy[]): Promise<number> => this.#reconciler.reconcile(copies);
     return new BlockServer(
-      { store: this.#store, connector: blockConnector(), reconcile, timers, random, logger },
+      {
+        store: this.#store,
+        connector: blockConnector(),
+        free: freeMessage,
+        reconcile,
+        timers,
+        random,
+        logger,
+      },
       {
         nodeId: id,
         address: advertise,

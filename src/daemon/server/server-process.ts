@@ -19,6 +19,7 @@ import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
 import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
 import { type AdminHandlers, GrpcServer, ListenError } from '../../io/grpc/server.ts';
 import { AuditLog } from '../../io/log/audit-log.ts';
+import { limitHeapGrowth } from '../../io/os/heap-growth.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -79,6 +80,7 @@ export class ServerProcess implements MetricsSource {
     const { keys, acceptsPlain = false } = options;
     if (keys !== undefined) noteKeys(keys, this.#audit);
     this.#grpc = new GrpcServer({ logger, keys, audit: this.#audit }, { acceptsPlain });
+    limitHeapGrowth();
     this.#startedMs = this.#timers.nowMs();
   }
 

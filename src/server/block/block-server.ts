@@ -52,6 +52,8 @@ export interface BlockServerComponents {
   readonly connector: RpcConnector<BlockRequest, BlockReply>;
   /** Reports copies to the metadata leader, see Reconcile. Without it, unreferenced copies stay. */
   readonly reconcile?: ReconcileComponents['report'];
+  /** Frees the content of a put that is not needed any more. Default: it becomes garbage. */
+  readonly free?: BlockContext['free'];
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
@@ -140,6 +142,7 @@ export class BlockServer {
       ...own,
       ...parts,
       gets: new Semaphore(BLOCK_GETS_IN_FLIGHT_MAX, queue),
+      free: components.free,
       copyBytes: new Semaphore(BLOCK_PUT_BYTES_IN_FLIGHT_MAX, queue),
     };
     this.#pool = pool;

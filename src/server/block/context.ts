@@ -33,4 +33,6 @@ export interface BlockContext {
    * each other without end.
    */
   readonly copyBytes: Semaphore;
+  /** Takes the content of a put, once no write or send of it is in progress. */
+  readonly free: ((content: Uint8Array) => void) | undefined;
 }

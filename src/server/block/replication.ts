@@ -44,6 +44,8 @@ export interface Upload {
   readonly uploadedAt: number;
   /** Called while a copy is on its way to another node and makes progress. */
   readonly progress: (() => void) | undefined;
+  /** Called when every copy is durable. After a failed copy, a connection may still send it. */
+  readonly onAllDurable: () => void;
 }
 
 type CopyOutcome = 'durable' | 'no-space' | 'failed';
@@ -76,6 +78,7 @@ export class Replication {
       void copies.allSettled().then(() => {
         this.#budget.release(data.length);
         if (copies.count('failed') + copies.count('no-space') > 0) this.#components.onMissingCopy(id);
+        else upload.onAllDurable();
       });
     }
   }

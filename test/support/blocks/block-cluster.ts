@@ -38,6 +38,8 @@ export class BlockCluster {
   readonly timers = new VirtualTimers();
   readonly network: MemoryNetwork<BlockRequest, BlockReply>;
   readonly nodes = new Map<string, ClusterNode>();
+  /** For each content of a put that was freed, the name of the node. */
+  readonly freedBy: string[] = [];
   readonly #options: BlockClusterOptions;
   readonly #connections = new Map<string, RpcConnection<BlockRequest, BlockReply>>();
   readonly #seeds = new Set<string>();
@@ -68,6 +70,11 @@ export class BlockCluster {
           store,
           connector: this.network.connector(address),
           ...(this.#options.reconcile && { reconcile: this.#options.reconcile }),
+          // A node that uses content after this would store or send wrong bytes.
+          free: (content) => {
+            this.freedBy.push(name);
+            content.fill(0xee);
+          },
           timers: this.timers,
           random: seededRandom((this.#options.seed ?? 1) * 100 + this.#starts++),
           logger,

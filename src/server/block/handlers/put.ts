@@ -20,11 +20,13 @@ export async function put(
     if (!context.ring.joined) {
       throw new BlockRequestError(BlockErrorCode.UNAVAILABLE, 'this node has not joined the ring');
     }
-    return { $case: 'put', value: await context.replication.put({ block, uploadedAt, progress }) };
+    const upload = { block, uploadedAt, progress, onAllDurable: () => context.free?.(request.data) };
+    return { $case: 'put', value: await context.replication.put(upload) };
   }
   const { existed } = await context.copyBytes.run(
     () => context.local.put(block, uploadedAt),
     block.data.length,
   );
+  context.free?.(request.data);
   return { $case: 'put', value: { durableCopies: 1, existed } };
 }

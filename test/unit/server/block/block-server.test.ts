@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { deferred } from '../../../../src/base/async.ts';
 import { fromHex } from '../../../../src/base/bytes.ts';
 import { BlockErrorCode } from '../../../../src/gen/ringfs/v1/block.ts';
 import { REPAIR_RETRY_MS, RING_SETTLE_MS } from '../../../../src/server/block/limits.ts';
@@ -67,6 +68,22 @@ describe('block server', () => {
       const got = await cluster.get('c', block);
       assert.ok(got.$case === 'get' && blockIdOf(got.value.data) === block.id);
     }
+    await cluster.stop();
+  });
+
+  it('frees the content of a put when all copies are durable, and not after a failed one', async () => {
+    const cluster = await ringOf(THREE);
+    const slow = deferred<void>();
+    cluster.node('c').store.beforePut = () => slow.promise;
+    await cluster.put('a', testBlock(1));
+    assert.deepEqual(cluster.freedBy, ['b']);
+    slow.resolve();
+    await cluster.timers.advance(100);
+    assert.deepEqual(cluster.freedBy.splice(0), ['b', 'c', 'a']);
+    cluster.node('c').store.capacityBytes = 0;
+    await cluster.put('a', testBlock(2));
+    await cluster.timers.advance(100);
+    assert.deepEqual(cluster.freedBy, ['b']);
     await cluster.stop();
   });
 

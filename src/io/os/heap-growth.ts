@@ -1,0 +1,82 @@
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { MIB } from '../../base/limits.ts';
+
+/** Heap and buffers together may grow by somewhat less than this between two full collections. */
+const GARBAGE_BYTES_MAX = 128 * MIB;
+/** A collection takes time for each living object. So a large heap must grow in proportion. */
+const GROWTH_PERCENT_MIN = 25;
+const GROWTH_PERCENT_MAX = 300;
+const GROWTH_PERCENT_STEP = 5;
+const LOOK_INTERVAL_MS = 250;
+/** A process is idle after so many looks in a row that found its event loop mostly waiting. */
+const IDLE_LOOKS = 60;
+const IDLE_UTILIZATION_MAX = 0.1;
+/** An idle process collects its garbage if its buffers have grown by this much. */
+const IDLE_GARBAGE_BYTES_MIN = 32 * MIB;
+
+export interface HeapLook {
+  /** Objects in the heap of V8, and buffers outside of it. Both include garbage. */
+  readonly heapBytes: number;
+  readonly bufferBytes: number;
+  /** Part of the time since the last look in which the event loop was busy. */
+  readonly utilization: number;
+}
+
+export interface Collector {
+  setGrowthPercent(percent: number): void;
+  collect(): void;
+}
+
+/**
+ * V8 lets its heap grow by a factor, and counts buffers as a part of it. With a cache of blocks,
+ * the garbage would be a multiple of the cache. This class changes the factor so that the garbage
+ * has a limit in bytes.
+ */
+export class HeapGrowth {
+  readonly #collector: Collector;
+  #percent = 0;
+  #idleLooks = 0;
+  /** Least bytes of buffers since the last collection of an idle process. */
+  #bufferBytesMin = Number.POSITIVE_INFINITY;
+
+  constructor(collector: Collector) {
+    this.#collector = collector;
+  }
+
+  look({ heapBytes, bufferBytes, utilization }: HeapLook): void {
+    const steps = Math.floor((100 * GARBAGE_BYTES_MAX) / (heapBytes + bufferBytes) / GROWTH_PERCENT_STEP);
+    const percent = Math.min(GROWTH_PERCENT_MAX, Math.max(GROWTH_PERCENT_MIN, steps * GROWTH_PERCENT_STEP));
+    if (percent !== this.#percent) this.#collector.setGrowthPercent(percent);
+    this.#percent = percent;
+    this.#bufferBytesMin = Math.min(this.#bufferBytesMin, bufferBytes);
+    this.#idleLooks = utilization <= IDLE_UTILIZATION_MAX ? this.#idleLooks + 1 : 0;
+    if (this.#idleLooks < IDLE_LOOKS || bufferBytes < this.#bufferBytesMin + IDLE_GARBAGE_BYTES_MIN) return;
+    this.#collector.collect();
+    this.#bufferBytesMin = Number.POSITIVE_INFINITY;
+  }
+}
+
+let isLimited = false;
+
+/** For processes that run long. It lasts as long as the process, and does not keep it alive. */
+export function limitHeapGrowth(): void {
+  // The `ringfs` script sets the flag only if this V8 knows it.
+  if (isLimited || !process.execArgv.some((flag) => flag.startsWith('--heap-growing-percent='))) return;
+  isLimited = true;
+  const growth = new HeapGrowth({
+    setGrowthPercent: (percent) => setFlagsFromString(`--heap-growing-percent=${percent}`),
+    collect: () => {
+      setFlagsFromString('--expose-gc');
+      runInNewContext('gc()');
+    },
+  });
+  let before = performance.eventLoopUtilization();
+  setInterval(() => {
+    const now = performance.eventLoopUtilization();
+    const { utilization } = performance.eventLoopUtilization(now, before);
+    before = now;
+    const { used_heap_size: heapBytes, external_memory: bufferBytes } = getHeapStatistics();
+    growth.look({ heapBytes, bufferBytes, utilization });
+  }, LOOK_INTERVAL_MS).unref();
+}
