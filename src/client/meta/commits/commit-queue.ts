@@ -1,50 +1,27 @@
 import { assert } from '../../../base/assert.ts';
 import { Backoff } from '../../../base/backoff.ts';
-import { ERRNO, errnoName, FsError } from '../../../base/errno.ts';
-import { COMMAND_BYTES_MAX, SESSION_WINDOW_MAX } from '../../../base/limits.ts';
+import { FsError } from '../../../base/errno.ts';
 import type { Random } from '../../../base/random.ts';
-import type { NotLeader } from '../../../gen/ringfs/v1/meta.ts';
-import {
-  Command,
-  type CommitResult,
-  type Op,
-  type Precondition,
-  type Time,
-} from '../../../gen/ringfs/v1/namespace.ts';
+import type { CommitResult, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
-import { RpcError } from '../../../ports/rpc.ts';
 import type { Deadline } from '../../deadline.ts';
-import {
-  CLIENT_BACKOFF_MS_MAX,
-  CLIENT_BACKOFF_MS_MIN,
-  CLIENT_CALL_SILENCE_MS,
-  COMMITS_WAITING_MAX,
-  SLOW_LINK_BYTES_PER_SECOND,
-} from '../../limits.ts';
+import { CLIENT_BACKOFF_MS_MAX, CLIENT_BACKOFF_MS_MIN, COMMITS_WAITING_MAX } from '../../limits.ts';
 import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
-import type { MetaPush } from '../connection/leader-search.ts';
 import type { Renumbering } from '../connection/renumbering.ts';
 import { type BatchBody, type CommitBody, Entry, SessionEnded } from './commit-entry.ts';
+import { CommitSender, type CommitSenderHooks } from './commit-sender.ts';
+import { CommitWindow } from './commit-window.ts';
 
-export interface CommitQueueHooks {
+export interface CommitQueueHooks extends CommitSenderHooks {
   /** The cluster's time, for the time stamp of a commit. */
   now(): Time;
-  /** The state of the cache when a commit is sent. */
-  cacheToken(): CacheToken;
-  /** Called with the log index of every answer of the state machine. */
-  sawIndex(index: number): void;
   /**
    * Called when a commit is queued, but not for batches. The returned function is called just
    * before `onSend`, or when the commit is dropped.
    */
   onQueue(body: CommitBody): () => void;
-  /**
-   * Called before a commit is sent for the first time, but not for batches. The returned function
-   * is called when the commit is not in flight any more, after `onAnswer`.
-   */
-  onSend(body: CommitBody): () => void;
   /**
    * Called synchronously with every answer, in the order of arrival, before the caller's promise is
    * resolved. `token` is defined only if the commit was sent once: then the answer is not older
@@ -55,8 +32,6 @@ export interface CommitQueueHooks {
   isConfirmed(): boolean;
   /** The error of an ordinary commit that must not be sent. */
   refusal(body: CommitBody): FsError | undefined;
-  onNotLeader(link: LeaderLink, hint: NotLeader): void;
-  onBroken(link: LeaderLink, reason: string): void;
   /** The state machine does not know the session of `link`. */
   onSessionUnknown(link: LeaderLink): void;
 }
@@ -68,12 +43,10 @@ export interface CommitQueueComponents {
   readonly numbers: Renumbering;
 }
 
-const NO_COMMIT: CommitBody = { ops: [], preconditions: [] };
+const BACKOFF = { minMs: CLIENT_BACKOFF_MS_MIN, maxMs: CLIENT_BACKOFF_MS_MAX };
 
 /**
- * Sends commits in order, with sequence numbers of the session. At most SESSION_WINDOW_MAX numbers
- * are in use, from the oldest commit without an answer on. A commit is sent again with the same
- * number until its outcome is known.
+ * Decides when each commit enters the window of the session, and gives its caller the outcome.
  *
  * If the session is lost while the outcome of a commit is unknown, the commit fails with EIO. Under
  * another session it could take effect a second time.
@@ -90,37 +63,40 @@ export class CommitQueue {
   readonly #c: CommitQueueComponents;
   readonly #hooks: CommitQueueHooks;
   readonly #waiting: Entry[] = [];
-  /** By sequence number, in ascending order. */
-  readonly #inFlight = new Map<number, Entry>();
+  readonly #window: CommitWindow;
+  readonly #sender: CommitSender;
   /** Commits in flight whose callers have given up. */
   readonly #abandoned = new Set<Entry>();
-  #link: LeaderLink | undefined;
-  #session = 0;
-  #nextSequence = 1;
   #queued = 0;
-  #sends = 0;
-  /** Sequence number of the last batch. Everything that is sent later is applied after it. */
-  #lastBatch = 0;
   /** Stranded batches for which `replayed` was not called yet. */
   #stranded = 0;
-  /** Batches that were unanswered when a connection ended. Their delegations may have ended too. */
-  readonly #suspects = new Set<Entry>();
   #closed = false;
   #idle: (() => void)[] = [];
   /** Commits that failed with an unknown outcome. */
   unknownOutcomes = 0;
-  resends = 0;
 
   constructor(components: CommitQueueComponents, hooks: CommitQueueHooks) {
     this.#c = components;
     this.#hooks = hooks;
+    this.#window = new CommitWindow(components.numbers, () => hooks.now());
+    this.#sender = new CommitSender({ ...components, window: this.#window }, hooks, {
+      answered: (entry, result) => this.#answered(entry, result),
+      failed: (entry, error) => this.#fail(entry, error),
+      dropped: (entry) => this.#drop(entry),
+      sessionUnknown: (entry, link) => {
+        this.sessionLost(entry.session);
+        hooks.onSessionUnknown(link);
+      },
+    });
+  }
+
+  get resends(): number {
+    return this.#sender.resends;
   }
 
   /** Size of the commits in flight. */
   get bytesInFlight(): number {
-    let bytes = 0;
-    for (const { command } of this.#inFlight.values()) bytes += command?.length ?? 0;
-    return bytes;
+    return this.#window.entries().reduce((bytes, { command }) => bytes + (command?.length ?? 0), 0);
   }
 
   get closed(): boolean {
@@ -128,7 +104,7 @@ export class CommitQueue {
   }
 
   get pending(): number {
-    return this.#waiting.length + this.#inFlight.size + this.#stranded;
+    return this.#waiting.length + this.#window.size + this.#stranded;
   }
 
   /**
@@ -194,10 +170,7 @@ export class CommitQueue {
   #enqueue(body: CommitBody): { readonly entry: Entry; readonly answer: Promise<CommitResult> } {
     if (this.#closed) throw new FsError('EIO', 'the client is closed');
     if (this.#waiting.length >= COMMITS_WAITING_MAX) throw new FsError('EAGAIN', 'too many commits wait');
-    const backoff = new Backoff(this.#c.random, {
-      minMs: CLIENT_BACKOFF_MS_MIN,
-      maxMs: CLIENT_BACKOFF_MS_MAX,
-    });
+    const backoff = new Backoff(this.#c.random, BACKOFF);
     let entry!: Entry;
     const answer = new Promise<CommitResult>((resolve, reject) => {
       entry = new Entry(body, backoff, { resolve, reject });
@@ -212,18 +185,13 @@ export class CommitQueue {
    * that wait.
    */
   connected(link: LeaderLink): void {
-    if (link.session !== this.#session) this.#changeSession(link.session);
-    this.#link = link;
-    for (const entry of [...this.#inFlight.values()]) this.#send(entry);
+    if (link.session !== this.#window.session) this.#changeSession(link.session);
+    this.#sender.connected(link);
     this.#pump();
   }
 
   disconnected(): void {
-    this.#link = undefined;
-    for (const entry of [...this.#inFlight.values(), ...this.#waiting]) {
-      entry.retry?.cancel();
-      if (entry.isBatch) this.#suspects.add(entry);
-    }
+    this.#sender.disconnected([...this.#window.entries(), ...this.#waiting]);
   }
 
   /** Commits that were planned before a recovery of the cluster must not be sent after it. */
@@ -233,7 +201,7 @@ export class CommitQueue {
 
   /** The cluster does not know `session` any more. Nothing is sent until there is a new one. */
   sessionLost(session: number): void {
-    if (session === this.#session) this.#changeSession(0);
+    if (session === this.#window.session) this.#changeSession(0);
   }
 
   /** Resolves when every commit is answered, or after `waitMs`. */
@@ -250,11 +218,11 @@ export class CommitQueue {
 
   close(): void {
     this.#closed = true;
-    this.#link = undefined;
+    this.#sender.disconnected();
     const error = new FsError('EIO', 'the client is closed');
-    for (const entry of [...this.#inFlight.values(), ...this.#waiting.splice(0)]) {
+    for (const entry of [...this.#window.entries(), ...this.#waiting.splice(0)]) {
       entry.retry?.cancel();
-      this.#settle(entry, () => entry.reject(error));
+      this.#fail(entry, error);
     }
   }
 
@@ -263,14 +231,10 @@ export class CommitQueue {
    * fail. The others have not, and are sent again under the new session.
    */
   #changeSession(session: number): void {
-    const before = this.#session;
-    this.#session = session;
-    const open = [...this.#inFlight.values()];
-    this.#link = undefined;
-    this.#inFlight.clear();
+    const before = this.#window.session;
+    const open = this.#window.restart(session);
+    this.#sender.disconnected();
     this.#abandoned.clear();
-    this.#nextSequence = 1;
-    this.#lastBatch = 0;
     const unsent = open.filter((e) => e.maybeLogged === 0);
     for (const entry of unsent) {
       entry.reset();
@@ -294,7 +258,7 @@ export class CommitQueue {
   #endWithSession(entry: Entry, maybeApplied: boolean): void {
     entry.retry?.cancel();
     if (entry.isBatch) this.#stranded++;
-    this.#settle(entry, () => entry.reject(new SessionEnded(maybeApplied)));
+    this.#fail(entry, new SessionEnded(maybeApplied));
   }
 
   /** Rejects the waiting commits that rely on a session or an epoch that has ended. */
@@ -308,106 +272,25 @@ export class CommitQueue {
 
   #pump(): void {
     if (this.#abandoned.size > 0) return;
-    while (this.#link?.session === this.#session && this.#waiting.length > 0 && this.#hooks.isConfirmed()) {
-      const holdsBack = this.#stranded > 0 || this.#suspects.size > 0;
+    while (this.#sender.isConnected && this.#waiting.length > 0 && this.#hooks.isConfirmed()) {
+      const holdsBack = this.#stranded > 0 || this.#sender.hasSuspects;
       const at = holdsBack ? this.#waiting.findIndex((entry) => !entry.isOrdinary) : 0;
-      if (this.#waiting[at]?.ready !== true) return;
-      const lowest = this.#lowestUnanswered();
-      if (this.#nextSequence - lowest >= SESSION_WINDOW_MAX) return;
+      if (this.#waiting[at]?.ready !== true || this.#window.full) return;
       const entry = at === 0 ? this.#waiting.shift()! : this.#waiting.splice(at, 1)[0]!;
       const refusal = entry.isOrdinary ? this.#hooks.refusal(entry.body) : undefined;
-      if (refusal !== undefined) {
-        this.#settle(entry, () => entry.reject(refusal));
-        continue;
-      }
-      assert(entry.sequence === 0 && !entry.settled, 'a waiting commit has no number and no outcome');
-      entry.session = this.#session;
-      entry.sequence = this.#nextSequence;
-      entry.after = this.#lastBatch;
-      const command = this.#encode(entry, entry.body.batch, lowest);
-      if (command.length > COMMAND_BYTES_MAX) {
-        this.#settle(entry, () => entry.reject(new FsError('E2BIG', `a commit of ${command.length} bytes`)));
-        continue;
-      }
-      if (entry.body.batch !== undefined) this.#lastBatch = entry.sequence;
-      this.#nextSequence++;
-      entry.command = command;
-      this.#inFlight.set(entry.sequence, entry);
-      this.#send(entry);
+      const error = refusal ?? this.#window.add(entry);
+      if (error === undefined) this.#sender.send(entry);
+      else this.#fail(entry, error);
     }
-  }
-
-  #lowestUnanswered(): number {
-    for (const sequence of this.#inFlight.keys()) return sequence;
-    return this.#nextSequence;
-  }
-
-  #encode(entry: Entry, batch: BatchBody | undefined, ackedBelow: number): Uint8Array {
-    const { numbers } = this.#c;
-    const { ops, preconditions, uploadedAt, replayedAt } = entry.withdrawn ? NO_COMMIT : entry.body;
-    const { session, sequence, after } = entry;
-    assert(after < sequence && ackedBelow <= sequence, 'a commit refers only to earlier ones');
-    if (batch !== undefined) {
-      const value = { session, sequence, ackedBelow, after, ...batch };
-      return Command.encode({ body: { $case: 'batch', value: numbers.toCluster(value) } }).finish();
-    }
-    const value = {
-      session,
-      sequence,
-      ackedBelow,
-      after,
-      time: replayedAt ?? this.#hooks.now(),
-      preconditions: preconditions as Precondition[],
-      ops: ops as Op[],
-      uploadedAt,
-    };
-    return Command.encode({ body: { $case: 'commit', value: numbers.toCluster(value) } }).finish();
-  }
-
-  #send(entry: Entry): void {
-    const link = this.#link;
-    if (link === undefined || entry.settled || entry.command === undefined) return;
-    assert(this.#inFlight.get(entry.sequence) === entry, 'a commit is sent under its own number');
-    assert(entry.session === link.session, 'a commit is sent in its own session');
-    entry.retry?.cancel();
-    entry.retry = undefined;
-    if (this.#isBehindSuspect(entry)) return;
-    if (entry.isOrdinary && entry.sends === 0) {
-      entry.release();
-      entry.onRelease = this.#hooks.onSend(entry.body);
-    }
-    entry.sends++;
-    entry.maybeLogged++;
-    if (entry.sends > 1) this.resends++;
-    entry.lastSend = ++this.#sends;
-    entry.link = link;
-    entry.token = entry.sends === 1 ? this.#hooks.cacheToken() : undefined;
-    const answered = entry.body.replayedAt !== undefined || undefined;
-    const body = { $case: 'commit' as const, value: { command: entry.command, answered } };
-    // The call reports no progress for its last bytes, which may wait in the buffers of a slow
-    // link. So a large commit gets more time.
-    const silenceMs = CLIENT_CALL_SILENCE_MS + (entry.command.length * 1_000) / SLOW_LINK_BYTES_PER_SECOND;
-    const { session, sequence } = entry;
-    const hasSameNumber = (): boolean => entry.session === session && entry.sequence === sequence;
-    link.connection.call(body, { silenceMs }).then(
-      (reply) => hasSameNumber() && this.#onReply(entry, link, reply),
-      (error: unknown) => hasSameNumber() && this.#onFailure(entry, link, error),
-    );
-  }
-
-  #isBehindSuspect({ isOrdinary, withdrawn, sequence }: Entry): boolean {
-    if (!isOrdinary || withdrawn) return false;
-    for (const batch of this.#suspects) if (batch.sequence !== 0 && batch.sequence < sequence) return true;
-    return false;
   }
 
   /** The ordinary commits in flight must wait for the replay, unless they were applied already. */
   #withdrawOrdinary(): void {
-    for (const entry of [...this.#inFlight.values()]) {
+    for (const entry of this.#window.entries()) {
       if (!entry.isOrdinary || entry.withdrawn) continue;
       entry.withdrawn = true;
-      entry.command = this.#encode(entry, undefined, this.#lowestUnanswered());
-      this.#send(entry);
+      entry.command = this.#window.encode(entry, undefined);
+      this.#sender.send(entry);
     }
   }
 
@@ -417,59 +300,11 @@ export class CommitQueue {
       this.#drop(entry);
       return;
     }
-    this.#inFlight.delete(entry.sequence);
+    this.#window.remove(entry);
     entry.reset();
     const later = this.#waiting.findIndex(({ position }) => position > entry.position);
     this.#waiting.splice(later < 0 ? this.#waiting.length : later, 0, entry);
     this.#pump();
-  }
-
-  #onReply(entry: Entry, link: LeaderLink, reply: MetaPush): void {
-    if (entry.settled) return;
-    switch (reply.$case) {
-      case 'commit':
-        this.#hooks.sawIndex(reply.value.index);
-        if (reply.value.body?.$case === 'sessionUnknown') this.#onSessionUnknown(entry, link);
-        else if (reply.value.body?.$case === 'outOfOrder') this.#refused(entry, link);
-        else if (reply.value.body?.$case === 'missingBlocks' && entry.body.uploadAgain !== undefined) {
-          void this.#uploadAgain(entry, entry.body.uploadAgain);
-        } else {
-          this.#answered(entry, this.#c.numbers.toLocal(reply.value));
-        }
-        return;
-      case 'notLeader':
-        this.#hooks.onNotLeader(link, reply.value);
-        return;
-      case 'error': {
-        const { errno, message } = reply.value;
-        if (errno === ERRNO.EAGAIN) this.#refused(entry, link);
-        else this.#settle(entry, () => entry.reject(new FsError(errnoName(errno), message)));
-        return;
-      }
-      default:
-        this.#settle(entry, () => entry.reject(new FsError('EIO', `a commit answered with ${reply.$case}`)));
-    }
-  }
-
-  /**
-   * The server did not put the commit into its log. NotLeader does not prove that: the server may
-   * have lost leadership after it appended the entry.
-   */
-  #refused(entry: Entry, link: LeaderLink): void {
-    entry.maybeLogged--;
-    if (entry.abandoned && entry.maybeLogged === 0) this.#drop(entry);
-    else this.#retryLater(entry, link);
-  }
-
-  /** Later batches are refused until this one is applied, so the order of the changes stays. */
-  async #uploadAgain(entry: Entry, upload: () => Promise<BatchBody>): Promise<void> {
-    if (entry.command === undefined) return; // answer to an earlier send, and the upload is running
-    entry.command = undefined;
-    entry.retry?.cancel();
-    const batch = await upload();
-    if (entry.settled) return;
-    entry.command = this.#encode(entry, batch, this.#lowestUnanswered());
-    this.#send(entry);
   }
 
   #answered(entry: Entry, result: CommitResult): void {
@@ -484,45 +319,6 @@ export class CommitQueue {
       this.#withdrawOrdinary();
     }
     this.#settle(entry, () => entry.resolve(result));
-  }
-
-  #onFailure(entry: Entry, link: LeaderLink, error: unknown): void {
-    if (entry.settled || entry.link !== link) return;
-    if (!(error instanceof RpcError) || error.code === 'protocol') {
-      this.#c.logger.error({ err: error, sequence: entry.sequence }, 'a commit could not be sent');
-      this.#settle(entry, () =>
-        entry.reject(new FsError('EIO', 'the commit could not be sent', { cause: error })),
-      );
-    } else if (link !== this.#link) {
-      // `connected` sends it again.
-    } else if (error.code === 'unavailable') {
-      this.#hooks.onBroken(link, error.message);
-    } else {
-      this.#retryLater(entry, link);
-    }
-  }
-
-  #retryLater(entry: Entry, link: LeaderLink): void {
-    if (link !== this.#link || entry.link !== link) return;
-    entry.retry?.cancel();
-    entry.retry = this.#c.timers.after(entry.backoff.nextMs(), () => {
-      entry.retry = undefined;
-      if (this.#link === link) this.#send(entry);
-    });
-  }
-
-  /**
-   * This send was not applied. If it was the only one, the commit may be sent again under a new
-   * session. The same holds for commits that were sent later on this stream, for the first time.
-   * They come later in the log, and an expired session never comes back.
-   */
-  #onSessionUnknown(entry: Entry, link: LeaderLink): void {
-    entry.maybeLogged--;
-    for (const e of this.#inFlight.values()) {
-      if (e.link === link && e.lastSend >= entry.lastSend && e.sends === 1) e.maybeLogged = 0;
-    }
-    if (entry.session === this.#session) this.#changeSession(0);
-    this.#hooks.onSessionUnknown(link);
   }
 
   /**
@@ -543,6 +339,10 @@ export class CommitQueue {
     this.#notifyIdle();
   }
 
+  #fail(entry: Entry, error: FsError): void {
+    this.#settle(entry, () => entry.reject(error));
+  }
+
   #drop(entry: Entry): void {
     entry.retry?.cancel();
     this.#settle(entry, () => undefined);
@@ -553,13 +353,9 @@ export class CommitQueue {
     entry.settled = true;
     entry.release();
     this.#abandoned.delete(entry);
-    if (entry.sequence !== 0 && this.#inFlight.get(entry.sequence) === entry) {
-      this.#inFlight.delete(entry.sequence);
-    }
+    this.#window.remove(entry);
     notify();
-    if (this.#suspects.delete(entry)) {
-      for (const held of [...this.#inFlight.values()]) if (held.link !== this.#link) this.#send(held);
-    }
+    this.#sender.settled(entry);
     if (!this.#closed) this.#pump();
     this.#notifyIdle();
   }

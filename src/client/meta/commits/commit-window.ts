@@ -1,0 +1,108 @@
+import { assert } from '../../../base/assert.ts';
+import { FsError } from '../../../base/errno.ts';
+import { COMMAND_BYTES_MAX, SESSION_WINDOW_MAX } from '../../../base/limits.ts';
+import { Command, type Op, type Precondition, type Time } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Renumbering } from '../connection/renumbering.ts';
+import type { BatchBody, CommitBody, Entry } from './commit-entry.ts';
+
+const NO_COMMIT: CommitBody = { ops: [], preconditions: [] };
+
+/**
+ * The commits that have a sequence number of the session, and no outcome yet. At most
+ * SESSION_WINDOW_MAX numbers are in use, from the oldest of these commits on.
+ */
+export class CommitWindow {
+  readonly #numbers: Renumbering;
+  readonly #now: () => Time;
+  /** By sequence number, in ascending order. */
+  readonly #entries = new Map<number, Entry>();
+  #session = 0;
+  #nextSequence = 1;
+  /** Sequence number of the last batch. Everything that is sent later is applied after it. */
+  #lastBatch = 0;
+
+  constructor(numbers: Renumbering, now: () => Time) {
+    this.#numbers = numbers;
+    this.#now = now;
+  }
+
+  /** 0: there is no session. */
+  get session(): number {
+    return this.#session;
+  }
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  get full(): boolean {
+    return this.#nextSequence - this.#lowestUnanswered() >= SESSION_WINDOW_MAX;
+  }
+
+  /** A copy, in the order of the sequence numbers. */
+  entries(): Entry[] {
+    return [...this.#entries.values()];
+  }
+
+  has(entry: Entry): boolean {
+    return this.#entries.get(entry.sequence) === entry;
+  }
+
+  /** Gives the entry its number and its command. Returns E2BIG instead if it is too large. */
+  add(entry: Entry): FsError | undefined {
+    assert(entry.sequence === 0 && !entry.settled, 'a waiting commit has no number and no outcome');
+    entry.session = this.#session;
+    entry.sequence = this.#nextSequence;
+    entry.after = this.#lastBatch;
+    const command = this.encode(entry, entry.body.batch);
+    if (command.length > COMMAND_BYTES_MAX)
+      return new FsError('E2BIG', `a commit of ${command.length} bytes`);
+    if (entry.body.batch !== undefined) this.#lastBatch = entry.sequence;
+    this.#nextSequence++;
+    entry.command = command;
+    this.#entries.set(entry.sequence, entry);
+    return undefined;
+  }
+
+  remove(entry: Entry): void {
+    if (this.has(entry)) this.#entries.delete(entry.sequence);
+  }
+
+  /** Begins with the numbers of another session. Returns the entries of the old one. */
+  restart(session: number): Entry[] {
+    const open = this.entries();
+    this.#entries.clear();
+    this.#session = session;
+    this.#nextSequence = 1;
+    this.#lastBatch = 0;
+    return open;
+  }
+
+  /** The command of an entry that has its number. */
+  encode(entry: Entry, batch: BatchBody | undefined): Uint8Array {
+    const { ops, preconditions, uploadedAt, replayedAt } = entry.withdrawn ? NO_COMMIT : entry.body;
+    const { session, sequence, after } = entry;
+    const ackedBelow = this.#lowestUnanswered();
+    assert(after < sequence && ackedBelow <= sequence, 'a commit refers only to earlier ones');
+    if (batch !== undefined) {
+      const value = { session, sequence, ackedBelow, after, ...batch };
+      return Command.encode({ body: { $case: 'batch', value: this.#numbers.toCluster(value) } }).finish();
+    }
+    const value = {
+      session,
+      sequence,
+      ackedBelow,
+      after,
+      time: replayedAt ?? this.#now(),
+      preconditions: preconditions as Precondition[],
+      ops: ops as Op[],
+      uploadedAt,
+    };
+    return Command.encode({ body: { $case: 'commit', value: this.#numbers.toCluster(value) } }).finish();
+  }
+
+  #lowestUnanswered(): number {
+    for (const sequence of this.#entries.keys()) return sequence;
+    return this.#nextSequence;
+  }
+}
