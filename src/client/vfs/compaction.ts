@@ -2,6 +2,7 @@ import { asFsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import { chunkOf } from '../../core/namespace/extents.ts';
+import type { TimerHandle } from '../../ports/clock.ts';
 import { PreconditionFailed } from '../../ports/meta-service.ts';
 import { BlockTrimmer } from './block-trimmer.ts';
 import type { VfsCore } from './core.ts';
@@ -10,7 +11,9 @@ import {
   VFS_COMPACTION_COUNTERS_MAX,
   VFS_COMPACTION_TRIES_MAX,
   VFS_COMPACTIONS_MAX,
+  VFS_INLINE_BURST_FACTOR,
   VFS_INLINE_EXTENTS_MAX,
+  VFS_INLINE_MOVE_DELAY_MS,
 } from './limits.ts';
 import { joinWindow, storeInline } from './rewrite-extents.ts';
 import type { WriteSlice } from './write-slice.ts';
@@ -38,6 +41,9 @@ export class Compactor {
    */
   readonly #written = new LruMap<string, number>(VFS_COMPACTION_COUNTERS_MAX);
   readonly #queue = new Map<string, Part>();
+  /** Chunks whose inline bytes are moved when `#timer` fires. */
+  readonly #delayed = new Map<string, Part>();
+  #timer: TimerHandle | undefined;
   readonly #failures = new Map<string, number>();
   readonly #trimmer: BlockTrimmer;
   #worker: Promise<void> | undefined;
@@ -74,12 +80,23 @@ export class Compactor {
   #count(part: Part, more: number | undefined, max: number): void {
     const key = keyOf(part);
     const count = more === undefined ? 0 : (this.#written.peek(key) ?? 0) + more;
-    if (count > 0 && count <= max) {
+    const mayWait = part.what === 'inline' && this.#delayed.size < VFS_COMPACTIONS_MAX;
+    if (count === 0) this.#written.delete(key);
+    else if (count > (mayWait ? max * VFS_INLINE_BURST_FACTOR : max)) this.#request(key, part);
+    else {
       this.#written.set(key, count);
-      return;
+      if (count > max) this.#delay(key, part);
     }
-    this.#written.delete(key);
-    if (count > max) this.#request(key, part);
+  }
+
+  #delay(key: string, part: Part): void {
+    if (this.#closed) return;
+    this.#delayed.set(key, part);
+    this.#timer ??= this.#core.timers.after(VFS_INLINE_MOVE_DELAY_MS, () => this.#requestDelayed());
+  }
+
+  #requestDelayed(): void {
+    for (const [key, part] of this.#delayed) this.#request(key, part);
   }
 
   /**
@@ -104,6 +121,11 @@ export class Compactor {
   }
 
   #request(key: string, part: Part): void {
+    this.#written.delete(key);
+    if (this.#delayed.delete(key) && this.#delayed.size === 0) {
+      this.#timer?.cancel();
+      this.#timer = undefined;
+    }
     if (this.#closed || this.#queue.size >= VFS_COMPACTIONS_MAX || this.#queue.has(key)) return;
     this.#queue.set(key, part);
     this.#worker ??= this.#work().finally(() => {
@@ -111,14 +133,16 @@ export class Compactor {
     });
   }
 
-  /** Resolves when no compaction is queued or running. */
+  /** Resolves when no compaction is delayed, queued or running. */
   async idle(): Promise<void> {
+    this.#requestDelayed();
     while (this.#worker) await this.#worker;
     await this.#trimmer.idle();
   }
 
   async close(): Promise<void> {
     this.#closed = true;
+    this.#timer?.cancel();
     this.#queue.clear();
     await this.#worker;
     await this.#trimmer.close();

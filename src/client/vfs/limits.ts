@@ -82,6 +82,12 @@ export const VFS_INLINE_EXTENTS_MAX = 8;
  * of a chunk rewrites its row, so this bounds the cost of a line in a log.
  */
 export const VFS_INLINE_BYTES_PER_CHUNK_MAX = 64 * KIB;
+/**
+ * The bytes are moved after this delay, or when they are this many times the limit. So a fast log
+ * needs fewer blocks. Its row costs little meanwhile: servers write it once for many commits.
+ */
+export const VFS_INLINE_MOVE_DELAY_MS = 250;
+export const VFS_INLINE_BURST_FACTOR = 4;
 /** Failed compactions of a busy window. The next one excludes other commits of the file. */
 export const VFS_COMPACTION_TRIES_MAX = 3;
 /** Windows for which the number of extents is known. */

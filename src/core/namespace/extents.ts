@@ -1,6 +1,7 @@
 import { equalBytes, toBinary } from '../../base/bytes.ts';
 import { CHUNK_SIZE_BYTES, INLINE_BYTES_MAX } from '../../base/limits.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
+import { joinInline } from './inline-bytes.ts';
 
 /**
  * Operations on sorted, disjoint lists of extents. Lists are never changed in place, and extents
@@ -88,10 +89,7 @@ export function mergeExtents(a: Extent, b: Extent): Extent | undefined {
   const length = a.length + b.length;
   if (a.blockId.length === 0) {
     if (length > INLINE_BYTES_MAX) return undefined;
-    const inline = new Uint8Array(length);
-    inline.set(a.inline);
-    inline.set(b.inline, a.length);
-    return { ...a, length, inline };
+    return { ...a, length, inline: joinInline(a.inline, b.inline) };
   }
   if (a.blockOffset + a.length !== b.blockOffset || !equalBytes(a.blockId, b.blockId)) return undefined;
   return { ...a, length };

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { concatBytes } from '../../../../src/base/bytes.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { O_APPEND, O_RDONLY, O_RDWR } from '../../../../src/base/posix.ts';
+import { VFS_INLINE_MOVE_DELAY_MS } from '../../../../src/client/vfs/limits.ts';
 import {
   bytes,
   Cluster,
@@ -173,6 +174,26 @@ describe('compaction', () => {
     assert.ok(inline <= 2 * 48, `${inline} inline bytes`);
     assert.equal(text(await readAll(vfs, ino, handle)), content);
     assert.equal(text(await readPath(cluster.mount().vfs, 'log')), content);
+  });
+
+  it('needs one commit for each synced line of a fast log, and moves the rest after a delay', async () => {
+    const { vfs, meta, blocks, timers } = new Cluster().mount();
+    const { ino, handle } = await createFile(vfs, 'log', O_RDWR | O_APPEND);
+    const inlineBytes = async (): Promise<number> => {
+      const { chunks } = await meta.getChunks(ino, 0, 1);
+      return chunks[0]!.extents.reduce((sum, extent) => sum + extent.inline.length, 0);
+    };
+    for (let i = 0; i < 100; i++) {
+      await vfs.write(ROOT, ino, handle, 0, new Uint8Array(4096).fill(i));
+      await vfs.fsync(ROOT, ino, handle, false);
+      await settle();
+    }
+    assert.deepEqual([blocks.puts.length, meta.commits.length], [1, 1 + 100 + 1]);
+    // The lines of the first 32 KiB do not count, and the 65th after them has started the move.
+    assert.equal(await inlineBytes(), (100 - 8 - 65) * 4096);
+    timers.advance(VFS_INLINE_MOVE_DELAY_MS);
+    await settle();
+    assert.deepEqual([blocks.puts.length, await inlineBytes()], [2, 0]);
   });
 
   it('gives way to a concurrent write', async () => {
