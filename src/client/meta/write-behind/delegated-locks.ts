@@ -5,14 +5,29 @@ import { F_UNLCK, F_WRLCK } from '../../../base/posix.ts';
 import { executeOps } from '../../../core/namespace/commit.ts';
 import { CommitContext } from '../../../core/namespace/context.ts';
 import { lockKey } from '../../../core/namespace/keys.ts';
-import { LOCK_END_MAX, rangeMessage } from '../../../core/namespace/locks/ranges.ts';
+import { entryOf, lockOf } from '../../../core/namespace/locks/inode-locks.ts';
+import {
+  conflicts,
+  LOCK_END_MAX,
+  type Lock,
+  rangeMessage,
+  withLock,
+  withoutRange,
+} from '../../../core/namespace/locks/ranges.ts';
 import { hasSubject, nodeMadeBy } from '../../../core/namespace/operations.ts';
-import { conflictingLock, requestOf } from '../../../core/namespace/ops/lock.ts';
+import { conflictingLock, lockWanted, requestOf } from '../../../core/namespace/ops/lock.ts';
 import { LOCK } from '../../../core/namespace/rows.ts';
 import { type ChangeSet, RowNotLoaded } from '../../../core/namespace/types.ts';
 import { inodesOf } from '../../../core/rules/subtree.ts';
-import type { Attr, CommitOk, Delegation, Op, SetLock, Time } from '../../../gen/ringfs/v1/namespace.ts';
-import type { LockEntry } from '../../../gen/ringfs/v1/rows.ts';
+import {
+  type Attr,
+  type CommitOk,
+  type Delegation,
+  LockOutcome,
+  type Op,
+  type SetLock,
+  type Time,
+} from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import {
@@ -29,9 +44,9 @@ import type { HeldDelegations } from './held-delegations.ts';
 interface LockedFile {
   /** The directory with all names of the file, or the file if it is delegated by itself. */
   readonly unit: number;
-  held: readonly LockEntry[];
+  held: readonly Lock[];
   /** The locks that the cluster has, or gets with the pending changes. */
-  reported: readonly LockEntry[];
+  reported: readonly Lock[];
 }
 
 export interface DelegatedLocksComponents {
@@ -114,17 +129,37 @@ export class DelegatedLocks {
     const file = this.#files.get(wanted.ino);
     if (file === undefined) return undefined;
     if (file.held.length >= DELEGATED_LOCKS_MAX && wanted.type !== F_UNLCK) return undefined;
+    const ok = this.#grantPlain(file, wanted) ?? this.#runStateMachine(file, wanted);
+    if (isUnreported(file)) this.#arm();
+    return ok;
+  }
+
+  /** A database makes several requests of fcntl(2) for each transaction, and few meet a conflict. */
+  #grantPlain(file: LockedFile, wanted: SetLock): CommitOk | undefined {
+    const { ino, flock, type } = wanted;
+    if (flock || file.held.length >= DELEGATED_LOCKS_MAX) return undefined;
+    const lock = lockWanted(wanted, 0);
+    if (type === F_UNLCK) file.held = withoutRange(file.held, lock);
+    else {
+      const held = file.held;
+      if (this.#c.ownAttr(ino) === undefined || held.some((other) => conflicts(other, lock)))
+        return undefined;
+      file.held = withLock(held, lock);
+    }
+    return { results: [{ ino, offset: 0, lock: LockOutcome.GRANTED }], touched: [] };
+  }
+
+  #runStateMachine(file: LockedFile, wanted: SetLock): CommitOk | undefined {
     const rows = new CachedRows({
       attr: this.#c.ownAttr,
-      locks: () => ({ held: file.held as LockEntry[], waiting: [], version: 0 }),
+      locks: () => ({ held: file.held.map(entryOf), waiting: [], version: 0 }),
     });
     try {
       const op: Op = { body: { $case: 'setLock', value: wanted } };
       const { ok } = executeOps(new CommitContext(rows, 0, this.#hooks.now(), 0), [op]);
       const row = rows.read(lockKey(wanted.ino), LOCK);
       assert((row?.waiting.length ?? 0) === 0, 'only the cluster lets a request wait');
-      file.held = row?.held ?? [];
-      if (isUnreported(file)) this.#arm();
+      file.held = row?.held.map(lockOf) ?? [];
       return ok;
     } catch (error) {
       if (error instanceof RowNotLoaded) return undefined;
@@ -149,7 +184,7 @@ export class DelegatedLocks {
   conflicting(wanted: SetLock): SetLock | null | undefined {
     const file = this.#files.get(wanted.ino);
     if (file === undefined) return undefined;
-    const lock = conflictingLock(file.held, 0, wanted);
+    const lock = conflictingLock(file.held.map(entryOf), 0, wanted);
     return lock === undefined ? null : requestOf(wanted.ino, lock);
   }
 
@@ -195,7 +230,10 @@ export class DelegatedLocks {
         if (locks === undefined || locks.length >= DELEGATED_LOCKS_MAX) {
           this.#shared.set(ino, timers.nowMs() + LOCKS_SHARED_MS);
         } else if (attr !== undefined && after?.ino === before.ino && after.epoch === before.epoch) {
-          this.#add(attr, locks.map(entryOf));
+          this.#add(
+            attr,
+            locks.map((lock) => ({ ...lockWanted(lock, 0), ticket: 0 })),
+          );
         }
       } catch (error) {
         logger.debug({ err: error, ino }, 'the locks of a file could not be read');
@@ -213,7 +251,7 @@ export class DelegatedLocks {
     return attr && this.#c.delegations.delegationOf(this.#c.delegations.unitOf(attr));
   }
 
-  #add(attr: Attr, held: readonly LockEntry[]): void {
+  #add(attr: Attr, held: readonly Lock[]): void {
     this.#files.set(attr.ino, { unit: this.#c.delegations.unitOf(attr), held, reported: held });
     if (this.#files.size <= DELEGATED_LOCK_FILES_MAX) return;
     const [oldest] = this.#files.keys();
@@ -276,13 +314,15 @@ export class DelegatedLocks {
     const owners = new Map(
       [...file.reported, ...file.held].map((lock) => [`${lock.flock}/${lock.owner}`, lock]),
     );
-    const releases = [...owners.values()].map((lock) => opOf({ ...requestOf(ino, lock), ...RELEASE }));
+    const releases = [...owners.values()].map((lock) =>
+      opOf({ ...requestOf(ino, entryOf(lock)), ...RELEASE }),
+    );
     const delegation = this.#c.delegations.delegationOf(file.unit);
     file.reported = file.held;
     this.#reporting.add(ino);
     this.#append(
       ino,
-      [...releases, ...file.held.map((lock) => opOf(requestOf(ino, lock)))],
+      [...releases, ...file.held.map((lock) => opOf(requestOf(ino, entryOf(lock))))],
       delegation === undefined ? [] : [delegation],
       () => this.#lost(ino, releases),
     );
@@ -307,10 +347,6 @@ export class DelegatedLocks {
 const RELEASE = { range: rangeMessage(0n, LOCK_END_MAX), type: F_UNLCK, pid: 0 };
 
 const opOf = (value: SetLock): Op => ({ body: { $case: 'setLock', value } });
-
-function entryOf({ owner, flock, type, range, pid }: SetLock): LockEntry {
-  return { session: 0, owner, flock, exclusive: type === F_WRLCK, range, pid, ticket: 0 };
-}
 
 /** An unchanged lock stays the same object. */
 function isUnreported({ held, reported }: LockedFile): boolean {

@@ -134,7 +134,7 @@ export function lockOf(entry: LockEntry): Lock {
   return lock;
 }
 
-function entryOf(lock: Lock): LockEntry {
+export function entryOf(lock: Lock): LockEntry {
   const known = ENTRIES.get(lock);
   if (known !== undefined) return known;
   const { first, last, ...rest } = lock;

@@ -45,12 +45,15 @@ export function withoutRange(
   held: readonly Lock[],
   range: LockHolder & Pick<Lock, 'first' | 'last'>,
 ): Lock[] {
-  return held.flatMap((lock) => {
-    if (!sameOwner(lock, range) || lock.last < range.first || range.last < lock.first) return [lock];
-    const left = lock.first < range.first ? [{ ...lock, last: range.first - 1n }] : [];
-    const right = range.last < lock.last ? [{ ...lock, first: range.last + 1n }] : [];
-    return [...left, ...right];
-  });
+  const rest: Lock[] = [];
+  for (const lock of held) {
+    if (!sameOwner(lock, range) || lock.last < range.first || range.last < lock.first) rest.push(lock);
+    else {
+      if (lock.first < range.first) rest.push({ ...lock, last: range.first - 1n });
+      if (range.last < lock.last) rest.push({ ...lock, first: range.last + 1n });
+    }
+  }
+  return rest;
 }
 
 /**
