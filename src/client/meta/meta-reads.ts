@@ -3,7 +3,7 @@ import { FsError } from '../../base/errno.ts';
 import type { BlockId, Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { countsByBlock } from '../../core/namespace/read-reclaim.ts';
-import type { MetaRequest, StatFsReply } from '../../gen/ringfs/v1/meta.ts';
+import type { MetaRequest, ReadDirRequest, StatFsReply } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr, Chunk } from '../../gen/ringfs/v1/namespace.ts';
 import type { CachedTree } from '../../ports/meta-service.ts';
 import type { ValuesOf } from '../../ports/rpc.ts';
@@ -101,7 +101,10 @@ export class MetaReads {
     const listed = async (): Promise<void> => {
       let after: Uint8Array = EMPTY_BYTES;
       for (let end = false; !end; ) {
-        const page = await this.readdir(ino, after, READDIR_ENTRIES_MAX, true, signal);
+        const page = await this.#page(
+          { ino, after, limit: READDIR_ENTRIES_MAX, withAttrs: true, sparesFiles: true },
+          signal,
+        );
         after = page.entries.at(-1)?.name ?? after;
         end = page.end;
       }
@@ -129,19 +132,27 @@ export class MetaReads {
     return requireAttr(value.attr);
   }
 
-  async readdir(
+  readdir(
     ino: Ino,
     after: Uint8Array,
     limit: number,
     withAttrs: boolean,
     signal?: AbortSignal,
   ): Promise<DirectoryPage> {
+    return this.#page({ ino, after, limit, withAttrs }, signal);
+  }
+
+  async #page(
+    request: ReadDirRequest & { ino: Ino },
+    signal: AbortSignal | undefined,
+  ): Promise<DirectoryPage> {
+    const { ino, after, limit, withAttrs } = request;
     const isRecalled = this.#c.cache.entriesSince(ino) !== undefined;
     if (isRecalled) await this.#askAttr(ino, this.#c.deadline('readdir', signal));
     const cached = this.#count(this.#c.cache.page(ino, after, limit, withAttrs));
     if (cached !== undefined) return cached;
     const deadline = this.#c.deadline('readdir', signal);
-    const { value, token } = await this.#ask(ino, 'readDir', { ino, after, limit, withAttrs }, deadline);
+    const { value, token } = await this.#ask(ino, 'readDir', request, deadline);
     this.#c.cache.putPage(token, ino, after, value);
     return {
       entries: value.entries.map((entry) =>

@@ -1,0 +1,230 @@
+import assert from 'node:assert/strict';
+import { describe, it, type TestContext } from 'node:test';
+import type { Ino } from '../../../src/base/ids.ts';
+import { F_UNLCK, F_WRLCK } from '../../../src/base/posix.ts';
+import { FILES_HELD_MAX, HeldFiles } from '../../../src/client/meta/write-behind/held-files.ts';
+import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
+import { listGrants } from '../../../src/core/namespace/read.ts';
+import type { Hello } from '../../../src/gen/ringfs/v1/meta.ts';
+import { LockOutcome } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { GrantPolicy } from '../../../src/server/meta/leader/grant-policy.ts';
+import type { ClusterMount } from '../../support/mount/cluster-mount.ts';
+import { append, mv, put, rm, Scene, type Tree, type Work } from '../../support/mount/replay-scene.ts';
+import { bytes } from '../../support/namespace/namespace-ops.ts';
+
+/** Mount `a` works ahead, in a directory `d` that is never delegated. */
+class Shared extends Scene {
+  static async in(t: TestContext): Promise<Shared> {
+    t.mock.method(GrantPolicy.prototype, 'proposeGrant', () => undefined);
+    const scene = new Shared();
+    await scene.run(scene.b.mkdir('d'));
+    await scene.cluster.timers.until(() => scene.a.meta.stats().leaseHeld, 5_000, 'a lease');
+    return scene;
+  }
+
+  /** The number of commits and batches that `work` of `a` sends. */
+  async sent(work: Work): Promise<number> {
+    const count = this.cluster.count('commit');
+    await this.run(work(this.a));
+    return count();
+  }
+
+  /** Counts the messages that recall delegations from now on. */
+  recalls(): () => number {
+    const before = this.a.meta.stats().delegationsRecalled;
+    return () => this.a.meta.stats().delegationsRecalled - before;
+  }
+
+  async delegated(): Promise<number[]> {
+    return (await listGrants(this.cluster.member(0).replica.state)).flatMap(({ delegated }) => delegated);
+  }
+
+  async lock({ meta }: ClusterMount, ino: number, type: number): Promise<LockOutcome | undefined> {
+    const value = {
+      ino,
+      flock: false,
+      owner: 1,
+      range: rangeMessage(0n, LOCK_END_MAX),
+      type,
+      pid: 1,
+      ticket: 0,
+    };
+    const ok = await this.run(meta.commit([{ body: { $case: 'setLock', value } }], { sameSession: true }));
+    return ok.results[0]?.lock;
+  }
+}
+
+describe('a file that a mount makes in a shared directory', () => {
+  it('is written, changed and closed without another commit', async (t) => {
+    const s = await Shared.in(t);
+    const sent = await s.sent(async (a) => {
+      await a.put('d/f', 'one');
+      await a.chmod('d/f', 0o600);
+      await a.append('d/f', ', two');
+    });
+    assert.equal(sent, 1);
+    assert.equal((await s.run(s.b.stat('d/f'))).mode & 0o777, 0o600);
+    await s.check({ 'd/f': 'one, two' });
+  });
+
+  const others: readonly [what: string, work: Work, tree: Tree][] = [
+    ['appends', append('d/f', 'B'), { 'd/f': 'AB' }],
+    ['renames it', mv('d/f', 'g'), { g: 'A', d: '/' }],
+    ['links it', (b) => b.ln('d/f', 'g'), { g: 'A', 'd/f': 'A' }],
+    ['removes it', rm('d/f'), { d: '/' }],
+    ['replaces it', (b) => b.put('g', 'B').then(() => b.mv('g', 'd/f')), { 'd/f': 'B' }],
+  ];
+  for (const [what, work, tree] of others) {
+    it(`has its pending content when another mount ${what}`, async (t) => {
+      const s = await Shared.in(t);
+      await s.run(s.a.put('d/f', 'A'));
+      assert.equal(s.a.meta.stats().changesPending, 1);
+      await s.run(work(s.b));
+      await s.check(tree);
+    });
+  }
+
+  it('stays its own when it moves, and when it has names in two directories', async (t) => {
+    const s = await Shared.in(t);
+    await s.run(s.a.put('d/f', 'A').then(() => s.a.mv('d/f', 'g').then(() => s.a.ln('g', 'd/h'))));
+    assert.equal(await s.sent(append('g', '+')), 0);
+    await s.check({ g: 'A+', 'd/h': 'A+' });
+  });
+
+  it('is listed with all its siblings for one message to the mount', async (t) => {
+    const s = await Shared.in(t);
+    for (let i = 0; i < 20; i++) await s.run(s.a.put(`d/${i}`, 'text'));
+    const [recalls, asked] = [s.recalls(), s.cluster.count('getAttr')];
+    const { entries } = await s.run(s.b.meta.readdir(await s.run(s.b.ino('d')), bytes(''), 100, true));
+    assert.deepEqual(
+      entries.map(({ attr }) => attr?.size),
+      Array(20).fill(4),
+    );
+    assert.ok(recalls() <= 1 && asked() <= 1, `${recalls()} recalls, ${asked()} questions`);
+  });
+
+  it('is not recalled because another mount makes files beside it', async (t) => {
+    const s = await Shared.in(t);
+    const recalls = s.recalls();
+    for (let i = 0; i < 10; i++) await s.run(s.a.put(`d/a${i}`, 'A').then(() => s.b.put(`d/b${i}`, 'B')));
+    assert.equal(recalls(), 0);
+  });
+
+  it('is given back in bulk, without a message of its own, and at last when it is idle', async (t) => {
+    const s = await Shared.in(t);
+    const files = 3 * FILES_HELD_MAX;
+    const sent = await s.sent(async (a) => {
+      for (let i = 0; i < files; i++) {
+        await a.put(`d/${i}`, 'text');
+        assert.ok((await s.delegated()).length <= FILES_HELD_MAX);
+      }
+    });
+    assert.equal(sent, 2 * files - 1, 'each commit has the batch of the file before in front of it');
+    await s.cluster.timers.advance(3_000);
+    assert.deepEqual(await s.delegated(), []);
+  });
+
+  it('is not delegated while the disks are nearly full', async (t) => {
+    const s = await Shared.in(t);
+    s.cluster.member(0).replica.room = 2 << 20;
+    assert.equal(await s.sent(put('d/f', 'A')), 2);
+    assert.deepEqual(await s.delegated(), []);
+  });
+
+  it('is not delegated to a mount of an earlier release', async (t) => {
+    const s = await Shared.in(t);
+    s.cluster.network.onDeliver = ({ kind, body }) => {
+      if (kind === 'request' && body.$case === 'hello') (body.value as Hello).takesFiles = undefined;
+      return true;
+    };
+    await s.run(s.mount('old', true).put('d/f', 'A'));
+    assert.deepEqual(await s.delegated(), []);
+  });
+
+  it('is recalled by the next leader', async (t) => {
+    const s = await Shared.in(t);
+    await s.run(s.a.put('d/f', 'A'));
+    s.cluster.elect(0);
+    await s.check({ 'd/f': 'A' });
+  });
+
+  const whileAway: readonly [what: string, work: Work, tree: Tree, conflicts: number][] = [
+    ['looks', (b) => b.tree(), { 'd/f': 'A' }, 0],
+    ['writes it', put('d/f', 'B'), { 'd/f': 'B', 'd/f!': 'A' }, 1],
+    ['removes it', rm('d/f'), { 'd/f!': 'A' }, 1],
+  ];
+  for (const [what, work, tree, conflicts] of whileAway) {
+    it(`is replayed if the mount is cut off while another one ${what}`, async (t) => {
+      const s = await Shared.in(t);
+      const file = await s.run(s.a.open('d/f'));
+      // The cache of `a` loses the directory, and with it the name of the file.
+      await s.run(s.b.put('d/x', '').then(() => s.b.rm('d/x')));
+      await s.cutOff((a) => a.write(file, 0, 'A'));
+      await s.run(work(s.b));
+      await s.heal();
+      await s.check(tree, conflicts);
+    });
+  }
+});
+
+describe('an existing file in a shared directory', () => {
+  it('is delegated to the only mount that appends to it', async (t) => {
+    const s = await Shared.in(t);
+    await s.run(s.b.put('d/log', ''));
+    const sent = await s.sent(async (a) => {
+      for (let i = 0; i < 30; i++) await a.append('d/log', 'x');
+    });
+    assert.ok(sent <= 4, `${sent} commits`);
+    await s.check({ 'd/log': 'x'.repeat(30) });
+  });
+
+  it('is not delegated while two mounts append in turns', async (t) => {
+    const s = await Shared.in(t);
+    await s.run(s.b.put('d/log', ''));
+    const recalls = s.recalls();
+    for (let i = 0; i < 10; i++) await s.run(s.a.append('d/log', 'a').then(() => s.b.append('d/log', 'b')));
+    assert.equal(recalls(), 0);
+  });
+
+  it('is locked without a message while names beside it change, and excludes others', async (t) => {
+    const s = await Shared.in(t);
+    await s.run(s.b.put('d/db', ''));
+    const ino: Ino = await s.run(s.a.ino('d/db'));
+    for (let i = 0; i < 5; i++) await s.lock(s.a, ino, F_WRLCK);
+    const [decided, asked] = [s.a.meta.stats().locksAhead, s.cluster.count('getLock')];
+    for (let i = 0; i < 5; i++) {
+      await s.lock(s.a, ino, F_UNLCK);
+      await s.run(s.a.put('d/journal', 'x').then(() => s.a.rm('d/journal')));
+      await s.lock(s.a, ino, F_WRLCK);
+    }
+    assert.deepEqual([s.a.meta.stats().locksAhead - decided, asked()], [10, 0]);
+    assert.equal(await s.lock(s.b, ino, F_WRLCK), LockOutcome.REFUSED);
+    await s.lock(s.a, ino, F_UNLCK);
+    assert.equal(await s.lock(s.b, ino, F_WRLCK), LockOutcome.GRANTED);
+  });
+});
+
+describe('a delegated file whose directory goes to another mount', () => {
+  it('stays with its holder, which later sees the changes of the other one', async (t) => {
+    const s = await Shared.in(t);
+    const c = s.mount('c', true);
+    const file = await s.run(s.a.open('d/f'));
+    t.mock.restoreAll();
+    await s.run(c.mkdir('d/sub'));
+    await s.cluster.timers.until(() => c.meta.stats().delegations > 0, 500, 'a delegation');
+    assert.equal(await s.sent((a) => a.write(file, 0, 'A')), 0);
+    await s.run(c.append('d/f', 'C'));
+    assert.equal(await s.run(s.a.read(file)), 'AC');
+  });
+});
+
+describe('HeldFiles', () => {
+  it('uses no grant that a batch under way may end', async () => {
+    const files = new HeldFiles();
+    const grant = [{ ino: 7, epoch: 1 }];
+    await files.returning([7], async () => assert.deepEqual(files.granted(grant), [7]));
+    assert.equal(files.has(7), false);
+    assert.deepEqual(files.granted(grant), []);
+    assert.equal(files.has(7), true);
+  });
+});
