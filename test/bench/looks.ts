@@ -24,6 +24,8 @@ const { values, positionals } = parseArgs({
 });
 const FILES = Number(values.files);
 const LOOKS = 5;
+/** Between two looks. Each shall be a first one, and not part of a longer visit. */
+const REST_MS = 150;
 const TREE_DIRECTORIES = 100;
 const CONTENT = randomBytes(1024);
 
@@ -70,7 +72,7 @@ async function beside<T>(command: string, directory: string, work: () => Promise
 async function firstVisitMs(write: (at: number) => void, visit: (at: number) => void): Promise<number> {
   const times: number[] = [];
   for (let at = 0; at < LOOKS; at++) {
-    await sleep(50);
+    await sleep(REST_MS);
     write(at);
     times.push(elapsedMs(() => visit(at)));
   }
@@ -89,7 +91,7 @@ const CASES: Readonly<Record<string, Case>> = {
     beside('echo $i > "$1/$i"', a, () =>
       firstVisitMs(
         () => undefined,
-        () => fs.statSync(`${b}/1`),
+        () => fs.statSync(b),
       ),
     ),
   'first look into a new tree (ms)': (a, b) => {
@@ -130,11 +132,17 @@ if (systems.length === 0 || systems.some((parts) => parts.length !== 3)) {
   process.stderr.write('usage: looks.js [--rounds N] [--files N] [--only a,b] NAME=DIR,SECOND ...\n');
   process.exit(2);
 }
+/** Shared by all cases, as a project folder is. */
 const top = `looks-${process.pid}`;
 const only = values.only.split(',');
 console.log(
   `| case | ${systems.map(([name]) => name).join(' | ')} |\n|---|${'---:|'.repeat(systems.length)}`,
 );
+// The first thousand files of a mount or server also wait for the compiler of its runtime.
+for (const [, a, b] of systems) {
+  fill(`${a}/${top}/warm`, FILES);
+  execFileSync('ls', ['-l', `${b}/${top}/warm`], { stdio: 'ignore' });
+}
 for (const [at, [name, run]] of Object.entries(CASES).entries()) {
   if (!only.some((part) => name.includes(part))) continue;
   const results = systems.map((): number[] => []);

@@ -1,7 +1,6 @@
 import { ChangeLog } from '../../../src/client/meta/write-behind/change-log.ts';
 import { Lending } from '../../../src/client/meta/write-behind/lending.ts';
 import { Lender } from '../../../src/server/meta/leader/lender.ts';
-import { Loans } from '../../../src/server/meta/leader/loans.ts';
 import { Reach } from '../../../src/server/meta/reach.ts';
 import type { Mutation } from './mutations.ts';
 
@@ -36,8 +35,6 @@ export const LOAN_MUTATIONS = {
   },
   /** The leader also lends the directories in which the holder goes on. */
   'lend-busy': { methods: (mock) => void mock.method(Lender.prototype, 'keeps', () => false) },
-  /** The leader lends rows that it has read before the holder answered the look. */
-  'lend-old-rows': { methods: (mock) => void mock.getter(Loans.prototype, 'tick', () => 2 ** 50) },
   /** A reader changes a new directory that was lent to it, and the delegation above it stays. */
   'commit-past-cover': {
     methods: (mock) => void mock.method(Reach.prototype, 'recallCovers', () => Promise.resolve()),

@@ -285,7 +285,7 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     slowReads: 0.2,
     groups: 3,
     straying: 0.4,
-    looking: 0.99,
+    looking: 0.995,
     workingAhead: 1,
     seconds: 8,
     thinkMs: 12,

@@ -121,7 +121,7 @@ test('a writer and a reader that never pause both go on, and the writer has most
       repeat(() => reader.getattr(directory!)),
     ]),
   );
-  assert.ok(written > 300 && read > 30, `${written} changes, ${read} reads`);
+  assert.ok(written > 500 / 2 && read > 500 / 10, `${written} changes, ${read} reads`);
   assert.equal(writer.stats().delegationsRecalled, 0);
 });
 
@@ -132,6 +132,16 @@ test('a change by the reader waits for the names in the kernel, also in a new di
   await scene.timers.resolve(scene.reader.commit([unlink(directory!, 'f')]));
   assert.equal(scene.namesEnds, 1);
   assert.equal(await scene.timers.resolve(scene.writer.lookup(directory!, bytes('f'))), undefined);
+});
+
+test('a listing does not stop a writer in a subdirectory', async () => {
+  const scene = await Scene.start();
+  const [directory] = await scene.tree(1);
+  await scene.list(ROOT_INO);
+  await scene.makeAhead(directory!, 'g');
+  assert.equal(await scene.list(ROOT_INO), 'd0,first');
+  await scene.makeAhead(directory!, 'h');
+  assert.deepEqual([scene.looks(), scene.reclaims()], [1, 1]);
 });
 
 test('a question about locks sees one that was taken in a lent directory', async () => {

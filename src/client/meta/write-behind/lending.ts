@@ -17,7 +17,7 @@ export const RECLAIMS_PER_CHANGE_MAX = 3;
 export interface LendingComponents {
   readonly timers: Timers;
   readonly log: Pick<ChangeLog, 'giveBack'>;
-  readonly delegations: Pick<HeldDelegations, 'grants' | 'unitOf'>;
+  readonly delegations: Pick<HeldDelegations, 'grants' | 'unitOf' | 'directories'>;
 }
 
 export interface LendingHooks {
@@ -41,8 +41,6 @@ export class Lending {
   /** Directories that were still lent at the last reclaim. */
   #lent: ReadonlySet<number> = new Set();
   #reclaiming: Deferred<void> | undefined;
-  looks = 0;
-  reclaims = 0;
 
   constructor(components: LendingComponents, hooks: LendingHooks) {
     this.#c = components;
@@ -82,7 +80,6 @@ export class Lending {
    * changes that were answered before. Never rejects.
    */
   async look({ id, inos }: Look): Promise<Looked> {
-    this.looks++;
     const since = this.#c.timers.nowMs() - BUSY_MS;
     // The leader relies on the answer to an earlier look. So the exceptions can only shrink.
     const busy = [...this.#changedMs.keys()].filter(
@@ -107,7 +104,6 @@ export class Lending {
     if (this.#reclaiming !== undefined) return this.#reclaiming.promise;
     const reclaiming = deferred();
     this.#reclaiming = reclaiming;
-    this.reclaims++;
     void this.#hooks.reclaim(directories.slice(0, BUSY_DIRECTORIES_MAX)).then((isAccepted) => {
       if (!isAccepted && this.#reclaiming === reclaiming) this.#endReclaim();
     });

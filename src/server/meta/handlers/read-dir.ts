@@ -8,7 +8,7 @@ import { leasedRead } from '../leased-read.ts';
 
 function isBusyElsewhere(ctx: SessionContext, attr: Attr | undefined): attr is Attr {
   if (ctx.session === undefined || attr === undefined) return false;
-  return ctx.lead.loans.isBusy(ctx.session.id, attr.ino);
+  return ctx.lead.loans.isBusy(ctx.session.id, attr.ino, isDirectory(attr) ? attr.parent : 0);
 }
 
 /**

@@ -69,6 +69,10 @@ export class Lender {
     return this.#except !== undefined && isExcepted(this.#except, directory);
   }
 
+  hasLent(directory: number): boolean {
+    return this.#loans.has(directory);
+  }
+
   /** Whether the cluster has had all changes of the directory since `tick`, and will have them. */
   canLend(directory: number, tick: number): boolean {
     const loan = this.#loans.get(directory);
@@ -107,8 +111,10 @@ export class Lender {
     const answered = deferred<boolean>();
     this.#looks.set(id, { inos, reclaims: this.#reclaims, answered });
     const timer = this.#c.timers.after(LOOK_PATIENCE_MS, () => answered.resolve(false));
+    const sentMs = this.#c.timers.nowMs();
     this.#c.link.look({ id, inos: [...inos] });
     const isAnswered = await answered.promise;
+    this.#pace.looked(sentMs);
     timer.cancel();
     this.#looks.delete(id);
     return isAnswered;

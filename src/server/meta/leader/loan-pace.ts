@@ -1,18 +1,22 @@
 import type { Timers } from '../../../ports/clock.ts';
 
-/** A reader that has asked within this time probably asks again, for the next part of a path. */
-export const READER_PAUSE_MS = 2;
-/** A reclaim waits for such readers at most this long. */
-export const READERS_TURN_MS = 20;
+/**
+ * After a read, a reclaim waits for the reader's next one, such as for the next part of a path. It
+ * waits as long as another look would take, within these limits.
+ */
+const READER_PAUSE_MS_MIN = 2;
+const READER_PAUSE_MS_MAX = 10;
+/** A reclaim waits for such readers at most this long after the holder has answered the look. */
+const READERS_TURN_MS = 25;
 /** A reclaim waits at most this long for reads that have begun. They would have to begin again. */
-export const BEGUN_READS_MS = 250;
+const BEGUN_READS_MS = 250;
 /** The holder gets this many times the time that it has waited. */
-export const HOLDERS_SHARE = 3;
+const HOLDERS_SHARE = 2;
 /** Waits of the holder up to this sum delay no reader. So an occasional reader never waits. */
-export const HOLDERS_FREE_WAIT_MS = 15;
+const HOLDERS_FREE_WAIT_MS = 40;
 /** A look that came with the answer to a reclaim would take the directory before its use. */
 const HOLDERS_TURN_MS_MIN = 1;
-export const HOLDERS_TURN_MS_MAX = 100;
+const HOLDERS_TURN_MS_MAX = 100;
 const POLL_MS = 1;
 
 /** How readers use a lent directory. */
@@ -31,9 +35,17 @@ export class LoanPace {
   /** The holder has had its share of time at this moment. */
   #evenAtMs = Number.NEGATIVE_INFINITY;
   #reclaimedMs = Number.NEGATIVE_INFINITY;
+  #lookedMs = Number.NEGATIVE_INFINITY;
+  #pauseMs = READER_PAUSE_MS_MIN;
 
   constructor(timers: Timers) {
     this.#timers = timers;
+  }
+
+  /** The holder has answered a look that was sent at `sentMs`. */
+  looked(sentMs: number): void {
+    this.#lookedMs = this.#timers.nowMs();
+    this.#pauseMs = Math.min(Math.max(this.#lookedMs - sentMs, READER_PAUSE_MS_MIN), READER_PAUSE_MS_MAX);
   }
 
   /** Resolves when the holder may have these directories back. */
@@ -42,8 +54,9 @@ export class LoanPace {
     const startMs = timers.nowMs();
     const isInUse = ({ usedMs, readers }: LoanUse): boolean => {
       const now = timers.nowMs();
-      if (readers > 0) return now - startMs < BEGUN_READS_MS;
-      return now - usedMs < READER_PAUSE_MS && now - startMs < READERS_TURN_MS;
+      if (now - startMs >= BEGUN_READS_MS) return false;
+      if (readers > 0) return true;
+      return now - usedMs < this.#pauseMs && now - Math.max(startMs, this.#lookedMs) < READERS_TURN_MS;
     };
     while (loans().some(isInUse)) await timers.sleep(POLL_MS);
   }

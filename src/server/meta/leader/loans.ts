@@ -52,12 +52,17 @@ export class Loans {
     return this.#lenders.get(holder)?.lend(directory, tick) === true;
   }
 
-  /** Whether a read of the directory by `session` probably needs a look. Only a hint. */
-  isBusy(session: number, directory: number): boolean {
-    const holder = this.#c.delegations.holderOf(directory) ?? session;
-    if (holder !== session) return this.#lenders.get(holder)?.canLend(directory, this.#tick) !== true;
-    for (const [other, lender] of this.#lenders)
-      if (other !== session && lender.keeps(directory)) return true;
+  /**
+   * Whether a read of the inode by `session` probably needs a look. Only a hint. `parent` is that
+   * of a directory, whose cover it may share.
+   */
+  isBusy(session: number, ino: number, parent = 0): boolean {
+    const holder = this.#c.delegations.holderOf(ino) ?? session;
+    if (holder !== session) return this.#lenders.get(holder)?.canLend(ino, this.#tick) !== true;
+    for (const [other, lender] of this.#lenders) {
+      if (other === session) continue;
+      if (lender.keeps(ino) || (lender.hasLent(parent) && !lender.canLend(ino, this.#tick))) return true;
+    }
     return false;
   }
 

@@ -1,0 +1,101 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { deferred } from '../../../../src/base/async.ts';
+import type { Look } from '../../../../src/gen/ringfs/v1/meta.ts';
+import { Lender, LOANS_MAX, LOOK_PATIENCE_MS } from '../../../../src/server/meta/leader/lender.ts';
+import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
+
+/** A lender whose holder the test plays. */
+class Holder {
+  readonly timers = new VirtualTimers();
+  readonly looks: Look[] = [];
+  /** The lent directories of each answer to a reclaim. */
+  readonly answers: number[][] = [];
+  tick = 0;
+  recall: Promise<void> | undefined;
+  readonly lender = new Lender({
+    timers: this.timers,
+    link: { look: (look) => this.looks.push(look), reclaimed: ({ inos }) => this.answers.push(inos) },
+    tick: () => ++this.tick,
+    recallLeases: () => this.recall,
+  });
+
+  /** Resolves when the look has arrived. Its result answers it. */
+  async look(inos: number[]): Promise<(busy?: number[]) => Promise<boolean>> {
+    const count = this.looks.length;
+    const releases: (() => void)[] = [];
+    const looking = this.lender.look(inos, releases);
+    await this.timers.until(() => this.looks.length > count, 1000, 'a look');
+    return (busy = []) => {
+      this.lender.looked({ id: this.looks[count]!.id, inos: busy, unused: { next: 1e6, end: 2e6 } });
+      for (const release of releases) release();
+      return looking;
+    };
+  }
+
+  lends(...directories: number[]): boolean[] {
+    return directories.map((directory) => this.lender.lend(directory, this.tick));
+  }
+}
+
+test('a look lends all but busy and future directories, and not to rows that were read before', async () => {
+  const holder = new Holder();
+  const answer = await holder.look([1]);
+  const before = holder.tick;
+  assert.deepEqual(holder.lends(1, 2), [false, false]);
+  assert.equal(await answer([3]), true);
+  assert.deepEqual([holder.lender.lend(1, before), holder.lender.lend(2, before)], [false, false]);
+  assert.deepEqual(holder.lends(1, 2, 3, 1e6), [true, true, false, false]);
+});
+
+test('a reclaim between a look and its answer leaves only the named directories lent', async () => {
+  const holder = new Holder();
+  const answer = await holder.look([1]);
+  await holder.timers.resolve(holder.lender.reclaim([2]));
+  await answer();
+  assert.deepEqual(holder.answers, [[1]]);
+  assert.deepEqual(holder.lends(1, 2, 3), [true, false, false]);
+});
+
+test('the answer to an earlier look does not lend a directory that was reclaimed since', async () => {
+  const holder = new Holder();
+  const first = await holder.look([1]);
+  await holder.timers.resolve(holder.lender.reclaim([1]));
+  const second = await holder.look([1]);
+  await first();
+  assert.deepEqual(holder.lends(1), [false]);
+  await second();
+  assert.deepEqual(holder.lends(1), [true]);
+});
+
+test('a reclaim is answered after the recall of leases, and not after the end of the stream', async () => {
+  for (const isClosed of [false, true]) {
+    const holder = new Holder();
+    await (await holder.look([1]))();
+    const recall = deferred();
+    holder.recall = recall.promise;
+    const reclaiming = holder.lender.reclaim([1]);
+    await holder.timers.advance(100);
+    assert.deepEqual([holder.answers, holder.lends(1, 2)], [[], [false, false]]);
+    if (isClosed) holder.lender.close();
+    recall.resolve();
+    await reclaiming;
+    assert.deepEqual(holder.answers, isClosed ? [] : [[]]);
+  }
+});
+
+test('a look without an answer fails', async () => {
+  const { lender, timers } = new Holder();
+  const startMs = timers.nowMs();
+  assert.equal(await timers.resolve(lender.look([1], [])), false);
+  assert.equal(timers.nowMs() - startMs, LOOK_PATIENCE_MS);
+});
+
+test('with too many loans, the next look takes all back first', async () => {
+  const holder = new Holder();
+  await (await holder.look([1]))();
+  for (let directory = 2; directory <= LOANS_MAX; directory++) holder.lends(directory);
+  assert.deepEqual(holder.lends(LOANS_MAX, LOANS_MAX + 1), [true, false]);
+  await (await holder.look([LOANS_MAX + 1]))();
+  assert.deepEqual([holder.answers, holder.lends(LOANS_MAX + 1)], [[[]], [true]]);
+});
