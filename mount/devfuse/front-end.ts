@@ -1,5 +1,6 @@
 import { endianness } from 'node:os';
 import { assert, defined } from '../../src/base/assert.ts';
+import type { Ino } from '../../src/base/ids.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
@@ -31,9 +32,11 @@ import {
   MAX_BACKGROUND,
   MAX_READAHEAD_BYTES,
   MAX_WRITE_BYTES,
+  NAMES_FUSE_MINOR_MIN,
   READERS_DEFAULT,
 } from './limits.ts';
 import { REQUEST_OVERHEAD_BYTES } from './protocol/constants.ts';
+import { encodeInvalInode } from './protocol/notices.ts';
 import { mountAsUser } from './user-mount.ts';
 
 export interface DevfuseComponents {
@@ -173,7 +176,6 @@ export class DevfuseFrontEnd implements FrontEnd {
       },
     );
     const names = new KernelNames(timers);
-    fileSystem.onNamesEnd(() => names.expired());
     const dispatcher = new Dispatcher(
       { channel, fileSystem, logger, interrupts, names, profiler },
       {
@@ -189,9 +191,19 @@ export class DevfuseFrontEnd implements FrontEnd {
     );
     const invalidations = new InvalidationQueue({ channel });
     fileSystem.onInvalidate(
-      (list) => invalidations.push(list),
+      (list) => {
+        for (const { ino } of list) names.recalled(ino);
+        invalidations.push(list);
+      },
       () => invalidations.idle(),
     );
+    void Promise.allSettled([dispatcher.initialized]).then(([init]) => {
+      if (init.status === 'rejected' || init.value.minor < NAMES_FUSE_MINOR_MIN) return;
+      // Unlike other notices, this one takes no lock. So it is written at once, like a reply.
+      names.start(
+        (ino) => channel.reply([encodeInvalInode({ ino: ino as Ino, data: false })]) === 'delivered',
+      );
+    });
     void this.#run(device, channel, dispatcher, invalidations);
     return { dispatcher, invalidations };
   }

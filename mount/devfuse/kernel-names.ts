@@ -1,68 +1,159 @@
-import type { TimerHandle, Timers } from '../../src/ports/clock.ts';
+import { LruMap } from '../../src/base/lru-map.ts';
+import { SetMap } from '../../src/base/set-map.ts';
+import type { Timers } from '../../src/ports/clock.ts';
 import { type ThreadProgress, threadProgress } from '../thread-progress.ts';
-import { NAME_POLL_MS, NAME_SWEEP_MS, NAME_VALIDITY_MARGIN_MS, NAME_VALIDITY_MS } from './limits.ts';
+import { GivenNames } from './given-names.ts';
+import {
+  NAME_DIRECTORIES_MAX,
+  NAME_POLL_MS,
+  NAME_SWEEP_MS,
+  NAMES_REFUSED_AFTER_RECALL,
+  NAMES_REFUSED_AFTER_WAIT,
+} from './limits.ts';
+
+/** Makes the kernel drop the attributes of an inode, at once. False: it does not have the inode. */
+export type DropAttributes = (ino: number) => boolean;
+
+/** A change by a program of this machine, which the kernel has not applied to its caches yet. */
+interface OwnChange {
+  readonly thread: number;
+  readonly answered: Promise<unknown>;
+}
 
 /**
- * Names that the kernel uses for NAME_VALIDITY_MS without a LOOKUP.
+ * Lets the kernel use leased names for NAME_VALIDITY_MS without a LOOKUP, and stops it at a recall.
  *
- * The kernel starts to count when the thread that asked runs again. On a busy machine, that can be
- * long after the reply. So before another machine may change such names, `expired` waits until each
- * of these threads has run, and then until the validity is over.
+ * A notice about a name needs the lock of its directory, and so it can wait for another mount. But
+ * the kernel checks the permissions of a directory before it uses any name in it, and a notice
+ * about attributes needs no lock. So the attributes of a directory are the gate to its names:
+ *
+ * 1. At a recall, the kernel drops the attributes of the inode, before the recall is confirmed.
+ * 2. Until the names that were given have expired, it gets no attributes of it that it may keep.
+ * 3. Until then, a GETATTR of a directory with such names is not answered.
+ *
+ * So the other mount never waits. A program here waits once, and then the directory gets no names
+ * for a while.
  */
 export class KernelNames {
   readonly #timers: Timers;
   readonly #progress: ThreadProgress;
-  /** Threads that got a name and may not have run since, with their progress at the last look. */
-  readonly #asking = new Map<number, string | undefined>();
-  /** The validity of the other names began at this time at the latest. */
-  #begunMs = Number.NEGATIVE_INFINITY;
-  #sweep: TimerHandle | undefined;
+  readonly #given: GivenNames;
+  /** Lookups that each directory answers without a validity, before it gives names again. */
+  readonly #refusals = new LruMap<number, number>(NAME_DIRECTORIES_MAX);
+  readonly #changes = new SetMap<number, OwnChange>();
+  #drop: DropAttributes | undefined;
 
   constructor(timers: Timers, progress: ThreadProgress = threadProgress) {
     this.#timers = timers;
     this.#progress = progress;
+    this.#given = new GivenNames(timers, progress);
   }
 
-  /** Validity in milliseconds of names in the reply to `thread`, which is sent at once. */
-  give(thread: number): number {
-    if (thread === 0) return 0; // a thread of another PID namespace, which /proc does not show
-    // A thread that asks again has run since the last reply.
-    if (this.#asking.has(thread)) this.#begunMs = this.#timers.nowMs();
-    this.#asking.set(thread, undefined);
-    this.#sweep ??= this.#timers.after(NAME_SWEEP_MS, () => {
-      this.#sweep = undefined;
-      this.#look(this.#asking.keys());
+  /** No names are given before this call. */
+  start(drop: DropAttributes): void {
+    this.#drop = drop;
+  }
+
+  /** Whether a name is worth giving. Counts as a lookup. `isOwn`: no other mount uses the directory. */
+  offers(thread: number, directory: number, isOwn: boolean): boolean {
+    // /proc does not show a thread of another PID namespace, which has the number 0 here.
+    if (this.#drop === undefined || thread === 0) return false;
+    const refusals = isOwn ? 0 : (this.#refusals.peek(directory) ?? 0);
+    if (refusals > 0) this.#refusals.set(directory, refusals - 1);
+    return refusals === 0 && !this.#given.isMarked(directory);
+  }
+
+  /** A leased name goes to `thread` in this turn of the event loop. Without `ino`, it is absent. */
+  give(thread: number, directory: number, ino: number | undefined): void {
+    this.#given.add(thread, directory, ino);
+  }
+
+  /** Whether the kernel may keep the attributes of the inode in the reply that is sent now. */
+  keepsAttributes(ino: number): boolean {
+    return !this.#changes.has(ino) && !this.#given.isMarked(ino);
+  }
+
+  /** The lease on the inode ends. Must be called before the recall is confirmed. */
+  recalled(ino: number): void {
+    this.#refuse(ino, NAMES_REFUSED_AFTER_RECALL);
+    if (this.#given.isEmpty) return;
+    this.#close(ino);
+    const parents = this.#given.parentsOf(ino);
+    if (parents.length === 0) return;
+    this.#given.recall(ino);
+    // The kernel has not taken the reply with the old attributes yet, and no notice can stop it.
+    if (this.#drop?.(ino) === false) for (const parent of parents) this.#close(parent);
+  }
+
+  #close(directory: number): void {
+    for (const closed of this.#given.close(directory)) {
+      this.#refuse(closed, NAMES_REFUSED_AFTER_WAIT);
+      this.#drop?.(closed);
+    }
+  }
+
+  #refuse(directory: number, lookups: number): void {
+    this.#refusals.set(directory, Math.max(lookups, this.#refusals.peek(directory) ?? 0));
+  }
+
+  /** Resolves when a GETATTR of `thread` may be answered. Undefined: at once. */
+  passage(ino: number, thread: number): Promise<unknown> | undefined {
+    const reopened = this.#given.reopened(ino);
+    const changes = this.#changes.get(ino);
+    if (changes === undefined) return reopened;
+    // A thread that asks again has applied its own change.
+    for (const change of changes) {
+      if (change.thread === thread && thread !== 0) this.#changes.remove(ino, change);
+    }
+    if (changes.size === 0) return reopened;
+    return Promise.all([reopened, ...[...changes].map((change) => this.#applied(change))]);
+  }
+
+  /**
+   * Runs a change that a program asks for, of the attributes or the entries of `inos`. If the
+   * cluster decides, other mounts see the change before the kernel does. Other threads must not see
+   * the old state after that, so they wait at the gate. `isOwn` tells the other directories.
+   */
+  changing<T>(
+    inos: readonly number[],
+    thread: number,
+    isOwn: (directory: number) => boolean,
+    run: () => Promise<T>,
+  ): Promise<T> {
+    if (this.#given.isEmpty) return run();
+    const isExposed = (ino: number): boolean =>
+      (this.#given.hasNamesIn(ino) && !isOwn(ino)) || !this.#given.parentsOf(ino).every(isOwn);
+    const exposed = inos.filter(isExposed);
+    for (const ino of exposed) this.#drop?.(ino);
+    const result = run();
+    if (exposed.length === 0) return result;
+    const change = { thread, answered: Promise.allSettled([result]) };
+    for (const ino of exposed) this.#changes.add(ino, change);
+    void change.answered.then(async () => {
+      await this.#timers.sleep(NAME_SWEEP_MS);
+      await this.#applied(change);
+      for (const ino of exposed) this.#changes.remove(ino, change);
     });
-    return NAME_VALIDITY_MS;
+    return result;
   }
 
-  /** Resolves when the kernel uses none of the names that were given before the call. */
-  async expired(): Promise<void> {
-    let asking = [...this.#asking.keys()];
-    for (;;) {
-      asking = this.#look(asking);
-      if (asking.length === 0) break;
-      await this.#timers.sleep(NAME_POLL_MS);
-    }
-    const leftMs = this.#begunMs + NAME_VALIDITY_MS + NAME_VALIDITY_MARGIN_MS - this.#timers.nowMs();
-    if (leftMs > 0) await this.#timers.sleep(leftMs);
+  /** Resolves when the thread has run after the reply. */
+  async #applied({ thread, answered }: OwnChange): Promise<void> {
+    await answered;
+    // The reply is written in this turn of the event loop.
+    await this.#timers.sleep(0);
+    const before = this.#progress(thread);
+    while (before !== undefined && this.#progress(thread) === before) await this.#timers.sleep(NAME_POLL_MS);
   }
 
-  /** Forgets the threads that have run, and returns the others. */
-  #look(threads: Iterable<number>): number[] {
-    const waiting: number[] = [];
-    for (const thread of [...threads]) {
-      if (!this.#asking.has(thread)) continue;
-      const before = this.#asking.get(thread);
-      const progress = this.#progress(thread);
-      if (progress === undefined || (before !== undefined && progress !== before)) {
-        this.#asking.delete(thread);
-        this.#begunMs = this.#timers.nowMs();
-      } else {
-        this.#asking.set(thread, progress);
-        waiting.push(thread);
-      }
-    }
-    return waiting;
+  /**
+   * A rename between two directories is done. The kernel will move the name with its validity, so
+   * the reply must wait for the result. Undefined: it need not wait.
+   */
+  moved(from: number, to: number): Promise<unknown> | undefined {
+    const waits = [this.#given.reopened(from), this.#given.reopened(to)];
+    if (waits.some((wait) => wait !== undefined)) return Promise.all(waits).then(() => this.moved(from, to));
+    this.#given.join(from, to);
+    return undefined;
   }
 }

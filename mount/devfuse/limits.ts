@@ -45,15 +45,26 @@ export const INVALIDATIONS_PENDING_MAX = 65_536;
  */
 export const REPLY_PIECES_MAX = 512;
 /**
- * The kernel may use names in a delegated directory for this long without asking. A recall of the
- * directory is answered after this time, so it delays other machines.
+ * The kernel may use a leased name for this long without asking. After a recall, programs that use
+ * its directory wait until this time is over.
  */
-export const NAME_VALIDITY_MS = 100;
+export const NAME_VALIDITY_MS = 30;
 /** The kernel rounds times up to its ticks. */
 export const NAME_VALIDITY_MARGIN_MS = 20;
-/** Interval at which threads that got such names are looked at, and during a recall. */
-export const NAME_SWEEP_MS = 250;
-export const NAME_POLL_MS = 5;
+/** Interval at which threads that got such names are looked at, and while a program waits. */
+export const NAME_SWEEP_MS = 20;
+export const NAME_POLL_MS = 2;
+/** Lookups in a directory that get no validity after a recall. The next recall may come soon. */
+export const NAMES_REFUSED_AFTER_RECALL = 64;
+/** The same if the recall has met names. So many lookups take as long as the wait for these. */
+export const NAMES_REFUSED_AFTER_WAIT = 2048;
+/** Directories for which such a count is kept. */
+export const NAME_DIRECTORIES_MAX = 4096;
+/**
+ * Before Linux 5.8, a reply can bring back attributes that a notice has dropped. This is the first
+ * version of the protocol that only later kernels have. Earlier ones get no names.
+ */
+export const NAMES_FUSE_MINOR_MIN = 32;
 
 /** A new mount waits this long for the attributes of its root. Then it is ready without them. */
 export const FIRST_STAT_MS_MAX = 2_000;

@@ -310,13 +310,14 @@ export interface FileSystem {
   ): Promise<void>;
   removexattr(ctx: OpContext, ino: Ino, name: Uint8Array): Promise<void>;
 
-  /**
-   * Whether the kernel may use names of this directory, and their absence, for a moment without
-   * asking. Before another client changes the directory, the listener of `onNamesEnd` is called.
-   */
+  /** Whether only this client uses the directory now, so that its names will probably last. */
   mayKeepNames(directory: Ino): boolean;
-  /** The promise of the listener resolves when the kernel keeps no names any more. */
-  onNamesEnd(listener: () => Promise<void>): void;
+  /**
+   * Whether the name leads to `attr`, or with null to nothing, under a lease that lasts for a while.
+   * Then the listener of `onInvalidate` is called for the directory or the inode, before a change of
+   * them by another client is acknowledged.
+   */
+  isLeased(entry: Entry, attr: Attr | null): boolean;
   /**
    * Sets the listener that tells the kernel to drop cached data. There is at most one. `told`
    * resolves once the kernel has done so.

@@ -141,6 +141,11 @@ export interface MetaService {
   packInto(blocks: BlockService): void;
   /** Whether that would probably happen to a commit of this file that is made now. */
   packs(attr: Attr): boolean;
+  /**
+   * Like `cached.lookup`, but undefined unless the lease holds long enough for the kernel to keep
+   * the name. Absent without a cache.
+   */
+  lastingLookup?(parent: Ino, name: Uint8Array): Attr | null | undefined;
   /** See FileSystem. */
   mayKeepNames(directory: Ino): boolean;
   onNamesEnd(listener: () => Promise<void>): void;

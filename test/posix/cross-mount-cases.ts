@@ -58,6 +58,35 @@ while not all([gone(h) for h in handles]): time.sleep(0.1)
 `;
 
 /**
+ * The kernel keeps names for a moment. A directory that was recalled gets none for long, so each
+ * change has a new one. It is made by the mount that looks, or by the one that changes.
+ */
+const KEPT_NAMES_END = `
+a, b = sys.argv[1], sys.argv[2]
+def seen(path):
+    try: s = os.stat(path + "/d/f")
+    except FileNotFoundError: return None
+    return (s.st_ino, s.st_mode, s.st_size, s.st_nlink)
+changes = [
+    lambda p: os.unlink(p + "/d/f"),
+    lambda p: os.chmod(p + "/d/f", 0o600),
+    lambda p: write_file(p + "/d/f", b"longer"),
+    lambda p: os.rename(p + "/d/g", p + "/d/f"),
+    lambda p: os.link(p + "/d/f", p + "/other"),
+    lambda p: os.rename(p + "/d", p + "/e"),
+]
+for round in range(2 * len(changes)):
+    name = "/%d" % round
+    maker = (a, b)[round % 2] + name
+    os.makedirs(maker + "/d")
+    for file in "fg": write_file(maker + "/d/" + file, b"old")
+    for look in range(100): before = seen(b + name)
+    changes[round // 2](a + name)
+    after = seen(b + name)
+    assert after != before and after == seen(a + name), (round, before, after)
+`;
+
+/**
  * A descriptor stays open on one mount while the other changes the mode, makes names in the same
  * directory and writes. A lock makes the reader wait for the kernel's invalidation, as SQLite does.
  */
@@ -470,6 +499,10 @@ export function crossMountCases(
     {
       name: 'each mount sees changes of names and attributes of the others at once',
       run: (dirs) => pythonOn(dirs, VISIBLE_AT_ONCE, String(4 * scale)),
+    },
+    {
+      name: 'a path that one mount has just used shows the change of another at once',
+      run: (dirs) => pythonOn(dirs, KEPT_NAMES_END),
     },
     {
       name: 'a map that is created after a close on another mount shows the stores of that mount',

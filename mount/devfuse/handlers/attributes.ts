@@ -1,3 +1,4 @@
+import { raceAbort } from '../../../src/base/async.ts';
 import { FsError } from '../../../src/base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
@@ -8,20 +9,31 @@ import {
   encodeStatfs,
   encodeStatx,
 } from '../protocol/attributes.ts';
-import type { Handler } from './handler.ts';
+import type { Handler, HandlerContext, Reply, Request } from './handler.ts';
 import { isUmountCommand } from './sync.ts';
+import { attrValidities, changing, NOT_KEPT } from './validities.ts';
 
-export const getattr: Handler = async ({ ctx, ino, body }, { fileSystem, validities }) => ({
-  message: encodeAttr(await fileSystem.getattr(ctx, ino, decodeGetattr(body)), validities),
-});
+/** The attributes of a directory are the gate to its names: see KernelNames. */
+async function attributes(
+  request: Request,
+  context: HandlerContext,
+  encode: typeof encodeAttr,
+): Promise<Reply> {
+  const { ctx, ino, body } = request;
+  const handle = decodeGetattr(body);
+  const passage = context.names.passage(ino, ctx.caller.pid);
+  if (passage !== undefined) await raceAbort(passage, ctx.signal, () => new FsError('EINTR'));
+  const attr = await context.fileSystem.getattr(ctx, ino, handle);
+  return { message: encode(attr, attrValidities(ino, context)) };
+}
+
+export const getattr: Handler = (request, context) => attributes(request, context, encodeAttr);
 
 /** struct fuse_statx_in begins like that of GETATTR. The reply always has all fields. */
-export const statx: Handler = async ({ ctx, ino, body }, { fileSystem, validities }) => ({
-  message: encodeStatx(await fileSystem.getattr(ctx, ino, decodeGetattr(body)), validities),
-});
+export const statx: Handler = (request, context) => attributes(request, context, encodeStatx);
 
 export const setattr: Handler = async ({ ctx, ino, body }, context) => {
-  const { fileSystem, validities, clearsSuidSgid } = context;
+  const { fileSystem, clearsSuidSgid } = context;
   const { handle, request } = decodeSetattr(body);
   if (request.size !== undefined && request.size > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
   const changesOwner = request.uid !== undefined || request.gid !== undefined;
@@ -32,13 +44,10 @@ export const setattr: Handler = async ({ ctx, ino, body }, context) => {
     changesOwner &&
     request.mode === undefined &&
     !isDirectory(await fileSystem.getattr(ctx, ino, handle));
-  const attr = await fileSystem.setattr(
-    ctx,
-    ino,
-    clears ? { ...request, clearSuidSgid: true } : request,
-    handle,
-  );
-  return { message: encodeAttr(attr, validities) };
+  const wanted = clears ? { ...request, clearSuidSgid: true } : request;
+  const attr = await changing([ino], ctx, context, () => fileSystem.setattr(ctx, ino, wanted, handle));
+  // Some kernels keep this reply even if a notice has overtaken it. That would open the gate.
+  return { message: encodeAttr(attr, isDirectory(attr) ? NOT_KEPT : attrValidities(ino, context)) };
 };
 
 export const statfs: Handler = async ({ ctx }, { fileSystem }) => {

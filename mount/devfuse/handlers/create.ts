@@ -10,19 +10,13 @@ import {
   S_ISVTX,
 } from '../../../src/base/posix.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { Caller, OpContext, OpenResult } from '../../../src/ports/file-system.ts';
+import type { Caller, Entry, OpContext, OpenResult } from '../../../src/ports/file-system.ts';
 import { CREATE_ATTEMPTS_MAX } from '../../limits.ts';
 import { type CreateMessage, decodeCreate, decodeTmpfile, encodeCreate } from '../protocol/files.ts';
 import { abandon, openFlags } from './files.ts';
-import {
-  type Handler,
-  type HandlerContext,
-  type Reply,
-  type Request,
-  validitiesIn,
-  withUmask,
-} from './handler.ts';
+import { type Handler, type HandlerContext, type Reply, type Request, withUmask } from './handler.ts';
 import { clearSuidSgid } from './suid-sgid.ts';
+import { attrValidities, entryValidities } from './validities.ts';
 
 /** Permission bits for each access mode of open(2). The fourth mode is a speciality of Linux. */
 const ACCESS_BITS = [0o4, 0o2, 0o6, undefined] as const;
@@ -45,11 +39,11 @@ export const create: Handler = async (request, context) => {
   for (let attempt = 1; ; attempt++) {
     try {
       const created = await context.fileSystem.create(withUmask(ctx, umask), ino, name, mode, flags);
-      return createdReply(ctx, context, created, flags, ino);
+      return createdReply(ctx, context, created, flags, { parent: ino, name });
     } catch (error) {
       if (!hasCode(error, 'EEXIST') || (flags & O_EXCL) !== 0) throw error;
       const opened = await openExisting(request, context, message);
-      if (opened !== undefined) return createdReply(ctx, context, opened, flags, ino);
+      if (opened !== undefined) return createdReply(ctx, context, opened, flags, { parent: ino, name });
       if (attempt === CREATE_ATTEMPTS_MAX) throw new FsError('ESTALE', undefined, { cause: error });
     }
   }
@@ -129,13 +123,13 @@ function createdReply(
   context: HandlerContext,
   created: Opened,
   flags: number,
-  parent?: Ino,
+  entry?: Entry,
 ): Reply {
   const ino = created.attr.ino as Ino;
   return {
     message: encodeCreate(
       created.attr,
-      validitiesIn(parent, ctx, context),
+      entry ? entryValidities(entry, created.attr, ctx, context) : attrValidities(ino, context),
       created.handle,
       openFlags(created, flags, context),
     ),

@@ -1,7 +1,7 @@
 import { FsError } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { OpContext } from '../../../src/ports/file-system.ts';
+import type { Entry, OpContext } from '../../../src/ports/file-system.ts';
 import {
   decodeLink,
   decodeLookup,
@@ -17,19 +17,20 @@ import {
   type HandlerContext,
   type Reply,
   type Request,
-  validitiesIn,
   withUmask,
 } from './handler.ts';
+import { attrValidities, entryValidities } from './validities.ts';
 
 /**
  * LOOKUP, and requests that create an entry. Each reply has an inode, which the kernel then
  * references.
  */
 
-/** `parent`: the directory of the name, if the inode was found by one. */
-function entryReply(attr: Attr, ctx: OpContext, context: HandlerContext, parent?: Ino): Reply {
+/** `entry`: the name, if the inode was found by one. */
+function entryReply(attr: Attr, ctx: OpContext, context: HandlerContext, entry?: Entry): Reply {
+  const validities = entry ? entryValidities(entry, attr, ctx, context) : attrValidities(attr.ino, context);
   return {
-    message: encodeEntry(attr, validitiesIn(parent, ctx, context)),
+    message: encodeEntry(attr, validities),
     undelivered: () => context.fileSystem.forget(attr.ino as Ino, 1),
   };
 }
@@ -38,21 +39,33 @@ export const lookup: Handler = (request, context) => {
   const name = decodeLookup(request.body);
   if (typeof name === 'string') return lookupInode(request, context, name);
   const found = context.fileSystem.tryLookup(request.ino, name);
-  return found === undefined ? lookupName(request, context, name) : lookupAnswer(request, context, found);
+  return found === undefined
+    ? lookupName(request, context, name)
+    : lookupAnswer(request, context, name, found);
 };
 
 async function lookupName(request: Request, context: HandlerContext, name: Uint8Array): Promise<Answer> {
   try {
-    return lookupAnswer(request, context, await context.fileSystem.lookup(request.ctx, request.ino, name));
+    return lookupAnswer(
+      request,
+      context,
+      name,
+      await context.fileSystem.lookup(request.ctx, request.ino, name),
+    );
   } catch (error) {
     if (!(error instanceof FsError) || error.code !== 'ENOENT') throw error;
-    return lookupAnswer(request, context, null);
+    return lookupAnswer(request, context, name, null);
   }
 }
 
-function lookupAnswer({ ctx, ino }: Request, context: HandlerContext, found: Attr | null): Answer {
-  if (found !== null) return entryReply(found, ctx, context, ino);
-  const { entry } = validitiesIn(ino, ctx, context);
+function lookupAnswer(
+  { ctx, ino }: Request,
+  context: HandlerContext,
+  name: Uint8Array,
+  found: Attr | null,
+): Answer {
+  if (found !== null) return entryReply(found, ctx, context, { parent: ino, name });
+  const { entry } = entryValidities({ parent: ino, name }, null, ctx, context);
   return entry.sec === 0 && entry.nsec === 0 ? 'ENOENT' : { message: encodeAbsentEntry(entry) };
 }
 
@@ -68,26 +81,30 @@ export const mknod: Handler = async ({ ctx, ino, body }, context) => {
     await context.fileSystem.mknod(withUmask(ctx, umask), ino, name, mode, rdev),
     ctx,
     context,
-    ino,
+    { parent: ino, name },
   );
 };
 
 export const mkdir: Handler = async ({ ctx, ino, body }, context) => {
   const { name, mode, umask } = decodeMkdir(body);
-  return entryReply(
-    await context.fileSystem.mkdir(withUmask(ctx, umask), ino, name, mode),
-    ctx,
-    context,
-    ino,
-  );
+  return entryReply(await context.fileSystem.mkdir(withUmask(ctx, umask), ino, name, mode), ctx, context, {
+    parent: ino,
+    name,
+  });
 };
 
 export const symlink: Handler = async ({ ctx, ino, body }, context) => {
   const { name, target } = decodeSymlink(body);
-  return entryReply(await context.fileSystem.symlink(ctx, ino, name, target), ctx, context, ino);
+  return entryReply(await context.fileSystem.symlink(ctx, ino, name, target), ctx, context, {
+    parent: ino,
+    name,
+  });
 };
 
 export const link: Handler = async ({ ctx, ino, body }, context) => {
   const { oldNodeId, name } = decodeLink(body);
-  return entryReply(await context.fileSystem.link(ctx, oldNodeId as Ino, ino, name), ctx, context, ino);
+  return entryReply(await context.fileSystem.link(ctx, oldNodeId as Ino, ino, name), ctx, context, {
+    parent: ino,
+    name,
+  });
 };

@@ -2,7 +2,7 @@ import type { ErrnoName } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import type { FileHandle, FileSystem, OpContext } from '../../../src/ports/file-system.ts';
 import type { KernelNames } from '../kernel-names.ts';
-import { type Validities, validityOf } from '../protocol/attributes.ts';
+import type { Validities } from '../protocol/attributes.ts';
 import type { RequestReader } from '../protocol/wire.ts';
 
 /** One request to a handler. */
@@ -46,20 +46,6 @@ export interface HandlerContext {
 /** Only requests that create something contain a umask. */
 export function withUmask({ caller, signal }: OpContext, umask: number): OpContext {
   return { caller: { uid: caller.uid, gid: caller.gid, pid: caller.pid, umask }, signal };
-}
-
-/**
- * Validities of an entry in `directory` and of its attributes, for a reply that is sent in the same
- * turn of the event loop. Undefined: no name led to the inode.
- */
-export function validitiesIn(
-  directory: Ino | undefined,
-  { caller }: OpContext,
-  context: HandlerContext,
-): Validities {
-  const { fileSystem, validities, names } = context;
-  if (directory === undefined || !fileSystem.mayKeepNames(directory)) return validities;
-  return { attr: validities.attr, entry: validityOf(names.give(caller.pid)) };
 }
 
 /**

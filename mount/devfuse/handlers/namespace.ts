@@ -2,23 +2,30 @@ import type { Ino } from '../../../src/base/ids.ts';
 import { decodeName, decodeRename, decodeRename2, type RenameMessage } from '../protocol/entries.ts';
 import { encodeBytes, encodeEmpty } from '../protocol/plain.ts';
 import type { Handler, HandlerContext, Reply, Request } from './handler.ts';
+import { changing } from './validities.ts';
 
 /** Removing and renaming entries; READLINK. */
 
-export const unlink: Handler = async ({ ctx, ino, body }, { fileSystem }) => {
-  await fileSystem.unlink(ctx, ino, decodeName(body));
+export const unlink: Handler = async ({ ctx, ino, body }, context) => {
+  const name = decodeName(body);
+  await changing([ino], ctx, context, () => context.fileSystem.unlink(ctx, ino, name));
   return { message: encodeEmpty() };
 };
 
-export const rmdir: Handler = async ({ ctx, ino, body }, { fileSystem }) => {
-  await fileSystem.rmdir(ctx, ino, decodeName(body));
+export const rmdir: Handler = async ({ ctx, ino, body }, context) => {
+  const name = decodeName(body);
+  await changing([ino], ctx, context, () => context.fileSystem.rmdir(ctx, ino, name));
   return { message: encodeEmpty() };
 };
 
 async function renameAs(request: Request, context: HandlerContext, message: RenameMessage): Promise<Reply> {
   const { ctx, ino } = request;
   const { name, newParent, newName, flags } = message;
-  await context.fileSystem.rename(ctx, ino, name, newParent as Ino, newName, flags);
+  const target = newParent as Ino;
+  await changing([ino, target], ctx, context, async () => {
+    await context.fileSystem.rename(ctx, ino, name, target, newName, flags);
+    if (target !== ino) await context.names.moved(ino, target);
+  });
   return { message: encodeEmpty() };
 }
 

@@ -9,6 +9,7 @@ import {
   joinXattrNames,
 } from '../protocol/xattrs.ts';
 import type { Handler } from './handler.ts';
+import { changing } from './validities.ts';
 
 export const getxattr: Handler = ({ ctx, ino, body }, { fileSystem, accessLists }) => {
   const { size, name } = decodeGetxattr(body);
@@ -25,16 +26,18 @@ export const listxattr: Handler = async ({ ctx, ino, body }, { fileSystem, acces
   return { message: encodeXattr(joinXattrNames(names), size) };
 };
 
-export const setxattr: Handler = async ({ ctx, ino, body }, { fileSystem, accessLists }) => {
+export const setxattr: Handler = async ({ ctx, ino, body }, context) => {
+  const { fileSystem, accessLists } = context;
   const { flags, clearSgid, name, value } = decodeSetxattr(body, accessLists);
   checkSystemXattr(name, accessLists);
-  await fileSystem.setxattr(ctx, ino, name, value, { flags, clearSgid });
+  await changing([ino], ctx, context, () => fileSystem.setxattr(ctx, ino, name, value, { flags, clearSgid }));
   return { message: encodeEmpty() };
 };
 
-export const removexattr: Handler = async ({ ctx, ino, body }, { fileSystem, accessLists }) => {
+export const removexattr: Handler = async ({ ctx, ino, body }, context) => {
+  const { fileSystem, accessLists } = context;
   const name = decodeXattrName(body);
   checkSystemXattr(name, accessLists);
-  await fileSystem.removexattr(ctx, ino, name);
+  await changing([ino], ctx, context, () => fileSystem.removexattr(ctx, ino, name));
   return { message: encodeEmpty() };
 };

@@ -20,16 +20,18 @@ export function entriesPerReply(sizeBytes: number, plus: boolean): number {
   return Math.floor(sizeBytes / ((plus ? ENTRY_BYTES : 0) + DIRENT_BYTES_MIN));
 }
 
+type ValiditiesOf = (name: Uint8Array, attr: Attr) => Validities;
+
 /** Fills one reply of at most `sizeBytes` with entries until one does not fit. */
 export class DirectoryPacker {
   readonly #out: MessageWriter;
   readonly #end: number;
-  readonly #plus: Validities | undefined;
+  readonly #plus: ValiditiesOf | undefined;
 
   /**
    * `plus` makes it a reply to READDIRPLUS, and limits the time for which the kernel may cache it.
    */
-  constructor(sizeBytes: number, plus: Validities | undefined) {
+  constructor(sizeBytes: number, plus: ValiditiesOf | undefined) {
     this.#out = MessageWriter.reply(sizeBytes);
     this.#end = OUT_HEADER_BYTES + sizeBytes;
     this.#plus = plus;
@@ -40,7 +42,7 @@ export class DirectoryPacker {
     const direntBytes = align8(DIRENT_BYTES + entry.name.length);
     const bytes = direntBytes + (this.#plus === undefined ? 0 : ENTRY_BYTES);
     if (this.#out.at + bytes > this.#end) return false;
-    if (this.#plus !== undefined) this.#putEntry(entry.attr, this.#plus);
+    if (this.#plus !== undefined) this.#putEntry(entry, this.#plus);
     this.#out
       .u64(entry.ino)
       .u64(entry.cookie)
@@ -55,9 +57,9 @@ export class DirectoryPacker {
    * Without attributes, the inode number is 0. The kernel then takes only the name, and counts no
    * lookup.
    */
-  #putEntry(attr: Attr | undefined, validities: Validities): void {
+  #putEntry({ name, attr }: DirectoryEntry, validities: ValiditiesOf): void {
     if (attr === undefined) this.#out.zeros(ENTRY_BYTES);
-    else putEntry(this.#out, attr, validities);
+    else putEntry(this.#out, attr, validities(name, attr));
   }
 
   finish(): Buffer {

@@ -33,6 +33,9 @@ import type { ReplayReport } from './replay/replay.ts';
 import type { Adoption, UnsentChanges } from './replay/unsent.ts';
 import { Packer } from './write-behind/packer.ts';
 
+/** If this process stands still, the kernel's names must expire before the lease does. */
+const LASTING_LEASE_MS_MIN = 250;
+
 /**
  * Client of the metadata cluster. Reads are answered from the leased cache if possible, and
  * otherwise by the leader. A commit takes effect at most once. Returned attributes and rows are
@@ -175,6 +178,11 @@ export class MetaClient extends MetaReads implements MetaService {
 
   packs(attr: Attr): boolean {
     return this.#state.writeBehind?.log.packer?.ready === true && this.answersAhead(attr);
+  }
+
+  lastingLookup(parent: Ino, name: Uint8Array): Attr | null | undefined {
+    const { lease, cache } = this.#state;
+    return lease.lasts(LASTING_LEASE_MS_MIN) ? cache.lookup(parent, name) : undefined;
   }
 
   mayKeepNames(directory: Ino): boolean {

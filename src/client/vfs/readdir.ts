@@ -1,4 +1,4 @@
-import { fromBinary, toBinary } from '../../base/bytes.ts';
+import { equalBytes, fromBinary, toBinary } from '../../base/bytes.ts';
 import { asFsError, FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
@@ -51,6 +51,7 @@ export class DirectoryStream {
   /** Names by cookie, as returned by the last read. */
   #lastNames = new Map<number, string>();
   #page: Page | undefined;
+  #usesAttrs = false;
   #parent: Ino | undefined;
   /** See ListingPosition. */
   #startVersion: number | undefined;
@@ -99,7 +100,7 @@ export class DirectoryStream {
       const name = toBinary(entry.name);
       const position = this.#positions.cookieOf(name);
       names.set(position, name);
-      out.push(this.#entry(position, entry));
+      out.push(this.#entry(position, entry, withAttrs));
     }
     this.#lastNames = names;
     return out;
@@ -120,9 +121,9 @@ export class DirectoryStream {
     return name;
   }
 
-  #entry(cookie: number, { name, ino, type, attr }: DirEntry): DirectoryEntry {
+  #entry(cookie: number, { name, ino, type, attr }: DirEntry, withAttrs: boolean): DirectoryEntry {
     const entry = { name, ino: ino as Ino, type, cookie };
-    return attr ? { ...entry, attr: this.#source.view(attr) } : entry;
+    return attr && withAttrs ? { ...entry, attr: this.#source.view(attr) } : entry;
   }
 
   async #pageAfter(
@@ -132,18 +133,24 @@ export class DirectoryStream {
     signal: AbortSignal | undefined,
   ): Promise<Page> {
     const page = this.#page;
-    const last = page?.at ? toBinary(page.entries[page.at - 1]!.name) : page?.after;
-    const continues = page !== undefined && last === after;
-    if (continues && page.changeCount === this.#source.changeCount() && page.withAttrs === withAttrs) {
-      if (page.at < page.entries.length || page.end) return page;
+    const at = page && positionAfter(page, after);
+    const continues = page !== undefined && at !== undefined;
+    const usedUp = continues && at === page.entries.length;
+    const isCurrent = continues && page.changeCount === this.#source.changeCount();
+    if (isCurrent && (page.withAttrs || !withAttrs) && (!usedUp || page.end)) {
+      page.at = at;
+      return page;
     }
-    // A full page is read only if the last page was used up. While the directory changes often,
-    // most of it would be discarded.
-    const usedUp = continues && page.at === page.entries.length;
-    const limit = Math.min(READDIR_ENTRIES_MAX, usedUp ? READDIR_ENTRIES_MAX : Math.max(wanted, 64));
+    // The kernel always begins with attributes. If it asks for them again, the program uses them.
+    this.#usesAttrs ||= withAttrs && after !== '';
+    // A full page is read unless the last one was discarded. While the directory changes often,
+    // most of it would be discarded too.
+    const limit =
+      usedUp || isCurrent ? READDIR_ENTRIES_MAX : Math.min(READDIR_ENTRIES_MAX, Math.max(wanted, 64));
     const changeCount = this.#source.changeCount();
-    const listed = await this.#list(usedUp ? page.listedTo : after, limit, withAttrs, signal);
-    this.#page = { after, withAttrs, changeCount, at: 0, ...listed };
+    const hasAttrs = withAttrs || this.#usesAttrs;
+    const listed = await this.#list(usedUp ? page.listedTo : after, limit, hasAttrs, signal);
+    this.#page = { after, withAttrs: hasAttrs, changeCount, at: 0, ...listed };
     return this.#page;
   }
 
@@ -167,4 +174,15 @@ export class DirectoryStream {
       throw thrown;
     }
   }
+}
+
+/**
+ * The position in the page after a name that it has returned. The kernel takes only the entries
+ * that fit into its buffer, so this need not be the last one.
+ */
+function positionAfter({ entries, at, after }: Page, name: string): number | undefined {
+  if (name === after) return 0;
+  const bytes = fromBinary(name);
+  for (let next = at; next > 0; next--) if (equalBytes(entries[next - 1]!.name, bytes)) return next;
+  return undefined;
 }

@@ -10,6 +10,7 @@ import type {
   ConditionalFileSystem,
   CopyFileEnd,
   DirectoryEntry,
+  Entry,
   ExpectedFile,
   FileHandle,
   HeldLock,
@@ -454,8 +455,9 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return this.#core.meta.mayKeepNames(this.#real(directory));
   }
 
-  onNamesEnd(listener: () => Promise<void>): void {
-    this.#core.meta.onNamesEnd(listener);
+  isLeased({ parent, name }: Entry, attr: Attr | null): boolean {
+    const leased = this.#core.meta.lastingLookup?.(this.#real(parent), name);
+    return attr === null ? leased === null : leased?.ino === attr.ino && leased.version === attr.version;
   }
 
   onInvalidate(

@@ -758,8 +758,8 @@ export class MemoryFileSystem implements FileSystem {
     return false;
   }
 
-  onNamesEnd(): void {
-    // The kernel keeps no names.
+  isLeased(): boolean {
+    return false;
   }
 
   onInvalidate(listener: (invalidations: readonly CacheInvalidation[]) => void): void {

@@ -74,24 +74,26 @@ export class DirectoryCache {
     return covered ? null : undefined;
   }
 
-  /**
-   * Up to `limit` entries after `after`. Undefined if not all entries of the directory are known.
-   */
+  /** `limit` entries after `after`, or all that follow. Undefined if they are not known. */
   list(
     ino: number,
     after: Uint8Array,
     limit: number,
   ): { entries: { name: Uint8Array; entry: CachedEntry }[]; end: boolean } | undefined {
     const directory = this.#directories.get(ino);
-    if (!directory?.complete) return undefined;
+    if (directory === undefined) return undefined;
+    const { complete, knownUpTo = '' } = directory;
+    const from = toBinary(after);
+    if (!complete && from >= knownUpTo) return undefined;
     const names = sortedNames(directory);
-    const start = firstAfter(names, toBinary(after));
+    const start = firstAfter(names, from);
     const page = names.slice(start, start + limit);
+    if (!complete && (page.length < limit || (page.at(-1) ?? '') > knownUpTo)) return undefined;
     const entries = page.map((name) => ({
       name: fromBinary(name),
       entry: directory.entries.get(name)!,
     }));
-    return { entries, end: start + page.length >= names.length };
+    return { entries, end: complete && start + page.length >= names.length };
   }
 
   /** The cached entries of a directory that lead to one of `inos`. */

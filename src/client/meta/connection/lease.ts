@@ -34,6 +34,11 @@ export class Lease {
     return this.#held;
   }
 
+  /** Whether the lease holds for `ms` more, unless the connection ends. */
+  lasts(ms: number): boolean {
+    return this.#held && this.#clock.nowMs() + ms < this.#untilMs;
+  }
+
   /** `untilMs` is the sending time of an answered ping, plus the lease time. */
   extend(untilMs: number): void {
     if (untilMs <= this.#clock.nowMs()) return;

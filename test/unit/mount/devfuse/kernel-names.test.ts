@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { KernelNames } from '../../../../mount/devfuse/kernel-names.ts';
-import { NAME_VALIDITY_MS } from '../../../../mount/devfuse/limits.ts';
+import { NAME_VALIDITY_MS, NAMES_REFUSED_AFTER_WAIT } from '../../../../mount/devfuse/limits.ts';
 import { threadProgress } from '../../../../mount/thread-progress.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 
@@ -13,48 +13,73 @@ function names(threads: Record<number, string | undefined>): {
   readonly names: KernelNames;
 } {
   const timers = new VirtualTimers();
-  return { timers, names: new KernelNames(timers, (thread) => threads[thread]) };
+  const started = new KernelNames(timers, (thread) => threads[thread]);
+  started.start(() => true);
+  return { timers, names: started };
 }
 
-test('without names there is no wait', async () => {
-  const { timers, names: none } = names({});
+const [THREAD, DIRECTORY, FILE] = [7, 2, 3];
+
+/** The time for which a GETATTR of the directory waits after its recall. */
+async function waitAfterRecall({ timers, names: given }: ReturnType<typeof names>): Promise<number> {
   const before = timers.nowMs();
-  await timers.resolve(none.expired());
-  assert.equal(timers.nowMs(), before);
+  given.recalled(DIRECTORY);
+  await timers.resolve(given.passage(DIRECTORY, THREAD + 1) ?? Promise.resolve());
+  return timers.nowMs() - before;
+}
+
+test('without names in the directory there is no wait', async () => {
+  const fixture = names({});
+  fixture.names.give(THREAD, DIRECTORY + 10, FILE);
+  assert.equal(await waitAfterRecall(fixture), 0);
 });
 
 test('names expire a validity after the reply, if the thread sleeps or has ended', async () => {
-  const { timers, names: given } = names({});
-  assert.equal(given.give(7), NAME_VALIDITY_MS);
-  const before = timers.nowMs();
-  await timers.resolve(given.expired());
-  const waitedMs = timers.nowMs() - before;
+  const fixture = names({});
+  fixture.names.give(THREAD, DIRECTORY, FILE);
+  const waitedMs = await waitAfterRecall(fixture);
   assert.ok(waitedMs > NAME_VALIDITY_MS && waitedMs < 2 * NAME_VALIDITY_MS, `${waitedMs} ms`);
 });
 
 test('the validity of a thread that waits for a processor begins when it runs', async () => {
-  const threads: Record<number, string | undefined> = { 7: 'not run yet' };
-  const { timers, names: given } = names(threads);
-  given.give(7);
-  const before = timers.nowMs();
-  timers.after(3_000, () => {
-    threads[7] = 'running';
+  const threads: Record<number, string | undefined> = { [THREAD]: 'not run yet' };
+  const fixture = names(threads);
+  fixture.names.give(THREAD, DIRECTORY, FILE);
+  fixture.timers.after(3_000, () => {
+    threads[THREAD] = 'running';
   });
-  await timers.resolve(given.expired());
-  assert.ok(timers.nowMs() - before >= 3_000 + NAME_VALIDITY_MS);
+  assert.ok((await waitAfterRecall(fixture)) >= 3_000 + NAME_VALIDITY_MS);
 });
 
-test('names that expired long ago cost no wait', async () => {
-  const { timers, names: given } = names({});
-  for (let thread = 1; thread < 100; thread++) given.give(thread);
-  await timers.resolve(timers.sleep(1_000));
-  const before = timers.nowMs();
-  await timers.resolve(given.expired());
-  assert.equal(timers.nowMs(), before);
+test('names that expired long ago cost no wait, and leave no timer', async () => {
+  const fixture = names({});
+  for (let thread = 1; thread < 100; thread++) fixture.names.give(thread, DIRECTORY, FILE);
+  await fixture.timers.advance(1_000);
+  assert.equal(await waitAfterRecall(fixture), 0);
+  assert.equal(fixture.timers.waiting, 0);
 });
 
-test('a thread of another PID namespace gets no names', () => {
-  assert.equal(names({}).names.give(0), 0);
+test('a recall of a file makes no program wait', () => {
+  const { names: given } = names({});
+  given.give(THREAD, DIRECTORY, FILE);
+  given.recalled(FILE);
+  assert.deepEqual([given.passage(DIRECTORY, THREAD), given.passage(FILE, THREAD)], [undefined, undefined]);
+  assert.equal(given.keepsAttributes(FILE), false);
+});
+
+test('a directory that has made a program wait gets no names until its lookups have cost as much', async () => {
+  const fixture = names({});
+  fixture.names.give(THREAD, DIRECTORY, FILE);
+  await waitAfterRecall(fixture);
+  assert.ok(fixture.names.offers(THREAD, DIRECTORY, true), 'a delegated directory gets them at once');
+  let refused = 0;
+  while (!fixture.names.offers(THREAD, DIRECTORY, false)) refused++;
+  assert.equal(refused, NAMES_REFUSED_AFTER_WAIT);
+});
+
+test('a thread of another PID namespace gets no names, nor does a kernel without the gate', () => {
+  assert.equal(names({}).names.offers(0, DIRECTORY, true), false);
+  assert.equal(new KernelNames(new VirtualTimers()).offers(THREAD, DIRECTORY, true), false);
 });
 
 test('the progress of a thread is seen in /proc', async () => {

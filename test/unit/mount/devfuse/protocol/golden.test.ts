@@ -408,7 +408,7 @@ describe('FUSE directories', () => {
   });
 
   it('packs struct fuse_direntplus; without attributes, the inode number is 0', () => {
-    const packer = new DirectoryPacker(400, VALIDITIES);
+    const packer = new DirectoryPacker(400, () => VALIDITIES);
     assert.ok(packer.add(entry('.', 1)));
     assert.ok(packer.add(entry('a', 2, true)));
     const hex = bodyHex(packer.finish());

@@ -1,0 +1,145 @@
+import type { HandlerContext } from '../../../mount/devfuse/handlers/handler.ts';
+import { attrValidities, changing, entryValidities } from '../../../mount/devfuse/handlers/validities.ts';
+import { KernelNames } from '../../../mount/devfuse/kernel-names.ts';
+import { validityOf } from '../../../mount/devfuse/protocol/attributes.ts';
+import type { Ino } from '../../../src/base/ids.ts';
+import { type Random, seededRandom } from '../../../src/base/random.ts';
+import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { OpContext } from '../../../src/ports/file-system.ts';
+import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
+import { bytes } from '../../support/namespace/namespace-ops.ts';
+import { type AttrReply, ModelKernel, type ModelMount } from './model-kernel.ts';
+
+const THREADS = [11, 12, 13];
+const ROUNDS = 12;
+/** A pair of new directories in each round, because a recalled directory gets no names for long. */
+const ROUND_MS = 150;
+
+const callerOf = (pid: number): OpContext => ({ caller: { uid: 0, gid: 0, pid } });
+
+/**
+ * Programs use paths through a model of the kernel and the real KernelNames, while another mount
+ * changes names and attributes. Each stat(2) must return a state of the time of its call.
+ */
+export class NamesSimulation implements ModelMount {
+  readonly violations: string[] = [];
+  readonly kernel: ModelKernel;
+  readonly #timers = new VirtualTimers();
+  readonly #random: Random;
+  readonly #context: HandlerContext;
+  /** The inode under the name `x`, by directory. */
+  readonly #files = new Map<number, number>();
+  readonly #versions = new Map<number, number>();
+  /** For each call under way, the states of its path since it began. */
+  readonly #calls = new Set<{ readonly directory: number; readonly states: Set<string> }>();
+  #lastFile = 1000;
+  #isRenaming = false;
+
+  constructor(seed: number) {
+    this.#random = seededRandom(seed);
+    this.kernel = new ModelKernel(this.#timers, this.#random, this);
+    const names = new KernelNames(this.#timers, (thread) => this.kernel.progress(thread));
+    names.start((ino) => this.kernel.dropAttributes(ino));
+    const fileSystem = { mayKeepNames: () => false, isLeased: () => !this.#isRenaming };
+    const validities = { entry: validityOf(0), attr: validityOf(1000) };
+    this.#context = { names, fileSystem, validities } as unknown as HandlerContext;
+  }
+
+  async run(): Promise<void> {
+    await this.#timers.resolve(
+      Promise.all([this.#otherMount(), ...THREADS.map((thread) => this.#program(thread))]),
+    );
+  }
+
+  async getattr(thread: number, ino: number): Promise<AttrReply> {
+    await this.#context.names.passage(ino, thread);
+    return { ino, version: this.#versions.get(ino) ?? 0, validities: attrValidities(ino, this.#context) };
+  }
+
+  lookup(thread: number, directory: number, name: string): AttrReply {
+    const ino = directory === 1 ? Number(name) : this.#fileIn(directory);
+    const entry = { parent: directory as Ino, name: bytes(name) };
+    const validities = entryValidities(
+      entry,
+      ino === 0 ? null : ({ ino } as Attr),
+      callerOf(thread),
+      this.#context,
+    );
+    return { ino, version: this.#versions.get(ino) ?? 0, validities };
+  }
+
+  rename(thread: number, from: number, to: number): Promise<boolean> {
+    return changing([from as Ino, to as Ino], callerOf(thread), this.#context, async () => {
+      this.#isRenaming = true;
+      await this.#timers.sleep(this.#random.below(10));
+      const ino = this.#fileIn(from);
+      if (ino !== 0) this.#files.set(to, ino).set(from, 0);
+      this.#changed();
+      await this.#timers.sleep(this.#random.below(10));
+      this.#isRenaming = false;
+      await this.#context.names.moved(from, to);
+      return ino !== 0;
+    });
+  }
+
+  get #isOver(): boolean {
+    return this.#timers.nowMs() >= ROUNDS * ROUND_MS;
+  }
+
+  #directory(): number {
+    return 2 + 2 * Math.floor(this.#timers.nowMs() / ROUND_MS) + this.#random.below(2);
+  }
+
+  #fileIn(directory: number): number {
+    if (!this.#files.has(directory)) this.#files.set(directory, ++this.#lastFile);
+    return this.#files.get(directory)!;
+  }
+
+  #stateOf(directory: number): string {
+    const ino = this.#fileIn(directory);
+    return ino === 0 ? 'none' : `${ino}@${this.#versions.get(ino) ?? 0}`;
+  }
+
+  #changed(): void {
+    for (const { directory, states } of this.#calls) states.add(this.#stateOf(directory));
+  }
+
+  async #program(thread: number): Promise<void> {
+    while (!this.#isOver) {
+      await this.#timers.sleep(this.#random.below(12));
+      const directory = this.#directory();
+      if (thread === THREADS[0] && this.#random.below(4) === 0)
+        await this.kernel.rename(thread, directory, directory ^ 1);
+      else await this.#stat(thread, directory);
+    }
+  }
+
+  /** Name and attributes are two reads, so the version may be later than the end of the name. */
+  async #stat(thread: number, directory: number): Promise<void> {
+    const call = { directory, states: new Set([this.#stateOf(directory)]) };
+    this.#calls.add(call);
+    const found = await this.kernel.stat(thread, directory);
+    this.#calls.delete(call);
+    const [ino, version = '0'] = found.split('@');
+    const isPossible = (state: string): boolean =>
+      state.split('@')[0] === ino && Number(state.split('@')[1] ?? 0) <= Number(version);
+    if ([...call.states].some(isPossible)) return;
+    this.violations.push(`${this.#timers.nowMs()} ms: /${directory}/x is ${found}, not ${[...call.states]}`);
+  }
+
+  async #otherMount(): Promise<void> {
+    const { names } = this.#context;
+    while (!this.#isOver) {
+      await this.#timers.sleep(this.#random.below(80));
+      const directory = this.#directory();
+      const ino = this.#fileIn(directory);
+      if (ino === 0 || this.#random.below(2) === 0) {
+        this.#files.set(directory, ++this.#lastFile);
+        names.recalled(directory);
+      }
+      this.#versions.set(ino, (this.#versions.get(ino) ?? 0) + 1);
+      names.recalled(ino);
+      this.#changed();
+    }
+  }
+}
