@@ -41,6 +41,7 @@ export class KernelNames {
   /** Lookups that each directory answers without a validity, before it gives names again. */
   readonly #refusals = new LruMap<number, number>(NAME_DIRECTORIES_MAX);
   readonly #changes = new SetMap<number, OwnChange>();
+  readonly #moves = new Set<{ readonly from: number; readonly to: number; isRecalled: boolean }>();
   #drop: DropAttributes | undefined;
 
   constructor(timers: Timers, progress: ThreadProgress = threadProgress) {
@@ -77,6 +78,7 @@ export class KernelNames {
   recalled(ino: number): void {
     this.#refuse(ino, NAMES_REFUSED_AFTER_RECALL);
     if (this.#given.isEmpty) return;
+    for (const move of this.#moves) move.isRecalled ||= ino === move.from || ino === move.to;
     this.#close(ino);
     const parents = this.#given.parentsOf(ino);
     if (parents.length === 0) return;
@@ -147,13 +149,20 @@ export class KernelNames {
   }
 
   /**
-   * A rename between two directories is done. The kernel will move the name with its validity, so
-   * the reply must wait for the result. Undefined: it need not wait.
+   * Runs a rename. The kernel will move the name with its validity. If a recall has come in between,
+   * that name may be wrong. So the reply waits until it has expired.
    */
-  moved(from: number, to: number): Promise<unknown> | undefined {
-    const waits = [this.#given.reopened(from), this.#given.reopened(to)];
-    if (waits.some((wait) => wait !== undefined)) return Promise.all(waits).then(() => this.moved(from, to));
+  async moving<T>(from: number, to: number, run: () => Promise<T>): Promise<T> {
+    if (from === to) return await run();
+    const move = { from, to, isRecalled: false };
+    this.#moves.add(move);
+    const result = await run().finally(() => this.#moves.delete(move));
     this.#given.join(from, to);
-    return undefined;
+    if (move.isRecalled) this.#close(from);
+    for (;;) {
+      const reopened = this.#given.reopened(from) ?? this.#given.reopened(to);
+      if (reopened === undefined) return result;
+      await reopened;
+    }
   }
 }

@@ -22,10 +22,8 @@ async function renameAs(request: Request, context: HandlerContext, message: Rena
   const { ctx, ino } = request;
   const { name, newParent, newName, flags } = message;
   const target = newParent as Ino;
-  await changing([ino, target], ctx, context, async () => {
-    await context.fileSystem.rename(ctx, ino, name, target, newName, flags);
-    if (target !== ino) await context.names.moved(ino, target);
-  });
+  const run = (): Promise<void> => context.fileSystem.rename(ctx, ino, name, target, newName, flags);
+  await changing([ino, target], ctx, context, () => context.names.moving(ino, target, run));
   return { message: encodeEmpty() };
 }
 

@@ -69,7 +69,7 @@ export class NamesSimulation implements ModelMount {
   }
 
   rename(thread: number, from: number, to: number): Promise<boolean> {
-    return changing([from as Ino, to as Ino], callerOf(thread), this.#context, async () => {
+    const run = async (): Promise<boolean> => {
       this.#isRenaming = true;
       await this.#timers.sleep(this.#random.below(10));
       const ino = this.#fileIn(from);
@@ -77,9 +77,12 @@ export class NamesSimulation implements ModelMount {
       this.#changed();
       await this.#timers.sleep(this.#random.below(10));
       this.#isRenaming = false;
-      await this.#context.names.moved(from, to);
       return ino !== 0;
-    });
+    };
+    const context = this.#context;
+    return changing([from as Ino, to as Ino], callerOf(thread), context, () =>
+      context.names.moving(from, to, run),
+    );
   }
 
   get #isOver(): boolean {

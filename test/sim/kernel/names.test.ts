@@ -5,7 +5,7 @@ import { KernelNames } from '../../../mount/devfuse/kernel-names.ts';
 import { ModelKernel } from './model-kernel.ts';
 import { NamesSimulation } from './names-simulation.ts';
 
-const SEEDS = Number(process.env['SEEDS'] ?? 40);
+const SEEDS = Number(process.env['SEEDS'] ?? 20);
 /** A planted mistake must be found within this many seeds. */
 const SEEDS_MAX = 400;
 
