@@ -142,6 +142,8 @@ export class NamesSimulation implements ModelMount {
       }
       this.#versions.set(ino, (this.#versions.get(ino) ?? 0) + 1);
       names.recalled(ino);
+      // The notice of the InvalidationQueue.
+      this.kernel.dropAttributes(ino);
       this.#changed();
     }
   }

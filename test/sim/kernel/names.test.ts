@@ -5,14 +5,14 @@ import { KernelNames } from '../../../mount/devfuse/kernel-names.ts';
 import { ModelKernel } from './model-kernel.ts';
 import { NamesSimulation } from './names-simulation.ts';
 
-const SEEDS = Number(process.env['SEEDS'] ?? 20);
+const SEEDS = 20;
 /** A planted mistake must be found within this many seeds. */
 const SEEDS_MAX = 400;
 
 const MISTAKES: Readonly<Record<string, (mock: TestContext['mock']) => unknown>> = {
   'a GETATTR passes a closed gate': (mock) => mock.method(GivenNames.prototype, 'reopened', () => undefined),
   'a LOOKUP opens the gate': (mock) => mock.method(KernelNames.prototype, 'keepsAttributes', () => true),
-  'a recall of a file leaves its attributes': (mock) =>
+  'a recall of a file ignores its names': (mock) =>
     mock.method(GivenNames.prototype, 'parentsOf', () => []),
   'a validity is counted from the reply': (mock) =>
     mock.method(ModelKernel.prototype, 'progress', () => undefined),
