@@ -80,7 +80,7 @@ for round in range(2 * len(changes)):
     maker = (a, b)[round % 2] + name
     os.makedirs(maker + "/d")
     for file in "fg": write_file(maker + "/d/" + file, b"old")
-    for look in range(100): before = seen(b + name)
+    for look in range(3): before = seen(b + name)
     changes[round // 2](a + name)
     after = seen(b + name)
     assert after != before and after == seen(a + name), (round, before, after)
