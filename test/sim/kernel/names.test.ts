@@ -12,8 +12,7 @@ const SEEDS_MAX = 400;
 const MISTAKES: Readonly<Record<string, (mock: TestContext['mock']) => unknown>> = {
   'a GETATTR passes a closed gate': (mock) => mock.method(GivenNames.prototype, 'reopened', () => undefined),
   'a LOOKUP opens the gate': (mock) => mock.method(KernelNames.prototype, 'keepsAttributes', () => true),
-  'a recall of a file ignores its names': (mock) =>
-    mock.method(GivenNames.prototype, 'parentsOf', () => []),
+  'a recall of a file ignores its names': (mock) => mock.method(GivenNames.prototype, 'parentsOf', () => []),
   'a validity is counted from the reply': (mock) =>
     mock.method(ModelKernel.prototype, 'progress', () => undefined),
   'a rename takes a name past the gate': (mock) => mock.method(GivenNames.prototype, 'join', () => undefined),
