@@ -32,6 +32,12 @@ export async function fetchExtents(
   extents: readonly Extent[],
   signal?: AbortSignal,
 ): Promise<Piece[]> {
+  const only = extents.length === 1 ? extents[0]! : undefined;
+  const onlyBlock = only && blockOf(only);
+  if (only !== undefined && onlyBlock !== undefined) {
+    const range = { offset: only.blockOffset, length: only.length };
+    return [{ offset: only.offset, data: await core.blocks.read(onlyBlock, range, signal) }];
+  }
   // One read for each block, from the first needed byte to the last one.
   const blocks = extents.map(blockOf);
   const needed = new Map<BlockId, { readonly from: number; readonly to: number }>();

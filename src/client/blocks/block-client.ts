@@ -202,8 +202,12 @@ export class BlockClient implements BlockService {
 
   async read(id: BlockId, range: BlockRange, signal?: AbortSignal): Promise<Uint8Array> {
     const { offset, length } = range;
-    const ahead = this.#flights.get(id)?.awaited === true;
-    if (ahead || length > PARTIAL_READ_BYTES_MAX || this.#cache.has(id)) {
+    const cached = this.#cache.get(id);
+    if (cached !== undefined) {
+      this.#counts.gets++;
+      return cached.subarray(offset, offset + length);
+    }
+    if (this.#flights.get(id)?.awaited === true || length > PARTIAL_READ_BYTES_MAX) {
       return (await this.get(id, signal)).subarray(offset, offset + length);
     }
     this.#counts.gets++;
@@ -312,10 +316,10 @@ export class BlockClient implements BlockService {
 
   /** From the cache on disk, or else from the nodes. */
   async #fetch(question: Question<CachedLeaves>): Promise<Fetched<CachedLeaves>> {
-    const cached = await this.#fromDisk(question);
+    const cached = this.#c.leafCache && (await this.#fromDisk(question));
     if (cached !== undefined) return { content: cached, bad: [] };
     const deadline = this.#deadline('reading a block');
-    await this.#getSlots.acquire(1, deadline);
+    if (!this.#getSlots.tryAcquire(1)) await this.#getSlots.acquire(1, deadline);
     try {
       const fetched = await this.#get.fetch(question, deadline);
       this.#counts.fetchedBytes += fetched.content.data.length;

@@ -63,6 +63,7 @@ export class PartialBlock {
   slice(range: BlockRange): Uint8Array {
     const { first, count } = leavesOf(range);
     const from = range.offset - first * BLOCK_LEAF_BYTES;
+    if (count === 1) return this.#leaves.get(first)!.subarray(from, from + range.length);
     const leaves = Array.from({ length: count }, (_, i) => this.#leaves.get(first + i)!);
     const [head] = leaves;
     const tail = leaves.at(-1);

@@ -28,6 +28,14 @@ export class Layout {
   }
 }
 
+/** The layout of [from, to) at the version of `state.attr`, if that needs no request. */
+export function cachedLayout(core: VfsCore, { attr }: InodeState, { from, to }: Range): Layout | undefined {
+  const [first, end] = [chunkOf(from), chunkOf(to - 1) + 1];
+  const chunks =
+    end - first > CHUNKS_PER_REPLY_MAX ? undefined : core.meta.cachedChunks(attr, first, end - first);
+  return chunks && new Layout(attr.dataVersion, { from: chunkStart(first), to: chunkStart(end) }, chunks);
+}
+
 /**
  * The layout of the chunks of [from, to). It is at least as new as `state.attr` was at the call,
  * and so is `state.attr` afterwards. If the file changes meanwhile, it may end before `to`.

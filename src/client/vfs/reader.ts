@@ -5,7 +5,7 @@ import { chunkOf, chunkStart } from '../../core/namespace/extents.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from './context.ts';
 import type { VfsCore } from './core.ts';
-import { type Layout, loadLayout } from './fetch.ts';
+import { cachedLayout, type Layout, loadLayout } from './fetch.ts';
 import type { OpenFile } from './handle-table.ts';
 import { VFS_READ_ATTEMPTS_MAX } from './limits.ts';
 import type { Range } from './overlay.ts';
@@ -65,7 +65,8 @@ async function planRead(
 ): Promise<ReadPlan> {
   const { core, signal } = ctx;
   const { state } = file;
-  await core.freshAttr(state, signal);
+  const cached = core.meta.cached?.attr(state.ino);
+  if (cached === undefined || core.tryView(cached) === undefined) await core.freshAttr(state, signal);
   let layout: Layout | undefined;
   for (let attempt = 0; attempt < VFS_READ_ATTEMPTS_MAX; attempt++) {
     // Nothing is awaited from here to the return. So size, overlay and extents are of one moment.
@@ -80,7 +81,8 @@ async function planRead(
     // For a sequential reader, the chunk rows of its read-ahead are loaded too. They are few.
     // Without them, read-ahead would stop at the end of a chunk.
     const needed = Math.max(committed.at(-1)!.to, Math.min(ahead?.to ?? 0, size));
-    if (layout?.has(state, offset, needed)) {
+    if (!layout?.has(state, offset, needed)) layout = cachedLayout(core, state, { from: offset, to: needed });
+    if (layout !== undefined) {
       const chunk = chunkOf(needed - 1);
       if (file.readAhead.settlesIn(chunk)) {
         core.blocks.expect(blocksOf(layout.find(chunkStart(chunk), chunkStart(chunk + 1))));

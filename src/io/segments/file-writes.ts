@@ -5,7 +5,7 @@ import { MIB } from '../../base/limits.ts';
 import { ALIGNMENT_BYTES, alignedBuffer } from '../os/aligned-buffer.ts';
 
 /** Smaller writes would spend more time on waiting for the disk than they save. */
-const DIRECT_BYTES_MIN = 1 * MIB;
+export const DIRECT_BYTES_MIN = 1 * MIB;
 /** Size of the aligned buffer, and so of one direct write. */
 const DIRECT_BYTES_MAX = 4 * MIB;
 /** Writes through the page cache that run at the same time. The thread pool runs fewer. */

@@ -42,6 +42,8 @@ function fileName(segment: number): string {
   return `seg-${String(segment).padStart(8, '0')}.dat`;
 }
 
+export const segmentPath = (directory: string, segment: number): string => join(directory, fileName(segment));
+
 /** Numbers of the segments in a folder, in order. */
 export async function segmentsIn(directory: string): Promise<number[]> {
   const numbers = (await readdir(directory)).flatMap((name) => NAME.exec(name)?.[1] ?? []).map(Number);
@@ -53,7 +55,7 @@ export function localSegmentFiles(folder: string): SegmentFiles {
   const directory = resolve(folder);
   const writes = new FileWrites();
   const openFile = async (segment: number, flags: 'r' | 'r+' | 'wx+'): Promise<SegmentFile> => {
-    const path = join(directory, fileName(segment));
+    const path = segmentPath(directory, segment);
     const handle = await open(path, flags);
     return localFile(handle, flags === 'r' ? undefined : await openDirect(path), writes);
   };

@@ -4,7 +4,7 @@ import { BLOCK_LEAF_BYTES } from '../../base/limits.ts';
 import { leafHashesBytes, provesBlock } from '../../content/block-hash.ts';
 import { CompressedLeaves, endsBytes } from '../../content/compressed-block.ts';
 import { type BlockPlace, BlockStoreError, type LeafRange, type Leaves } from '../../ports/block-store.ts';
-import type { SegmentFile, SegmentFiles } from './files.ts';
+import type { SegmentFile } from './files.ts';
 import { decodeRecordHeader, hasContent, RECORD_HEADER_BYTES, storedLength } from './format.ts';
 import type { StoredBlock } from './segment-writer.ts';
 import { storeError } from './store-error.ts';
@@ -12,8 +12,14 @@ import { storeError } from './store-error.ts';
 /** Open files. 256 of them reach 64 GiB of blocks. */
 const OPEN_SEGMENTS_MAX = 256;
 
+export type ReadFile = Pick<SegmentFile, 'read' | 'close'>;
+
+export interface ReadFiles {
+  open(segment: number, mode: 'read'): Promise<ReadFile>;
+}
+
 interface Reader {
-  readonly file: Promise<SegmentFile>;
+  readonly file: Promise<ReadFile>;
   users: number;
   evicted: boolean;
   onUnused: (() => void) | undefined;
@@ -21,10 +27,10 @@ interface Reader {
 
 /** Open files of segments for reading. The least recently used one is closed first. */
 export class SegmentReaders {
-  readonly #files: SegmentFiles;
+  readonly #files: ReadFiles;
   readonly #readers = new Map<number, Reader>();
 
-  constructor(components: { readonly files: SegmentFiles }) {
+  constructor(components: { readonly files: ReadFiles }) {
     this.#files = components.files;
   }
 
@@ -134,11 +140,18 @@ export async function readLeaves(
     const start = Math.min(from * BLOCK_LEAF_BYTES, length);
     return readAt(readers, block, headBytes + start, Math.min(end * BLOCK_LEAF_BYTES, length) - start);
   };
-  const [head, data] = await Promise.all([
-    withHashes ? readAt(readers, block, 0, headBytes) : undefined,
-    compressedLength === 0 ? plain() : decompressedLeaves(readers, block, from, end),
-  ]);
-  return { length, data, leafHashes: head === undefined ? EMPTY_BYTES : checkedHashes(block, head) };
+  if (withHashes && from === 0 && compressedLength === 0) {
+    const record = await readAt(readers, block, 0, headBytes + Math.min(end * BLOCK_LEAF_BYTES, length));
+    return {
+      length,
+      data: record.subarray(headBytes),
+      leafHashes: checkedHashes(block, record.subarray(0, headBytes)),
+    };
+  }
+  const leaves = compressedLength === 0 ? plain() : decompressedLeaves(readers, block, from, end);
+  if (!withHashes) return { length, data: await leaves, leafHashes: EMPTY_BYTES };
+  const [head, data] = await Promise.all([readAt(readers, block, 0, headBytes), leaves]);
+  return { length, data, leafHashes: checkedHashes(block, head) };
 }
 
 async function decompressedLeaves(
