@@ -69,6 +69,10 @@ export interface WriteOptions {
   readonly append?: boolean;
 }
 
+export interface TryWriteOptions extends WriteOptions {
+  readonly unlessSuidSgid: boolean;
+}
+
 export interface SetXattrOptions {
   /** XATTR_CREATE 1, XATTR_REPLACE 2. */
   readonly flags: number;
@@ -222,6 +226,11 @@ export interface FileSystem {
     data: Uint8Array,
     options?: WriteOptions,
   ): Promise<number>;
+  /**
+   * `write` without waiting. False: nothing was written, call `write`. With `unlessSuidSgid`, the
+   * file must be known to have no bits that a write clears.
+   */
+  tryWrite?(handle: FileHandle, offset: number, data: Uint8Array, options: TryWriteOptions): boolean;
   /**
    * lseek(2) with SEEK_DATA or SEEK_HOLE. Throws ENXIO at or after the end of the file, and if no
    * data follows.

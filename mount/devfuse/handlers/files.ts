@@ -18,7 +18,7 @@ import {
 import { encodeEmpty } from '../protocol/plain.ts';
 import { MalformedRequest } from '../protocol/wire.ts';
 import type { Handler, HandlerContext } from './handler.ts';
-import { clearCapability, clearSuidSgid } from './suid-sgid.ts';
+import { clearCapability, clearSuidSgid, lacksCapability } from './suid-sgid.ts';
 
 /**
  * Flags of the reply to OPEN and CREATE.
@@ -76,18 +76,21 @@ export const read: Handler = async ({ ctx, ino, body }, { fileSystem }) => {
   return { message: encodeEmpty(), data: await fileSystem.read(ctx, ino, handle, offset, size) };
 };
 
-export const write: Handler = async (request, context) => {
+export const write: Handler = (request, context) => {
   const { ctx, ino, body } = request;
+  const { fileSystem, directHandles } = context;
   const { handle, offset, data, openFlags, killSuidSgid, fromPageCache } = decodeWrite(body);
   if (offset + data.length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
-  if (killSuidSgid) await clearSuidSgid(request, context, handle);
-  if (context.directHandles.has(handle) && !fromPageCache) await clearCapability(request, context);
-  const append = (openFlags & O_APPEND) !== 0;
-  const written = await context.fileSystem.write(ctx, ino, handle, offset, data, {
-    fromPageCache,
-    append,
-  });
-  return { message: encodeWrite(written) };
+  const options = { fromPageCache, append: (openFlags & O_APPEND) !== 0, unlessSuidSgid: killSuidSgid };
+  const mayHaveCapability = directHandles.has(handle) && !fromPageCache && !lacksCapability(request, context);
+  if (!mayHaveCapability && fileSystem.tryWrite?.(handle, offset, data, options) === true) {
+    return { message: encodeWrite(data.length) };
+  }
+  return (async () => {
+    if (killSuidSgid) await clearSuidSgid(request, context, handle);
+    if (mayHaveCapability) await clearCapability(request, context);
+    return { message: encodeWrite(await fileSystem.write(ctx, ino, handle, offset, data, options)) };
+  })();
 };
 
 export const flush: Handler = async ({ ctx, ino, body }, { fileSystem }) => {

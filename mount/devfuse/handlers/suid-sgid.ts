@@ -5,14 +5,16 @@ import type { HandlerContext, Request } from './handler.ts';
 
 const CAPABILITY = new TextEncoder().encode('security.capability');
 
+/** True if the file is known to have no capabilities. */
+export const lacksCapability = ({ ino }: Request, { fileSystem }: HandlerContext): boolean =>
+  fileSystem.lacksXattr(ino, CAPABILITY);
+
 /**
  * Removes the file's capabilities, which must not outlive a change of its content. The kernel does
  * that for writes through the page cache. For writes that bypass it, this is our task
- * (HANDLE_KILLPRIV_V2 in include/uapi/linux/fuse.h). If the file has no attributes, no server is
- * asked.
+ * (HANDLE_KILLPRIV_V2 in include/uapi/linux/fuse.h).
  */
 export async function clearCapability({ ctx, ino }: Request, { fileSystem }: HandlerContext): Promise<void> {
-  if (fileSystem.lacksXattr(ino, CAPABILITY)) return;
   try {
     await fileSystem.getxattr(ctx, ino, CAPABILITY);
     await fileSystem.removexattr(ctx, ino, CAPABILITY);

@@ -20,6 +20,7 @@ import type {
   SetAttrRequest,
   SetXattrOptions,
   StatFs,
+  TryWriteOptions,
   WriteOptions,
 } from '../../ports/file-system.ts';
 import type { Expectation, FileChange, WholeContent, WholeFiles } from '../../ports/whole-files.ts';
@@ -40,7 +41,7 @@ import { setattr } from './ops/set-attr.ts';
 import { statfs } from './ops/statfs.ts';
 import { flush, fsync, letGo } from './ops/sync.ts';
 import { transact } from './ops/transact.ts';
-import { write } from './ops/write.ts';
+import { tryWrite, write } from './ops/write.ts';
 import { getxattr, lacksXattr, listxattr, removexattr, setxattr } from './ops/xattr.ts';
 import { DEFAULT_VFS_OPTIONS, type VfsOptions } from './options.ts';
 import { DirectoryStream } from './readdir.ts';
@@ -298,6 +299,16 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return this.#run(ctx, 'write', ino, (ctx) =>
       write(ctx, ctx.core.handles.file(handle), offset, data, options),
     );
+  }
+
+  tryWrite(handle: FileHandle, offset: number, data: Uint8Array, options: TryWriteOptions): boolean {
+    const core = this.#core;
+    const file = this.#closing === undefined ? core.handles.openFile(handle) : undefined;
+    if (file === undefined || file.state.stale) return false;
+    const startMs = core.timers.nowMs();
+    const written = tryWrite({ core, writeBack: this.#writeBack }, file, offset, data, options);
+    if (written) this.#stats.note('write', core.timers.nowMs() - startMs, 'ok');
+    return written;
   }
 
   seek(

@@ -78,6 +78,11 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
   readonly remote: string;
   readonly #c: ClientStreamComponents;
   readonly #callsInFlightMax: number;
+  readonly #contexts = {
+    member: () => this.#member(),
+    leader: () => this.#leader(),
+    session: () => this.#session(),
+  };
   #observer = false;
   /** The client whose stream a follower carries to this server. */
   #carried: Principal | undefined;
@@ -202,19 +207,15 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     this.#inFlight++;
     const { stats, server } = this.#c;
     const startMs = server.timers.nowMs();
-    const reply = await this.#answer(body);
+    let reply: ReplyBody;
+    try {
+      reply = await this.#dispatch(body);
+    } catch (error) {
+      reply = this.#failed(body, error);
+    }
     this.#inFlight--;
     stats.note(body.$case, server.timers.nowMs() - startMs, outcomeOf(reply));
     return reply;
-  }
-
-  /** Never rejects. */
-  async #answer(body: RequestBody): Promise<ReplyBody> {
-    try {
-      return await this.#dispatch(body);
-    } catch (error) {
-      return this.#failed(body, error);
-    }
   }
 
   /** Never rejects. */
@@ -249,7 +250,8 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     }
   }
 
-  async #dispatch(body: RequestBody): Promise<ReplyBody> {
+  /** Throws, or rejects. */
+  #dispatch(body: RequestBody): Promise<ReplyBody> {
     switch (body.$case) {
       case 'hello':
         return this.#hello(body.value);
@@ -259,11 +261,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
         throw new FsError('EINVAL', `${body.$case} has no handler`);
       default:
         if (this.#outdated !== undefined && body.$case !== 'goodbye') throw this.#outdated;
-        return await handle(body, {
-          member: () => this.#member(),
-          leader: () => this.#leader(),
-          session: () => this.#session(),
-        });
+        return handle(body, this.#contexts);
     }
   }
 

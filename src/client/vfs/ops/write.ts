@@ -1,7 +1,7 @@
 import { FsError } from '../../../base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import { withoutSuidSgid } from '../../../base/posix.ts';
-import type { WriteOptions } from '../../../ports/file-system.ts';
+import type { TryWriteOptions, WriteOptions } from '../../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
 import type { OpenFile } from '../handle-table.ts';
 
@@ -13,7 +13,7 @@ import type { OpenFile } from '../handle-table.ts';
  * error stays for the next call of a program.
  */
 export async function write(
-  { core, writeBack, signal }: VfsContext,
+  ctx: VfsContext,
   file: OpenFile,
   offset: number,
   data: Uint8Array,
@@ -22,12 +22,50 @@ export async function write(
   const { state } = file;
   if (data.length === 0) return 0;
   if (!Number.isSafeInteger(offset) || offset < 0) throw new FsError('EINVAL', 'invalid offset');
-  const fromPageCache = options.fromPageCache === true;
   if (file.locksLost) throw new FsError('EIO', 'locks of this descriptor were lost');
-  const append = (options.append ?? file.append) && !fromPageCache;
-  if (!fromPageCache) reportError(file);
+  const append = isAppend(file, options);
+  if (options.fromPageCache !== true) reportError(file);
   if ((append ? state.size() : offset) + data.length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
-  await writeBack.reserve(state, data.length, signal);
+  await ctx.writeBack.reserve(state, data.length, ctx.signal);
+  return copyIn(ctx, file, offset, data, append);
+}
+
+/** See FileSystem.tryWrite. It leaves every error to `write`. */
+export function tryWrite(
+  ctx: WriteContext,
+  file: OpenFile,
+  offset: number,
+  data: Uint8Array,
+  options: TryWriteOptions,
+): boolean {
+  const { state } = file;
+  const append = isAppend(file, options);
+  const isValid = data.length > 0 && Number.isSafeInteger(offset) && offset >= 0;
+  if (!isValid || file.locksLost || file.errorSeen !== state.errorSequence) return false;
+  if ((append ? state.size() : offset) + data.length > FILE_SIZE_BYTES_MAX) return false;
+  if (options.unlessSuidSgid) {
+    const mode = ctx.core.meta.cached?.attr(state.ino)?.mode;
+    if (mode === undefined || withoutSuidSgid(mode) !== mode) return false;
+  }
+  if (!ctx.core.budget.tryReserve(data.length)) return false;
+  copyIn(ctx, file, offset, data, append);
+  return true;
+}
+
+type WriteContext = Pick<VfsContext, 'core' | 'writeBack'>;
+
+const isAppend = (file: OpenFile, options: WriteOptions): boolean =>
+  (options.append ?? file.append) && options.fromPageCache !== true;
+
+/** The caller has reserved room for `data`. */
+function copyIn(
+  { core, writeBack }: WriteContext,
+  file: OpenFile,
+  offset: number,
+  data: Uint8Array,
+  append: boolean,
+): number {
+  const { state } = file;
   const mtime = core.meta.now();
   const clear = file.unprivileged && withoutSuidSgid(state.attr.mode) !== state.attr.mode;
   if (append) {
