@@ -231,7 +231,8 @@ export class Dispatcher {
 
   #handle(header: RequestHeader, body: RequestReader, signal: AbortSignal): Answer | Promise<Answer> {
     const handler = HANDLERS.get(header.opcode);
-    if (handler === undefined) throw new FsError('ENOSYS');
+    // Frequent: the kernel passes on each isatty(3) as an IOCTL.
+    if (handler === undefined) return 'ENOSYS';
     const context = this.#context;
     if (context === undefined) throw new MalformedRequest('request before INIT');
     const { uid, gid, pid } = header;

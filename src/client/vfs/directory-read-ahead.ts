@@ -23,7 +23,7 @@ const ENTRIES_PER_FILE = 64;
 /** Larger directories are not listed. An entry takes about 200 bytes here. */
 const ENTRIES_MAX = 32_768;
 /** Each byte that was read pays for so many bytes that are fetched ahead. */
-const FETCHED_PER_READ_BYTE = 4;
+const FETCHED_PER_READ_BYTE = 8;
 /** How far read-ahead leads a reader that follows an order. */
 const WINDOW_BYTES_MAX = 32 * MIB;
 const WINDOW_FILES_MAX = 128;

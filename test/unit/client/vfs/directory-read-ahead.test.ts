@@ -50,7 +50,7 @@ describe('read-ahead in a directory', () => {
 
   it('fetches a directory that is read without an order, each file once', async () => {
     const mount = cluster.mount();
-    assert.ok((await misses(mount, SCATTERED)) < FILES / 4);
+    assert.ok((await misses(mount, SCATTERED)) < FILES / 6);
     assert.equal(new Set(mount.blocks.prefetched).size, mount.blocks.prefetched.length);
   });
 
@@ -61,12 +61,12 @@ describe('read-ahead in a directory', () => {
     assert.deepEqual(mount.blocks.prefetched, []);
   });
 
-  it('fetches at most four times what the program has read', async () => {
+  it('fetches at most eight times what the program has read', async () => {
     for (const order of [BY_CREATION, SCATTERED]) {
       const mount = cluster.mount();
       for (const [before, n] of order.slice(0, 20).entries()) {
         await misses(mount, [n]);
-        assert.ok(mount.blocks.prefetched.length <= (before < 3 ? 0 : 4 * (before + 1)));
+        assert.ok(mount.blocks.prefetched.length <= (before < 3 ? 0 : 8 * (before + 1)));
       }
     }
   });
