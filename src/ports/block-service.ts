@@ -27,6 +27,11 @@ export interface BlockService {
   prefetch(id: BlockId): Promise<void>;
   /** Bytes of prefetched blocks that the cache can keep until they are read. */
   readonly prefetchBytesMax: number;
+  /**
+   * The caller holds `bytes` of unflushed data. The cache drops as much of its oldest content, but
+   * at most half of its size. So the memory for both is little more than that of the larger one.
+   */
+  makeRoom?(bytes: number): void;
   /** These blocks may be read soon. Finds out where they lie, and fetches no content. */
   expect(ids: readonly BlockId[]): void;
   close(): Promise<void>;

@@ -7,9 +7,11 @@ import { PartialBlock } from './partial-block.ts';
  */
 export class BlockCache {
   readonly #blocks: LruMap<BlockId, Uint8Array | PartialBlock>;
+  readonly #bytesMax: number;
   hits = 0;
 
   constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
     this.#blocks = new LruMap(bytesMax, (block) =>
       block instanceof PartialBlock ? block.bytes : block.length,
     );
@@ -44,6 +46,12 @@ export class BlockCache {
   /** Call it again after leaves were added. A whole block is not replaced. */
   putPartial(id: BlockId, block: PartialBlock): void {
     if (!this.has(id)) this.#blocks.set(id, block);
+  }
+
+  /** Drops the least recently used blocks until `bytes` are free, or half of the cache. */
+  makeRoom(bytes: number): void {
+    const keptBytes = Math.max(this.#bytesMax - bytes, this.#bytesMax / 2);
+    while (this.#blocks.weight > keptBytes) this.#blocks.takeOldest();
   }
 
   clear(): void {

@@ -220,6 +220,10 @@ export class BlockClient implements BlockService {
     return this.#fetchAhead(id, true);
   }
 
+  makeRoom(bytes: number): void {
+    this.#cache.makeRoom(bytes);
+  }
+
   expect(ids: readonly BlockId[]): void {
     if (!this.#closed) this.#local.locate(ids.filter((id) => !this.#cache.has(id)));
   }

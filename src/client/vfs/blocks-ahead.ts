@@ -77,6 +77,10 @@ export class BlocksAhead implements BlockService {
     return this.#held.has(id) ? Promise.resolve() : this.#ring.prefetch(id);
   }
 
+  makeRoom(bytes: number): void {
+    this.#ring.makeRoom?.(bytes);
+  }
+
   expect(ids: readonly BlockId[]): void {
     this.#ring.expect(ids.filter((id) => !this.#held.has(id)));
   }

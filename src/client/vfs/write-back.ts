@@ -58,6 +58,8 @@ export class WriteBack {
    * within the write-back delay.
    */
   wrote(state: InodeState): void {
+    const { blocks, budget } = this.#core;
+    blocks.makeRoom(budget.usedBytes + blocks.bytes);
     this.#flusher.upload(state, state.lastSequence);
     if (state.slices.length > VFS_SLICES_MAX) this.#flushInBackground(state, state.lastSequence);
     this.#armTimer();

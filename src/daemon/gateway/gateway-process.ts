@@ -215,7 +215,7 @@ export class GatewayProcess implements MetricsSource {
   }
 
   async #connect(): Promise<void> {
-    limitHeapGrowth();
+    limitHeapGrowth('client');
     const { id, addresses, cacheBytes, timeoutMs, alone } = this.#options;
     const clientName = `${hostname()}:${process.pid}:gateway ${id}`;
     const components = { timers: this.#timers, logger: this.#logger };

@@ -239,7 +239,7 @@ async function connect(
   components: { readonly timers: SystemTimers; readonly logger: Logger },
   signal: AbortSignal | undefined,
 ): Promise<TreeClient> {
-  limitHeapGrowth();
+  limitHeapGrowth('client');
   const { addresses, timeoutMs, cacheBytes, followers, durable } = mount;
   const options = {
     addresses,

@@ -80,7 +80,7 @@ export class ServerProcess implements MetricsSource {
     const { keys, acceptsPlain = false } = options;
     if (keys !== undefined) noteKeys(keys, this.#audit);
     this.#grpc = new GrpcServer({ logger, keys, audit: this.#audit }, { acceptsPlain });
-    limitHeapGrowth();
+    limitHeapGrowth('server');
     this.#startedMs = this.#timers.nowMs();
   }
 

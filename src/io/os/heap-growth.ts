@@ -2,8 +2,12 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { MIB } from '../../base/limits.ts';
 
-/** Heap and buffers together may grow by somewhat less than this between two full collections. */
-const GARBAGE_BYTES_MAX = 128 * MIB;
+/**
+ * Heap and buffers together may grow by somewhat less than this between two full collections. A
+ * server frees its blocks itself, and so needs less than a client.
+ */
+const GARBAGE_BYTES_MAX = { client: 128 * MIB, server: 64 * MIB } as const;
+export type HeapUser = keyof typeof GARBAGE_BYTES_MAX;
 /** A collection takes time for each living object. So a large heap must grow in proportion. */
 const GROWTH_PERCENT_MIN = 25;
 const GROWTH_PERCENT_MAX = 300;
@@ -35,6 +39,7 @@ export interface Collector {
  */
 export class HeapGrowth {
   readonly #collector: Collector;
+  user: HeapUser = 'server';
   #percent = 0;
   #idleLooks = 0;
   /** Least bytes of buffers since the last collection of an idle process. */
@@ -45,7 +50,9 @@ export class HeapGrowth {
   }
 
   look({ heapBytes, bufferBytes, utilization }: HeapLook): void {
-    const steps = Math.floor((100 * GARBAGE_BYTES_MAX) / (heapBytes + bufferBytes) / GROWTH_PERCENT_STEP);
+    const steps = Math.floor(
+      (100 * GARBAGE_BYTES_MAX[this.user]) / (heapBytes + bufferBytes) / GROWTH_PERCENT_STEP,
+    );
     const percent = Math.min(GROWTH_PERCENT_MAX, Math.max(GROWTH_PERCENT_MIN, steps * GROWTH_PERCENT_STEP));
     if (percent !== this.#percent) this.#collector.setGrowthPercent(percent);
     this.#percent = percent;
@@ -57,13 +64,20 @@ export class HeapGrowth {
   }
 }
 
-let isLimited = false;
+let running: HeapGrowth | undefined;
 
-/** For processes that run long. It lasts as long as the process, and does not keep it alive. */
-export function limitHeapGrowth(): void {
+/**
+ * For processes that run long. It lasts as long as the process, and does not keep it alive. A
+ * server with a gateway counts as a client.
+ */
+export function limitHeapGrowth(user: HeapUser): void {
   // The `ringfs` script sets the flag only if this V8 knows it.
-  if (isLimited || !process.execArgv.some((flag) => flag.startsWith('--heap-growing-percent='))) return;
-  isLimited = true;
+  if (!process.execArgv.some((flag) => flag.startsWith('--heap-growing-percent='))) return;
+  running ??= startLooking();
+  if (user === 'client') running.user = user;
+}
+
+function startLooking(): HeapGrowth {
   const growth = new HeapGrowth({
     setGrowthPercent: (percent) => setFlagsFromString(`--heap-growing-percent=${percent}`),
     collect: () => {
@@ -79,4 +93,5 @@ export function limitHeapGrowth(): void {
     const { used_heap_size: heapBytes, external_memory: bufferBytes } = getHeapStatistics();
     growth.look({ heapBytes, bufferBytes, utilization });
   }, LOOK_INTERVAL_MS).unref();
+  return growth;
 }

@@ -10,6 +10,7 @@ function rig(): { percents: number[]; collections: () => number; look: (...args:
     setGrowthPercent: (percent) => void percents.push(percent),
     collect: () => void collections++,
   });
+  growth.user = 'client';
   const look = (bufferMib = 0, utilization = 1, times = 1): void => {
     for (let i = 0; i < times; i++)
       growth.look({ heapBytes: 20 * MIB, bufferBytes: bufferMib * MIB, utilization });
