@@ -1,5 +1,6 @@
 import { unzipSync } from 'node:zlib';
 import { status } from '@grpc/grpc-js';
+import { KIB } from '../../base/limits.ts';
 import { BinaryWriter } from '../../gen/protobuf.ts';
 import { MESSAGE_BYTES_MAX } from '../limits.ts';
 import type { MessageCodec } from './codec.ts';
@@ -9,6 +10,9 @@ import type { MessageCodec } from './codec.ts';
  * the protobuf ("gRPC over HTTP2", Length-Prefixed-Message).
  */
 export const FRAME_PREFIX_BYTES = 5;
+
+/** A larger message always has a buffer of its own, which its receiver may free. */
+const VIEW_BYTES_MAX = 64 * KIB;
 
 const EMPTY_PREFIX = new Uint8Array(FRAME_PREFIX_BYTES);
 
@@ -50,8 +54,8 @@ export function frameOf<T>(codec: MessageCodec<T>, message: T): Frame {
 }
 
 /**
- * Cuts the bytes of a stream into messages. A message that lies in one chunk is a view of it. Other
- * messages are copied once.
+ * Cuts the bytes of a stream into messages. A small message that lies in one chunk is a view of it.
+ * Other messages are copied once.
  */
 export class FrameReader {
   /** The value of the peer's header `grpc-encoding`. */
@@ -106,7 +110,8 @@ export class FrameReader {
   #readBody(chunk: Buffer): Buffer | undefined {
     const from = this.#at;
     this.#at = Math.min(chunk.length, from + this.#length - this.#partialBytes);
-    if (this.#at - from === this.#length) return chunk.subarray(from, this.#at);
+    const isView = this.#at - from === this.#length && this.#length <= VIEW_BYTES_MAX;
+    if (isView) return chunk.subarray(from, this.#at);
     this.#partial ??= Buffer.allocUnsafe(this.#length);
     this.#partialBytes += chunk.copy(this.#partial, this.#partialBytes, from, this.#at);
     return this.#partialBytes === this.#length ? this.#partial : undefined;

@@ -30,6 +30,13 @@ describe('frames', () => {
     fc.assert(property);
   });
 
+  it('that are large get a buffer of their own, even if they lie in one chunk', () => {
+    const reader = new FrameReader();
+    reader.add(bytesOf([200_000, 1]));
+    const message = reader.next();
+    assert.equal(message?.buffer.byteLength, message?.length);
+  });
+
   it('of one tick share one write', async () => {
     const writes: number[] = [];
     const writev = (chunks: unknown[], done: () => void): void => {
