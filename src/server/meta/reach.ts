@@ -59,11 +59,26 @@ export class Reach {
     let last = 0;
     for (const attr of attrs) {
       const directory = coveringDirectory(attr);
-      if (directory !== attr.ino) check(attr.ino, attr.ino);
+      const rival = this.rivalFor(attr);
+      if (rival !== undefined)
+        obstacles.push({ holder: rival, root: attr.ino, directory: attr.ino, needsRecall: true });
+      else if (directory !== attr.ino) check(attr.ino, attr.ino);
       if (directory !== last) for (const root of this.#roots.get(directory)!) check(root, directory);
       last = directory;
     }
     return obstacles;
+  }
+
+  /**
+   * The other session that holds a file in a directory of this one. Such a file is not lent, because
+   * a client changes all cached files of its directories.
+   */
+  rivalFor(attr: Attr): number | undefined {
+    const { lead, session } = this.#ctx;
+    const holder = lead.delegations.holderOf(attr.ino);
+    const isRival =
+      holder !== session.id && lead.delegations.holderOf(coveringDirectory(attr)) === session.id;
+    return isRival ? holder : undefined;
   }
 
   /**

@@ -2,6 +2,7 @@ import { HeldFiles } from '../../../src/client/meta/write-behind/held-files.ts';
 import { CommitContext } from '../../../src/core/namespace/context.ts';
 import type { Granted } from '../../../src/core/namespace/types.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
+import { Reach } from '../../../src/server/meta/reach.ts';
 import type { Mutation } from './mutations.ts';
 
 /** Mistakes in the delegations of single files. */
@@ -34,6 +35,8 @@ export const FILE_MUTATIONS = {
   'lease-uncovered-file': {
     methods: (mock) => void mock.method(DelegationTable.prototype, 'recallUncovered', () => undefined),
   },
+  /** A file is lent to the holder of its directory. */
+  'lend-to-rival': { methods: (mock) => void mock.method(Reach.prototype, 'rivalFor', () => undefined) },
   /** A client goes on changing a file that it has given back. */
   'keep-returned-file': { methods: (mock) => void mock.method(HeldFiles.prototype, 'end', () => undefined) },
 } as const satisfies Readonly<Record<string, Mutation>>;

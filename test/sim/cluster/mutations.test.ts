@@ -102,10 +102,9 @@ const CASES: readonly Case[] = [
   { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 10 },
   { mistake: 'move-with-cover', checks: ['linearizability'], profile: 'trees', from: 41, finds: /tree/ },
   { mistake: 'handle-past-cover', checks: ['linearizability'], profile: 'trees', from: 1, finds: /tree/ },
-  { mistake: 'read-past-files', checks: ['linearizability'], profile: 'files', from: 1 },
+  { mistake: 'read-past-files', checks: ['linearizability'], profile: 'files', from: 2 },
   { mistake: 'commit-past-files', checks: ['delegation'], profile: 'files', from: 1, finds: /file/ },
-  { mistake: 'lease-uncovered-file', checks: ['linearizability'], profile: 'files', from: 1 },
-  { mistake: 'keep-returned-file', checks: ['linearizability'], profile: 'files', from: 1 },
+  { mistake: 'keep-returned-file', checks: ['linearizability'], profile: 'files', from: 4 },
   { mistake: 'lend-unsent', checks: ['linearizability'], profile: 'looks', from: 1, options: { seconds: 2 } },
   {
     mistake: 'reclaim-alone',

@@ -20,6 +20,8 @@ export const DEFAULTS = {
   owning: 0,
   /** Share of operations outside the own group that only read. */
   looking: 0,
+  /** Share of commits after which a changed file or directory is delegated, whatever the policy. */
+  eagerGrants: 0,
   /** Names in each directory. */
   names: 3,
   /** Share of operations that lock or unlock. */
@@ -263,12 +265,13 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     pauses: 0.05,
     drift: 0.015,
     slowReads: 0.1,
-    groups: 3,
-    owning: 0.6,
+    groups: 2,
+    owning: 0.5,
+    eagerGrants: 0.3,
     names: 5,
-    workingAhead: 0.9,
-    seconds: 16,
-    thinkMs: 50,
+    workingAhead: 1,
+    seconds: 6,
+    thinkMs: 40,
   },
   /** Clients keep changing their own directories and trees, and read those of the others. */
   looks: {

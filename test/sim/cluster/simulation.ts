@@ -12,6 +12,7 @@ import { Over, Passage } from '../harness/passage.ts';
 import { SimProcess, Violation } from '../harness/world.ts';
 import { ClusterChecks } from './checks.ts';
 import { type Playground, SimClient, type SimClientComponents } from './client.ts';
+import { grantEagerly } from './eager-grants.ts';
 import { type Breakable, Faults } from './faults.ts';
 import { Histories } from './histories.ts';
 import { RaftLinks } from './links.ts';
@@ -384,7 +385,8 @@ class Simulation implements Breakable {
       links: this.#links,
       checks: this.#checks,
       processes: this.#processes,
-      wrapReplica: (replica) => this.#mutation?.replica?.(replica, this.world) ?? replica,
+      wrapReplica: (replica) =>
+        grantEagerly(this.#mutation?.replica?.(replica, this.world) ?? replica, this.world),
     };
     const server = new SimServer(components, { id, clusterId: CLUSTER_ID, founders });
     this.#mutation?.disk?.(server.disk, id);

@@ -8,8 +8,10 @@ import { listGrants } from '../../../src/core/namespace/read.ts';
 import type { Hello } from '../../../src/gen/ringfs/v1/meta.ts';
 import { LockOutcome } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { GrantPolicy } from '../../../src/server/meta/leader/grant-policy.ts';
+import { proposeCommand } from '../../../src/server/meta/propose.ts';
 import type { ClusterMount } from '../../support/mount/cluster-mount.ts';
 import { append, mv, put, rm, Scene, type Tree, type Work } from '../../support/mount/replay-scene.ts';
+import { ROOT } from '../../support/mount/vfs-fixture.ts';
 import { bytes } from '../../support/namespace/namespace-ops.ts';
 
 /** Mount `a` works ahead, in a directory `d` that is never delegated. */
@@ -33,6 +35,14 @@ class Shared extends Scene {
   recalls(): () => number {
     const before = this.a.meta.stats().delegationsRecalled;
     return () => this.a.meta.stats().delegationsRecalled - before;
+  }
+
+  async delegate({ meta }: ClusterMount, path: string): Promise<void> {
+    const inos = [await this.run(this.b.ino(path))];
+    await this.cluster.timers.until(() => meta.stats().leaseHeld, 5_000, 'a lease');
+    const value = { session: meta.stats().session, inos };
+    await this.run(proposeCommand(this.cluster.member(0).replica, { $case: 'delegate', value }));
+    await this.cluster.timers.until(() => meta.stats().delegations > 0, 500, 'a delegation');
   }
 
   async delegated(): Promise<number[]> {
@@ -204,17 +214,28 @@ describe('an existing file in a shared directory', () => {
   });
 });
 
-describe('a delegated file whose directory goes to another mount', () => {
-  it('stays with its holder, which later sees the changes of the other one', async (t) => {
+describe('a delegated file whose directory is delegated later', () => {
+  for (const hasRead of [false, true]) {
+    it(`is not changed by two mounts, if the other one has ${hasRead ? '' : 'not '}read it before`, async (t) => {
+      const s = await Shared.in(t);
+      const c = s.mount('c', true);
+      const file = await s.run(s.a.open('d/f'));
+      if (hasRead) await s.run(c.tree());
+      await s.delegate(c, 'd');
+      if (!hasRead) assert.equal(await s.sent((a) => a.write(file, 0, 'A')), 0);
+      await s.run(c.append('d/f', 'C'));
+      assert.equal(await s.run(s.a.read(file)), hasRead ? 'C' : 'AC');
+    });
+  }
+
+  it('is not cached by a reader when it passes to that directory', async (t) => {
     const s = await Shared.in(t);
-    const c = s.mount('c', true);
-    const file = await s.run(s.a.open('d/f'));
-    t.mock.restoreAll();
-    await s.run(c.mkdir('d/sub'));
-    await s.cluster.timers.until(() => c.meta.stats().delegations > 0, 500, 'a delegation');
-    assert.equal(await s.sent((a) => a.write(file, 0, 'A')), 0);
-    await s.run(c.append('d/f', 'C'));
-    assert.equal(await s.run(s.a.read(file)), 'AC');
+    const { ino } = await s.run(s.a.open('d/f'));
+    await s.run(s.b.meta.getattr(ino));
+    await s.delegate(s.a, 'd');
+    await s.cluster.timers.until(() => s.a.meta.stats().batches > 0, 3_000, 'the file is given back');
+    await s.run(s.a.vfs.setattr(ROOT, ino, { mode: 0o600 }));
+    assert.equal((await s.run(s.b.meta.getattr(ino))).mode & 0o777, 0o600);
   });
 });
 

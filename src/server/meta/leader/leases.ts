@@ -64,6 +64,8 @@ export interface LeaseStats {
  * docs/internals/leases.md has the whole proof.
  */
 export class LeaseTable {
+  /** The session that holds a delegated file. Loans sets it, because it lends such files. */
+  holderOf: (file: number) => number | undefined = () => undefined;
   readonly #timers: Timers;
   readonly #leasesPerSessionMax: number;
   readonly #holders = new Set<Holder>();
@@ -252,17 +254,23 @@ export class LeaseTable {
   /**
    * Recalls directories and the files in them from all sessions except the one that gets them
    * delegated. Resolves when no other session uses them any more. Undefined: no other session does.
-   * A delegated file counts as a directory without files. Files for which `isSpared` holds stay.
+   *
+   * A delegated file counts as a directory without files. If a third session holds a file of the
+   * directories, only that session keeps its lease, because its cache has its pending changes.
    */
   recallDirectories(
     directories: readonly number[],
     exceptSession: number,
-    isSpared: (file: number) => boolean = () => false,
+    isDelegated: (file: number) => boolean = () => false,
   ): Promise<unknown> | undefined {
-    const inos = directories.flatMap((ino) => [
-      ino,
-      ...[...this.#files.in(ino)].filter((file) => !isSpared(file)),
-    ]);
+    const inos = [...directories];
+    const foreign = new SetMap<number, number>();
+    for (const file of directories.flatMap((directory) => [...this.#files.in(directory)])) {
+      const holder = (isDelegated(file) ? this.holderOf(file) : undefined) ?? exceptSession;
+      if (holder === exceptSession) inos.push(file);
+      else foreign.add(holder, file);
+    }
+    for (const [holder, [...files]] of foreign) this.recallUnchanged(files, holder);
     this.recallUnchanged(inos, exceptSession);
     return this.settled(inos, exceptSession);
   }

@@ -8,7 +8,7 @@ import type { SessionTable } from './sessions.ts';
 
 export interface LoansComponents {
   readonly timers: Timers;
-  readonly leases: Pick<LeaseTable, 'recallDirectories'>;
+  readonly leases: Pick<LeaseTable, 'recallDirectories' | 'holderOf'>;
   readonly sessions: Pick<SessionTable, 'get'>;
   readonly delegations: Pick<DelegationTable, 'recall' | 'holderOf'>;
 }
@@ -18,6 +18,8 @@ export interface Obstacle {
   readonly holder: number;
   readonly root: number;
   readonly directory: number;
+  /** A loan is not enough. */
+  readonly needsRecall?: boolean;
 }
 
 /** Directories that one look names. The holder lends all that are not busy anyway. */
@@ -37,6 +39,7 @@ export class Loans {
 
   constructor(components: LoansComponents) {
     this.#c = components;
+    components.leases.holderOf = (file) => components.delegations.holderOf(file);
   }
 
   /** Number of answered looks. A read takes it before its barrier, and passes it to `lend`. */
@@ -75,7 +78,8 @@ export class Loans {
     for (const obstacle of obstacles) byHolder.add(obstacle.holder, obstacle);
     const ask = async (holder: number, own: readonly Obstacle[]): Promise<void> => {
       const directories = [...new Set(own.map(({ directory }) => directory))].slice(0, LOOK_DIRECTORIES_MAX);
-      if (await this.#lenderOf(holder)?.look(directories, releases)) return;
+      const mayLend = !own.some(({ needsRecall }) => needsRecall);
+      if (mayLend && (await this.#lenderOf(holder)?.look(directories, releases))) return;
       await this.#c.delegations.recall(own.map(({ root }) => root));
     };
     await Promise.all([...byHolder].map(([holder, [...own]]) => ask(holder, own)));
@@ -121,13 +125,12 @@ export class Loans {
     const known = this.#lenders.get(session);
     if (known !== undefined) return known;
     const { timers, leases, delegations } = this.#c;
-    // The holder of a file has its pending changes in its cache.
-    const isSpared = (file: number): boolean => (delegations.holderOf(file) ?? session) !== session;
     const lender = new Lender({
       timers,
       link,
       tick: () => ++this.#tick,
-      recallLeases: (directories) => leases.recallDirectories(directories, session, isSpared),
+      recallLeases: (directories) =>
+        leases.recallDirectories(directories, session, (file) => delegations.holderOf(file) !== undefined),
     });
     this.#lenders.set(session, lender);
     return lender;
