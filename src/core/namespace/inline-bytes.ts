@@ -11,7 +11,7 @@ const growable = new WeakMap<Uint8Array, Uint8Array>();
 /** A mount joins the same bytes twice: in the state machine, and in its cache. */
 let last: { readonly head: Uint8Array; readonly tail: Uint8Array; readonly joined: Uint8Array } | undefined;
 
-/** `head` and then `tail`, which have at most INLINE_BYTES_MAX together. Neither may change later. */
+/** `head` and then `tail`, at most INLINE_BYTES_MAX together. Neither may change later. */
 export function joinInline(head: Uint8Array, tail: Uint8Array): Uint8Array {
   if (last?.head === head && last.tail === tail) return last.joined;
   const length = head.length + tail.length;

@@ -55,8 +55,9 @@ export class CommitWindow {
     entry.sequence = this.#nextSequence;
     entry.after = this.#lastBatch;
     const command = this.encode(entry, entry.body.batch);
-    if (command.length > COMMAND_BYTES_MAX)
+    if (command.length > COMMAND_BYTES_MAX) {
       return new FsError('E2BIG', `a commit of ${command.length} bytes`);
+    }
     if (entry.body.batch !== undefined) this.#lastBatch = entry.sequence;
     this.#nextSequence++;
     entry.command = command;

@@ -134,17 +134,16 @@ export class DelegatedLocks {
     return ok;
   }
 
-  /** A database makes several requests of fcntl(2) for each transaction, and few meet a conflict. */
+  /** A database calls fcntl(2) several times in each transaction, and rarely meets a conflict. */
   #grantPlain(file: LockedFile, wanted: SetLock): CommitOk | undefined {
     const { ino, flock, type } = wanted;
     if (flock || file.held.length >= DELEGATED_LOCKS_MAX) return undefined;
     const lock = lockWanted(wanted, 0);
     if (type === F_UNLCK) file.held = withoutRange(file.held, lock);
     else {
-      const held = file.held;
-      if (this.#c.ownAttr(ino) === undefined || held.some((other) => conflicts(other, lock)))
-        return undefined;
-      file.held = withLock(held, lock);
+      const isFree = !file.held.some((other) => conflicts(other, lock));
+      if (!isFree || this.#c.ownAttr(ino) === undefined) return undefined;
+      file.held = withLock(file.held, lock);
     }
     return { results: [{ ino, offset: 0, lock: LockOutcome.GRANTED }], touched: [] };
   }
