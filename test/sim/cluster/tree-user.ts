@@ -92,7 +92,9 @@ export class TreeUser {
     }
     if (dice < 68) return { kind: 'readdir', label: directory() };
     if (dice < 80 || known.length === 0) return { kind: 'find', ...place() };
-    if (dice < 92) return { kind: 'chgrp', label: this.#pick(known), gid: ++this.#tree.counter };
+    // A visitor changes what the others work in, which a delegation may cover without a row.
+    const target = (): Label => (this.#isVisitor && lastChanged >= 0 ? lastChanged : this.#pick(known));
+    if (dice < 92) return { kind: 'chgrp', label: target(), gid: ++this.#tree.counter };
     return { kind: 'getattr', label: this.#pick(known) };
   }
 

@@ -13,7 +13,8 @@ import { bytes, mkdir, mkfile, text, unlink } from '../../support/namespace/name
 
 /** A writer that holds the root directory, and a reader. */
 class Scene {
-  readonly cluster = new MetaCluster({ latencyMs: () => 0.2 });
+  latencyMs = 0.2;
+  readonly cluster = new MetaCluster({ latencyMs: () => this.latencyMs });
   readonly timers = this.cluster.timers;
   readonly looks = this.cluster.count('looked');
   readonly reclaims = this.cluster.count('reclaim');
@@ -45,7 +46,7 @@ class Scene {
       directories.push(await this.make(mkdir(ROOT_INO, `d${i}`)));
       await this.make(mkfile(directories[i]!, 'f'));
     }
-    await this.timers.resolve(Promise.all([this.writer.durable(), this.timers.sleep(BUSY_MS)]));
+    await this.timers.resolve(Promise.all([this.writer.durable(), this.timers.sleep(2 * BUSY_MS)]));
     return directories;
   }
 
@@ -71,6 +72,16 @@ test('one look serves a whole tree, and ends neither a delegation nor the names 
   for (const directory of directories) await scene.list(directory);
   assert.equal(scene.reader.stats().requests, requests);
   assert.deepEqual([scene.looks(), scene.namesEnds, scene.writer.stats().delegationsRecalled], [1, 0, 0]);
+});
+
+test('a directory is lent too if its writer has ended just before the look', async () => {
+  const scene = await Scene.start();
+  const [directory] = await scene.tree(1);
+  scene.latencyMs = BUSY_MS / 3;
+  await scene.makeAhead(directory!, 'g');
+  await scene.list(ROOT_INO);
+  assert.equal(await scene.list(directory!), 'f,g');
+  assert.equal(scene.looks(), 1);
 });
 
 test('after each look the writer goes on ahead, and the reader sees that at once', async () => {

@@ -9,7 +9,7 @@ import type { HeldDelegations } from './held-delegations.ts';
 import type { LocalCommit } from './local-commit.ts';
 
 /** A directory is busy for this long after a change. A pause between two files is shorter. */
-export const BUSY_MS = 10;
+export const BUSY_MS = 4;
 
 /** A change that finds its directories lent again this often goes to the cluster. */
 export const RECLAIMS_PER_CHANGE_MAX = 3;
@@ -80,15 +80,22 @@ export class Lending {
    * changes that were answered before. Never rejects.
    */
   async look({ id, inos }: Look): Promise<Looked> {
-    const since = this.#c.timers.nowMs() - BUSY_MS;
+    const { timers, log } = this.#c;
+    const startMs = timers.nowMs();
+    const changedSince = (ms: number) => (ino: number) => (this.#changedMs.peek(ino) ?? ms) >= ms;
     // The leader relies on the answer to an earlier look. So the exceptions can only shrink.
-    const busy = [...this.#changedMs.keys()].filter(
-      (ino) => this.#changedMs.peek(ino)! > since && !inos.includes(ino) && !this.#isLent(ino),
-    );
-    const unused = this.#unused();
-    this.#except = { busy: new Set(busy), unused };
-    await this.#c.log.giveBack([]);
-    return { id, inos: busy, unused };
+    let busy = [...this.#changedMs.keys()]
+      .filter(changedSince(startMs - BUSY_MS))
+      .filter((ino) => !inos.includes(ino) && !this.#isLent(ino));
+    const except = { busy: new Set(busy), unused: this.#unused() };
+    this.#except = except;
+    await log.giveBack([]);
+    if (this.#except === except) {
+      // The writer may have ended just before the look. A second look would cost the reader more.
+      busy = busy.filter(changedSince(Math.min(startMs, timers.nowMs() - BUSY_MS)));
+      except.busy = new Set(busy);
+    }
+    return { id, inos: busy, unused: except.unused };
   }
 
   #unused(): InoRange | undefined {
