@@ -41,13 +41,6 @@ export const CACHED_EXTENTS_MAX = 400_000;
 export const CACHED_XATTR_BYTES_MAX = 32 * MIB;
 /** Inodes whose last recall is remembered, so that no reply from before it is cached. */
 export const CACHED_RECALLS_MAX = 10_000;
-/**
- * Small files that a client gets together with the one that a program reads. The number doubles
- * with each request, up to NEXT_FILES_MAX.
- */
-export const NEXT_FILES_MIN = 4;
-/** With more such files that no program has read, a client gets no others in this directory. */
-export const NEXT_FILES_UNREAD_MAX = 256;
 /** Content of cached blocks, in bytes. */
 export const BLOCK_CACHE_BYTES_DEFAULT = 256 * MIB;
 /** Written blocks up to this size are cached. Larger ones would displace blocks that were read. */

@@ -12,18 +12,22 @@ import { CACHED_ATTRS_MAX } from '../limits.ts';
 import { layoutGroups, type SizedFile } from './cache/layout-groups.ts';
 import { ListingChoice } from './cache/listing-choice.ts';
 import type { DirectoryPage, Layout, MetaCache } from './cache/meta-cache.ts';
-import { SmallFilePrefetch } from './cache/small-file-prefetch.ts';
 import { Xattrs } from './cache/xattr-cache.ts';
 import type { MetaAnswer, MetaQuestion, MetaRequests } from './connection/meta-requests.ts';
+import { ReadAhead } from './read-ahead/read-ahead.ts';
 import type { WriteBehind } from './write-behind/write-behind.ts';
 
 export interface MetaReadsComponents {
   readonly cache: MetaCache;
   readonly requests: MetaRequests;
+  readonly runningTime: { nowMs(): number };
   /** Undefined if this client waits for the cluster with each change. */
   readonly writeBehind: WriteBehind | undefined;
   deadline(what: string, signal: AbortSignal | undefined): Deadline;
 }
+
+/** A listing that no program has asked for. It recalls no delegated files. */
+const WHOLE_PAGE = { limit: READDIR_ENTRIES_MAX, withAttrs: true, sparesFiles: true } as const;
 
 /**
  * Reads the namespace: from the leased cache if possible, and otherwise from the leader. The
@@ -34,7 +38,7 @@ export class MetaReads {
   /** Requests under way, by what they read. */
   readonly #flights = new Map<string, Promise<unknown>>();
   readonly #listing = new ListingChoice();
-  readonly #prefetch: SmallFilePrefetch;
+  readonly #ahead: ReadAhead;
   /** Reads that the cache could answer, and those that it could not. */
   protected hits = 0;
   protected misses = 0;
@@ -46,7 +50,12 @@ export class MetaReads {
 
   constructor(components: MetaReadsComponents) {
     this.#c = components;
-    this.#prefetch = new SmallFilePrefetch(components.cache);
+    this.#ahead = new ReadAhead({
+      cache: components.cache,
+      nowMs: () => components.runningTime.nowMs(),
+      loadPage: (ino) => this.#page({ ...WHOLE_PAGE, ino, after: EMPTY_BYTES }, undefined),
+      loadXattrs: (ino) => this.#askXattrs(ino, undefined),
+    });
   }
 
   async lookup(parent: Ino, name: Uint8Array, signal?: AbortSignal): Promise<Attr | undefined> {
@@ -98,13 +107,12 @@ export class MetaReads {
 
   /** Brings the entries of a directory into the cache, with their attributes. */
   async #list(ino: Ino, signal: AbortSignal | undefined): Promise<void> {
-    const listed = async (): Promise<void> => {
+    const listed = async (deadline: Deadline): Promise<void> => {
+      const loading = this.#ahead.listing(ino);
+      if (loading !== undefined) await deadline.race(loading);
       let after: Uint8Array = EMPTY_BYTES;
       for (let end = false; !end; ) {
-        const page = await this.#page(
-          { ino, after, limit: READDIR_ENTRIES_MAX, withAttrs: true, sparesFiles: true },
-          signal,
-        );
+        const page = await this.#page({ ...WHOLE_PAGE, ino, after }, signal);
         after = page.entries.at(-1)?.name ?? after;
         end = page.end;
       }
@@ -132,14 +140,16 @@ export class MetaReads {
     return requireAttr(value.attr);
   }
 
-  readdir(
+  async readdir(
     ino: Ino,
     after: Uint8Array,
     limit: number,
     withAttrs: boolean,
     signal?: AbortSignal,
   ): Promise<DirectoryPage> {
-    return this.#page({ ino, after, limit, withAttrs }, signal);
+    const loading = after.length === 0 ? this.#ahead.listing(ino) : undefined;
+    if (loading !== undefined) await this.#c.deadline('readdir', signal).race(loading);
+    return await this.#page({ ino, after, limit, withAttrs }, signal);
   }
 
   async #page(
@@ -166,14 +176,14 @@ export class MetaReads {
   async getChunks(ino: Ino, first: number, count: number, signal?: AbortSignal): Promise<Layout> {
     const known = this.#count(this.#c.cache.layout(ino, first, count));
     if (known !== undefined) {
-      this.#prefetch.used(ino);
+      this.#ahead.layouts.used(ino);
       return known;
     }
     return await this.#shared(
       `c${ino}/${first}/${count}`,
       () => this.#c.cache.layout(ino, first, count),
       async (deadline) => {
-        const nextFiles = first === 0 ? this.#prefetch.next(ino) : [];
+        const nextFiles = first === 0 ? this.#ahead.nextLayouts(ino) : [];
         const request = { ino, first, count, nextFiles };
         const { value, token } = await this.#ask(ino, 'getChunks', request, deadline);
         this.#c.cache.putLayout(token, first, count, value);
@@ -199,7 +209,7 @@ export class MetaReads {
 
   cachedChunks(file: Attr, first: number, count: number): readonly Chunk[] | undefined {
     const known = this.#countHit(this.#c.cache.chunksOf(file, first, count));
-    if (known !== undefined) this.#prefetch.used(file.ino);
+    if (known !== undefined) this.#ahead.layouts.used(file.ino);
     return known;
   }
 
@@ -248,7 +258,15 @@ export class MetaReads {
 
   async #xattrs(ino: Ino, signal: AbortSignal | undefined): Promise<Xattrs> {
     const known = this.#count(this.#c.cache.xattrs(ino));
+    this.#ahead.xattrs.used(ino);
     if (known !== undefined) return known;
+    const isUnderway = this.#flights.has(`x${ino}`);
+    const asked = this.#askXattrs(ino, signal);
+    if (!isUnderway) this.#ahead.nextXattrs(ino);
+    return await asked;
+  }
+
+  async #askXattrs(ino: Ino, signal: AbortSignal | undefined): Promise<Xattrs> {
     return await this.#shared(
       `x${ino}`,
       () => this.#c.cache.xattrs(ino),

@@ -16,12 +16,13 @@ import {
 } from '../limits.ts';
 import type { DelegationTable } from './delegation-table.ts';
 import type { LeaseTable } from './leases.ts';
+import { RemovalWalks } from './removal-walks.ts';
 
 export interface GrantPolicyComponents {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly leases: Pick<LeaseTable, 'isUsedByOthers'>;
-  readonly delegations: Pick<DelegationTable, 'accepts' | 'isFree' | 'propose'>;
+  readonly delegations: Pick<DelegationTable, 'accepts' | 'heldByOthers' | 'isFree' | 'propose'>;
   readonly listSubdirectories: (directory: number) => Promise<readonly number[]>;
   /** The directory whose delegation would cover the inode. */
   readonly readCovering: (ino: number) => Promise<Attr | undefined>;
@@ -66,9 +67,16 @@ export class GrantPolicy {
   readonly #strides = new LruMap<number, Stride>(DELEGATION_MEMORY_MAX);
   /** The last session that used each file or directory. */
   readonly #users = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
+  readonly #removals: RemovalWalks;
 
   constructor(components: GrantPolicyComponents) {
     this.#c = components;
+    this.#removals = new RemovalWalks({
+      ...components,
+      readDirectory: components.readCovering,
+      isHeldByOthers: (session, ino) => components.delegations.heldByOthers(session, [ino]).length > 0,
+      isWorthGranting: (ino) => this.#isWorthGranting(ino),
+    });
   }
 
   /**
@@ -78,10 +86,24 @@ export class GrantPolicy {
   committed(session: number, { inodes }: ChangeSet): void {
     const changed = inodes.filter((inode) => isDirectory(inode.attr) && !inode.removed && hasNewData(inode));
     for (const { attr } of changed) this.proposeGrant(session, attr);
+    if (changed[0] !== undefined) void this.#proposeRemoved(session, changed[0].attr, inodes);
     if (changed.length > 0) return;
     for (const { attr } of inodes) {
       const directory = coveringDirectory(attr);
       if (directory !== 0) void this.used(session, directory);
+    }
+  }
+
+  /** Delegates the rest of a tree that the session removes. Never rejects. */
+  async #proposeRemoved(session: number, directory: Attr, inodes: ChangeSet['inodes']): Promise<void> {
+    const { delegations, logger } = this.#c;
+    if (!delegations.accepts(session)) return;
+    try {
+      const found = await this.#removals.committed(session, directory, inodes);
+      const free = found.filter((ino) => this.#isWorthGranting(ino));
+      if (free.length > 0 && delegations.accepts(session)) await delegations.propose(session, free);
+    } catch (error) {
+      logger.debug({ err: error, ino: directory.ino }, 'a tree could not be read, and is not delegated');
     }
   }
 

@@ -1,0 +1,118 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
+import { isDirectory, isRegular } from '../../../base/posix.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import { layoutGroups } from '../cache/layout-groups.ts';
+import type { MetaCache } from '../cache/meta-cache.ts';
+import { FileChoice } from './file-choice.ts';
+import { TreeOrder } from './tree-order.ts';
+import { Walks } from './walks.ts';
+
+/** So many entries cost about as much as one request. Each miss of a walk may fetch them. */
+const ENTRIES_PER_MISS = 64;
+/** An entry that a walk has listed pays for so many others. */
+const ENTRIES_PER_USE = 2;
+/** Listings lead the program by this many directories. */
+const DIRECTORIES_AHEAD_MAX = 16;
+
+export interface ReadAheadComponents {
+  readonly cache: MetaCache;
+  readonly nowMs: () => number;
+  /** Bring the first page of a directory, and the extended attributes of a file, into the cache. */
+  readonly loadPage: (directory: Ino) => Promise<unknown>;
+  readonly loadXattrs: (ino: Ino) => Promise<unknown>;
+}
+
+/**
+ * Fills the cache with what a program will probably read next. The caller looks into the cache, and
+ * asks by itself for what is missing. So a wrong guess, or a request that fails, costs only time.
+ */
+export class ReadAhead {
+  readonly #c: ReadAheadComponents;
+  readonly #order: TreeOrder;
+  readonly #walks: Walks;
+  readonly layouts: FileChoice;
+  readonly xattrs: FileChoice;
+  /** The listings under way. They never reject. */
+  readonly #flights = new Map<number, Promise<unknown>>();
+  /** Entries that may still be fetched ahead. */
+  #earned = 0;
+  /** Directories that walks may still visit without a miss, before the tree counts as cached. */
+  #coldVisits = 0;
+
+  constructor(components: ReadAheadComponents) {
+    const { cache, nowMs } = components;
+    this.#c = components;
+    this.#order = new TreeOrder(cache);
+    this.#walks = new Walks(nowMs);
+    this.layouts = new FileChoice((attr) => isRegular(attr) && attr.size > 0 && !cache.chunksOf(attr, 0, 1));
+    this.xattrs = new FileChoice(({ ino }) => cache.xattrs(ino) === undefined);
+  }
+
+  /**
+   * A listing of the directory begins. If that is part of a walk, the following directories are
+   * fetched meanwhile. Returns the request that brings this one, if there is one. It never rejects.
+   */
+  listing(ino: number): Promise<unknown> | undefined {
+    const directory = this.#c.cache.attr(ino);
+    if (directory === undefined || !isDirectory(directory)) return undefined;
+    const top = this.#walks.visit(directory) ? this.#walks.topOf(ino) : undefined;
+    if (top !== undefined) {
+      const isMiss = !this.#isListed(ino) && !this.#flights.has(ino);
+      const earned = ENTRIES_PER_USE * (1 + directory.size) + (isMiss ? ENTRIES_PER_MISS : 0);
+      this.#earned = Math.min(this.#earned + earned, 2 * READDIR_ENTRIES_MAX);
+      if (isMiss) this.#load(directory, directory, top);
+      if (this.#coldVisits-- > 0) this.#lead(directory, top);
+    }
+    return this.#flights.get(ino);
+  }
+
+  #isListed(directory: number): boolean {
+    return this.#c.cache.page(directory, EMPTY_BYTES, 1, false) !== undefined;
+  }
+
+  /** Fetches the directories that follow `from`, as far as they are paid for. */
+  #lead(from: Attr, top: number): void {
+    let passed = 0;
+    for (const attr of this.#order.after(from, top)) {
+      if (!isDirectory(attr)) continue;
+      if (++passed > DIRECTORIES_AHEAD_MAX || this.#flights.size >= DIRECTORIES_AHEAD_MAX) return;
+      if (this.#isListed(attr.ino) || this.#flights.has(attr.ino) || attr.size > READDIR_ENTRIES_MAX)
+        continue;
+      if (attr.size >= this.#earned) return;
+      this.#earned -= 1 + attr.size;
+      this.#load(attr, from, top);
+    }
+  }
+
+  #load({ ino, nlink }: Attr, from: Attr, top: number): void {
+    this.#coldVisits = 2 * DIRECTORIES_AHEAD_MAX;
+    const loaded = Promise.allSettled([this.#c.loadPage(ino as Ino)]).then(() => {
+      this.#flights.delete(ino);
+      // The listing has told of subdirectories.
+      if (nlink > 2 && this.#isListed(ino)) this.#lead(from, top);
+    });
+    this.#flights.set(ino, loaded);
+  }
+
+  /** The layout of a file was not in the cache. Returns the files to ask for with it. */
+  nextLayouts(ino: number): number[] {
+    const files = this.#following(this.layouts, ino);
+    return layoutGroups(files.map(({ ino, size }) => ({ ino, bytes: size })))[0] ?? [];
+  }
+
+  /** The extended attributes of a file were not in the cache. Fetches those of the next files. */
+  nextXattrs(ino: number): void {
+    void Promise.allSettled(
+      this.#following(this.xattrs, ino).map((next) => this.#c.loadXattrs(next.ino as Ino)),
+    );
+  }
+
+  #following(choice: FileChoice, ino: number): Attr[] {
+    const attr = this.#c.cache.attr(ino);
+    if (attr === undefined || attr.parent === 0) return [];
+    const top = this.#walks.topOf(attr.parent);
+    return choice.choose(top ?? attr.parent, this.#order.after(attr, top));
+  }
+}

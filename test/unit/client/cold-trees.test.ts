@@ -1,0 +1,182 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { EMPTY_BYTES } from '../../../src/base/bytes.ts';
+import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
+import { isDirectory } from '../../../src/base/posix.ts';
+import { seededRandom } from '../../../src/base/random.ts';
+import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { type ListedEntry, listAll } from '../../../src/client/vfs/listing.ts';
+import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { MetaCluster } from '../../support/meta/meta-cluster.ts';
+import {
+  bytes,
+  inline,
+  mkdir,
+  mkfile,
+  rmdir,
+  setAttr,
+  setXattr,
+  text,
+  unlink,
+  write,
+} from '../../support/namespace/namespace-ops.ts';
+
+const READS = ['lookup', 'getAttr', 'readDir', 'getChunks', 'listXattr'];
+const LABEL = bytes('user.label');
+
+/** A tree that one client has written, and a second client that has not seen it. */
+class ColdTree {
+  readonly cluster = new MetaCluster({ members: 1 });
+  readonly files: Ino[] = [];
+  writer!: MetaClient;
+  reader!: MetaClient;
+  top!: Ino;
+  reads!: () => number;
+
+  /** `shape` has the number of subdirectories at each level. Each file has its number as content. */
+  static async of(shape: readonly number[], files: number): Promise<ColdTree> {
+    const tree = new ColdTree();
+    const { cluster } = tree;
+    tree.writer = await cluster.leased('writer', { worksAhead: true });
+    tree.top = (await tree.run(tree.#make([mkdir(ROOT_INO, 'top')])))[0]!;
+    await tree.run(tree.#fill(tree.top, shape, files));
+    await tree.run(tree.writer.durable());
+    await cluster.timers.advance(1000);
+    tree.reader = await cluster.leased('reader', { worksAhead: true });
+    await tree.run(tree.reader.lookup(ROOT_INO, bytes('top')));
+    const counts = READS.map((kind) => cluster.count(kind));
+    tree.reads = () => counts.reduce((sum, count) => sum + count(), 0);
+    return tree;
+  }
+
+  run<T>(work: Promise<T>): Promise<T> {
+    return this.cluster.timers.resolve(work);
+  }
+
+  async #make(ops: readonly Op[]): Promise<Ino[]> {
+    const inos: Ino[] = [];
+    for (const op of ops) inos.push((await this.writer.commit([op])).results[0]!.ino as Ino);
+    return inos;
+  }
+
+  async #fill(directory: Ino, [fanOut = 0, ...below]: readonly number[], files: number): Promise<void> {
+    for (const ino of await this.#make(Array.from({ length: files }, (_, i) => mkfile(directory, `f${i}`)))) {
+      await this.writer.commit([
+        write(ino, [inline(0, `${ino}`)]),
+        setXattr(ino, text(LABEL), bytes(`${ino}`)),
+      ]);
+      this.files.push(ino);
+    }
+    const children = await this.#make(Array.from({ length: fanOut }, (_, i) => mkdir(directory, `d${i}`)));
+    for (const child of children) await this.#fill(child, below, files);
+  }
+
+  async list(directory: Ino): Promise<ListedEntry[]> {
+    const entries: ListedEntry[] = [];
+    for await (const part of listAll(this.reader, directory, { limit: 200 })) entries.push(...part);
+    return entries;
+  }
+
+  /** Calls `visit` for each entry, after those below it. Returns the number of entries. */
+  async walk(directory: Ino, visit: (entry: ListedEntry, parent: Ino) => Promise<unknown>): Promise<number> {
+    let count = 0;
+    for (const entry of await this.list(directory)) {
+      count += 1 + (isDirectory(entry.attr) ? await this.walk(entry.attr.ino as Ino, visit) : 0);
+      await visit(entry, directory);
+    }
+    return count;
+  }
+
+  remove({ name, attr }: ListedEntry, parent: Ino): Promise<unknown> {
+    return this.reader.commit([(isDirectory(attr) ? rmdir : unlink)(parent, text(name))]);
+  }
+
+  /** The time of the work, in round trips to the leader. */
+  async roundTrips(work: Promise<unknown>): Promise<number> {
+    const beforeMs = this.cluster.timers.nowMs();
+    await this.run(work);
+    return (this.cluster.timers.nowMs() - beforeMs) / 2;
+  }
+
+  async read(ino: Ino): Promise<void> {
+    const { chunks } = await this.reader.getChunks(ino, 0, 1);
+    assert.equal(text(chunks[0]!.extents[0]!.inline), `${ino}`);
+  }
+
+  async readAll(): Promise<number> {
+    return await this.walk(this.top, async ({ attr }) => {
+      if (isDirectory(attr)) return;
+      await this.read(attr.ino as Ino);
+      assert.equal(text(await this.reader.getxattr(attr.ino as Ino, LABEL)), `${attr.ino}`);
+    });
+  }
+}
+
+const nothing = async (): Promise<void> => undefined;
+
+describe('a tree that a client has not seen', () => {
+  it('is listed in a few round trips, and so are its layouts and extended attributes', async () => {
+    const tree = await ColdTree.of([4, 4, 4], 4);
+    const listings = await tree.roundTrips(tree.walk(tree.top, nothing));
+    assert.ok(listings <= 28, `${listings} round trips for 85 directories`);
+    assert.equal(tree.reads(), 85, 'no directory is listed twice');
+    const files = await tree.roundTrips(tree.readAll());
+    assert.ok(files <= 40, `${files} round trips for 340 files`);
+  });
+
+  it('is not fetched by a path through it, and little of it by a walk of a small part', async () => {
+    const tree = await ColdTree.of([20, 3], 5);
+    const first = await tree.run(tree.reader.lookup(tree.top, bytes('d0')));
+    const second = await tree.run(tree.reader.lookup(first!.ino as Ino, bytes('d0')));
+    await tree.run(tree.reader.lookup(second!.ino as Ino, bytes('f0')));
+    assert.equal(tree.reader.stats().cachedAttrs, 2 + 25 + 8 + 5);
+    await tree.run(tree.walk(first!.ino as Ino, nothing));
+    assert.equal(tree.reader.stats().cachedAttrs, 2 + 25 + 8 + 3 * 5, 'the walk ends at its top');
+    const next = await tree.run(tree.reader.lookup(tree.top, bytes('d1')));
+    await tree.run(tree.walk(next!.ino as Ino, nothing));
+    assert.ok(tree.reader.stats().cachedAttrs < 200, `${tree.reader.stats().cachedAttrs} of 487 inodes`);
+  });
+
+  it('brings the layouts of a directory that is read in random order, and few for a few reads', async () => {
+    const tree = await ColdTree.of([], 400);
+    await tree.run(tree.list(tree.top));
+    const random = seededRandom(1);
+    const files = tree.files.map((ino) => ({ ino, rank: random.next() })).sort((a, b) => a.rank - b.rank);
+    for (const { ino } of files.slice(0, 3)) await tree.run(tree.read(ino));
+    assert.ok(
+      tree.files.filter((ino) => tree.reader.cachedChunks(tree.writer.cached.attr(ino)!, 0, 1)).length <= 15,
+    );
+    for (const { ino } of files) await tree.run(tree.read(ino));
+    assert.ok(tree.reads() <= 20, `${tree.reads()} requests for 400 files`);
+  });
+
+  it('is delegated to a client that removes it, before the client gets there', async () => {
+    const tree = await ColdTree.of([4, 4, 4], 4);
+    const { reader } = tree;
+    const changes = await tree.run(tree.walk(tree.top, (entry, parent) => tree.remove(entry, parent)));
+    await tree.run(reader.durable());
+    const waited = changes - reader.stats().changesAhead;
+    assert.ok(waited <= 20, `${waited} changes in 85 directories have waited for the cluster`);
+    assert.deepEqual((await tree.run(tree.writer.readdir(tree.top, EMPTY_BYTES, 10, false))).entries, []);
+  });
+
+  it('shows the change of a file that was fetched ahead', async () => {
+    const tree = await ColdTree.of([4, 4], 2);
+    await tree.run(tree.walk(tree.top, nothing));
+    const last = tree.files.at(-1)!;
+    assert.notEqual(tree.reader.cached.attr(last), undefined);
+    await tree.run(tree.writer.commit([setAttr(last, { mode: 0o600 })]));
+    assert.equal((await tree.run(tree.reader.getattr(last))).mode & 0o777, 0o600);
+  });
+
+  it('is not delegated to a client that has removed one subdirectory', async () => {
+    const tree = await ColdTree.of([4, 4], 1);
+    const { reader } = tree;
+    const first = (await tree.run(reader.lookup(tree.top, bytes('d0'))))!.ino as Ino;
+    await tree.run(tree.walk(first, (entry, parent) => tree.remove(entry, parent)));
+    await tree.run(reader.commit([rmdir(tree.top, 'd0')]));
+    await tree.cluster.timers.advance(100);
+    const other = (await tree.run(reader.lookup(tree.top, bytes('d1'))))!.ino as Ino;
+    assert.equal(reader.mayKeepNames(other), false);
+  });
+});
