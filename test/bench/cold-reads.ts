@@ -50,7 +50,7 @@ try {
     'ls -lR': filesPerSecond('ls -lR "$1"', `${reader}/tree`),
     'ls -lR again': filesPerSecond('ls -lR "$1"', `${reader}/tree`),
     'tar c': filesPerSecond('tar -C "$1" -c . | wc -c', `${other}/tree`),
-    'rm -rf': filesPerSecond('rm -rf "$1" && sync "${1%/*}"', `${other}/tree`),
+    'rm -rf': filesPerSecond('rm -rf "$1" && sync "$(dirname "$1")"', `${other}/tree`),
   };
   console.log(JSON.stringify(result, undefined, 2));
 } finally {

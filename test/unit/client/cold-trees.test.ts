@@ -169,6 +169,23 @@ describe('a tree that a client has not seen', () => {
     assert.equal((await tree.run(tree.reader.getattr(last))).mode & 0o777, 0o600);
   });
 
+  it('is not delegated to its remover where another client works ahead', async () => {
+    const tree = await ColdTree.of([3], 1);
+    const { reader, writer, cluster } = tree;
+    const [first, second, third] = (await tree.run(tree.list(tree.top))).filter(({ attr }) => isDirectory(attr));
+    await tree.run(tree.walk(first!.attr.ino as Ino, (entry, parent) => tree.remove(entry, parent)));
+    await tree.run(tree.remove(first!, tree.top));
+    const own = third!.attr.ino as Ino;
+    await tree.run(writer.commit([mkfile(own, 'new')]));
+    await cluster.timers.until(() => writer.mayKeepNames(own), 1000, 'a delegation');
+    await tree.run(writer.readdir(own, EMPTY_BYTES, 10, true));
+    const covered = (await tree.run(writer.commit([mkdir(own, 'covered')]))).results[0]!.ino as Ino;
+    await tree.run(writer.durable());
+    await tree.run(reader.commit([unlink(second!.attr.ino, 'f0')]));
+    await cluster.timers.advance(100);
+    assert.deepEqual([writer.mayKeepNames(covered), reader.mayKeepNames(covered)], [true, false]);
+  });
+
   it('is not delegated to a client that has removed one subdirectory', async () => {
     const tree = await ColdTree.of([4, 4], 1);
     const { reader } = tree;
