@@ -172,7 +172,9 @@ describe('a tree that a client has not seen', () => {
   it('is not delegated to its remover where another client works ahead', async () => {
     const tree = await ColdTree.of([3], 1);
     const { reader, writer, cluster } = tree;
-    const [first, second, third] = (await tree.run(tree.list(tree.top))).filter(({ attr }) => isDirectory(attr));
+    const [first, second, third] = (await tree.run(tree.list(tree.top))).filter(({ attr }) =>
+      isDirectory(attr),
+    );
     await tree.run(tree.walk(first!.attr.ino as Ino, (entry, parent) => tree.remove(entry, parent)));
     await tree.run(tree.remove(first!, tree.top));
     const own = third!.attr.ino as Ino;
