@@ -1,5 +1,5 @@
 import { asFsError } from '../../../src/base/errno.ts';
-import type { Ino } from '../../../src/base/ids.ts';
+import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
@@ -25,6 +25,7 @@ import type { ClusterChecks } from './checks.ts';
 import { type Histories, type Input, isRead, type Output } from './histories.ts';
 import { LockUser } from './lock-user.ts';
 import { type SharedTree, TreeUser } from './tree-user.ts';
+import { walkTree } from './tree-walker.ts';
 import type { SimWorld } from './world.ts';
 
 /**
@@ -168,7 +169,7 @@ export class SimClient {
 
   async #fiber(who: string): Promise<void> {
     const { world } = this.#c;
-    const { thinkMs, locking, nesting } = world.options;
+    const { thinkMs, locking, nesting, walking } = world.options;
     while (!world.healing) {
       await this.process.sleep(this.#random.next() * 2 * thinkMs);
       if (world.healing) return;
@@ -179,7 +180,8 @@ export class SimClient {
         const input = choose();
         return onlyReads && !isRead(input) ? pick(choose) : input;
       };
-      if (dice < nesting)
+      if (dice < nesting * walking) await this.#walk(group, !onlyReads && this.#random.below(4) === 0, who);
+      else if (dice < nesting)
         await this.performInTree(
           group,
           pick(() => this.#treeUser(group).choose()),
@@ -193,6 +195,14 @@ export class SimClient {
           who,
         );
     }
+  }
+
+  /** With the root of the cluster as its top, a walk reads ahead into all other directories too. */
+  async #walk(group: number, removes: boolean, who: string): Promise<void> {
+    await Promise.allSettled([this.client.readdir(ROOT_INO, EMPTY, 100, true)]);
+    const perform = async (input: TreeInput): Promise<TreeOutput | undefined> =>
+      this.#c.world.healing ? undefined : await this.performInTree(group, input, who);
+    await walkTree(this.#playground.trees[group]!, removes, perform);
   }
 
   #onlyReads(group: number): boolean {

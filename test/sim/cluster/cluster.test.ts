@@ -20,6 +20,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['shared', 2],
   ['files', 2],
   ['looks', 1],
+  ['walks', 1],
   ['calm', 1],
 ];
 

@@ -122,6 +122,7 @@ const CASES: readonly Case[] = [
     from: 1,
     options: { seconds: 2 },
   },
+  { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'walks', from: 1 },
   { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 1 },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];

@@ -28,6 +28,8 @@ export const DEFAULTS = {
   locking: 0.12,
   /** Share of operations in nested directories, which are made, moved and removed. */
   nesting: 0,
+  /** Share of those that walk through the whole tree. */
+  walking: 0,
   operationTimeoutMs: 3_000,
   /** Share of clients that answer changes before the cluster has them. */
   workingAhead: 0.6,
@@ -294,6 +296,26 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     thinkMs: 12,
     locking: 0.02,
     nesting: 0.5,
+  },
+  /** Clients walk trees that others change, and so read ahead and get delegations ahead. */
+  walks: {
+    ...NO_FAULTS,
+    streamBreaks: 0.05,
+    holderCuts: 0.05,
+    clientCrashes: 0.05,
+    kills: 0.05,
+    transfers: 0.05,
+    drift: 0.015,
+    slowReads: 0.1,
+    groups: 3,
+    straying: 0.3,
+    looking: 0.7,
+    workingAhead: 0.8,
+    seconds: 8,
+    thinkMs: 20,
+    locking: 0.02,
+    nesting: 0.7,
+    walking: 0.1,
   },
   calm: NO_FAULTS,
 };
