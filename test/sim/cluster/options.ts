@@ -311,7 +311,7 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     straying: 0.3,
     looking: 0.7,
     workingAhead: 0.8,
-    seconds: 8,
+    seconds: 5,
     thinkMs: 20,
     locking: 0.02,
     nesting: 0.7,

@@ -7,6 +7,7 @@ import { seededRandom } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { type ListedEntry, listAll } from '../../../src/client/vfs/listing.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import {
   bytes,
@@ -114,6 +115,26 @@ class ColdTree {
 
 const nothing = async (): Promise<void> => undefined;
 
+/** The writer has made a directory under its delegation, in the tree that the reader removes. */
+async function removeBesideCover(): Promise<void> {
+  const tree = await ColdTree.of([3], 1);
+  const { reader, writer, cluster } = tree;
+  const [first, second, third] = (await tree.run(tree.list(tree.top))).filter(({ attr }) =>
+    isDirectory(attr),
+  );
+  await tree.run(tree.walk(first!.attr.ino as Ino, (entry, parent) => tree.remove(entry, parent)));
+  await tree.run(tree.remove(first!, tree.top));
+  const own = third!.attr.ino as Ino;
+  await tree.run(writer.commit([mkfile(own, 'new')]));
+  await cluster.timers.until(() => writer.mayKeepNames(own), 1000, 'a delegation');
+  await tree.run(writer.readdir(own, EMPTY_BYTES, 10, true));
+  const covered = (await tree.run(writer.commit([mkdir(own, 'covered')]))).results[0]!.ino as Ino;
+  await tree.run(writer.durable());
+  await tree.run(reader.commit([unlink(second!.attr.ino, 'f0')]));
+  await cluster.timers.advance(100);
+  assert.deepEqual([writer.mayKeepNames(covered), reader.mayKeepNames(covered)], [true, false]);
+}
+
 describe('a tree that a client has not seen', () => {
   it('is listed in a few round trips, and so are its layouts and extended attributes', async () => {
     const tree = await ColdTree.of([4, 4, 4], 4);
@@ -169,23 +190,11 @@ describe('a tree that a client has not seen', () => {
     assert.equal((await tree.run(tree.reader.getattr(last))).mode & 0o777, 0o600);
   });
 
-  it('is not delegated to its remover where another client works ahead', async () => {
-    const tree = await ColdTree.of([3], 1);
-    const { reader, writer, cluster } = tree;
-    const [first, second, third] = (await tree.run(tree.list(tree.top))).filter(({ attr }) =>
-      isDirectory(attr),
-    );
-    await tree.run(tree.walk(first!.attr.ino as Ino, (entry, parent) => tree.remove(entry, parent)));
-    await tree.run(tree.remove(first!, tree.top));
-    const own = third!.attr.ino as Ino;
-    await tree.run(writer.commit([mkfile(own, 'new')]));
-    await cluster.timers.until(() => writer.mayKeepNames(own), 1000, 'a delegation');
-    await tree.run(writer.readdir(own, EMPTY_BYTES, 10, true));
-    const covered = (await tree.run(writer.commit([mkdir(own, 'covered')]))).results[0]!.ino as Ino;
-    await tree.run(writer.durable());
-    await tree.run(reader.commit([unlink(second!.attr.ino, 'f0')]));
-    await cluster.timers.advance(100);
-    assert.deepEqual([writer.mayKeepNames(covered), reader.mayKeepNames(covered)], [true, false]);
+  it('is not delegated to its remover where another client works ahead', removeBesideCover);
+
+  it('is found to be delegated there, if the leader overlooks the other client', async (t) => {
+    t.mock.method(DelegationTable.prototype, 'heldByOthers', () => []);
+    await assert.rejects(removeBesideCover(), { name: 'AssertionError', actual: [true, true] });
   });
 
   it('is not delegated to a client that has removed one subdirectory', async () => {
