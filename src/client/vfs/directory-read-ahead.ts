@@ -16,6 +16,8 @@ const VISIT_PAUSE_MS = 10_000;
 /** Nothing is fetched ahead before a reader has taken so many files and bytes of blocks. */
 const FILES_MIN = 3;
 const BYTES_MIN = 256 * KIB;
+/** A program that reads less of its files, such as their headers, gets nothing ahead. */
+const READ_PART_MIN = 1 / 4;
 /** Without an order, only this many files show that a program reads the directory. */
 const UNORDERED_FILES_MIN = 8;
 /** Each file that was read pays for so many entries of the listing. */
@@ -41,6 +43,8 @@ class Visit {
   /** By inode number, which is the order of creation, and by name. Undefined: not listed. */
   orders: readonly [FileOrder, FileOrder] | undefined;
   listedBytes = 0;
+  /** Of the files that it has begun, up to FILE_BYTES_MAX of each. */
+  begunBytes = 0;
   readBytes = 0;
   fetchedBytes = 0;
   /** Next rank to consider for a reader without an order. */
@@ -70,15 +74,18 @@ export class DirectoryReadAhead {
   }
 
   /** A program reads `bytes` of this file from blocks. */
-  observe({ ino, parent }: Attr, offset: number, bytes: number): void {
+  observe({ ino, parent, size }: Attr, offset: number, bytes: number): void {
     if (bytes === 0 || !parent || offset >= FILE_BYTES_MAX) return;
     const visit = this.#visit(parent);
     visit.readBytes += bytes;
     if (offset > 0 || visit.state === 'given-up') return;
+    const skims = visit.readBytes < visit.begunBytes * READ_PART_MIN;
+    visit.begunBytes += Math.min(size, FILE_BYTES_MAX);
     if (visit.begun.size < ENTRIES_MAX) visit.begun.add(ino);
     visit.ahead.delete(ino);
     for (const order of visit.orders ?? []) order.step(ino);
-    if (visit.state === 'busy' || visit.begun.size < FILES_MIN || visit.readBytes < BYTES_MIN) return;
+    if (skims || visit.state === 'busy' || visit.begun.size < FILES_MIN || visit.readBytes < BYTES_MIN)
+      return;
     visit.state = 'busy';
     this.#lead(parent as Ino, visit).catch((error: unknown) => {
       visit.state = 'given-up';
@@ -139,8 +146,9 @@ export class DirectoryReadAhead {
     for (const extent of extents) {
       const id = blockOf(extent);
       visit.fetchedBytes += extent.inline.length;
-      if (id === undefined || ids.has(id) || extent.offset >= FILE_BYTES_MAX || visit.creditBytes <= 0)
+      if (id === undefined || ids.has(id) || extent.offset >= FILE_BYTES_MAX || visit.creditBytes <= 0) {
         continue;
+      }
       ids.add(id);
       visit.fetchedBytes += extent.blockLength;
     }
@@ -169,7 +177,7 @@ function nextInOrder(visit: Visit, { files, next }: FileOrder, windowBytes: numb
   return isLast || missing.length * 4 >= window.length ? within(missing, visit.creditBytes) : [];
 }
 
-/** Goes through the directory once, in the order of creation. Neighbours in it share their packs. */
+/** Goes through the directory once, in the order of creation. Neighbours in it share packs. */
 function nextUnread(visit: Visit, { files }: FileOrder, windowBytes: number): ListedFile[] {
   const chosen: ListedFile[] = [];
   let leftBytes = Math.min(windowBytes, visit.creditBytes);

@@ -17,7 +17,8 @@ type Transferable = ArrayBufferLike & { transfer?: (length: number) => ArrayBuff
  */
 export function freeMessage(content: Uint8Array): void {
   const buffer: Transferable = content.buffer;
-  if (content.length < OWN_BUFFER_BYTES_MIN || buffer.byteLength > content.length + ENVELOPE_BYTES_MAX)
+  if (content.length < OWN_BUFFER_BYTES_MIN || buffer.byteLength > content.length + ENVELOPE_BYTES_MAX) {
     return;
+  }
   buffer.transfer?.(0);
 }

@@ -58,13 +58,8 @@ async function openDirect(files: SegmentFiles, segment: number): Promise<ReadFil
       read: (into, offset) => reads.read(handle, into, offset),
       close: () => handle.close(),
     };
-    if (
-      await file.read(new Uint8Array(1), ALIGNMENT_BYTES).then(
-        () => true,
-        () => false,
-      )
-    )
-      return file;
+    const probed = await file.read(new Uint8Array(1), ALIGNMENT_BYTES).catch(() => undefined);
+    if (probed !== undefined) return file;
     await handle.close();
   }
   return await files.open(segment, 'read');

@@ -145,6 +145,8 @@ export class SimUser {
         const known = contents.filter(({ id }) => referenced.has(id));
         const block = known[random.below(known.length)];
         if (block !== undefined) {
+          // Some reads begin as those of a mount do. The places grow old until they are used.
+          if (block.id < '8') this.#client.expect(known.map(({ id }) => id));
           await this.read(block, random.below(2) === 0 ? rangeOf(block, random) : undefined);
         }
       } else if (choice < reading + truncating) {

@@ -1,13 +1,17 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { FsError } from '../../../../src/base/errno.ts';
+import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { KIB, MIB, NEXT_FILES_MAX } from '../../../../src/base/limits.ts';
+import { O_RDONLY } from '../../../../src/base/posix.ts';
 import { layoutGroups } from '../../../../src/client/meta/cache/layout-groups.ts';
 import {
+  bytes,
   Cluster,
   createFile,
   type Mount,
   ROOT,
+  readAll,
   readPath,
   settle,
 } from '../../../support/mount/vfs-fixture.ts';
@@ -69,6 +73,16 @@ describe('read-ahead in a directory', () => {
         assert.ok(mount.blocks.prefetched.length <= (before < 3 ? 0 : 8 * (before + 1)));
       }
     }
+  });
+
+  it('fetches nothing for a program that reads only the start of each file', async () => {
+    const { vfs, blocks } = cluster.mount();
+    for (const n of BY_CREATION) {
+      const ino = (await vfs.lookup(ROOT, ROOT_INO, bytes(String(n)))).ino as Ino;
+      await readAll(vfs, ino, (await vfs.open(ROOT, ino, O_RDONLY)).handle, FILE_BYTES / 8);
+    }
+    await settle();
+    assert.deepEqual(blocks.prefetched, []);
   });
 
   it('gives up after a failure, which no reader sees, and begins anew after a pause', async () => {

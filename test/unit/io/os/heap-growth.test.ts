@@ -12,8 +12,9 @@ function rig(): { percents: number[]; collections: () => number; look: (...args:
   });
   growth.user = 'client';
   const look = (bufferMib = 0, utilization = 1, times = 1): void => {
-    for (let i = 0; i < times; i++)
+    for (let i = 0; i < times; i++) {
       growth.look({ heapBytes: 20 * MIB, bufferBytes: bufferMib * MIB, utilization });
+    }
   };
   return { percents, collections: () => collections, look };
 }
