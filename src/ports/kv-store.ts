@@ -1,3 +1,4 @@
+import { compareBytes } from '../base/bytes.ts';
 import { FsError } from '../base/errno.ts';
 
 /**
@@ -18,6 +19,16 @@ export interface KvRange {
   readonly reverse?: boolean;
 }
 
+export function isInRange(key: Uint8Array, { gte, lt }: Pick<KvRange, 'gte' | 'lt'>): boolean {
+  return compareBytes(gte, key) <= 0 && compareBytes(key, lt) < 0;
+}
+
+export interface KvWriteOptions {
+  readonly sync: boolean;
+  /** The store may wait for the disk on the event loop, if that is likely to be faster. */
+  readonly mayBlock?: boolean;
+}
+
 export interface KvStore {
   get(key: Uint8Array): Promise<Uint8Array | undefined>;
   /** In the order of `keys`. */
@@ -27,7 +38,7 @@ export interface KvStore {
    * death of the process, but not of the machine. Rejects with ENOSPC if the disk is full; then
    * nothing was written.
    */
-  write(batch: readonly KvWrite[], options: { readonly sync: boolean }): Promise<void>;
+  write(batch: readonly KvWrite[], options: KvWriteOptions): Promise<void>;
   /**
    * Pairs in key order, as of the time of the call. Later writes do not show. Returning early
    * releases the iterator.

@@ -177,6 +177,18 @@ export class RowView implements Rows {
     while (this.#undo.length > savepoint) this.#restore(this.#undo.pop()!);
   }
 
+  /** The write of `key` that is not taken yet, if there is one. */
+  unwritten(key: Uint8Array): RowWrite | undefined {
+    const entry = this.#dirty.size === 0 ? undefined : this.#dirty.get(rowId(key));
+    return entry && writeOf(entry);
+  }
+
+  unwrittenWhere(isWanted: (key: Uint8Array) => boolean): RowWrite[] {
+    const writes: RowWrite[] = [];
+    for (const entry of this.#dirty.values()) if (isWanted(entry.dirtyKey!)) writes.push(writeOf(entry));
+    return writes;
+  }
+
   /**
    * Keys that were written but never read. `hashChange` needs their old values, which `loadStored`
    * sets.
@@ -217,8 +229,10 @@ export class RowView implements Rows {
     for (const entry of this.#dirty.values()) {
       const value = entry.present ? bytesOf(entry) : undefined;
       const key = entry.dirtyKey!;
+      if (value !== undefined) writes.push({ type: 'put', key, value });
+      // A row that has come and gone since the last write needs no tombstone.
+      else if (entry.stored !== NO_ROWS_HASH) writes.push({ type: 'del', key });
       entry.stored = hashOf(key, entry);
-      writes.push(value === undefined ? { type: 'del', key } : { type: 'put', key, value });
       entry.dirtyKey = undefined;
       if (entry.decoded !== undefined) entry.bytes = undefined;
       // The size is known only after the row is encoded.
@@ -297,6 +311,11 @@ export class RowView implements Rows {
 function bytesOf(entry: Entry): Uint8Array {
   entry.bytes ??= entry.codec!.encode(entry.decoded!);
   return entry.bytes;
+}
+
+function writeOf(entry: Entry): RowWrite {
+  const key = entry.dirtyKey!;
+  return entry.present ? { type: 'put', key, value: bytesOf(entry) } : { type: 'del', key };
 }
 
 function hashOf(key: Uint8Array, entry: Entry): number {

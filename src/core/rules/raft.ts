@@ -66,6 +66,7 @@ export const raftMessage: Rule<RaftMessage> = message({
   context: logIndex,
   stateHash: optional(message({ index: logIndex, hash: free })),
   force: free,
+  mayBlock: free,
   silence: optional(
     message({
       sessions: listOf(message({ session: logIndex, silentMs: free }), SESSIONS_SILENT_REPORTED_MAX),

@@ -78,6 +78,7 @@ export class MetaRole {
         logger,
         transport,
         storage,
+        nextTurn: () => new Promise((resolve) => setImmediate(resolve)),
         onFailed: (reason) => fail(`the metadata replica ${reason}`),
         ...(!firstStart.restarts && { beforeTakingPart: () => firstStart.record(initialMembers) }),
         ...failpoint(options, logger, () => replica?.isLeader() === true),

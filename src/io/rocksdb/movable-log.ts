@@ -1,4 +1,4 @@
-import type { KvRange, KvStore, KvWrite } from '../../ports/kv-store.ts';
+import type { KvRange, KvStore, KvWrite, KvWriteOptions } from '../../ports/kv-store.ts';
 import type { LogKv } from '../../ports/meta-storage.ts';
 import { FileLog } from '../wal/file-log.ts';
 import type { LogFiles } from '../wal/files.ts';
@@ -55,7 +55,7 @@ export class MovableLog implements LogKv {
     return this.#live.scan(range);
   }
 
-  write(batch: readonly KvWrite[], options: { readonly sync: boolean }): Promise<void> {
+  write(batch: readonly KvWrite[], options: KvWriteOptions): Promise<void> {
     if (this.#decision === undefined) return this.#live.write(batch, options);
     return this.#decide().then(() => this.#live.write(batch, options));
   }

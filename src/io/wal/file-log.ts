@@ -1,10 +1,17 @@
 import { compareBytes, toBinary } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
-import { KvDamagedError, type KvRange, type KvStore, type KvWrite } from '../../ports/kv-store.ts';
+import {
+  isInRange,
+  KvDamagedError,
+  type KvRange,
+  type KvStore,
+  type KvWrite,
+  type KvWriteOptions,
+} from '../../ports/kv-store.ts';
 import { fileError } from '../os/disk-usage.ts';
 import type { LogFiles } from './files.ts';
 import { readLog, type StoredLog } from './read-log.ts';
-import { isInRange, SegmentChain } from './segment-chain.ts';
+import { SegmentChain } from './segment-chain.ts';
 
 type Pair = readonly [key: Uint8Array, value: Uint8Array];
 
@@ -71,7 +78,7 @@ export class FileLog implements KvStore {
 
   async *#scan(content: Promise<Content>, { gte, lt, limit, reverse }: KvRange): AsyncIterableIterator<Pair> {
     const { rows, stored } = await content;
-    const pairs = [...rows.values()].filter(([key]) => isInRange(key, gte, lt));
+    const pairs = [...rows.values()].filter(([key]) => isInRange(key, { gte, lt }));
     pairs.sort(([a], [b]) => (reverse === true ? compareBytes(b, a) : compareBytes(a, b)));
     for (const pair of pairs.slice(0, limit)) {
       this.#assertOpen();
@@ -81,8 +88,11 @@ export class FileLog implements KvStore {
   }
 
   /** Every write is synced. */
-  write(batch: readonly KvWrite[]): Promise<void> {
-    return this.#call(() => this.#chain?.append(batch) ?? this.#resume().then((c) => c.append(batch)), true);
+  write(batch: readonly KvWrite[], options?: KvWriteOptions): Promise<void> {
+    return this.#call(
+      () => this.#chain?.append(batch, options?.mayBlock) ?? this.#resume().then((c) => c.append(batch)),
+      true,
+    );
   }
 
   clear({ gte, lt }: Pick<KvRange, 'gte' | 'lt'>): Promise<void> {
@@ -150,7 +160,8 @@ function contentOf(stored: StoredLog): Content {
       if (item.type === 'put') rows.set(toBinary(item.key), [item.key, item.value]);
       else if (item.type === 'del') rows.delete(toBinary(item.key));
       else if (item.type === 'clear') {
-        for (const [id, [key]] of rows) if (isInRange(key, item.key, item.value)) rows.delete(id);
+        const range = { gte: item.key, lt: item.value };
+        for (const [id, [key]] of rows) if (isInRange(key, range)) rows.delete(id);
       }
     }
   }

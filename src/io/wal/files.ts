@@ -15,8 +15,8 @@ export interface LogFiles {
 export interface LogFile {
   /**
    * Resolves when `bytes` are durable. It may replace what follows them in their last block by
-   * zeros. One write runs at a time.
+   * zeros. One write runs at a time. `mayBlock` is as in KvWriteOptions.
    */
-  write(bytes: Uint8Array, offset: number): Promise<void>;
+  write(bytes: Uint8Array, offset: number, mayBlock?: boolean): Promise<void>;
   close(): Promise<void>;
 }

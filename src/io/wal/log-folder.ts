@@ -1,4 +1,4 @@
-import { constants, write } from 'node:fs';
+import { constants, write, writeSync } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { MIB } from '../../base/limits.ts';
@@ -10,6 +10,11 @@ const FILE_NAME = /^([1-9]\d*)\.wal$/;
 /** A longer record takes several writes. */
 const WRITE_BYTES_MAX = 2 * MIB;
 const ZEROS_BYTES = 256 * 1024;
+/** A write may block the event loop if it is this short, and if recent writes were this fast. */
+const BLOCKING_BYTES_MAX = 64 * 1024;
+const BLOCKING_MS_MAX = 1.5;
+/** The weight of a write in the mean duration. */
+const WEIGHT = 1 / 8;
 
 /** The files of a log in a folder, which is made with its first file. */
 export class LogFolder implements LogFiles {
@@ -83,15 +88,18 @@ class SyncedFile implements LogFile {
   /** The start of the block in which the last write has ended, at `#end`. */
   readonly #tail = new Uint8Array(ALIGNMENT_BYTES);
   #end = 0;
+  #meanMs = BLOCKING_MS_MAX;
 
   constructor(handle: FileHandle, buffer: Uint8Array) {
     this.#handle = handle;
     this.#buffer = buffer;
   }
 
-  async write(bytes: Uint8Array, offset: number): Promise<void> {
+  async write(bytes: Uint8Array, offset: number, mayBlock = false): Promise<void> {
     if (offset !== this.#end) await this.#seek(offset);
     const buffer = this.#buffer;
+    const blocks = mayBlock && bytes.length <= BLOCKING_BYTES_MAX && this.#meanMs < BLOCKING_MS_MAX;
+    const startMs = performance.now();
     for (let done = 0; done < bytes.length; ) {
       const start = floorBlock(this.#end);
       const kept = this.#end - start;
@@ -102,11 +110,16 @@ class SyncedFile implements LogFile {
       buffer.set(part, kept);
       buffer.fill(0, used, length);
       // After a short write, the next one reports the reason, such as ENOSPC.
-      for (let at = 0; at < length; ) at += await this.#writeBlocks(at, length - at, start + at);
+      for (let at = 0; at < length; ) {
+        at += blocks
+          ? writeSync(this.#handle.fd, buffer, at, length - at, start + at)
+          : await this.#writeBlocks(at, length - at, start + at);
+      }
       this.#tail.set(buffer.subarray(floorBlock(used), used));
       this.#end += part.length;
       done += part.length;
     }
+    this.#meanMs += WEIGHT * (performance.now() - startMs - this.#meanMs);
   }
 
   #writeBlocks(at: number, length: number, position: number): Promise<number> {

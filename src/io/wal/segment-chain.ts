@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { assert } from '../../base/assert.ts';
 import { compareBytes } from '../../base/bytes.ts';
-import type { KvWrite } from '../../ports/kv-store.ts';
+import { isInRange, type KvWrite } from '../../ports/kv-store.ts';
 import type { LogFile, LogFiles } from './files.ts';
 import { encodeRecord, type Item, SALT_BYTES } from './format.ts';
 import { endOf, hasEnd, type StoredSegment } from './read-log.ts';
@@ -20,9 +20,6 @@ interface Segment {
 
 /** A row with a key of one byte is copied into the head of each segment. */
 const isCarried = (key: Uint8Array): boolean => key.length === 1;
-
-export const isInRange = (key: Uint8Array, gte: Uint8Array, lt: Uint8Array): boolean =>
-  compareBytes(gte, key) <= 0 && compareBytes(key, lt) < 0;
 
 /**
  * Writes the segments of a log. One call runs at a time. A call that has failed may be followed by
@@ -89,11 +86,11 @@ export class SegmentChain {
   }
 
   /** Resolves when `items` are durable. */
-  append(items: readonly Item[]): Promise<void> {
+  append(items: readonly Item[], mayBlock = false): Promise<void> {
     const current = this.#segments.at(-1);
     if (current === undefined || current.end >= this.#segmentBytes) return this.#rotateAndAppend(items);
     if (current.end >= this.#segmentBytes / 2) this.#spares.prepare();
-    return this.#write(current, items);
+    return this.#write(current, items, mayBlock);
   }
 
   /** Deletes a range of keys. The oldest segments leave the log if they have no other keys. */
@@ -101,7 +98,7 @@ export class SegmentChain {
     const kept = this.#segments.findIndex(
       ({ keys }, at) =>
         at === this.#segments.length - 1 ||
-        (keys !== undefined && !(isInRange(keys.low, gte, lt) && isInRange(keys.high, gte, lt))),
+        (keys !== undefined && !(isInRange(keys.low, { gte, lt }) && isInRange(keys.high, { gte, lt }))),
     );
     const items: Item[] = [{ type: 'clear', key: gte, value: lt }];
     if (kept > 0) items.push({ type: 'first', sequence: this.#segments[kept]!.sequence });
@@ -153,9 +150,9 @@ export class SegmentChain {
     await this.#write(next, items);
   }
 
-  async #write(segment: Segment, items: readonly Item[]): Promise<void> {
+  async #write(segment: Segment, items: readonly Item[], mayBlock = false): Promise<void> {
     const record = encodeRecord(segment.salt, segment.end, items);
-    await (segment.handle ?? (await this.#open(segment))).write(record, segment.end);
+    await (segment.handle ?? (await this.#open(segment))).write(record, segment.end, mayBlock);
     segment.end += record.length;
     this.#note(segment, items);
   }
@@ -175,7 +172,7 @@ export class SegmentChain {
         if (isCarried(item.key)) this.#carried.delete(item.key[0]!);
       } else if (item.type === 'clear') {
         for (const [id, { key }] of this.#carried) {
-          if (isInRange(key, item.key, item.value)) this.#carried.delete(id);
+          if (isInRange(key, { gte: item.key, lt: item.value })) this.#carried.delete(id);
         }
       }
     }

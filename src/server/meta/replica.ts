@@ -75,7 +75,7 @@ export interface Replica {
   readonly state: Pick<KvStore, 'get' | 'getMany' | 'scan'>;
   /**
    * The listener is called synchronously once the outcomes of a batch are certain, before its
-   * proposals resolve. Reads of `state` may not see the batch yet.
+   * proposals resolve, and before any read of `state` sees it.
    */
   onApplied(listener: (batch: readonly Applied[]) => void): void;
   /**
@@ -94,17 +94,13 @@ export interface Replica {
   logSum(first: number, last: number): number | undefined;
   /** At the leader: bytes by which the metadata may grow on the fullest disk. May be negative. */
   roomBytes(): number;
+  /** The last entry that reads of `state` see. */
   appliedIndex(): number;
   /**
    * Resolves once reads of `state` see the entry at `index`. Throws NotLeaderError if this replica
    * does not run.
    */
   waitApplied(index: number): Promise<void>;
-  /**
-   * The highest index whose changes a read of `state` may have seen. It never decreases. It is
-   * ahead of `appliedIndex` while a batch is being written.
-   */
-  visibleIndex(): number;
   /**
    * At the leader: reports silent sessions to the followers, for the next leader. The report may
    * get lost.

@@ -1,7 +1,7 @@
 import { FsError } from '../../base/errno.ts';
 import type { ReadPoint } from '../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../ports/clock.ts';
-import { FOLLOWER_READ_MS_MAX, FOLLOWER_READ_TRIES_MAX } from './limits.ts';
+import { FOLLOWER_READ_MS_MAX } from './limits.ts';
 import { outcomeOf, unwrap } from './outcome.ts';
 import { NotLeaderError, type Replica } from './replica.ts';
 
@@ -25,9 +25,9 @@ export interface UnleasedReadsComponents {
  * 1. It asks the leader for a read point. The leader makes sure that it still leads, and waits
  *    until all recalls are confirmed.
  * 2. The follower waits until it has applied all entries up to `index`.
- * 3. It reads the rows. It returns the result only if the rows have no entry after `settled`. Such
- *    an entry may have recalls that are not confirmed. Another client could then still see the
- *    state before it.
+ * 3. It reads the rows. They may have an entry after `settled`, whose recalls are not confirmed.
+ *    Another client could then still see the state before it. So the result waits for one more
+ *    read point.
  */
 export class UnleasedReads {
   readonly #c: UnleasedReadsComponents;
@@ -45,18 +45,11 @@ export class UnleasedReads {
 
   /** Throws what `read` throws, NotLeaderError if no leader can be asked, and FsError EAGAIN. */
   async read<T>(read: () => Promise<T>): Promise<T> {
-    const { replica } = this.#c;
-    for (let tries = 0; tries < FOLLOWER_READ_TRIES_MAX; tries++) {
-      const { settled } = await this.#point();
-      const before = replica.visibleIndex();
-      // After this wait no batch is being written. If `visibleIndex` is the same after the read, no
-      // batch was written during the read either. So all rows are from the same moment.
-      await replica.waitApplied(before);
-      const outcome = await outcomeOf(read());
-      if (replica.visibleIndex() !== before || before > settled) continue;
-      return unwrap(outcome);
-    }
-    throw new FsError('EAGAIN', 'the metadata of this replica changes too fast to be read');
+    const { settled } = await this.#point();
+    const outcome = await outcomeOf(read());
+    // A later read point covers all entries that the read may have seen.
+    if (this.#c.replica.appliedIndex() > settled) await this.#point();
+    return unwrap(outcome);
   }
 
   #point(): Promise<ReadPoint> {

@@ -1,7 +1,9 @@
 import { strict as assert } from 'node:assert';
+import { count } from '../../../src/base/counts.ts';
 import { ROOT_INO, type ServerId } from '../../../src/base/ids.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { Command, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { KvWriteOptions } from '../../../src/ports/kv-store.ts';
 import type { LogKv, MetaStorage } from '../../../src/ports/meta-storage.ts';
 import type { LogLimits } from '../../../src/server/meta/raft/compactor.ts';
 import type { Failpoint } from '../../../src/server/meta/raft/failpoint.ts';
@@ -47,6 +49,8 @@ export class ReplicaCluster {
   readonly peers = new Map<string, string>();
   /** Writes of these replicas begin when the promise resolves. Time passes meanwhile. */
   readonly stalls = new Map<ServerId, Promise<void>>();
+  /** The number of writes of each replica that were allowed to block its event loop. */
+  readonly blockingWrites = new Map<ServerId, number>();
   readonly #options: ClusterOptions;
   readonly #busy = { calls: 0 };
   #seed = 1;
@@ -74,6 +78,16 @@ export class ReplicaCluster {
     return beforeTakingPart === undefined ? {} : { beforeTakingPart: () => beforeTakingPart(id) };
   }
 
+  #beforeWrite(id: ServerId, { mayBlock }: KvWriteOptions): Promise<void> | undefined {
+    const stall = this.stalls.get(id);
+    if (mayBlock !== true) return stall;
+    count(this.blockingWrites, id, 1);
+    if (stall === undefined) return undefined;
+    // A blocked event loop answers nothing.
+    this.network.detach(id);
+    return stall.then(() => this.network.attach(id, this.get(id)));
+  }
+
   /** Creates a replica that is neither started nor connected. */
   async create(id: ServerId, clusterId = CLUSTER_ID): Promise<RaftReplica> {
     const founders = this.ids.includes(id) ? this.ids : [];
@@ -83,7 +97,9 @@ export class ReplicaCluster {
         random: seededRandom(this.#seed++),
         logger: this.logger,
         transport: this.network.transport(id),
-        storage: countCalls(await this.#options.storage(id), this.#busy, () => this.stalls.get(id)),
+        storage: countCalls(await this.#options.storage(id), this.#busy, (options) =>
+          this.#beforeWrite(id, options),
+        ),
         onFailed: (reason) => this.failures.push({ id, reason }),
         ...(this.#options.failpoint === undefined ? {} : { failpoint: this.#options.failpoint(id) }),
         ...this.#beforeTakingPart(id),
@@ -211,9 +227,9 @@ export function createFileCommand(session: number, sequence: number, name: strin
 function countCalls(
   storage: MetaStorage,
   busy: { calls: number },
-  stall: () => Promise<void> | undefined,
+  stall: (options: KvWriteOptions) => Promise<void> | undefined,
 ): MetaStorage {
-  const count = async <T>(work: Promise<T>): Promise<T> => {
+  const counted = async <T>(work: Promise<T>): Promise<T> => {
     busy.calls++;
     try {
       return await work;
@@ -222,35 +238,35 @@ function countCalls(
     }
   };
   const wrap = (kv: LogKv): LogKv => ({
-    ...(kv.moveToFiles && { moveToFiles: (notice) => count(kv.moveToFiles!(notice)) }),
-    get: (key) => count(kv.get(key)),
-    getMany: (keys) => count(kv.getMany(keys)),
+    ...(kv.moveToFiles && { moveToFiles: (notice) => counted(kv.moveToFiles!(notice)) }),
+    get: (key) => counted(kv.get(key)),
+    getMany: (keys) => counted(kv.getMany(keys)),
     write: (batch, options) => {
-      const write = (): Promise<void> => count(kv.write(batch, options));
-      return stall()?.then(write) ?? write();
+      const write = (): Promise<void> => counted(kv.write(batch, options));
+      return stall(options)?.then(write) ?? write();
     },
     scan: (range) => {
       const scan = kv.scan(range);
       return {
-        next: () => count(scan.next()),
-        return: () => count(scan.return?.() ?? Promise.resolve({ done: true as const, value: undefined })),
+        next: () => counted(scan.next()),
+        return: () => counted(scan.return?.() ?? Promise.resolve({ done: true as const, value: undefined })),
         [Symbol.asyncIterator]() {
           return this;
         },
       };
     },
-    clear: (range) => count(kv.clear(range)),
-    close: () => count(kv.close()),
+    clear: (range) => counted(kv.clear(range)),
+    close: () => counted(kv.close()),
   });
   return {
     location: storage.location,
-    openLog: () => count(storage.openLog().then(wrap)),
-    openState: (name) => count(storage.openState(name).then(wrap)),
-    use: () => count(storage.use()),
-    reclaim: (urgent) => count(storage.reclaim(urgent)),
-    states: () => count(storage.states()),
-    current: () => count(storage.current()),
-    switchTo: (name) => count(storage.switchTo(name)),
-    removeState: (name) => count(storage.removeState(name)),
+    openLog: () => counted(storage.openLog().then(wrap)),
+    openState: (name) => counted(storage.openState(name).then(wrap)),
+    use: () => counted(storage.use()),
+    reclaim: (urgent) => counted(storage.reclaim(urgent)),
+    states: () => counted(storage.states()),
+    current: () => counted(storage.current()),
+    switchTo: (name) => counted(storage.switchTo(name)),
+    removeState: (name) => counted(storage.removeState(name)),
   };
 }

@@ -132,7 +132,11 @@ export interface RaftMessage {
     | RaftSender
     | undefined;
   /** with heartbeat responses; absent: unknown */
-  room?: RaftRoom | undefined;
+  room?:
+    | RaftRoom
+    | undefined;
+  /** with appends: the follower may write the entry on its event loop */
+  mayBlock?: boolean | undefined;
 }
 
 /** The room for more metadata on the disk of a replica (docs/internals/space.md). */
@@ -628,6 +632,7 @@ function createBaseRaftMessage(): RaftMessage {
     silence: undefined,
     sender: undefined,
     room: undefined,
+    mayBlock: undefined,
   };
 }
 
@@ -686,6 +691,9 @@ export const RaftMessage: MessageFns<RaftMessage> = {
     }
     if (message.room !== undefined) {
       RaftRoom.encode(message.room, writer.uint32(202).fork()).join();
+    }
+    if (message.mayBlock !== undefined) {
+      writer.uint32(208).bool(message.mayBlock);
     }
     return writer;
   },
@@ -845,6 +853,14 @@ export const RaftMessage: MessageFns<RaftMessage> = {
             }
 
             message.room = RaftRoom.decode(reader, reader.uint32());
+            continue;
+          }
+          case 26: {
+            if (tag !== 208) {
+              break;
+            }
+
+            message.mayBlock = reader.bool();
             continue;
           }
         }

@@ -6,8 +6,8 @@ import type { LeaderContext } from '../context.ts';
  * follower got before it asked for it.
  *
  * - The state must have all entries up to `index`, because they may have been acknowledged.
- * - It must have none after `settled`. Another client may not have confirmed the recalls of such an
- *   entry, and may still see the state before it.
+ * - An entry after `settled` needs a later read point. Another client may not have confirmed its
+ *   recalls, and may still see the state before it.
  */
 export async function readPoint({ lead, replica }: LeaderContext): Promise<ReadPoint> {
   await replica.readBarrier();

@@ -1,17 +1,17 @@
-import { compareBytes } from '../../../base/bytes.ts';
 import { decodeCommand } from '../../../core/namespace/apply.ts';
 import { CLUSTER_KEY } from '../../../core/namespace/keys.ts';
 import { LEVEL_MAX, levelOf } from '../../../core/namespace/level.ts';
 import { RowView } from '../../../core/namespace/row-view.ts';
 import { CLUSTER } from '../../../core/namespace/rows.ts';
 import type { RaftEntry, SnapshotHeader, SnapshotPart } from '../../../gen/ringfs/v1/raft.ts';
-import type { KvStore, KvWrite } from '../../../ports/kv-store.ts';
+import type { KvStore } from '../../../ports/kv-store.ts';
 import type { MetaStorage } from '../../../ports/meta-storage.ts';
 import { ROW_CACHE_BYTES_MAX } from '../limits.ts';
 import { applyLoading, carriesCommand } from '../raft/applier.ts';
+import { withWrites } from '../raft/live-rows.ts';
 import { decodeEntry, entryRange, unseal } from '../raft/log-codec.ts';
 import { META_FORMAT_VERSION } from '../raft/recovery.ts';
-import { encodeSnapshot, headerLevel, type Row } from '../raft/snapshot-stream.ts';
+import { encodeSnapshot, headerLevel } from '../raft/snapshot-stream.ts';
 import { type LogMark, StateStore } from '../raft/state-store.ts';
 import { MaintenanceError } from './errors.ts';
 
@@ -105,20 +105,4 @@ async function replay(entries: readonly RaftEntry[], rows: Pick<KvStore, 'getMan
     if (carriesCommand(entry)) await applyLoading(view, entry, decodeCommand(entry.data), load, LEVEL_MAX);
   }
   return view;
-}
-
-/** Merges `writes`, one per key, into `rows`. Both `rows` and the result are in key order. */
-async function* withWrites(rows: AsyncIterable<Row>, writes: readonly KvWrite[]): AsyncIterable<Row> {
-  // The smallest key is last.
-  const pending = [...writes].sort((a, b) => compareBytes(b.key, a.key));
-  for await (const row of rows) {
-    let replaced = false;
-    while (pending.length > 0 && compareBytes(pending.at(-1)!.key, row[0]) <= 0) {
-      const write = pending.pop()!;
-      replaced = compareBytes(write.key, row[0]) === 0;
-      if (write.type === 'put') yield [write.key, write.value];
-    }
-    if (!replaced) yield row;
-  }
-  for (const write of pending.reverse()) if (write.type === 'put') yield [write.key, write.value];
 }

@@ -13,6 +13,7 @@ import { ROW_CACHE_BYTES_MAX } from '../limits.ts';
 import type { Applied } from '../replica.ts';
 import { UnknownCommandError } from './errors.ts';
 import type { Failpoint } from './failpoint.ts';
+import { LiveRows } from './live-rows.ts';
 import type { PeerGate } from './peer-gate.ts';
 import type { StateChecks } from './state-checks.ts';
 import type { LogMark, StateStore } from './state-store.ts';
@@ -28,6 +29,10 @@ export interface ApplierComponents {
 }
 
 export interface AppliedBatch {
+  /** So many entries were applied. */
+  readonly count: number;
+  /** Loads what the next entry needs. Undefined if all entries were applied. */
+  readonly load: (() => Promise<void>) | undefined;
   /**
    * One element for each entry that carried a command. The outcomes are final, because the entries
    * are committed.
@@ -45,26 +50,38 @@ export function carriesCommand(entry: RaftEntry): boolean {
   return entry.type === EntryType.NORMAL && entry.data.length > 0;
 }
 
+/** Throws UnknownCommandError if the command needs more than `levelMax`. */
+function tryApply(
+  view: RowView,
+  { index, term }: RaftEntry,
+  command: Command,
+  levelMax: number,
+): Applied | RowNotLoaded {
+  const unknown = unknownIn(command, levelMax);
+  if (unknown !== undefined) throw new UnknownCommandError(index, unknown);
+  try {
+    return { index, term, outcome: applyCommand(view, index, command) };
+  } catch (error) {
+    if (error instanceof RowNotLoaded) return error;
+    throw error;
+  }
+}
+
 /**
  * Applies the command of `entry`. `load` must add the rows with the given keys to `view`. Throws
  * UnknownCommandError if the command needs more than `levelMax`.
  */
 export async function applyLoading(
   view: RowView,
-  { index, term }: RaftEntry,
+  entry: RaftEntry,
   command: Command,
   load: (keys: readonly Uint8Array[]) => Promise<void>,
   levelMax: number,
 ): Promise<Applied> {
-  const unknown = unknownIn(command, levelMax);
-  if (unknown !== undefined) throw new UnknownCommandError(index, unknown);
   for (;;) {
-    try {
-      return { index, term, outcome: applyCommand(view, index, command) };
-    } catch (error) {
-      if (!(error instanceof RowNotLoaded)) throw error;
-      await load(error.keys);
-    }
+    const applied = tryApply(view, entry, command, levelMax);
+    if (!(applied instanceof RowNotLoaded)) return applied;
+    await load(applied.keys);
   }
 }
 
@@ -73,115 +90,125 @@ export async function applyLoading(
  * to the store. `apply` and `write` must not run at the same time.
  */
 export class Applier {
+  /** Reads of the rows after the last applied entry. */
+  readonly rows: LiveRows;
   readonly #c: ApplierComponents;
   readonly #view = new RowView({ cacheBytesMax: ROW_CACHE_BYTES_MAX });
   /** The last applied entry. It may not be written yet. */
   #mark: LogMark;
-  /** Commands that `prefetch` has decoded, for entries that are not applied yet. */
+  /**
+   * Commands of entries that are not applied yet, and whose rows were asked for. They are not kept
+   * longer, because the log keeps entries in memory for a long time.
+   */
   readonly #decoded = new WeakMap<RaftEntry, Command>();
-  /** Incremented before rows change. Rows that were read in an earlier generation are discarded. */
+  /** Incremented before the store changes. Rows read in an earlier generation are discarded. */
   #generation = 0;
   #prefetching: Promise<void> | undefined;
 
   constructor(components: ApplierComponents) {
     this.#c = components;
     this.#mark = components.state.applied;
+    this.rows = new LiveRows(components.state.view, this.#view);
   }
 
-  /**
-   * Loads the rows that `entries` need while these entries are being persisted. No other entry may
-   * be applied before them.
-   */
+  /** The last entry that `rows` show. An installed snapshot shows before `restart`. */
+  get index(): number {
+    return Math.max(this.#mark.index, this.#c.state.applied.index);
+  }
+
+  /** Loads the rows that `entries` need, for example while these entries are being persisted. */
   prefetch(entries: readonly RaftEntry[]): void {
     if (this.#prefetching !== undefined) return;
-    const keys = entries.flatMap((entry) => {
-      const command = this.#command(entry, true);
-      return command === undefined ? [] : prefetchKeys(command);
-    });
-    this.#prefetching = this.#load(keys)
-      .catch(() => {
-        // The rows are read again when the entries are applied. A lasting failure is reported then.
-      })
-      .finally(() => {
-        this.#prefetching = undefined;
-      });
+    const keys: Uint8Array[] = [];
+    for (const entry of entries) {
+      if (!carriesCommand(entry) || this.#decoded.has(entry)) continue;
+      const command = decodeCommand(entry.data);
+      this.#decoded.set(entry, command);
+      for (const key of prefetchKeys(command)) keys.push(key);
+    }
+    const missing = keys.length === 0 ? keys : this.#view.missing(keys);
+    if (missing.length === 0) return;
+    // After a failure, the rows are read again when the entries need them. It is reported then.
+    const ended = (): void => {
+      this.#prefetching = undefined;
+    };
+    this.#prefetching = this.#load(missing).then(ended, ended);
   }
 
   /**
-   * The decoded command of an entry. Undefined if the entry carries none. With `keep`, the command
-   * is cached until the next call for this entry. It is not cached longer, because the log keeps
-   * entries in memory for a long time.
+   * Applies `entries` to the view, up to the first one that needs rows from the store. It does not
+   * wait, so the caller can announce the outcomes before any read sees them. Throws
+   * StateDivergedError if an entry proves that this replica has other rows than the majority, and
+   * UnknownCommandError.
    */
-  #command(entry: RaftEntry, keep: boolean): Command | undefined {
-    if (!carriesCommand(entry)) return undefined;
-    const command = this.#decoded.get(entry) ?? decodeCommand(entry.data);
-    if (keep) this.#decoded.set(entry, command);
-    else this.#decoded.delete(entry);
-    return command;
-  }
-
-  /**
-   * Applies `entries` to the view, but does not write them to the store. Throws StateDivergedError
-   * if an entry proves that this replica has other rows than the majority, and UnknownCommandError.
-   */
-  async apply(entries: readonly RaftEntry[]): Promise<AppliedBatch> {
-    const { core, failpoint, gate } = this.#c;
-    failpoint('before-apply');
-    const commands = entries.map((entry) => this.#command(entry, false));
-    await this.#prefetching;
-    this.#generation += 1;
-    await this.#load(commands.flatMap((c) => (c === undefined ? [] : prefetchKeys(c))));
+  apply(entries: readonly RaftEntry[]): AppliedBatch {
+    const { core, failpoint } = this.#c;
     const outcomes: Applied[] = [];
     let confState: RaftConfState | undefined;
-    for (let at = 0; at < entries.length; at++) {
-      const entry = entries[at]!;
+    this.prefetch(entries);
+    const prefetching = this.#prefetching;
+    if (prefetching !== undefined) return { count: 0, outcomes, confState, load: () => prefetching };
+    failpoint('before-apply');
+    let count = 0;
+    let load: AppliedBatch['load'];
+    for (const entry of entries) {
       if (entry.type === EntryType.CONF_CHANGE) {
         failpoint('membership-change');
         confState = core.applyConfChange(entry.data);
+      } else if (carriesCommand(entry)) {
+        load = this.#applyCommand(entry, outcomes);
+        if (load !== undefined) break;
       }
-      const command = commands[at];
-      if (command === undefined) continue;
-      outcomes.push(
-        await applyLoading(this.#view, entry, command, (keys) => this.#load(keys), gate.levelMax),
-      );
-      if (CHANGES_CLUSTER.has(command.body?.$case)) gate.follow(this.#view.read(CLUSTER_KEY, CLUSTER));
-      await this.#checkState(entry.index, command);
+      count++;
+      this.#mark = { index: entry.index, term: entry.term, confState: confState ?? this.#mark.confState };
     }
-    const { index, term } = entries.at(-1)!;
-    this.#mark = { index, term, confState: confState ?? this.#mark.confState };
-    return { outcomes, confState };
+    return { count, outcomes, confState, load };
   }
 
-  async #checkState(index: number, { body }: Command): Promise<void> {
-    const { checks } = this.#c;
-    if (body?.$case === 'checkState') checks.onStateHash(index, await this.#stateHash());
+  /** Adds the outcome to `outcomes`, or changes nothing and returns what must be loaded first. */
+  #applyCommand(entry: RaftEntry, outcomes: Applied[]): AppliedBatch['load'] {
+    const { gate, checks } = this.#c;
+    const command = defined(this.#decoded.get(entry), 'a command is decoded before it is applied');
+    const { body } = command;
+    if (body?.$case === 'checkState' && this.#view.unread().length > 0) return () => this.#loadUnread();
+    const applied = tryApply(this.#view, entry, command, gate.levelMax);
+    if (applied instanceof RowNotLoaded) return () => this.#load(this.#view.missing(applied.keys));
+    this.#decoded.delete(entry);
+    outcomes.push(applied);
+    if (CHANGES_CLUSTER.has(body?.$case)) gate.follow(this.#view.read(CLUSTER_KEY, CLUSTER));
+    if (body?.$case === 'checkState') checks.onStateHash(entry.index, this.#stateHash());
     if (body?.$case === 'stateVerdict') checks.onVerdict(body.value);
+    return undefined;
   }
 
-  /** Hash of all rows, including changes that are not yet written to the store. */
-  async #stateHash(): Promise<number> {
-    const { state } = this.#c;
+  /** Hash of all rows, including changes that are not yet written. It needs `#loadUnread`. */
+  #stateHash(): number {
+    return addHash(defined(this.#c.state.applied.stateHash, 'hash of the state'), this.#view.hashChange());
+  }
+
+  async #loadUnread(): Promise<void> {
     const unread = this.#view.unread();
-    const values = unread.length === 0 ? [] : await state.view.getMany(unread);
+    const values = unread.length === 0 ? [] : await this.#c.state.view.getMany(unread);
     for (let at = 0; at < unread.length; at++) this.#view.loadStored(unread[at]!, values[at]);
-    return addHash(defined(state.applied.stateHash, 'hash of the state'), this.#view.hashChange());
   }
 
   async #load(keys: readonly Uint8Array[]): Promise<void> {
-    const missing = this.#view.missing(keys);
-    if (missing.length === 0) return;
     const generation = this.#generation;
-    const values = await this.#c.state.view.getMany(missing);
+    const values = await this.#c.state.view.getMany(keys);
     if (this.#generation !== generation) return;
-    for (let at = 0; at < missing.length; at++) this.#view.load(missing[at]!, values[at]);
+    for (let at = 0; at < keys.length; at++) this.#view.load(keys[at]!, values[at]);
   }
 
   /** Writes everything that was applied to the store. Waits while the disk is full. */
   async write(): Promise<void> {
     const { state, faults } = this.#c;
-    const applied = { ...this.#mark, stateHash: await this.#stateHash() };
+    await this.#loadUnread();
+    const applied = { ...this.#mark, stateHash: this.#stateHash() };
+    this.#generation += 1;
     const rows = this.#view.takeWrites();
+    this.rows.beginWrite(rows);
     await faults.writeUntilSpace('state', () => state.write(rows, applied));
+    this.rows.endWrite();
   }
 
   /** Continues with a state that was installed from a snapshot. */

@@ -1,4 +1,5 @@
 import { assert } from '../../../base/assert.ts';
+import { type Deferred, deferred } from '../../../base/async.ts';
 import type { RaftEntry } from '../../../gen/ringfs/v1/raft.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import {
@@ -10,7 +11,8 @@ import {
   APPLY_WRITE_ENTRIES_MAX,
 } from '../limits.ts';
 import { AppliedWaiters } from './applied-waiters.ts';
-import type { Applier } from './applier.ts';
+import type { AppliedBatch, Applier } from './applier.ts';
+import { ReplicaStoppedError } from './errors.ts';
 import type { Failpoint } from './failpoint.ts';
 import type { Leadership } from './leadership.ts';
 import type { Messenger } from './messenger.ts';
@@ -37,20 +39,25 @@ export interface ApplyLoopComponents {
  * follower reads and writes its state once for many entries.
  *
  * A leader applies entries at once, because clients wait for the outcomes. It writes the state a
- * little later, once for many entries. After a crash, the log still has the entries that were not
- * written, and they are applied again.
+ * little later, once for many entries; reads see them before that. After a crash, the log still has
+ * the entries that were not written, and they are applied again.
  */
 export class ApplyLoop {
   readonly #c: ApplyLoopComponents;
   readonly #waiters = new AppliedWaiters();
   #queue: RaftEntry[] = [];
   #queuedBytes = 0;
-  /** Entries that are applied, but not yet written to the store. */
-  #unwritten: RaftEntry[] = [];
+  /** Of the entries that are applied, but not yet written to the store. */
+  #unwrittenCount = 0;
+  #unwrittenBytes = 0;
+  /** Calls of `whenStored` that wait for the next write. No entry is applied before it. */
+  readonly #captures: { readonly run: () => void; readonly fail: (error: Error) => void }[] = [];
   #writeDelay: TimerHandle | undefined;
   #writeDue = false;
   #enqueuedIndex: number;
-  #running: Promise<void> | undefined;
+  #isRunning = false;
+  /** Resolved when the loop ends. Made only if a caller waits for that. */
+  #ended: Deferred<void> | undefined;
   #delay: TimerHandle | undefined;
   #halted = false;
 
@@ -65,6 +72,7 @@ export class ApplyLoop {
   }
 
   enqueue(entries: readonly RaftEntry[]): void {
+    if (entries.length === 0) return;
     for (const entry of entries) {
       assert(entry.index === this.#enqueuedIndex + 1, 'entries are applied in order and without gaps');
       this.#enqueuedIndex = entry.index;
@@ -72,9 +80,7 @@ export class ApplyLoop {
       this.#queue.push(entry);
     }
     if (this.#isAwaited() || this.#queue.length >= APPLY_BATCH_ENTRIES_MAX) this.#start();
-    else if (this.#queue.length > 0) {
-      this.#delay ??= this.#c.timers.after(APPLY_DELAY_MS, () => this.#start());
-    }
+    else this.#delay ??= this.#c.timers.after(APPLY_DELAY_MS, () => this.#start());
   }
 
   /** True if a caller waits until entries are applied. A leader answers clients. */
@@ -87,30 +93,40 @@ export class ApplyLoop {
    * are queued or being applied may still change the rows.
    */
   prefetch(entries: readonly RaftEntry[]): void {
-    if (this.#running !== undefined || this.#halted || this.#queue.length > 0 || !this.#isAwaited()) return;
+    if (this.#isRunning || this.#halted || this.#queue.length > 0 || !this.#isAwaited()) return;
     this.#c.applier.prefetch(entries.slice(0, APPLY_BATCH_ENTRIES_MAX));
   }
 
   #start(): void {
     this.#delay?.cancel();
     this.#delay = undefined;
-    if (!this.#halted && (this.#queue.length > 0 || this.#writeDue)) this.#running ??= this.#run();
+    if (!this.#halted && !this.#isRunning) void this.#run();
   }
 
   /** Applies and writes all enqueued entries without further delay. Does not wait for the end. */
-  flush(): void {
+  #hurry(): void {
     this.#writeDelay?.cancel();
     this.#writeDelay = undefined;
-    this.#writeDue = this.#unwritten.length > 0 || this.#queue.length > 0;
+    this.#writeDue = this.#unwrittenCount > 0 || this.#queue.length > 0;
     this.#start();
   }
 
   /** Resolves when reads of the state reflect the entry at `index`. */
   async waitUntilApplied(index: number): Promise<void> {
-    if (index <= this.#c.state.applied.index) return;
+    if (index <= this.#c.applier.index) return;
     const applied = this.#waiters.wait(index);
-    this.flush();
+    this.#start();
     await applied;
+  }
+
+  /** Calls `read` at a moment at which the store has exactly the entries that are applied now. */
+  whenStored<T>(read: () => Promise<T>): Promise<T> {
+    if (this.#unwrittenCount === 0) return read();
+    if (this.#halted) return Promise.reject(new ReplicaStoppedError());
+    return new Promise((resolve, fail) => {
+      this.#captures.push({ run: () => resolve(read()), fail });
+      this.#start();
+    });
   }
 
   rejectWaiters(error: Error): void {
@@ -119,13 +135,18 @@ export class ApplyLoop {
 
   /** Resolves when all enqueued entries are written to the store, or when the loop has stopped. */
   async idle(): Promise<void> {
-    this.flush();
-    await this.#running;
+    this.#hurry();
+    await this.#end();
+  }
+
+  #end(): Promise<void> | undefined {
+    if (this.#isRunning) this.#ended ??= deferred();
+    return this.#ended?.promise;
   }
 
   /** Continues with a state that was installed from a snapshot. Must be called only while idle. */
   restart(): void {
-    assert(this.#running === undefined && this.#queue.length === 0, 'the state is replaced between batches');
+    assert(!this.#isRunning && this.#queue.length === 0, 'the state is replaced between batches');
     const { applier, state, messenger } = this.#c;
     const { index, confState } = state.applied;
     applier.restart();
@@ -139,31 +160,41 @@ export class ApplyLoop {
     this.#halted = true;
     this.#delay?.cancel();
     this.#writeDelay?.cancel();
-    await this.#running;
+    await this.#end();
   }
 
+  /** Writes the entries that are applied. Call it after `stop`. Never rejects. */
+  async flush(): Promise<void> {
+    // After a failure, the next start applies them again.
+    if (this.#unwrittenCount > 0) await this.#c.applier.write().catch(() => undefined);
+  }
+
+  /** Never rejects. It waits only for the store, so a commit of cached rows ends in this turn. */
   async #run(): Promise<void> {
+    this.#isRunning = true;
     try {
       while (!this.#halted) {
-        if (this.#queue.length > 0) await this.#apply(this.#takeBatch());
-        else this.#writeDue &&= this.#unwritten.length > 0;
-        if (this.#unwritten.length === 0) break;
-        if (this.#writeDue || this.#mustWrite()) {
-          await this.#write();
-        } else if (this.#queue.length === 0) {
-          this.#writeDelay ??= this.#c.timers.after(APPLY_WRITE_DELAY_MS, () => this.flush());
-          break;
-        }
+        const load = this.#queue.length > 0 && this.#captures.length === 0 ? this.#applyBatch() : undefined;
+        if (load !== undefined) await load();
+        else if (this.#mustWrite()) await this.#write();
+        else if (this.#queue.length === 0) break;
+      }
+      this.#writeDue = false;
+      if (this.#unwrittenCount > 0 && !this.#halted) {
+        this.#writeDelay ??= this.#c.timers.after(APPLY_WRITE_DELAY_MS, () => this.#hurry());
       }
     } catch (error) {
       this.#halted = true;
       this.#c.faults.fail(error);
     } finally {
-      this.#running = undefined;
+      for (const { fail } of this.#captures.splice(0)) fail(new ReplicaStoppedError());
+      this.#isRunning = false;
+      this.#ended?.resolve();
+      this.#ended = undefined;
     }
   }
 
-  #takeBatch(): RaftEntry[] {
+  #nextBatch(): RaftEntry[] {
     let count = 0;
     let bytes = 0;
     while (count < this.#queue.length && count < APPLY_BATCH_ENTRIES_MAX) {
@@ -171,34 +202,41 @@ export class ApplyLoop {
       if (count > 0 && bytes > APPLY_BATCH_BYTES_MAX) break;
       count++;
     }
-    return this.#queue.splice(0, count);
+    return this.#queue.slice(0, count);
   }
 
-  /** Applies entries and publishes their outcomes. */
-  async #apply(entries: readonly RaftEntry[]): Promise<void> {
+  /** Applies entries and publishes their outcomes. Returns what the next entry waits for. */
+  #applyBatch(): AppliedBatch['load'] {
     const { applier, messenger, proposals } = this.#c;
-    const { outcomes, confState } = await applier.apply(entries);
-    this.#unwritten.push(...entries);
+    const { count, outcomes, confState, load } = applier.apply(this.#nextBatch());
+    const entries = this.#queue.splice(0, count);
+    this.#unwrittenCount += count;
+    for (const { data } of entries) this.#unwrittenBytes += data.length;
     if (confState !== undefined) messenger.configure(confState);
     proposals.settle(entries, outcomes);
+    this.#waiters.advance(applier.index);
+    return load;
   }
 
-  /** True if the write cannot be postponed: many entries wait for it, or a reader does. */
+  /** Only a leader postpones the write, until many entries wait for it. */
   #mustWrite(): boolean {
-    const mayWait = this.#c.leadership.term !== undefined && this.#waiters.size === 0;
-    return this.#unwritten.length >= APPLY_WRITE_ENTRIES_MAX || !mayWait;
+    if (this.#unwrittenCount === 0) return false;
+    if (this.#writeDue || this.#captures.length > 0 || this.#c.leadership.term === undefined) return true;
+    return this.#unwrittenCount >= APPLY_WRITE_ENTRIES_MAX || this.#unwrittenBytes >= APPLY_BATCH_BYTES_MAX;
   }
 
-  /** Writes the applied entries, and publishes that reads see them. */
   async #write(): Promise<void> {
-    const { applier, state, failpoint, leadership } = this.#c;
+    const { applier, failpoint, leadership } = this.#c;
     this.#writeDelay?.cancel();
     this.#writeDelay = undefined;
+    // `idle` needs the queued entries in the store too.
+    this.#writeDue &&= this.#queue.length > 0;
     await applier.write();
-    for (const entry of this.#unwritten) this.#queuedBytes -= entry.data.length;
-    this.#unwritten = [];
+    this.#queuedBytes -= this.#unwrittenBytes;
+    this.#unwrittenCount = 0;
+    this.#unwrittenBytes = 0;
     failpoint('after-apply');
-    this.#waiters.advance(state.applied.index);
+    for (const { run } of this.#captures.splice(0)) run();
     leadership.consider();
   }
 }

@@ -56,13 +56,15 @@ export class LeaseClock {
 
   /**
    * Whether a quorum of each voter set has answered heartbeats that were sent in `term` less than
-   * LEASE_MS ago.
+   * LEASE_MS ago. The answers of `without` do not count.
    */
-  valid(term: number, confState: RaftConfState, nowMs: number): boolean {
+  valid(term: number, confState: RaftConfState, nowMs: number, without?: string): boolean {
     const quorum = (voters: readonly string[]): boolean => {
       if (voters.length === 0) return true;
-      const fresh = voters.filter((id) => id === this.#self || this.#fresh(id, term, nowMs));
-      return fresh.length > voters.length / 2;
+      let fresh = 0;
+      for (const id of voters)
+        if (id === this.#self || (id !== without && this.#fresh(id, term, nowMs))) fresh++;
+      return fresh > voters.length / 2;
     };
     return quorum(confState.voters) && quorum(confState.votersOutgoing);
   }

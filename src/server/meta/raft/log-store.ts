@@ -1,7 +1,7 @@
 import { assert } from '../../../base/assert.ts';
 import type { HardState } from '../../../core/raft/types.ts';
 import type { RaftEntry, RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';
-import { KvDamagedError, type KvWrite } from '../../../ports/kv-store.ts';
+import { KvDamagedError, type KvWrite, type KvWriteOptions } from '../../../ports/kv-store.ts';
 import type { LogKv, MetaStorage } from '../../../ports/meta-storage.ts';
 import { DataDirectoryError } from './errors.ts';
 import {
@@ -163,7 +163,7 @@ export class RaftLogStore {
   async append(
     entries: readonly RaftEntry[],
     hardState: HardState | undefined,
-    options: { readonly sync: boolean },
+    options: KvWriteOptions,
   ): Promise<void> {
     const batch: KvWrite[] = [];
     const sizes: number[] = [];

@@ -6,6 +6,7 @@ import { type RaftConfState, type RaftMessage, RaftMessageType } from '../../../
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { RaftReceiver, RaftTransport } from '../../../ports/raft-transport.ts';
+import { BlockPermit } from './block-permit.ts';
 import type { DiskRoom } from './disk-room.ts';
 import { RaftMessageRefusedError } from './errors.ts';
 import type { Leadership } from './leadership.ts';
@@ -39,6 +40,10 @@ export interface MessengerComponents {
 const isVoteRequest = ({ type }: RaftMessage): boolean =>
   type === RaftMessageType.VOTE || type === RaftMessageType.PRE_VOTE;
 
+/** The messages of a commit, to which the driver adds no reports. */
+const isReplication = ({ type }: RaftMessage): boolean =>
+  type === RaftMessageType.APPEND || type === RaftMessageType.APPEND_RESPONSE;
+
 /**
  * Carries messages between the core and the other replicas. Heartbeats and their answers also carry
  * the lease, the report of silent sessions, the comparison of the replicas, and the room on
@@ -47,6 +52,7 @@ const isVoteRequest = ({ type }: RaftMessage): boolean =>
 export class Messenger {
   readonly members: Members;
   readonly silence: SilenceReport;
+  readonly permit: BlockPermit;
   readonly #c: MessengerComponents;
   readonly #id: ServerId;
   readonly #clusterId: string;
@@ -56,17 +62,17 @@ export class Messenger {
 
   constructor(components: MessengerComponents, options: MembersOptions & { readonly clusterId: string }) {
     const { id, clusterId } = options;
-    const { timers, logger, transport, gate } = components;
+    const { timers, logger, transport, leadership, state } = components;
     this.#c = components;
     this.#id = id;
     this.#clusterId = clusterId;
     this.members = new Members(transport, options);
     this.silence = new SilenceReport(timers);
     this.#lease = new LeaseClock(id);
-    this.#sender = new ThriftySender(
-      { timers, send: (messages) => transport.send(gate.outgoing(messages)) },
-      id,
+    this.permit = new BlockPermit((peer) =>
+      this.#lease.valid(leadership.standing.term, state.applied.confState, timers.nowMs(), peer),
     );
+    this.#sender = new ThriftySender({ timers, send: (messages) => this.#transmit(messages) }, id);
     this.#termDistance = new TermDistance(logger, (other) => this.members.isMember(other));
   }
 
@@ -82,6 +88,11 @@ export class Messenger {
   /** Sends the messages of a Ready. Some appends are held for a while; see ThriftySender. */
   send(messages: readonly RaftMessage[]): void {
     const { timers, checks, snapshots, disk } = this.#c;
+    if (messages.every(isReplication)) {
+      for (const message of messages) this.members.onSend(message);
+      this.#sender.send(messages);
+      return;
+    }
     const others = messages.filter((m) => m.type !== RaftMessageType.SNAPSHOT);
     if (others.length > 0) {
       for (const message of others) this.members.onSend(message);
@@ -92,6 +103,12 @@ export class Messenger {
     for (const { type, to } of messages) {
       if (type === RaftMessageType.SNAPSHOT) snapshots.send(to as ServerId);
     }
+  }
+
+  #transmit(messages: readonly RaftMessage[]): void {
+    const copies = this.#c.gate.outgoing(messages);
+    for (const message of copies) if (this.permit.gives(message)) message.mayBlock = true;
+    this.#c.transport.send(copies);
   }
 
   /** Drops held messages, because this replica no longer leads. */
@@ -148,6 +165,7 @@ export class Messenger {
       if (message.term >= term) this.silence.onReceive(message);
       this.#lease.onReceive(message);
       this.#sender.onReceive(message);
+      this.permit.onReceive(message);
     }
   }
 

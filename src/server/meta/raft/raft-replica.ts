@@ -62,6 +62,8 @@ export interface RaftReplicaComponents {
   readonly transport: RaftTransport;
   readonly storage: MetaStorage;
   readonly failpoint?: Failpoint;
+  /** Resolves when the transport has sent the messages of this turn of the event loop. */
+  readonly nextTurn?: () => Promise<void>;
   /** Called when the stores are open, before this replica answers, votes or sends anything. */
   readonly beforeTakingPart?: () => void;
   /**
@@ -103,6 +105,7 @@ interface Running {
   readonly checks: StateChecks;
   readonly snapshots: SnapshotTransfers;
   readonly messenger: Messenger;
+  readonly applier: Applier;
   readonly applyLoop: ApplyLoop;
   readonly loop: ReadyLoop;
   readonly ticker: Ticker;
@@ -143,7 +146,7 @@ export class RaftReplica implements Replica, RaftReceiver {
     this.#advice =
       `it has stopped, and its data stays in ${location} for analysis. Remove this server (ringfs cluster remove ${this.id} --keep-blocks), ` +
       'move that folder away, start the server with --join and add it again (ringfs cluster add)';
-    const live = (): StateStore['view'] => this.#require().state.view;
+    const live = (): StateStore['view'] => this.#require().applier.rows;
     this.state = {
       get: async (key) => await live().get(key),
       getMany: async (keys) => await live().getMany(keys),
@@ -187,7 +190,7 @@ export class RaftReplica implements Replica, RaftReceiver {
   }
 
   #assemble({ log, state, initial, cluster }: Recovered): Running {
-    const { timers, transport, random, storage } = this.#components;
+    const { timers, transport, random, storage, nextTurn } = this.#components;
     const { id, clusterId, logLimits = LOG_LIMITS, stateChecks = STATE_CHECK_LIMITS } = this.#options;
     const core = new RawNode({ ...CORE_LIMITS, id, random }, initial);
     const gate = new PeerGate(this.#logger, { levelMax: this.#options.levelMax ?? LEVEL_MAX, cluster });
@@ -217,7 +220,7 @@ export class RaftReplica implements Replica, RaftReceiver {
       () => new NotLeaderError(this.leader()),
     );
     const checks = new StateChecks(
-      { ...base, leadership, propose: (command) => this.proposeAndRead(command) },
+      { ...base, leadership, propose: (command) => this.propose(command) },
       id,
       stateChecks,
     );
@@ -239,10 +242,18 @@ export class RaftReplica implements Replica, RaftReceiver {
     );
     const applier = new Applier({ ...base, checks, faults });
     const applyLoop = new ApplyLoop({ ...base, applier, faults, leadership, messenger });
-    const loop: ReadyLoop = new ReadyLoop({ ...base, applyLoop, faults, leadership, messenger, reads });
+    const loop: ReadyLoop = new ReadyLoop({
+      ...base,
+      applyLoop,
+      faults,
+      leadership,
+      messenger,
+      reads,
+      nextTurn,
+    });
     return {
       ...{ core, log, state, gate, faults, leadership, reads, checks, snapshots, messenger, applyLoop, loop },
-      ...{ disk, watch },
+      ...{ disk, watch, applier },
       ticker: new Ticker(timers, () => this.#onTick()),
       compactor: new LogCompactor(
         { ...base, identity: { clusterId, serverId: id }, exclusive: (work) => loop.exclusive(work) },
@@ -286,6 +297,7 @@ export class RaftReplica implements Replica, RaftReceiver {
       await running.applyLoop.stop();
       try {
         if (running.faults.health().status === 'ok') await running.loop.flush();
+        if (running.faults.health().status === 'ok') await running.applyLoop.flush();
       } finally {
         await Promise.all([running.log.close(), running.state.close()]);
       }
@@ -310,43 +322,40 @@ export class RaftReplica implements Replica, RaftReceiver {
   }
 
   status(): RaftStatus {
-    const { core, state, checks, watch } = this.#require();
-    return raftStatus(core.status(), state.applied.index, checks.status(), (id) => watch.lagMs(id));
+    const { core, applier, checks, watch } = this.#require();
+    return raftStatus(core.status(), applier.index, checks.status(), (id) => watch.lagMs(id));
   }
 
   // Replica ---------------------------------------------------------------------------------------
 
-  async propose(command: Uint8Array): Promise<Applied> {
-    const applied = await this.proposeAndRead(command);
-    // The caller may read what it has written.
-    await this.#require().applyLoop.waitUntilApplied(applied.index);
-    return applied;
+  propose(command: Uint8Array): Promise<Applied> {
+    return this.isLeader() ? this.#propose(command) : Promise.reject(new NotLeaderError(this.leader()));
   }
 
-  async proposeAndRead(command: Uint8Array): Promise<Applied> {
-    if (!this.isLeader()) throw new NotLeaderError(this.leader());
-    return await this.#propose(command);
+  proposeAndRead(command: Uint8Array): Promise<Applied> {
+    return this.propose(command);
   }
 
-  async #propose(command: Uint8Array): Promise<Applied> {
+  #propose(command: Uint8Array): Promise<Applied> {
     const { core, applyLoop, loop } = this.#require();
     assert(command.length > 0, 'empty entries are reserved for Raft');
-    if (applyLoop.congested) throw new OverloadedError('too many bytes wait to be applied');
+    if (applyLoop.congested) return Promise.reject(new OverloadedError('too many bytes wait to be applied'));
     const proposed = core.propose(command);
     if (!proposed.ok) {
-      if (proposed.reason === 'overloaded') throw new OverloadedError('too many uncommitted bytes');
-      throw new NotLeaderError(proposed.reason === 'transferring' ? undefined : this.leader());
+      const { reason } = proposed;
+      if (reason === 'overloaded') return Promise.reject(new OverloadedError('too many uncommitted bytes'));
+      return Promise.reject(new NotLeaderError(reason === 'transferring' ? undefined : this.leader()));
     }
     const applied = this.#proposals.wait(proposed.index, proposed.term);
     loop.kick();
-    return await applied;
+    return applied;
   }
 
   async readBarrier(): Promise<void> {
     if (!this.isLeader()) throw new NotLeaderError(this.leader());
     const { leadership, reads, applyLoop } = this.#require();
     const index = this.leaseValid() ? leadership.standing.commit : await reads.join();
-    await applyLoop.waitUntilApplied(index);
+    if (index > this.appliedIndex()) await applyLoop.waitUntilApplied(index);
   }
 
   onApplied(listener: AppliedListener): void {
@@ -399,17 +408,13 @@ export class RaftReplica implements Replica, RaftReceiver {
   }
 
   appliedIndex(): number {
-    return this.#running?.state.applied.index ?? 0;
+    return this.#running?.applier.index ?? 0;
   }
 
   async waitApplied(index: number): Promise<void> {
     if (this.#active === undefined) throw new NotLeaderError(undefined);
     await this.#active.applyLoop.waitUntilApplied(index);
     if (this.#active === undefined) throw new NotLeaderError(undefined);
-  }
-
-  visibleIndex(): number {
-    return this.#require().state.visibleIndex;
   }
 
   shareSilentSessions(sessions: readonly SilentSession[]): void {
@@ -447,11 +452,12 @@ export class RaftReplica implements Replica, RaftReceiver {
   }
 
   /**
-   * The current state of this replica as a stream. The caller must end it. This is a linearizable
-   * read only if the caller has ensured it, for example by `readBarrier`.
+   * The state of this replica as of the call, as a stream. The caller must end it. This is a
+   * linearizable read only if the caller has ensured it, for example by `readBarrier`.
    */
   async capture(): Promise<AsyncIterableIterator<SnapshotPart>> {
-    return (await this.#require().snapshots.capture()).parts;
+    const { applyLoop, snapshots } = this.#require();
+    return (await applyLoop.whenStored(() => snapshots.capture())).parts;
   }
 
   // RaftReceiver ----------------------------------------------------------------------------------
@@ -513,8 +519,7 @@ export class RaftReplica implements Replica, RaftReceiver {
     const level = Math.min(...this.members().map(({ id }) => this.levelMaxOf(id) ?? levelMax), levelMax);
     const body = firstCommand(cluster, this.#options, { level, random, time: timers.wallTime() });
     if (body === undefined) return;
-    const { index } = await this.#propose(Command.encode({ body }).finish());
-    await this.#require().applyLoop.waitUntilApplied(index);
+    await this.#propose(Command.encode({ body }).finish());
   }
 
   /**

@@ -32,6 +32,7 @@ export interface ReadyLoopComponents {
   readonly counters: RaftCounters;
   readonly failpoint: Failpoint;
   readonly timers: Pick<Clock, 'nowMs'>;
+  readonly nextTurn: (() => Promise<void>) | undefined;
 }
 
 /**
@@ -162,6 +163,9 @@ export class ReadyLoop {
     applyLoop.enqueue(ready.committedEntries.filter((e) => e.index < stableEnd));
 
     if (mustPersist) {
+      // Messages leave at the end of this turn, and the commit waits longer for them than for this
+      // disk.
+      if (this.#c.nextTurn !== undefined && leadership.standing.role === 'leader') await this.#c.nextTurn();
       applyLoop.prefetch(ready.entries);
       failpoint('before-persist');
       await this.#persist(ready.entries, hardState);
@@ -183,7 +187,7 @@ export class ReadyLoop {
   }
 
   async #persist(entries: readonly RaftEntry[], hardState: HardState): Promise<void> {
-    const { log, faults, timers, counters } = this.#c;
+    const { log, faults, timers, counters, messenger } = this.#c;
     // The commit index on disk is only a hint, because a restarted replica learns it anyway. So it
     // is not written with every entry. It is always written with an empty entry. Then a majority
     // that has stored the empty entry also knows, even after a power loss, that all earlier
@@ -191,9 +195,10 @@ export class ReadyLoop {
     const behind = hardState.commit - log.hardState.commit;
     const due = behind >= COMMIT_MARK_LAG_MAX || (behind > 0 && entries.some(isEmpty));
     const write = due || isOtherVote(hardState, log.hardState) ? hardState : undefined;
+    const mayBlock = messenger.permit.permits(entries.at(-1)?.index ?? -1);
     await faults.writeUntilSpace('log', async () => {
       const startMs = timers.nowMs();
-      await log.append(entries, write, { sync: true });
+      await log.append(entries, write, { sync: true, mayBlock });
       counters.logWrites.note(timers.nowMs() - startMs);
     });
   }

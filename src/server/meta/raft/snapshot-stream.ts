@@ -107,3 +107,23 @@ export async function readRows(
     }
   }
 }
+
+/**
+ * Returns `parts` with a `return` that also ends `source`. This is needed because a generator that
+ * has not started does not end its source.
+ */
+export function endedWith<T>(
+  parts: AsyncIterableIterator<T>,
+  source: AsyncIterator<unknown>,
+): AsyncIterableIterator<T> {
+  const ended: AsyncIterableIterator<T> = {
+    next: () => parts.next(),
+    return: async () => {
+      await parts.return?.();
+      await source.return?.();
+      return { done: true, value: undefined };
+    },
+    [Symbol.asyncIterator]: () => ended,
+  };
+  return ended;
+}

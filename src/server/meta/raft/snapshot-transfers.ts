@@ -16,7 +16,7 @@ import type { Failpoint } from './failpoint.ts';
 import type { Leadership } from './leadership.ts';
 import type { PeerGate } from './peer-gate.ts';
 import { META_FORMAT_VERSION, META_VERSIONS } from './recovery.ts';
-import { encodeSnapshot, headerLevel, readHeader, readRows } from './snapshot-stream.ts';
+import { encodeSnapshot, endedWith, headerLevel, readHeader, readRows } from './snapshot-stream.ts';
 import type { StateInstall, StateStore } from './state-store.ts';
 
 export interface SnapshotHooks {
@@ -235,24 +235,4 @@ export class SnapshotTransfers {
     }
     return meta;
   }
-}
-
-/**
- * Returns `parts` with a `return` that also ends `source`. This is needed because a generator that
- * has not started does not end its source.
- */
-function endedWith<T>(
-  parts: AsyncIterableIterator<T>,
-  source: AsyncIterator<unknown>,
-): AsyncIterableIterator<T> {
-  const ended: AsyncIterableIterator<T> = {
-    next: () => parts.next(),
-    return: async () => {
-      await parts.return?.();
-      await source.return?.();
-      return { done: true, value: undefined };
-    },
-    [Symbol.asyncIterator]: () => ended,
-  };
-  return ended;
 }

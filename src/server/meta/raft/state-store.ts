@@ -61,7 +61,6 @@ export class StateStore {
   #applied: AppliedMark;
   #installed: RaftSnapshotMeta | undefined;
   #divergedReason: string | undefined;
-  #visible: number;
 
   /** Read access to the live state. It stays valid when a snapshot replaces the state. */
   readonly view: ReadableKv = {
@@ -75,7 +74,6 @@ export class StateStore {
     this.#name = name;
     this.#kv = kv;
     this.#applied = rows.applied;
-    this.#visible = rows.applied.index;
     this.#installed = rows.installed;
     this.#divergedReason = rows.divergedReason;
   }
@@ -114,14 +112,6 @@ export class StateStore {
 
   get applied(): AppliedMark {
     return this.#applied;
-  }
-
-  /**
-   * Reads that have ended saw no effect of an entry after this index. It is ahead of `applied`
-   * while a batch is being written.
-   */
-  get visibleIndex(): number {
-    return this.#visible;
   }
 
   /** The snapshot from which this state was installed. Undefined if there was none. */
@@ -171,7 +161,6 @@ export class StateStore {
   /** Writes the rows and the applied mark in one atomic batch. */
   async write(rows: readonly KvWrite[], applied: AppliedMark): Promise<void> {
     assert(applied.index > this.#applied.index, 'the applied index grows');
-    this.#visible = applied.index;
     await this.#kv.write([...rows, putApplied(applied)], { sync: false });
     this.#applied = applied;
   }
@@ -225,7 +214,6 @@ export class StateStore {
     const old = { name: this.#name, kv: this.#kv };
     this.#name = name;
     this.#kv = kv;
-    this.#visible = rows.applied.index;
     this.#applied = rows.applied;
     this.#installed = rows.installed;
     this.#divergedReason = rows.divergedReason;

@@ -20,7 +20,7 @@ describe('LogFolder', () => {
       let file = await folder.open(1);
       let end = 0;
       for (const length of [1, 4095, 4096, 100, 5000, 2_500_000, 7]) {
-        await file.write(content.subarray(end, end + length), end);
+        await file.write(content.subarray(end, end + length), end, length % 2 === 0);
         if (length === 100 || length === 7) {
           // As after a restart, which writes the last record again.
           await file.close();

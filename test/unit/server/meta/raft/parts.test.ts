@@ -48,14 +48,14 @@ describe('sealed values', () => {
 });
 
 describe('StateStore', () => {
-  it('reports the index of an installed snapshot as visible', async () => {
+  it('reports the index of an installed snapshot once it is the live state', async () => {
     const state = await StateStore.open(new MemoryMetaStorage(), { index: 0, term: 0, confState: CONF });
     const install = await state.beginInstall();
     await install.write([[Uint8Array.of(1), Uint8Array.of(2)]]);
     await install.seal({ index: 40, term: 3, confState: CONF });
-    assert.equal(state.visibleIndex, 0);
+    assert.equal(state.applied.index, 0);
     await state.switchTo(install);
-    assert.equal(state.visibleIndex, 40);
+    assert.equal(state.applied.index, 40);
     await state.close();
   });
 });

@@ -2,18 +2,28 @@ import { strict as assert } from 'node:assert';
 import { describe, it } from 'node:test';
 import { deferred } from '../../../../../src/base/async.ts';
 import type { ServerId } from '../../../../../src/base/ids.ts';
+import { listSessions } from '../../../../../src/core/namespace/read.ts';
+import type { SnapshotPart } from '../../../../../src/gen/ringfs/v1/raft.ts';
+import { LEASE_MS } from '../../../../../src/server/meta/raft/lease-clock.ts';
 import { DISK_WAIT_MS_MAX } from '../../../../../src/server/meta/raft/ready-loop.ts';
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
 import { openSessionCommand, ReplicaCluster } from '../../../../support/raft/replica-cluster.ts';
 
+function wait(cluster: ReplicaCluster, ms: number): Promise<void> {
+  const endMs = cluster.timers.nowMs() + ms;
+  return cluster.until(() => cluster.timers.nowMs() >= endMs, 'the time');
+}
+
 /** Three replicas with a leader. `stall` holds the writes of some until its result is called. */
 async function start() {
+  const disks = new Map<ServerId, MemoryMetaStorage>();
   const cluster = new ReplicaCluster({
-    storage: async () => new MemoryMetaStorage(),
+    storage: async (id) => disks.set(id, new MemoryMetaStorage()).get(id)!,
   });
   await cluster.startAll();
   const leader = await cluster.elect();
   await cluster.untilCaughtUp();
+  await wait(cluster, 200);
   const stall = (ids: readonly ServerId[]): (() => void) => {
     const end = deferred();
     for (const id of ids) cluster.stalls.set(id, end.promise);
@@ -22,7 +32,7 @@ async function start() {
       end.resolve();
     };
   };
-  return { cluster, leader, stall };
+  return { cluster, leader, disks, stall };
 }
 
 describe('Raft driver on a slow disk', () => {
@@ -48,6 +58,36 @@ describe('Raft driver on a slow disk', () => {
       await cluster.stopAll();
     });
   }
+
+  it('answers reads of the last commits without a write of the state', async () => {
+    const { cluster, leader, disks } = await start();
+    const stored = disks.get(leader.id)!.stateRows!.dumpSync();
+    for (let count = 1; count <= 10; count++) {
+      await cluster.during(leader.propose(openSessionCommand(count)), 'a commit');
+      await leader.readBarrier();
+      assert.equal((await listSessions(leader.state)).length, count);
+    }
+    assert.deepEqual(disks.get(leader.id)!.stateRows!.dumpSync(), stored);
+    const dump = await leader.capture();
+    const { body } = (await dump.next()).value as SnapshotPart;
+    await dump.return?.();
+    assert.equal(body?.$case === 'header' && body.value.meta?.index, leader.appliedIndex());
+    await cluster.stopAll();
+  });
+
+  it('lets a follower block on its disk only while the quorum does not need it', async () => {
+    const { cluster, leader } = await start();
+    const commit = (n: number) => cluster.during(leader.propose(openSessionCommand(n)), 'a commit');
+    for (let n = 1; n <= 10; n++) await commit(n);
+    assert(Math.max(...cluster.blockingWrites.values()) >= 9);
+    assert(!cluster.blockingWrites.has(leader.id));
+    await cluster.stop(cluster.followers()[0]!.id);
+    await wait(cluster, LEASE_MS);
+    cluster.blockingWrites.clear();
+    for (let n = 11; n <= 20; n++) await commit(n);
+    assert.equal(cluster.blockingWrites.size, 0);
+    await cluster.stopAll();
+  });
 
   it('replaces a leader whose write does not end', async () => {
     const { cluster, leader, stall } = await start();

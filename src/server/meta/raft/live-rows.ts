@@ -1,0 +1,104 @@
+import { compareBytes } from '../../../base/bytes.ts';
+import { type RowId, rowId } from '../../../core/namespace/keys.ts';
+import type { RowView } from '../../../core/namespace/row-view.ts';
+import { isInRange, type KvRange, type KvStore, type KvWrite } from '../../../ports/kv-store.ts';
+import { endedWith, type Row } from './snapshot-stream.ts';
+
+type ReadableKv = Pick<KvStore, 'get' | 'getMany' | 'scan'>;
+
+/**
+ * The rows after the last applied entry: the store, with the changes that it does not have yet on
+ * top. So a read never waits for a write of the state. Each call shows the rows of one moment.
+ */
+export class LiveRows implements ReadableKv {
+  readonly #store: ReadableKv;
+  readonly #view: Pick<RowView, 'unwritten' | 'unwrittenWhere'>;
+  /** The rows on their way to the store. No entry is applied meanwhile. */
+  #writing: readonly KvWrite[] = [];
+  #writingById: Map<RowId, KvWrite> | undefined;
+  #writesBegun = 0;
+
+  constructor(store: ReadableKv, view: Pick<RowView, 'unwritten' | 'unwrittenWhere'>) {
+    this.#store = store;
+    this.#view = view;
+  }
+
+  /** Call it in the same turn in which `rows` are taken from the view. */
+  beginWrite(rows: readonly KvWrite[]): void {
+    this.#writing = rows;
+    this.#writesBegun++;
+  }
+
+  endWrite(): void {
+    this.#writing = [];
+    this.#writingById = undefined;
+  }
+
+  get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    const change = this.#change(key);
+    return change === undefined ? this.#store.get(key) : Promise.resolve(contentOf(change));
+  }
+
+  async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
+    for (;;) {
+      const changes = keys.map((key) => this.#change(key));
+      const others = keys.filter((_, at) => changes[at] === undefined);
+      if (others.length === keys.length) return await this.#store.getMany(keys);
+      const writesBegun = this.#writesBegun;
+      const stored = others.length === 0 ? [] : await this.#store.getMany(others);
+      // The store may have shown a later moment than `changes`.
+      if (this.#writesBegun !== writesBegun) continue;
+      let next = 0;
+      return changes.map((change) => (change === undefined ? stored[next++] : contentOf(change)));
+    }
+  }
+
+  scan(range: KvRange): AsyncIterableIterator<Row> {
+    const isWanted = (key: Uint8Array): boolean => isInRange(key, range);
+    const changes = [
+      ...this.#writing.filter(({ key }) => isWanted(key)),
+      ...this.#view.unwrittenWhere(isWanted),
+    ];
+    if (changes.length === 0) return this.#store.scan(range);
+    const { limit } = range;
+    // Each change may hide a row of the store.
+    const stored = this.#store.scan(
+      limit === undefined ? range : { ...range, limit: limit + changes.length },
+    );
+    return endedWith(withWrites(stored, changes, range), stored);
+  }
+
+  #change(key: Uint8Array): KvWrite | undefined {
+    if (this.#writing.length === 0) return this.#view.unwritten(key);
+    this.#writingById ??= new Map(this.#writing.map((write) => [rowId(write.key), write]));
+    return this.#writingById.get(rowId(key));
+  }
+}
+
+const contentOf = (write: KvWrite): Uint8Array | undefined =>
+  write.type === 'put' ? write.value : undefined;
+
+/** Merges `writes`, one per key, into `rows`. Both `rows` and the result are in the order of keys. */
+export async function* withWrites(
+  rows: AsyncIterable<Row>,
+  writes: readonly KvWrite[],
+  { limit = Number.POSITIVE_INFINITY, reverse = false }: Pick<KvRange, 'limit' | 'reverse'> = {},
+): AsyncIterableIterator<Row> {
+  const order = (a: Uint8Array, b: Uint8Array): number => (reverse ? compareBytes(b, a) : compareBytes(a, b));
+  // The next key is last.
+  const pending = [...writes].sort((a, b) => order(b.key, a.key));
+  let left = limit;
+  for await (const row of rows) {
+    let replaced = false;
+    while (pending.length > 0 && order(pending.at(-1)!.key, row[0]) <= 0) {
+      const write = pending.pop()!;
+      replaced = order(write.key, row[0]) === 0;
+      if (write.type === 'put' && left-- > 0) yield [write.key, write.value];
+    }
+    if (!replaced && left-- > 0) yield row;
+    if (left <= 0) return;
+  }
+  for (const write of pending.reverse()) {
+    if (write.type === 'put' && left-- > 0) yield [write.key, write.value];
+  }
+}
