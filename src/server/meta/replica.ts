@@ -60,10 +60,7 @@ export interface Replica {
    * unknown.
    */
   propose(command: Uint8Array): Promise<Applied>;
-  /**
-   * Like `propose`, but resolves as soon as the outcome is certain. Reads of `state` may not see
-   * the command yet. After a `readBarrier` they do.
-   */
+  /** `propose` for the commits of clients. Simulations plant mistakes in these alone. */
   proposeAndRead(command: Uint8Array): Promise<Applied>;
   /**
    * Resolves once this replica has applied all entries that were committed at the time of the call.

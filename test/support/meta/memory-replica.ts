@@ -174,10 +174,6 @@ export class MemoryReplica implements Replica {
     if (index > this.machine.index) throw new NotLeaderError(this.leader());
   }
 
-  visibleIndex(): number {
-    return this.machine.index;
-  }
-
   /** Silent sessions as last reported by a leader. */
   silence: readonly SilentSession[] = [];
 
