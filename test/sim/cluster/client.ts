@@ -224,6 +224,13 @@ export class SimClient {
     return owning > 0 && this.#random.next() < owning;
   }
 
+  #ownFile(group: number): string | undefined {
+    const { trading } = this.#c.world.options;
+    if (trading === 0) return this.#newest[group];
+    const place = this.home + (this.#random.next() < trading ? 1 : 0);
+    return this.#playground.files[group]![place % 2];
+  }
+
   #lockFile(group: number): Ino {
     const { lockFiles } = this.#playground;
     return lockFiles[this.#keepsToOwn() ? this.home % lockFiles.length : group]!;
@@ -238,7 +245,7 @@ export class SimClient {
     const directory = (): string => `g${group}${random.below(2) === 0 ? 'a' : 'b'}`;
     const path = (): string => `${directory()}/n${random.below(this.#c.world.options.names)}`;
     const files = this.#playground.files[group]!;
-    const own = this.#keepsToOwn() ? this.#newest[group] : undefined;
+    const own = this.#keepsToOwn() ? this.#ownFile(group) : undefined;
     const dice = own === undefined ? random.below(files.length === 0 ? 30 : 100) : 66 + random.below(34);
     const operation = `${this.name}.${++this.#operations}`;
     if (dice < 16) return { kind: 'create', path: path(), id: operation };

@@ -22,6 +22,8 @@ export const DEFAULTS = {
   looking: 0,
   /** Share of commits after which a changed file or directory is delegated, whatever the policy. */
   eagerGrants: 0,
+  /** If set, clients own one of two common files instead. This share goes to the other one. */
+  trading: 0,
   /** Names in each directory. */
   names: 3,
   /** Share of operations that lock or unlock. */
@@ -316,6 +318,23 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     locking: 0.02,
     nesting: 0.7,
     walking: 0.1,
+  },
+  /** Two clients write two files, so that one often holds a file and the other its directory. */
+  rivals: {
+    ...NO_FAULTS,
+    slowReads: 0.1,
+    delayMs: 1,
+    servers: 1,
+    clients: 2,
+    groups: 1,
+    names: 8,
+    owning: 0.97,
+    trading: 0.25,
+    eagerGrants: 1,
+    workingAhead: 1,
+    locking: 0,
+    seconds: 3,
+    thinkMs: 10,
   },
   calm: NO_FAULTS,
 };
