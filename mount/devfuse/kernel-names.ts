@@ -55,7 +55,7 @@ export class KernelNames {
     this.#drop = drop;
   }
 
-  /** Whether a name is worth giving. Counts as a lookup. `isOwn`: no other mount uses the directory. */
+  /** Whether a name is worth giving. Counts as a lookup. `isOwn`: see `mayKeepNames`. */
   offers(thread: number, directory: number, isOwn: boolean): boolean {
     // /proc does not show a thread of another PID namespace, which has the number 0 here.
     if (this.#drop === undefined || thread === 0) return false;
@@ -149,7 +149,7 @@ export class KernelNames {
   }
 
   /**
-   * Runs a rename. The kernel will move the name with its validity. If a recall has come in between,
+   * Runs a rename. The kernel will move the name with its validity. After a recall in between,
    * that name may be wrong. So the reply waits until it has expired.
    */
   async moving<T>(from: number, to: number, run: () => Promise<T>): Promise<T> {

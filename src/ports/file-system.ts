@@ -322,9 +322,9 @@ export interface FileSystem {
   /** Whether only this client uses the directory now, so that its names will probably last. */
   mayKeepNames(directory: Ino): boolean;
   /**
-   * Whether the name leads to `attr`, or with null to nothing, under a lease that lasts for a while.
-   * Then the listener of `onInvalidate` is called for the directory or the inode, before a change of
-   * them by another client is acknowledged.
+   * Whether the name leads to `attr`, or with null to nothing, under a lease that lasts a while.
+   * Then the listener of `onInvalidate` is called for the directory or the inode, before a change
+   * of them by another client is acknowledged.
    */
   isLeased(entry: Entry, attr: Attr | null): boolean;
   /**

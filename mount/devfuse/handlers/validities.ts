@@ -5,7 +5,7 @@ import { NAME_VALIDITY_MS } from '../limits.ts';
 import { type Validities, validityOf } from '../protocol/attributes.ts';
 import type { HandlerContext } from './handler.ts';
 
-/** How long the kernel may keep a reply. The reply must be sent in the same turn of the event loop. */
+/** How long the kernel may keep a reply. It must be sent in this turn of the event loop. */
 
 export const NOT_KEPT: Validities = { entry: validityOf(0), attr: validityOf(0) };
 const NAME_VALIDITY = validityOf(NAME_VALIDITY_MS);

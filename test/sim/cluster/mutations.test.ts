@@ -128,7 +128,13 @@ const CASES: readonly Case[] = [
     from: 4,
     options: { seconds: 4, looking: 0.85, nesting: 1, servers: 1, thinkMs: 20 },
   },
-  { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'walks', from: 1 },
+  {
+    mistake: 'ignore-recalls',
+    checks: ['linearizability'],
+    profile: 'walks',
+    from: 1,
+    options: { seconds: 2 },
+  },
   { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 1 },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];

@@ -93,8 +93,9 @@ export class ModelKernel {
     }
     if (cached !== undefined && cached.ino !== 0) {
       const reply = await this.#ask(thread, async () => this.#mount.lookup(thread, directory, name));
-      if (reply.ino === cached.ino)
+      if (reply.ino === cached.ino) {
         return Object.assign(cached, { untilMs: this.#until(reply.validities.entry) });
+      }
     }
     if (this.#dentries.get(key) === cached) this.#dentries.delete(key);
     return await this.#locked(async () => {

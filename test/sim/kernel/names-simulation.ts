@@ -111,9 +111,9 @@ export class NamesSimulation implements ModelMount {
     while (!this.#isOver) {
       await this.#timers.sleep(this.#random.below(12));
       const directory = this.#directory();
-      if (thread === THREADS[0] && this.#random.below(4) === 0)
+      if (thread === THREADS[0] && this.#random.below(4) === 0) {
         await this.kernel.rename(thread, directory, directory ^ 1);
-      else await this.#stat(thread, directory);
+      } else await this.#stat(thread, directory);
     }
   }
 

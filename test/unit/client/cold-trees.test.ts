@@ -34,7 +34,7 @@ class ColdTree {
   top!: Ino;
   reads!: () => number;
 
-  /** `shape` has the number of subdirectories at each level. Each file has its number as content. */
+  /** `shape` has the number of subdirectories at each level. A file contains its number. */
   static async of(shape: readonly number[], files: number): Promise<ColdTree> {
     const tree = new ColdTree();
     const { cluster } = tree;

@@ -78,8 +78,9 @@ export class ReadAhead {
     for (const attr of this.#order.after(from, top)) {
       if (!isDirectory(attr)) continue;
       if (++passed > DIRECTORIES_AHEAD_MAX || this.#flights.size >= DIRECTORIES_AHEAD_MAX) return;
-      if (this.#isListed(attr.ino) || this.#flights.has(attr.ino) || attr.size > READDIR_ENTRIES_MAX)
+      if (this.#isListed(attr.ino) || this.#flights.has(attr.ino) || attr.size > READDIR_ENTRIES_MAX) {
         continue;
+      }
       if (attr.size >= this.#earned) return;
       this.#earned -= 1 + attr.size;
       this.#load(attr, from, top);

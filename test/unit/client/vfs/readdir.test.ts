@@ -225,4 +225,22 @@ describe('readdir', () => {
     }
     assert.ok(reads <= 3, `${reads} round trips`);
   });
+
+  it('keeps its page if the kernel takes a part of each reply, with and without attributes', async () => {
+    const { cluster, a, ino, handle } = await directoryOf(900);
+    let reads = 0;
+    cluster.meta.hooks.beforeRead = (_client, method) => {
+      if (method === 'readdir') reads++;
+    };
+    const names: string[] = [];
+    for (let cookie = 0, withAttrs = true; ; withAttrs = !withAttrs) {
+      const taken = (await a.readdir(ROOT, ino, handle, cookie, 20, withAttrs)).slice(0, 15);
+      if (taken.length === 0) break;
+      assert.equal(taken.at(-1)!.attr !== undefined, withAttrs);
+      names.push(...taken.map(nameOf));
+      cookie = taken.at(-1)!.cookie;
+    }
+    assert.deepEqual([names.length, new Set(names).size], [902, 902]);
+    assert.ok(reads <= 3, `${reads} round trips`);
+  });
 });
