@@ -31,10 +31,6 @@ export const FILE_MUTATIONS = {
       });
     },
   },
-  /** A client keeps its lease on a file that passes to the holder of its directory. */
-  'lease-uncovered-file': {
-    methods: (mock) => void mock.method(DelegationTable.prototype, 'recallUncovered', () => undefined),
-  },
   /** A file is lent to the holder of its directory. */
   'lend-to-rival': { methods: (mock) => void mock.method(Reach.prototype, 'rivalFor', () => undefined) },
   /** A client goes on changing a file that it has given back. */

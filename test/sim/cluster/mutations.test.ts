@@ -104,6 +104,7 @@ const CASES: readonly Case[] = [
   { mistake: 'handle-past-cover', checks: ['linearizability'], profile: 'trees', from: 1, finds: /tree/ },
   { mistake: 'read-past-files', checks: ['linearizability'], profile: 'files', from: 2 },
   { mistake: 'commit-past-files', checks: ['delegation'], profile: 'files', from: 1, finds: /file/ },
+  { mistake: 'lend-to-rival', checks: ['delegation'], profile: 'rivals', from: 1, finds: /file/ },
   { mistake: 'keep-returned-file', checks: ['linearizability'], profile: 'files', from: 4 },
   { mistake: 'lend-unsent', checks: ['linearizability'], profile: 'looks', from: 1, options: { seconds: 2 } },
   {
