@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
-import { it } from 'node:test';
+import { it, type TestContext } from 'node:test';
 import { type Ino, ROOT_INO } from '../../src/base/ids.ts';
 import { type Random, seededRandom } from '../../src/base/random.ts';
 import type { MetaClient } from '../../src/client/meta/meta-client.ts';
 import { HeldDelegations } from '../../src/client/meta/write-behind/held-delegations.ts';
 import type { Op } from '../../src/gen/ringfs/v1/namespace.ts';
 import { DelegationTable } from '../../src/server/meta/leader/delegation-table.ts';
+import { Reach } from '../../src/server/meta/reach.ts';
 import { MetaCluster } from '../support/meta/meta-cluster.ts';
 import {
   append,
@@ -188,12 +189,19 @@ async function appendToMovedFile(): Promise<void> {
   await timers.resolve(Promise.all([owner.close(), visitor.close()]));
 }
 
-it(
-  'appends of two clients follow each other in a file that has moved into a new directory',
-  appendToMovedFile,
-);
+/** A leader of RingFS 0.1.0 proposes a commit without a recall of the covers of its inodes. */
+function withOldLeader(t: TestContext): void {
+  t.mock.method(Reach.prototype, 'recallCovers', () => Promise.resolve());
+}
+
+it('appends of two clients follow each other in a file that has moved into a new directory', async (t) => {
+  await appendToMovedFile();
+  withOldLeader(t);
+  await appendToMovedFile();
+});
 
 it('finds a planted mistake: a file gets the cover of the directory into which it moves', async (t) => {
+  withOldLeader(t);
   t.mock.method(HeldDelegations.prototype, 'moved', () => undefined);
   await assert.rejects(appendToMovedFile(), { name: 'AssertionError', message: /^offsets/ });
 });
