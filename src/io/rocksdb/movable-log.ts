@@ -101,7 +101,7 @@ export class MovableLog implements LogKv {
     return deletions;
   }
 
-  /** A write that has failed may be on disk or not. So both stores stay equal until one succeeds. */
+  /** A failed write may be on disk or not. So both stores stay equal until one succeeds. */
   async #decide(): Promise<void> {
     if (this.#decision === undefined) return;
     await this.#database.write(this.#decision, { sync: true });

@@ -78,7 +78,7 @@ export class LiveRows implements ReadableKv {
 const contentOf = (write: KvWrite): Uint8Array | undefined =>
   write.type === 'put' ? write.value : undefined;
 
-/** Merges `writes`, one per key, into `rows`. Both `rows` and the result are in the order of keys. */
+/** Merges `writes`, one per key, into `rows`. Both `rows` and the result are sorted by key. */
 export async function* withWrites(
   rows: AsyncIterable<Row>,
   writes: readonly KvWrite[],
