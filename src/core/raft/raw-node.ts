@@ -186,8 +186,9 @@ export class RawNode implements RaftCore {
 
   takeHeartbeats(): RaftMessage[] {
     const s = this.#s;
-    if (s.outbox.length === 0 || s.term !== s.persisted.term || s.votedFor !== s.persisted.votedFor)
+    if (s.outbox.length === 0 || s.term !== s.persisted.term || s.votedFor !== s.persisted.votedFor) {
       return [];
+    }
     const taken = s.outbox.filter(isSignOfLife);
     if (taken.length > 0) s.outbox = s.outbox.filter((message) => !isSignOfLife(message));
     return taken;

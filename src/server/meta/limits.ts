@@ -158,8 +158,6 @@ export const APPLY_QUEUE_BYTES_MAX = 64 * MIB;
 export const COMMIT_MARK_LAG_MAX = 64;
 /** To serve a read, a follower waits this long for the entries that the leader has. */
 export const FOLLOWER_READ_MS_MAX = 2_000;
-/** Tries of a follower to read rows while no entry is being applied. */
-export const FOLLOWER_READ_TRIES_MAX = 16;
 /** A follower that cannot reach the leader within this time says so. Another one may reach it. */
 export const RELAY_CONNECT_TIMEOUT_MS = 500;
 /** Ends abandoned requests that a follower carries. Clients have shorter timeouts. */

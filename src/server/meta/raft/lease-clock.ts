@@ -62,8 +62,9 @@ export class LeaseClock {
     const quorum = (voters: readonly string[]): boolean => {
       if (voters.length === 0) return true;
       let fresh = 0;
-      for (const id of voters)
+      for (const id of voters) {
         if (id === this.#self || (id !== without && this.#fresh(id, term, nowMs))) fresh++;
+      }
       return fresh > voters.length / 2;
     };
     return quorum(confState.voters) && quorum(confState.votersOutgoing);
