@@ -60,9 +60,9 @@ export class Reach {
     for (const attr of attrs) {
       const directory = coveringDirectory(attr);
       const rival = this.rivalFor(attr);
-      if (rival !== undefined)
+      if (rival !== undefined) {
         obstacles.push({ holder: rival, root: attr.ino, directory: attr.ino, needsRecall: true });
-      else if (directory !== attr.ino) check(attr.ino, attr.ino);
+      } else if (directory !== attr.ino) check(attr.ino, attr.ino);
       if (directory !== last) for (const root of this.#roots.get(directory)!) check(root, directory);
       last = directory;
     }
@@ -70,8 +70,8 @@ export class Reach {
   }
 
   /**
-   * The other session that holds a file in a directory of this one. Such a file is not lent, because
-   * a client changes all cached files of its directories.
+   * The other session that holds a file in a directory of this one. Such a file is not lent,
+   * because a client changes all cached files of its directories.
    */
   rivalFor(attr: Attr): number | undefined {
     const { lead, session } = this.#ctx;

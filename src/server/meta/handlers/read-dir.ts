@@ -23,8 +23,9 @@ export function readDir(ctx: SessionContext, request: ReadDirRequest): Promise<R
     // Leaves out the attributes of subdirectories that are not lent, because a listing should not
     // stop their holders. A client that needs the attributes asks for them.
     for (const entry of entries) {
-      if (isBusyElsewhere(ctx, entry.attr) && (sparesFiles || isDirectory(entry.attr)))
+      if (isBusyElsewhere(ctx, entry.attr) && (sparesFiles || isDirectory(entry.attr))) {
         entry.attr = undefined;
+      }
     }
     // Delegated files are borrowed together, and only once. Their holder may go on making new ones.
     sparesFiles = true;
