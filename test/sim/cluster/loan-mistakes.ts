@@ -1,6 +1,6 @@
 import { ChangeLog } from '../../../src/client/meta/write-behind/change-log.ts';
 import { Lending } from '../../../src/client/meta/write-behind/lending.ts';
-import { Lender } from '../../../src/server/meta/leader/lender.ts';
+import type { Look } from '../../../src/gen/ringfs/v1/meta.ts';
 import { Reach } from '../../../src/server/meta/reach.ts';
 import type { Mutation } from './mutations.ts';
 
@@ -33,8 +33,17 @@ export const LOAN_MUTATIONS = {
       });
     },
   },
-  /** The leader also lends the directories in which the holder goes on. */
-  'lend-busy': { methods: (mock) => void mock.method(Lender.prototype, 'keeps', () => false) },
+  /** A holder answers a look, and goes on as if all its directories were busy. */
+  'lend-busy': {
+    methods: (mock) => {
+      const { look } = Lending.prototype;
+      mock.method(Lending.prototype, 'look', function (this: Lending, request: Look) {
+        const answer = look.call(this, request);
+        this.reclaimed({ inos: [] });
+        return answer;
+      });
+    },
+  },
   /** A reader changes a new directory that was lent to it, and the delegation above it stays. */
   'commit-past-cover': {
     methods: (mock) => void mock.method(Reach.prototype, 'recallCovers', () => Promise.resolve()),
