@@ -148,6 +148,7 @@ export class ClientState {
       {
         now: () => this.time.now(),
         seenIndex: () => this.session.seenIndex,
+        isWaiting: () => this.requests.inFlight + this.commits.pending > 0,
         send: (batch, uploadAgain) => this.commits.submitBatch(batch, uploadAgain),
         reclaim: (inos) => this.#tell(this.leader.link?.connection, { $case: 'reclaim', value: { inos } }),
         namesEnd: () => this.listeners.namesEnd(),

@@ -186,7 +186,7 @@ export class MetaClient extends MetaReads implements MetaService {
   }
 
   mayKeepNames(directory: Ino): boolean {
-    return this.#state.writeBehind?.delegations.delegationOf(directory) !== undefined;
+    return this.#state.writeBehind?.mayKeepNames(directory) === true;
   }
 
   onNamesEnd(listener: () => Promise<void>): void {

@@ -12,6 +12,7 @@ import { CACHED_ATTRS_MAX } from '../limits.ts';
 import { layoutGroups, type SizedFile } from './cache/layout-groups.ts';
 import { ListingChoice } from './cache/listing-choice.ts';
 import type { DirectoryPage, Layout, MetaCache } from './cache/meta-cache.ts';
+import { NameWalk } from './cache/name-walk.ts';
 import { Xattrs } from './cache/xattr-cache.ts';
 import type { MetaAnswer, MetaQuestion, MetaRequests } from './connection/meta-requests.ts';
 import { ReadAhead } from './read-ahead/read-ahead.ts';
@@ -38,6 +39,7 @@ export class MetaReads {
   /** Requests under way, by what they read. */
   readonly #flights = new Map<string, Promise<unknown>>();
   readonly #listing = new ListingChoice();
+  readonly #walk: NameWalk;
   readonly #ahead: ReadAhead;
   /** Reads that the cache could answer, and those that it could not. */
   protected hits = 0;
@@ -50,6 +52,7 @@ export class MetaReads {
 
   constructor(components: MetaReadsComponents) {
     this.#c = components;
+    this.#walk = new NameWalk(components.cache);
     this.#ahead = new ReadAhead({
       cache: components.cache,
       nowMs: () => components.runningTime.nowMs(),
@@ -91,9 +94,14 @@ export class MetaReads {
     const directory = cache.attr(parent);
     const entry = cache.entry(parent, name);
     if (entry && cache.entriesSince(entry.ino) !== undefined) return this.#loadAttr(entry.ino as Ino, signal);
+    // A page first waits for the pending changes. That pays only where turns recall the attributes.
+    const isShared = entry && writeBehind?.mayKeepNames(parent) !== true;
+    const next = isShared ? this.#walk.missed(parent, name) : undefined;
+    if (next !== undefined) return this.readdir(parent, next.after, next.limit, true, signal);
+    const isSlow = entry === undefined && writeBehind?.log.touchesEntriesOf(parent) === true;
     // A listing would displace its own attributes.
     const isInVain = entry !== undefined && (directory?.size ?? 0) > CACHED_ATTRS_MAX;
-    if (!isInVain && this.#listing.shouldList(directory)) return this.#list(parent, signal);
+    if (!isInVain && this.#listing.shouldList(directory, isSlow)) return this.#list(parent, signal);
     if (!entry || writeBehind?.log.touchesEntriesOf(parent) !== true) return undefined;
     // A lookup would first wait for the pending changes of the directory.
     return this.#loadAttr(entry.ino as Ino, signal);

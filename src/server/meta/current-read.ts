@@ -47,8 +47,11 @@ export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T
       if (!Array.isArray(outcome)) return outcome;
       if (outcome.length === 0) continue;
       const isEnough = request.needsRecall !== true && looks++ < LOOKS_PER_READ_MAX;
-      if (isEnough && (await mayLook(ctx))) await lead.loans.borrow(outcome, releases);
-      else await lead.delegations.recall(outcome.map(({ root }) => root));
+      const roots = outcome.map(({ root }) => root);
+      const turn = isEnough ? lead.turns.take(ctx.session.id, roots) : undefined;
+      if (turn !== undefined) await turn;
+      else if (isEnough && (await mayLook(ctx))) await lead.loans.borrow(outcome, releases);
+      else await lead.delegations.recall(roots);
       lead.check();
     }
   } finally {

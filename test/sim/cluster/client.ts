@@ -189,7 +189,7 @@ export class SimClient {
         );
       else if (dice < nesting + locking && !onlyReads) await this.locks.use(this.#lockFile(group), who);
       else
-        await this.perform(
+        await this.#performWithLookups(
           group,
           pick(() => this.#choose(group)),
           who,
@@ -246,7 +246,9 @@ export class SimClient {
     const path = (): string => `${directory()}/n${random.below(this.#c.world.options.names)}`;
     const files = this.#playground.files[group]!;
     const own = this.#keepsToOwn() ? this.#ownFile(group) : undefined;
-    const dice = own === undefined ? random.below(files.length === 0 ? 30 : 100) : 66 + random.below(34);
+    const { naming } = this.#c.world.options;
+    const kinds = naming > 0 && random.next() < naming ? 60 : 100;
+    const dice = own === undefined ? random.below(files.length === 0 ? 30 : kinds) : 66 + random.below(34);
     const operation = `${this.name}.${++this.#operations}`;
     if (dice < 16) return { kind: 'create', path: path(), id: operation };
     if (dice < 24) return { kind: 'lookup', path: path() };
@@ -263,6 +265,15 @@ export class SimClient {
     if (dice < 82) return { kind: 'append', file, text: `(${operation})` };
     if (dice < 90) return { kind: 'stat', file };
     return { kind: 'read', file };
+  }
+
+  /** With `naming`, the names are looked up first, as the kernel does. */
+  async #performWithLookups(group: number, input: FileCall, who: string): Promise<void> {
+    const paths = input.kind === 'rename' ? [input.from, input.to] : 'path' in input ? [input.path] : [];
+    for (const path of this.#c.world.options.naming > 0 ? paths : []) {
+      await this.perform(group, { kind: 'lookup', path }, who);
+    }
+    await this.perform(group, input, who);
   }
 
   /** Performs one operation and records it. Undefined: the outcome is unknown. */

@@ -21,6 +21,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['files', 2],
   ['looks', 1],
   ['walks', 1],
+  ['turns', 1],
   ['calm', 1],
 ];
 

@@ -136,6 +136,27 @@ const CASES: readonly Case[] = [
     from: 1,
     options: { seconds: 2 },
   },
+  {
+    mistake: 'skip-entry-edit',
+    checks: ['linearizability'],
+    profile: 'turns',
+    from: 1,
+    options: { seconds: 1 },
+  },
+  {
+    mistake: 'trust-old-listing',
+    checks: ['linearizability'],
+    profile: 'turns',
+    from: 1,
+    options: { seconds: 1 },
+  },
+  {
+    mistake: 'outstay-turn',
+    checks: ['linearizability', 'order'],
+    profile: 'turns',
+    from: 1,
+    options: { seconds: 1 },
+  },
   { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 1 },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];

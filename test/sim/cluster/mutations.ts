@@ -33,6 +33,7 @@ import { figure8, ownEntriesLost } from './figure-8.ts';
 import { FILE_MUTATIONS } from './file-mistakes.ts';
 import type { LinkTampering } from './links.ts';
 import { LOAN_MUTATIONS } from './loan-mistakes.ts';
+import { SHARING_MUTATIONS } from './sharing-mistakes.ts';
 import type { SimWorld } from './world.ts';
 
 /** A deposed leader answers reads for this long. */
@@ -253,6 +254,7 @@ function keepDelegations(replica: Replica): Replica {
 export const MUTATIONS = {
   ...FILE_MUTATIONS,
   ...LOAN_MUTATIONS,
+  ...SHARING_MUTATIONS,
   /** Every candidate gets every vote. */
   'vote-twice': { links: () => ({ outgoing: (message) => [accept(message)] }) },
   /** Messages leave before the log that they depend on is synced. */

@@ -24,6 +24,8 @@ export const DEFAULTS = {
   eagerGrants: 0,
   /** If set, clients own one of two common files instead. This share goes to the other one. */
   trading: 0,
+  /** Share of operations that are surely about names, and make no hard link. */
+  naming: 0,
   /** Names in each directory. */
   names: 3,
   /** Share of operations that lock or unlock. */
@@ -335,6 +337,28 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     locking: 0,
     seconds: 3,
     thinkMs: 10,
+  },
+  /** All clients are busy in the same directories, and take turns there. */
+  turns: {
+    ...NO_FAULTS,
+    streamBreaks: 0.15,
+    holderCuts: 0.03,
+    clientCrashes: 0.03,
+    kills: 0.05,
+    transfers: 0.1,
+    pauses: 0.1,
+    drift: 0.015,
+    slowReads: 0.1,
+    groups: 1,
+    workingAhead: 1,
+    seconds: 3,
+    thinkMs: 1,
+    delayMs: 1,
+    diskMs: 0.5,
+    fibers: 1,
+    naming: 0.97,
+    names: 6,
+    locking: 0.01,
   },
   calm: NO_FAULTS,
 };

@@ -7,6 +7,8 @@ import { CACHED_DIRECTORIES_MAX } from '../../limits.ts';
 const ENTRIES_PER_LOOKUP = 16;
 /** The first lookup in a directory counts as so many, so small directories are listed at once. */
 const FIRST_LOOKUP_COUNTS = 4;
+/** A lookup that first waits for a batch counts as so many. */
+const SLOW_LOOKUP_COUNTS = 32;
 
 /**
  * Decides when a lookup lists the whole directory instead. Programs that ask for one name often ask
@@ -16,12 +18,12 @@ export class ListingChoice {
   /** Lookups that the cache could not answer, by directory, since its last listing. */
   readonly #lookups = new LruMap<number, number>(CACHED_DIRECTORIES_MAX);
 
-  /** Must be called once for each such lookup. */
-  shouldList(directory: Attr | undefined): boolean {
+  /** Must be called once for each such lookup. `isSlow`: it would wait for pending changes. */
+  shouldList(directory: Attr | undefined, isSlow = false): boolean {
     if (directory === undefined || !isDirectory(directory)) return false;
     const { ino, size } = directory;
     const before = this.#lookups.get(ino);
-    const lookups = before === undefined ? FIRST_LOOKUP_COUNTS : before + 1;
+    const lookups = (before ?? FIRST_LOOKUP_COUNTS - 1) + (isSlow ? SLOW_LOOKUP_COUNTS : 1);
     const lists = lookups * ENTRIES_PER_LOOKUP >= size;
     this.#lookups.set(ino, lists ? 0 : lookups);
     return lists;

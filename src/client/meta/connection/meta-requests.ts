@@ -38,6 +38,7 @@ export class MetaRequests {
   readonly #c: MetaRequestsComponents;
   sent = 0;
   retries = 0;
+  inFlight = 0;
   /** Answers that a follower has carried from the leader. */
   relayed = 0;
 
@@ -82,6 +83,7 @@ export class MetaRequests {
   }
 
   async #call(link: LeaderLink, body: RequestBody, deadline: Deadline): Promise<ReplyBody> {
+    this.inFlight++;
     try {
       const { numbers } = this.#c;
       const options = deadline.callOptions(CLIENT_CALL_SILENCE_MS);
@@ -92,6 +94,8 @@ export class MetaRequests {
         throw new FsError('EIO', 'the request could not be sent', { cause: error });
       }
       throw error;
+    } finally {
+      this.inFlight--;
     }
   }
 

@@ -76,6 +76,7 @@ export class Session {
       observer: false,
       relay,
       worksAhead: this.#worksAhead,
+      takesTurns: this.#worksAhead,
       lends: this.#worksAhead,
       takesFiles: this.#worksAhead,
       known: this.known,

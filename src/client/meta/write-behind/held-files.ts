@@ -93,6 +93,11 @@ export class HeldFiles {
     for (const ino of inos) this.#files.delete(ino);
   }
 
+  /** Whether a batch under way gives this file or directory back. */
+  isReturning(ino: number): boolean {
+    return this.#returning.has(ino);
+  }
+
   /** No grant of these inodes is used until `giveBack` has resolved. */
   async returning(inos: readonly number[], giveBack: () => Promise<void>): Promise<void> {
     for (const ino of inos) count(this.#returning, ino, 1);

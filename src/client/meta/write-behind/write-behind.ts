@@ -23,8 +23,9 @@ import { HeldDelegations } from './held-delegations.ts';
 import { Lending, type LendingHooks, RECLAIMS_PER_CHANGE_MAX } from './lending.ts';
 import { commitLocally, type DelegatedTree, directoriesOf } from './local-commit.ts';
 import { missingRows } from './missing-rows.ts';
+import { TurnKeeper, type TurnKeeperHooks } from './turn-keeper.ts';
 
-export interface WriteBehindHooks extends DelegatedLocksHooks, ChangeLogHooks, LendingHooks {
+export interface WriteBehindHooks extends DelegatedLocksHooks, ChangeLogHooks, TurnKeeperHooks, LendingHooks {
   seenIndex(): number;
   /** Resolves when the kernel keeps no names of directories that are being given back. */
   namesEnd(): Promise<void>;
@@ -59,6 +60,7 @@ export class WriteBehind {
   readonly log: ChangeLog;
   readonly locks: DelegatedLocks;
   readonly lending: Lending;
+  readonly #turns: TurnKeeper;
   readonly #cache: MetaCache;
   readonly #tree: DelegatedTree;
   readonly #timers: Timers;
@@ -87,6 +89,7 @@ export class WriteBehind {
     this.#cache = components.cache;
     this.#timers = components.timers;
     this.#hooks = hooks;
+    this.#turns = new TurnKeeper(components.timers, hooks);
     this.log = new ChangeLog(components, hooks);
     const { delegations, log } = this;
     const ownAttr = (ino: number): Attr | undefined => {
@@ -150,6 +153,7 @@ export class WriteBehind {
     if (lent !== undefined) return lent;
     const { changes, reliesOn, footprint } = local;
     this.#followDirectories(changes);
+    for (const { ino } of reliesOn) this.#turns.used(ino);
     this.#cache.apply(changes, 'delegated');
     this.locks.moving(changes);
     this.applied(ops, changes);
@@ -240,28 +244,43 @@ export class WriteBehind {
     this.locks.asking(ops);
   }
 
-  granted({ delegations, files, inos, lastInos }: Granted): void {
+  granted({ delegations, files, inos, lastInos, sharedMs }: Granted): void {
     // A replay changes the local numbers of files.
     const isRefused = this.#givingAllBack > 0 || this.log.replaying;
     const unusable = isRefused ? files.map(({ ino }) => ino) : this.delegations.files.granted(files);
     void this.#giveBackFiles(unusable);
     this.#watchIdleFiles();
-    this.delegations.granted(this.#givingAllBack > 0 ? [] : delegations, lastInos ?? inos);
+    // A batch under way that gives a directory back may end its new delegation too.
+    const doubtful = delegations
+      .map(({ ino }) => ino)
+      .filter((ino) => this.delegations.files.isReturning(ino));
+    const usable = this.#givingAllBack > 0 ? [] : delegations.filter(({ ino }) => !doubtful.includes(ino));
+    this.delegations.granted(usable, lastInos ?? inos);
+    if (sharedMs !== undefined) for (const { ino } of usable) this.#turns.granted(ino, sharedMs);
+    if (doubtful.length > 0) void this.#giveBack(doubtful);
     if (this.delegations.size >= DELEGATIONS_HELD_MAX) {
       void this.#giveBack(this.delegations.leastUsed(DELEGATIONS_GIVEN_BACK));
     }
   }
 
+  /** Whether the directory is delegated, and no other client is likely to need it. */
+  mayKeepNames(directory: number): boolean {
+    const root = this.delegations.delegationOf(directory)?.ino;
+    if (root !== undefined) this.#turns.used(root);
+    return root !== undefined && !this.#turns.isShared(root);
+  }
+
   /** Never rejects. */
-  async recalled({ inos }: RecallDelegations): Promise<void> {
+  async recalled({ inos, holdMs }: RecallDelegations): Promise<void> {
     this.recalls++;
+    if (holdMs !== undefined) await this.#turns.hold(inos, holdMs);
     const { files } = this.delegations;
     const isFile = (ino: number): boolean => files.has(ino);
     // A file that is not held here is among the others, and can be granted again at once.
     const others = inos.filter((ino) => !isFile(ino));
     await Promise.all([
       this.#giveBackFiles(inos.filter(isFile)),
-      others.length > 0 && files.returning(others, () => this.#giveBack(others)),
+      others.length > 0 && this.#giveBack(others),
     ]);
   }
 
@@ -336,6 +355,7 @@ export class WriteBehind {
   #end(directories: readonly number[]): void {
     this.locks.giveBack(directories);
     this.delegations.giveBack(directories);
+    this.#turns.ended(directories);
     this.#dropOutlived();
   }
 
@@ -349,8 +369,10 @@ export class WriteBehind {
     this.#end(directories);
     // The changes travel while the names in the kernel expire.
     this.log.seal();
-    await this.#hooks.namesEnd();
-    await this.log.giveBack(directories);
+    await this.delegations.files.returning(directories, async () => {
+      await this.#hooks.namesEnd();
+      await this.log.giveBack(directories);
+    });
   }
 
   /**

@@ -1,7 +1,7 @@
 import { FsError } from '../../../base/errno.ts';
 import { F_UNLCK } from '../../../base/posix.ts';
 import { editsForAnswer } from '../../../core/namespace/change-set.ts';
-import { hasSubject, lockRequestedBy } from '../../../core/namespace/operations.ts';
+import { entriesNamedBy, hasSubject, lockRequestedBy } from '../../../core/namespace/operations.ts';
 import { batch as batchRule, commit as commitRule } from '../../../core/rules/commit.ts';
 import { check } from '../../../core/rules/rule.ts';
 import { inodesOf } from '../../../core/rules/subtree.ts';
@@ -35,12 +35,19 @@ async function commitAdmitted(
 ): Promise<CommitResult> {
   const { lead, session } = ctx;
   const command = withFileGrants(ctx, request, decoded);
-  const first = await permitted(ctx, decoded, command);
+  let first = await permitted(ctx, decoded, command);
   if (decoded.$case === 'commit') {
     const { ops, preconditions } = decoded.value;
     const { delegations } = lead;
     if (delegations.ready() !== undefined || delegations.mayAffect(session.id, delegations.ends)) {
       await new Reach(ctx).recallCovers([...inodesOf(ops, preconditions)]);
+    }
+    const directories = new Set(ops.flatMap(entriesNamedBy).map(({ parent }) => parent));
+    const turn = lead.turns.beforeCommit(session.id, [...directories]);
+    if (turn !== undefined) {
+      await turn;
+      lead.check();
+      first = await permitted(ctx, decoded, command);
     }
   }
   const { applied, refused } = await decideUndelegated(ctx, first, () => permitted(ctx, decoded, command));
@@ -73,7 +80,7 @@ function withFileGrants(
 
 /** Proposes a command until no delegation of another session is in its way. */
 async function decideUndelegated(
-  { lead, replica }: SessionContext,
+  { lead, replica, session }: SessionContext,
   first: PermittedCommand,
   checkAgain: () => Promise<PermittedCommand>,
 ): Promise<{ readonly applied: Applied; readonly refused: readonly ChangeFailure[] }> {
@@ -85,7 +92,8 @@ async function decideUndelegated(
     lead.check();
     const { body } = applied.outcome.result;
     if (body?.$case !== 'delegated') return { applied, refused };
-    await lead.delegations.recall(body.value.inos);
+    const { inos } = body.value;
+    await (lead.turns.take(session.id, inos) ?? lead.delegations.recall(inos));
     lead.check();
     // A recall can take seconds, in which an inode may have left the subtree of the client.
     next = await checkAgain();

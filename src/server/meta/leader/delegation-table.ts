@@ -32,8 +32,10 @@ export interface DelegationComponents {
   /** Whether the disks have room for changes that mounts answer ahead. */
   readonly hasRoom: () => boolean;
   readonly listGrants: () => Promise<readonly SessionGrants[]>;
-  /** The recall of a directory or of a file begins. */
+  /** The recall of a directory or of a file begins, other than for a turn. */
   readonly onRecall: (ino: number, isFile: boolean) => void;
+  /** For how long a recall of the directory is likely. */
+  readonly sharedMs: (directory: number) => number;
 }
 
 interface PendingRecall {
@@ -42,6 +44,8 @@ interface PendingRecall {
   readonly done: Deferred<void>;
   timer: TimerHandle | undefined;
   revoking: boolean;
+  /** Only a turn waits for it. */
+  isForTurn: boolean;
 }
 
 /**
@@ -81,6 +85,8 @@ export class DelegationTable {
   #ends = 0;
   /** Directories whose grant is proposed and not applied yet. */
   readonly #grantsProposed = new Set<number>();
+  /** Resolves when the session was told of its last grant. Absent if it was. */
+  readonly #announcing = new Map<number, Promise<void>>();
   readonly #loaded: Deferred<void> = deferred();
   #isLoaded = false;
   #closed = false;
@@ -183,9 +189,9 @@ export class DelegationTable {
 
   /**
    * Resolves when the present delegations of `directories` have ended. The rows have all accepted
-   * changes of their holders then.
+   * changes of their holders then. `holdMs` is for turns, as in RecallDelegations.
    */
-  async recall(directories: readonly number[]): Promise<void> {
+  async recall(directories: readonly number[], holdMs?: number): Promise<void> {
     const { sessions } = this.#c;
     const bySession = new SetMap<number, number>();
     const waits: Promise<void>[] = [];
@@ -195,9 +201,15 @@ export class DelegationTable {
       if (!this.#recalls.has(directory)) bySession.add(session, directory);
       const pending = this.#recalls.get(directory) ?? this.#begin(directory, session);
       assert(pending.session === session, 'a recall ends with its delegation');
+      if (holdMs === undefined && pending.isForTurn) {
+        pending.isForTurn = false;
+        this.#c.onRecall(directory, !this.#directories.has(directory));
+      }
       waits.push(pending.done.promise);
     }
-    for (const [session, [...inos]] of bySession) sessions.get(session)?.link?.recallDelegations({ inos });
+    for (const [session, [...inos]] of bySession) {
+      sessions.get(session)?.link?.recallDelegations({ inos, holdMs });
+    }
     await Promise.all(waits);
   }
 
@@ -224,7 +236,10 @@ export class DelegationTable {
     if (last !== undefined && last.end - ino <= RESERVED_INOS_MIN) void this.propose(session, []);
   }
 
-  /** The state machine passes over directories that are delegated by then. Never rejects. */
+  /**
+   * The state machine passes over directories that are delegated by then. Resolves when the session
+   * was told. Never rejects.
+   */
   async propose(session: number, inos: number[]): Promise<void> {
     try {
       for (const ino of inos) this.#grantsProposed.add(ino);
@@ -236,6 +251,7 @@ export class DelegationTable {
     } finally {
       for (const ino of inos) this.#grantsProposed.delete(ino);
     }
+    await this.#announcing.get(session);
   }
 
   /**
@@ -265,9 +281,10 @@ export class DelegationTable {
       const held = (all: readonly Delegation[]): Delegation[] =>
         all.filter(({ ino }) => !this.#recalls.has(ino) && !this.endedSince(mark, [ino]));
       const lastInos = this.#reserved.peek(session)?.at(-1);
+      const sharedMs = Math.max(0, ...delegations.map(({ ino }) => this.#c.sharedMs(ino))) || undefined;
       this.#c.sessions
         .get(session)
-        ?.link?.granted({ delegations: held(delegations), files: held(files), inos, lastInos });
+        ?.link?.granted({ delegations: held(delegations), files: held(files), inos, lastInos, sharedMs });
     };
     const settled = this.#c.leases.recallDirectories(
       [...delegations, ...files].map(({ ino }) => ino),
@@ -276,7 +293,14 @@ export class DelegationTable {
       (file) => this.#holders.has(file),
     );
     if (settled === undefined) announce();
-    else void settled.then(announce);
+    else this.#noteAnnouncing(session, settled.then(announce));
+  }
+
+  #noteAnnouncing(session: number, announced: Promise<void>): void {
+    const all = Promise.all([this.#announcing.get(session), announced]).then(() => {
+      if (this.#announcing.get(session) === all) this.#announcing.delete(session);
+    });
+    this.#announcing.set(session, all);
   }
 
   /** A command ended these delegations. */
@@ -349,13 +373,13 @@ export class DelegationTable {
   }
 
   #begin(directory: number, session: number): PendingRecall {
-    this.#c.onRecall(directory, !this.#directories.has(directory));
     const pending: PendingRecall = {
       session,
       sinceMs: this.#c.timers.nowMs(),
       done: deferred(),
       timer: undefined,
       revoking: false,
+      isForTurn: true,
     };
     this.#recalls.set(directory, pending);
     this.#watch(directory, pending);

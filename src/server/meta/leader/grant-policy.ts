@@ -8,14 +8,13 @@ import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import {
   DELEGATION_MEMORY_MAX,
-  DELEGATION_PAUSE_MS_MAX,
-  DELEGATION_PAUSE_MS_MIN,
   DELEGATION_STRIDE_MS,
   DELEGATION_WALK_MIN,
   DELEGATIONS_PER_WALK_MAX,
 } from '../limits.ts';
 import type { DelegationTable } from './delegation-table.ts';
 import type { LeaseTable } from './leases.ts';
+import { nextPause, type Pause } from './pause.ts';
 import { RemovalWalks } from './removal-walks.ts';
 
 export interface GrantPolicyComponents {
@@ -23,6 +22,8 @@ export interface GrantPolicyComponents {
   readonly logger: Logger;
   readonly leases: Pick<LeaseTable, 'isUsedByOthers'>;
   readonly delegations: Pick<DelegationTable, 'accepts' | 'heldByOthers' | 'isFree' | 'propose'>;
+  /** Whether a session waits for its turn in the directory. */
+  readonly isAwaited: (directory: number) => boolean;
   readonly listSubdirectories: (directory: number) => Promise<readonly number[]>;
   /** The directory whose delegation would cover the inode. */
   readonly readCovering: (ino: number) => Promise<Attr | undefined>;
@@ -45,11 +46,6 @@ interface Around {
 interface Stride {
   readonly directories: number;
   readonly lastMs: number;
-}
-
-interface Pause {
-  readonly untilMs: number;
-  readonly lengthMs: number;
 }
 
 const NO_STRIDE: Stride = { directories: 0, lastMs: 0 };
@@ -109,11 +105,11 @@ export class GrantPolicy {
 
   /** The pause doubles if the directory is recalled again soon. */
   recalled(directory: number): void {
-    const now = this.#c.timers.nowMs();
-    const last = this.#pauses.peek(directory);
-    const recent = last !== undefined && now < last.untilMs + DELEGATION_PAUSE_MS_MAX;
-    const lengthMs = recent ? Math.min(last.lengthMs * 2, DELEGATION_PAUSE_MS_MAX) : DELEGATION_PAUSE_MS_MIN;
-    this.#pauses.set(directory, { untilMs: now + lengthMs, lengthMs });
+    this.#pauses.set(directory, nextPause(this.#pauses.peek(directory), this.#c.timers.nowMs()));
+  }
+
+  pauseLeftMs(directory: number): number {
+    return Math.max(0, (this.#pauses.peek(directory)?.untilMs ?? 0) - this.#c.timers.nowMs());
   }
 
   /**
@@ -165,8 +161,8 @@ export class GrantPolicy {
   }
 
   #isWorthGranting(directory: number): boolean {
-    const isPaused = (this.#pauses.peek(directory)?.untilMs ?? 0) > this.#c.timers.nowMs();
-    return !isPaused && this.#c.delegations.isFree(directory);
+    const { delegations, isAwaited } = this.#c;
+    return this.pauseLeftMs(directory) === 0 && !isAwaited(directory) && delegations.isFree(directory);
   }
 
   /** Never rejects. */

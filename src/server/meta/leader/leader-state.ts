@@ -36,7 +36,9 @@ import { Loans } from './loans.ts';
 import { OrphanReaper } from './orphan-reaper.ts';
 import { Repacker } from './repacker.ts';
 import { SessionTable } from './sessions.ts';
+import { Sharing } from './sharing.ts';
 import { SpaceAdmission } from './space-admission.ts';
+import { Turns } from './turns.ts';
 
 export interface LeaderStateComponents {
   readonly replica: Replica;
@@ -70,6 +72,7 @@ export class LeaderState {
   readonly loans: Loans;
   readonly grants: GrantPolicy;
   readonly fileGrants: FileGrants;
+  readonly turns: Turns;
   readonly gracePeriod: GracePeriod;
   readonly parents: DirectoryParents;
   readonly reaper: OrphanReaper;
@@ -78,6 +81,7 @@ export class LeaderState {
   readonly space: SpaceAdmission;
   readonly garbage: GarbageCollector | undefined;
   readonly #c: LeaderStateComponents;
+  readonly #sharing: Sharing;
   readonly #abort = new AbortController();
   #active = true;
   #noticed: number;
@@ -132,8 +136,15 @@ export class LeaderState {
       leases: this.leases,
       sessions: this.sessions,
       listGrants: () => replica.waitApplied(this.#noticed).then(() => listGrants(state)),
-      onRecall: (ino, isFile) => (isFile ? this.fileGrants : this.grants).recalled(ino),
+      onRecall: (ino, isFile) => this.#recalled(ino, isFile),
+      sharedMs: (directory) => this.#sharing.sharedMs(directory),
     });
+    this.#sharing = new Sharing({
+      timers,
+      takesTurns: (session) => this.sessions.get(session)?.takesTurns === true,
+      pauseLeftMs: (directory) => this.grants.pauseLeftMs(directory),
+    });
+    this.turns = new Turns({ sharing: this.#sharing, delegations: this.delegations });
     this.fileGrants = this.#fileGrants();
     this.loans = new Loans({
       timers,
@@ -146,6 +157,7 @@ export class LeaderState {
       logger,
       leases: this.leases,
       delegations: this.delegations,
+      isAwaited: (directory) => this.turns.isAwaited(directory),
       listSubdirectories: async (ino) => {
         const { entries } = await readdir(state, ino, EMPTY_BYTES, READDIR_ENTRIES_MAX, false);
         return entries.filter(({ type }) => type === S_IFDIR).map((entry) => entry.ino);
@@ -176,6 +188,11 @@ export class LeaderState {
     const { sessions, delegations } = this;
     const readLevel = async (): Promise<number> => levelOf(await readCluster(this.#c.replica.state));
     return new FileGrants({ ...this.#c, sessions, delegations, readLevel });
+  }
+
+  #recalled(ino: number, isFile: boolean): void {
+    (isFile ? this.fileGrants : this.grants).recalled(ino);
+    this.#sharing.recalled(ino);
   }
 
   #garbageCollector(options: GarbageOptions): GarbageCollector {
@@ -260,7 +277,10 @@ export class LeaderState {
       for (const { session, ino, ticket } of outcome.grants ?? []) {
         this.sessions.get(session)?.link?.lockGranted({ ino, ticket });
       }
-      if (outcome.changes !== undefined) this.entries.applied(outcome.changes);
+      if (outcome.changes !== undefined) {
+        this.entries.applied(outcome.changes);
+        this.#sharing.applied(outcome.session, outcome.changes.edits.entries, isBatch(outcome));
+      }
       const inodes = outcome.changes?.inodes ?? [];
       if (inodes.length === 0) continue;
       this.parents.changed(inodes);

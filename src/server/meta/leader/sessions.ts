@@ -58,6 +58,8 @@ export interface Session extends NamedSession {
   worksAhead: boolean;
   /** It accepts delegations of single files too. */
   takesFiles?: boolean;
+  /** It shares directories in turns. */
+  takesTurns?: boolean;
   /** It answers looks. */
   lends?: boolean;
   /** Of the last ping. */
@@ -206,8 +208,9 @@ export class SessionTable {
       client,
       worksAhead = false,
       takesFiles = false,
+      takesTurns = false,
       lends = false,
-    }: Pick<Hello, 'client' | 'lends' | 'worksAhead' | 'takesFiles'>,
+    }: Pick<Hello, 'client' | 'lends' | 'worksAhead' | 'takesFiles' | 'takesTurns'>,
   ): Session {
     const session = this.#ensure(id);
     session.name = client;
@@ -215,6 +218,7 @@ export class SessionTable {
     session.worksAhead = worksAhead;
     session.lends = lends;
     session.takesFiles = takesFiles;
+    session.takesTurns = takesTurns;
     session.client = clientOf(link.principal);
     const former = session.link;
     // The client dropped its cache before it said hello, so its old leases and recalls are over.

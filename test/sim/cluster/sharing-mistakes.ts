@@ -1,5 +1,6 @@
 import type { TestContext } from 'node:test';
 import { DirectoryCache } from '../../../src/client/meta/cache/directory-cache.ts';
+import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
 import { EntryHistory } from '../../../src/server/meta/leader/entry-history.ts';
 
 type Mock = TestContext['mock'];
@@ -25,6 +26,16 @@ export const SHARING_MUTATIONS = {
         catchUp.call(this, ino, from, to, []);
       };
       mock.method(DirectoryCache.prototype, 'catchUp', trusting);
+    },
+  },
+  /** A client goes on working ahead after it has given its turn back. */
+  'outstay-turn': {
+    methods: (mock: Mock): void => {
+      const { recalled } = WriteBehind.prototype;
+      const outstaying: typeof recalled = function (this: WriteBehind, recall) {
+        return recall.holdMs === undefined ? recalled.call(this, recall) : this.log.giveBack(recall.inos);
+      };
+      mock.method(WriteBehind.prototype, 'recalled', outstaying);
     },
   },
 };

@@ -1,0 +1,168 @@
+import { count } from '../../../base/counts.ts';
+import { LruMap } from '../../../base/lru-map.ts';
+import type { EntryEdit } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import { DELEGATION_MEMORY_MAX } from '../limits.ts';
+import { nextPause, type Pause } from './pause.ts';
+
+/** A writer is busy after so many changes in a row. An atomic save has fewer. */
+export const BUSY_CHANGES_MIN = 6;
+/** Changes are in a row if each comes within this time after the one before. */
+const ROW_GAP_MS_MAX = 50;
+/** A busy writer stays busy for so long without a change. It may be waiting for its turn. */
+const BUSY_MS = 250;
+/** A session counts as a writer of a directory for so long after its last change there. */
+export const WRITER_MS = 1_000;
+/** More writers would wait too long for their turns. Their commits share the log's writes. */
+const MEMBERS_MAX = 8;
+/** The directories that one turn brings. */
+const DIRECTORIES_PER_TURN_MAX = 8;
+/** So many turns are judged together. */
+export const TURNS_JUDGED = 8;
+/** Turns go on if each log entry has brought so many edits. A commit without turns brings one. */
+const EDITS_PER_ENTRY_MIN = 2;
+
+export interface SharingComponents {
+  readonly timers: Timers;
+  readonly takesTurns: (session: number) => boolean;
+  /** For how long GrantPolicy does not delegate a directory. */
+  readonly pauseLeftMs: (directory: number) => number;
+}
+
+interface Writer {
+  /** In a row. */
+  changes: number;
+  lastMs: number;
+}
+
+interface Directory {
+  readonly writers: Map<number, Writer>;
+  /** Since the last judgement. */
+  yield: { turns: number; entries: number; edits: number };
+  /** A time without turns. */
+  pause: Pause | undefined;
+}
+
+/**
+ * Guesses whether the writers of a directory are faster if they take turns. A writer is a session
+ * that has changed the entries lately. A member is a writer that gets turns.
+ *
+ * A directory has members only if all its writers are busy. So a session that makes a change now and
+ * then does not wait for a turn of another one. A wrong guess costs time, and never correctness.
+ */
+export class Sharing {
+  readonly #c: SharingComponents;
+  readonly #directories = new LruMap<number, Directory>(DELEGATION_MEMORY_MAX);
+  /** The last directories in which each session was a member. */
+  readonly #recent = new LruMap<number, LruMap<number, true>>(DELEGATION_MEMORY_MAX);
+
+  constructor(components: SharingComponents) {
+    this.#c = components;
+  }
+
+  /** A commit of the session is about to change the entries. The commit may still fail. */
+  asked(session: number, ino: number): void {
+    const directory = this.#directories.get(ino) ?? this.#add(ino);
+    const writer = this.#writer(directory, session);
+    const gapMs = writer.changes < BUSY_CHANGES_MIN ? ROW_GAP_MS_MAX : BUSY_MS;
+    const now = this.#c.timers.nowMs();
+    writer.changes = now - writer.lastMs <= gapMs ? writer.changes + 1 : 1;
+    writer.lastMs = now;
+  }
+
+  /** A log entry of the session has made these edits. `isBatch`: it has not `asked` for them. */
+  applied(session: number, edits: readonly EntryEdit[], isBatch: boolean): void {
+    const byDirectory = new Map<number, number>();
+    for (const { parent } of edits) count(byDirectory, parent, 1);
+    for (const [ino, made] of byDirectory) {
+      const directory = this.#directories.peek(ino);
+      if (directory === undefined) continue;
+      if (directory.yield.turns > 0) {
+        directory.yield.entries++;
+        directory.yield.edits += made;
+      }
+      const writer = this.#writer(directory, session);
+      if (isBatch) writer.changes += made;
+      writer.lastMs = this.#c.timers.nowMs();
+    }
+  }
+
+  /** A recall outside of the turns. They stop, so that the session that needs the directory gets it. */
+  recalled(ino: number): void {
+    for (const writer of this.#directories.peek(ino)?.writers.values() ?? []) {
+      writer.changes = Math.min(writer.changes, 1);
+    }
+  }
+
+  /** A turn in the directory begins. Its grant is a log entry. */
+  turned(ino: number): void {
+    const directory = this.#directories.peek(ino);
+    if (directory === undefined) return;
+    const { turns, entries, edits } = directory.yield;
+    const isJudged = turns >= TURNS_JUDGED;
+    if (isJudged && edits < entries * EDITS_PER_ENTRY_MIN) {
+      directory.pause = nextPause(directory.pause, this.#c.timers.nowMs());
+      directory.yield = { turns: 0, entries: 0, edits: 0 };
+    } else if (isJudged) directory.yield = { turns: 1, entries: 1, edits: 0 };
+    else directory.yield = { turns: turns + 1, entries: entries + 1, edits };
+  }
+
+  /** Whether the session is a member, and has changed the entries a moment ago. */
+  wantsTurn(session: number, ino: number): boolean {
+    const lastMs = this.#directories.peek(ino)?.writers.get(session)?.lastMs;
+    const isRecent = lastMs !== undefined && this.#c.timers.nowMs() - lastMs <= BUSY_MS;
+    return isRecent && this.members(ino).includes(session);
+  }
+
+  /** One busy writer is a member only while GrantPolicy would not delegate the directory to it. */
+  members(ino: number): number[] {
+    const directory = this.#directories.peek(ino);
+    if (directory === undefined || this.#c.timers.nowMs() < (directory.pause?.untilMs ?? 0)) return [];
+    const sessions = this.#writersOf(directory);
+    if (sessions.length > MEMBERS_MAX || (sessions.length === 1 && this.#c.pauseLeftMs(ino) === 0)) return [];
+    const isMember = (session: number): boolean =>
+      directory.writers.get(session)!.changes >= BUSY_CHANGES_MIN && this.#c.takesTurns(session);
+    return sessions.every(isMember) ? sessions : [];
+  }
+
+  /**
+   * `needed`, and the other directories in which the session wants a turn. A queue of jobs has
+   * several, and two members that hold one each would both stand still.
+   */
+  directoriesOfTurn(session: number, needed: readonly number[]): number[] {
+    const recent = this.#recent.get(session) ?? new LruMap<number, true>(DIRECTORIES_PER_TURN_MAX);
+    this.#recent.set(session, recent);
+    for (const ino of needed) recent.set(ino, true);
+    const others = [...recent.keys()].filter((ino) => this.wantsTurn(session, ino));
+    return [...new Set([...needed, ...others])];
+  }
+
+  /** For how long a recall of the directory is likely. 0: it is not. */
+  sharedMs(ino: number): number {
+    const directory = this.#directories.peek(ino);
+    const isShared = directory !== undefined && this.#writersOf(directory).length > 1;
+    return Math.ceil(Math.max(isShared ? WRITER_MS : 0, this.#c.pauseLeftMs(ino)));
+  }
+
+  #add(ino: number): Directory {
+    const directory = { writers: new Map(), yield: { turns: 0, entries: 0, edits: 0 }, pause: undefined };
+    this.#directories.set(ino, directory);
+    return directory;
+  }
+
+  #writer(directory: Directory, session: number): Writer {
+    const known = directory.writers.get(session);
+    if (known !== undefined) return known;
+    this.#writersOf(directory);
+    const writer = { changes: 0, lastMs: this.#c.timers.nowMs() };
+    directory.writers.set(session, writer);
+    return writer;
+  }
+
+  /** Forgets the sessions that are no writers any more, and returns the others. */
+  #writersOf({ writers }: Directory): number[] {
+    const now = this.#c.timers.nowMs();
+    for (const [session, { lastMs }] of writers) if (now - lastMs > WRITER_MS) writers.delete(session);
+    return [...writers.keys()];
+  }
+}

@@ -1,0 +1,153 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
+import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { BUSY_CHANGES_MIN, WRITER_MS } from '../../../src/server/meta/leader/sharing.ts';
+import { ROUND_MS } from '../../../src/server/meta/leader/turns.ts';
+import { MetaCluster } from '../../support/meta/meta-cluster.ts';
+import { bytes, inline, mkdir, mkfile, rename, text, write } from '../../support/namespace/namespace-ops.ts';
+
+/** Virtual time between two steps of a busy program. A message takes as long. */
+const STEP_MS = 1;
+
+/** Mounts, and the directories `todo` and `done` that none of them has. */
+async function scene(mounts: number) {
+  const cluster = new MetaCluster();
+  const { timers } = cluster;
+  const plain = await cluster.leased('plain');
+  const made = await timers.resolve(plain.commit([mkdir(ROOT_INO, 'todo'), mkdir(ROOT_INO, 'done')]));
+  const [todo, done] = made.results.map(({ ino }) => ino) as [Ino, Ino];
+  const clients: MetaClient[] = [];
+  for (let i = 0; i < mounts; i++) clients.push(await cluster.leased(`m${i}`, { worksAhead: true }));
+  /** Resolves with the longest time that a step has taken. */
+  const repeat = async (steps: number, step: (i: number) => Promise<unknown>, pauseMs = STEP_MS) => {
+    let longestMs = 0;
+    for (let i = 0; i < steps; i++) {
+      const startMs = timers.nowMs();
+      await step(i);
+      longestMs = Math.max(longestMs, timers.nowMs() - startMs);
+      await timers.sleep(pauseMs);
+    }
+    return longestMs;
+  };
+  /** With the lookup that the kernel makes first. */
+  const create = async (client: MetaClient, name: string): Promise<void> => {
+    assert.equal(await client.lookup(todo, bytes(name)), undefined);
+    const { results } = await client.commit([mkfile(todo, name)]);
+    await client.commit([write(results[0]!.ino, [inline(0, name)])]);
+  };
+  const names = async (directory: Ino): Promise<string[]> =>
+    (await timers.resolve(plain.readdir(directory, bytes(''), 1024, false))).entries.map((e) => text(e.name));
+  const all = <T>(work: readonly Promise<T>[]): Promise<T[]> => timers.resolve(Promise.all(work));
+  return { cluster, timers, plain, clients, todo, done, repeat, create, names, all };
+}
+
+const ahead = (client: MetaClient): number => client.stats().changesAhead;
+
+describe('busy mounts in one directory', () => {
+  for (const mounts of [2, 3]) {
+    it(`take fair turns with few commits: ${mounts} mounts`, async () => {
+      const { cluster, clients, todo, repeat, create, names, all } = await scene(mounts);
+      await all(clients.map((c, m) => repeat(20, (i) => create(c, `${m}+${i}`))));
+      const [commits, listings] = [cluster.count('commit'), cluster.count('readDir')];
+      const waits = await all(clients.map((c, m) => repeat(200, (i) => create(c, `${m}-${i}`))));
+      assert.ok(commits() < 30 * mounts, `${commits()} commits`);
+      assert.ok(listings() <= mounts, `${listings()} listings`);
+      assert.ok(Math.max(...waits) < 2 * ROUND_MS, `waits of ${waits} ms`);
+      assert.equal((await names(todo)).length, 220 * mounts);
+    });
+  }
+
+  it('claim each job once, and have both directories in each turn', async () => {
+    const { cluster, timers, plain, clients, todo, done, repeat, names, all } = await scene(2);
+    const jobs = Array.from({ length: 400 }, (_, i) => `job${1000 + i}`);
+    for (let at = 0; at < jobs.length; at += 100) {
+      await timers.resolve(plain.commit(jobs.slice(at, at + 100).map((job) => mkfile(todo, job))));
+    }
+    await timers.advance(2 * WRITER_MS);
+    const counters = ['commit', 'lookup', 'getAttr', 'readDir'].map((request) => cluster.count(request));
+    const work = async (client: MetaClient, m: number): Promise<void> => {
+      await client.readdir(todo, bytes(''), 1024, false);
+      const own = jobs.filter((_, i) => i % 2 === m);
+      await repeat(own.length, async (i) => {
+        assert.ok(await client.lookup(todo, bytes(own[i]!)));
+        assert.equal(await client.lookup(done, bytes(own[i]!)), undefined);
+        await client.commit([rename(todo, own[i]!, done, own[i]!)]);
+      });
+    };
+    await all(clients.map(work));
+    const requests = counters.map((count) => count());
+    assert.ok(requests.reduce((a, b) => a + b) < jobs.length / 2, `requests: ${requests}`);
+    assert.deepEqual([await names(todo), await names(done)], [[], jobs]);
+  });
+
+  it('give the kernel no names there, until one of them is alone', async () => {
+    const { timers, clients, todo, repeat, create, all } = await scene(2);
+    const [a, b] = clients as [MetaClient, MetaClient];
+    const kept = new Set<boolean>();
+    const step = async (i: number): Promise<void> => {
+      await create(a, `a${i}`);
+      if (i > 2 * BUSY_CHANGES_MIN) kept.add(a.mayKeepNames(todo));
+    };
+    await all([repeat(200, step), repeat(100, (i) => create(b, `b${i}`))]);
+    assert.deepEqual([...kept], [false]);
+    await timers.advance(5 * WRITER_MS);
+    assert.equal(a.mayKeepNames(todo), true);
+  });
+
+  it('stop taking turns that save no commits', async () => {
+    const { clients, repeat, create, all } = await scene(2);
+    const synced = async (client: MetaClient, name: string): Promise<void> => {
+      await create(client, name);
+      await client.durable();
+    };
+    const recalls = (): number =>
+      clients.reduce((sum, client) => sum + client.stats().delegationsRecalled, 0);
+    await all(clients.map((c, m) => repeat(120, (i) => synced(c, `${m}-${i}`))));
+    const before = recalls();
+    await all(clients.map((c, m) => repeat(30, (i) => synced(c, `${m}+${i}`))));
+    assert.ok(before >= 8, `${before} recalls`);
+    assert.equal(recalls(), before);
+  });
+
+  it('let a client without turns in', async () => {
+    const { timers, plain, clients, todo, repeat, create, all } = await scene(2);
+    const visit = async (): Promise<number> => {
+      await timers.sleep(3 * ROUND_MS);
+      assert.ok(clients.every((client) => ahead(client) > 30));
+      return await repeat(3, (i) => plain.commit([mkfile(todo, `plain${i}`)]));
+    };
+    const [waitMs] = await all([
+      visit(),
+      ...clients.map((c, m) => repeat(150, (i) => create(c, `${m}-${i}`))),
+    ]);
+    assert.ok(waitMs! < 2 * ROUND_MS, `a wait of ${waitMs} ms`);
+  });
+});
+
+describe('a mount that changes a shared directory now and then', () => {
+  it('waits for no recall of a busy one', async () => {
+    const { clients, repeat, create, all } = await scene(2);
+    const [busy, rare] = clients as [MetaClient, MetaClient];
+    await all([create(busy, 'x')]);
+    await all([create(rare, 'y')]);
+    const before = busy.stats().delegationsRecalled;
+    await all([repeat(150, (i) => create(busy, `b${i}`)), repeat(4, (i) => create(rare, `r${i}`), 200)]);
+    assert.equal(busy.stats().delegationsRecalled, before);
+  });
+
+  it('does not keep a busy one from the directory after it has left', async () => {
+    const { cluster, timers, clients, repeat, create, all } = await scene(2);
+    const [busy, rare] = clients as [MetaClient, MetaClient];
+    // The pause of the directory grows to 8 s.
+    for (const waitMs of [0, 1500, 2500, 4500]) {
+      await timers.advance(waitMs);
+      await all([repeat(1, () => create(busy, `x${waitMs}`), 20)]);
+      await all([create(rare, `y${waitMs}`)]);
+    }
+    await timers.advance(WRITER_MS + 1);
+    const commits = cluster.count('commit');
+    await all([repeat(100, (i) => create(busy, `b${i}`))]);
+    assert.ok(commits() <= 3 * BUSY_CHANGES_MIN, `${commits()} commits`);
+  });
+});
