@@ -1,5 +1,5 @@
 /**
- * Measures what a reader and a writer on two mounts cost each other: the first look at what was just
+ * Measures what a reader and a writer on two mounts cost each other: the first look at what was
  * written, the first change of it, and the rate of a writer beside a reader that polls. The systems
  * take turns. Prints a table of medians.
  *

@@ -29,7 +29,7 @@ const LOOKS_PER_READ_MAX = 6;
 
 /**
  * Reads rows that have all changes of all sessions. The holder of a delegation can make changes
- * that the cluster does not have yet. So it must have lent the directories since before the barrier,
+ * that the cluster does not have yet. So it must have lent the directories before the barrier,
  * or else its delegations are recalled.
  */
 export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T>): Promise<ReadResult<T>> {

@@ -170,8 +170,9 @@ test('a holder of the last release gets a recall instead of a look', async () =>
   const scene = await Scene.start(({ network }) => {
     const { onDeliver } = network;
     network.onDeliver = (message) => {
-      if (message.kind === 'request' && message.body.$case === 'hello')
+      if (message.kind === 'request' && message.body.$case === 'hello') {
         (message.body.value as Hello).lends = undefined;
+      }
       return onDeliver?.(message);
     };
   });

@@ -28,7 +28,7 @@ export interface LendingHooks {
 /**
  * Lets other clients read the directories that are delegated to this one. The leader gives them
  * leases there, so this client must reclaim such a directory before it answers a change in it.
- * `server/meta/leader/loans.ts` is the other side. All of this lasts for one connection. A file with
+ * `server/meta/leader/loans.ts` is the other side. This lasts for one connection. A file with
  * a delegation of its own counts as a directory here.
  */
 export class Lending {

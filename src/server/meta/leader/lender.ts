@@ -96,9 +96,8 @@ export class Lender {
    */
   async look(inos: readonly number[], releases: (() => void)[]): Promise<boolean> {
     if (this.#loans.size + inos.length > LOANS_MAX) await this.#takeBack([...this.#loans.keys()]);
-    while (this.#returning !== undefined) await this.#returning;
-    const turn = this.#pace.holdersTurn();
-    if (turn !== undefined) await turn;
+    await this.#returning;
+    await this.#pace.holdersTurn();
     while (this.#returning !== undefined) await this.#returning;
     if (this.#closed) return false;
     for (const ino of inos) {
