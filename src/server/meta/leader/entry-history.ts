@@ -42,8 +42,9 @@ export class EntryHistory {
       if (!isDirectory(inode.attr) || !hasNewData(inode) || isCreated(inode)) continue;
       steps.set(inode.attr.ino, { from: inode.previousDataVersion, to: inode.attr.dataVersion, edits: [] });
     }
-    for (const { parent, name, after } of entries)
+    for (const { parent, name, after } of entries) {
       steps.get(parent)?.edits.push({ name: toBinary(name), after });
+    }
     for (const [directory, step] of steps) this.#append(directory, step);
   }
 

@@ -47,8 +47,8 @@ interface Directory {
  * Guesses whether the writers of a directory are faster if they take turns. A writer is a session
  * that has changed the entries lately. A member is a writer that gets turns.
  *
- * A directory has members only if all its writers are busy. So a session that makes a change now and
- * then does not wait for a turn of another one. A wrong guess costs time, and never correctness.
+ * A directory has members only if all its writers are busy. So a session that makes a change now
+ * and then waits for no turn of another one. A wrong guess costs time, and never correctness.
  */
 export class Sharing {
   readonly #c: SharingComponents;
@@ -87,7 +87,7 @@ export class Sharing {
     }
   }
 
-  /** A recall outside of the turns. They stop, so that the session that needs the directory gets it. */
+  /** A recall outside of the turns. They stop, so that its cause can use the directory. */
   recalled(ino: number): void {
     for (const writer of this.#directories.peek(ino)?.writers.values() ?? []) {
       writer.changes = Math.min(writer.changes, 1);

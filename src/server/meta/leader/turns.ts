@@ -27,9 +27,9 @@ interface Request {
  * Hands the delegation of a directory from one member to the next, in the order of their requests.
  * Sharing chooses the members.
  *
- * A turn is an ordinary delegation, so DelegationTable keeps it safe. But its recall starts no pause,
- * and lets a busy holder go on for a few milliseconds. A request waits only for earlier requests and
- * for recalls, so each wait ends.
+ * A turn is an ordinary delegation, so DelegationTable keeps it safe. But its recall starts no
+ * pause, and lets a busy holder go on for a few milliseconds. A request waits only for earlier
+ * requests and for recalls, so each wait ends.
  */
 export class Turns {
   readonly #c: TurnsComponents;
