@@ -30,6 +30,7 @@ const step = fc.oneof(
   { weight: 2, arbitrary: fc.record({ op: fc.constant('unlink' as const), path }) },
   { weight: 1, arbitrary: fc.record({ op: fc.constant('rmdir' as const), path }) },
   { weight: 3, arbitrary: fc.record({ op: fc.constant('rename' as const), path, to: path }) },
+  { weight: 1, arbitrary: fc.record({ op: fc.constant('link' as const), path, to: path }) },
   { weight: 1, arbitrary: fc.record({ op: fc.constant('fsync' as const) }) },
   { weight: 2, arbitrary: fc.record({ op: fc.constant('pause' as const), ms: fc.nat(300) }) },
 );
@@ -48,6 +49,7 @@ class CrashRun {
   /** The tree after each change; those before the last fsync are no answer. */
   #moments = [show(this.#oracle.root)];
   #files = 0;
+  #isDead = false;
 
   #open(clientName: string, worksAhead: boolean): Mount {
     const { timers, logger } = this.cluster;
@@ -56,16 +58,25 @@ class CrashRun {
       meta,
       vfs: new Vfs({
         meta,
-        blocks: new MemoryBlockService(this.#blocks, { beforePut: () => timers.sleep(30) }),
+        blocks: new MemoryBlockService(this.#blocks, { beforePut: () => this.#delayPut() }),
         timers,
         logger,
       }),
     };
   }
 
+  /** A put takes longer than a batch waits. Those under way end with the machine. */
+  async #delayPut(): Promise<void> {
+    await this.cluster.timers.sleep(250);
+    if (this.#isDead) await new Promise(() => undefined);
+  }
+
   async run(steps: readonly Step[]): Promise<{ readonly ahead: number; readonly lost: number }> {
+    this.cluster.addBlockNode();
+    await this.cluster.timers.advance(600);
     for (const each of steps) await this.#take(each);
     const ahead = this.#mount.meta.stats().changesPending;
+    this.#isDead = true;
     this.cluster.network.partition(
       ['victim'],
       this.cluster.members.map(({ address }) => address),
@@ -110,6 +121,17 @@ class CrashRun {
           () => this.#oracle.rmdir(each.path),
           (parent, last) => vfs.rmdir(ROOT, parent, last),
         );
+      case 'link': {
+        const from = await this.#place(each.path);
+        const file =
+          from && (await this.#wait(vfs.lookup(ROOT, from.parent, from.name).catch(() => undefined)));
+        if (file === undefined) return undefined;
+        return await this.#both(
+          each.to,
+          () => this.#oracle.link(each.path, each.to),
+          (parent, last) => vfs.link(ROOT, file.ino as Ino, parent, last),
+        );
+      }
       case 'rename': {
         const to = await this.#place(each.to);
         if (to === undefined) return undefined;

@@ -45,6 +45,8 @@ export class ClientState {
   readonly writeBehind: WriteBehind | undefined;
   readonly listeners: Listeners;
   root: Ino = ROOT_INO;
+  /** See `MetaService.blockCredit`. It counts while the lease is held. */
+  blockCredit = 0;
   /** No call may begin any more. */
   closing = false;
   readonly #c: MetaClientComponents;
@@ -92,6 +94,7 @@ export class ClientState {
           this.#confirmedMs = this.#clock.at(sentMs);
           // A closing client does not extend its lease, so it caches no late replies.
           if (reply.leaseValid && !this.closing) {
+            this.blockCredit = reply.blockCredit ?? 0;
             this.lease.extend(this.#confirmedMs + link.hello.leaseTtlMs);
           }
           this.commits.confirmed();

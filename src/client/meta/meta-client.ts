@@ -171,6 +171,10 @@ export class MetaClient extends MetaReads implements MetaService {
     return this.#state.lease.held && this.#state.writeBehind?.owns(attr) === true;
   }
 
+  get blockCredit(): number {
+    return this.#state.lease.held ? this.#state.blockCredit : 0;
+  }
+
   packInto(blocks: BlockService): void {
     const log = this.#state.writeBehind?.log;
     if (log !== undefined) log.packer = new Packer({ ...this.#c, blocks, seenIndex: () => this.seenIndex() });

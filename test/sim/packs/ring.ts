@@ -9,6 +9,8 @@ import { blockIdOf } from '../../support/blocks/test-blocks.ts';
 
 /** Longer than a mount waits for a pack, and than garbage collection needs to delete a block. */
 const SLOW_PUT_MS_MAX = 6_000;
+/** A block may arrive later than the batch of its change would. */
+const LATE_PUT_MS_MAX = 600;
 
 /**
  * The ring as one store, with the upload index of each block. Clients have no cache, so each read
@@ -40,8 +42,10 @@ export class SimRing {
   client(seenIndex: () => number): BlockService {
     const random = this.#random;
     return {
-      put: async (data) => {
+      put: async (data, _signal, onNamed) => {
         const id = blockIdOf(data);
+        onNamed?.(id);
+        await this.#timers().sleep(random.below(random.next() < this.faults.delays ? LATE_PUT_MS_MAX : 5));
         if (!this.#stored.has(id) && random.next() < this.faults.failures) throw new FsError('ENOSPC');
         this.#stored.add(id);
         const uploadedAt = Math.max(seenIndex(), this.blocks.get(id)?.uploadedAt ?? 0);

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import { BlockUploads } from '../../../src/client/vfs/block-uploads.ts';
+import { BlocksAhead } from '../../../src/client/vfs/blocks-ahead.ts';
 import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { LeaseTable } from '../../../src/server/meta/leader/leases.ts';
 import { Repacker } from '../../../src/server/meta/leader/repacker.ts';
@@ -26,6 +28,25 @@ const MISTAKES: readonly (readonly [name: string, check: string, plant: (t: Test
         },
       );
     },
+  ],
+  [
+    'a batch overtakes the blocks of a closed file',
+    'error',
+    (t) => {
+      const { hold } = BlockUploads.prototype;
+      t.mock.method(
+        BlockUploads.prototype,
+        'hold',
+        function (this: BlockUploads, ...all: Parameters<typeof hold>) {
+          return hold.apply(this, all) && { store: async () => undefined, release: () => undefined };
+        },
+      );
+    },
+  ],
+  [
+    'a mount reads the blocks of a closed file from the ring too early',
+    'error',
+    (t) => t.mock.method(BlocksAhead.prototype, 'hold', () => () => undefined),
   ],
   [
     'a file gets the place of another one',

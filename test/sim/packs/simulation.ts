@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, toHex } from '../../../src/base/bytes.ts';
+import { toHex } from '../../../src/base/bytes.ts';
 import { ROOT_INO } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
@@ -26,10 +26,10 @@ type PacksOptions = Readonly<typeof DEFAULTS>;
 const GRACE_MS = 1_000;
 /** After the last fault, sparse packs must be gone within this time. */
 const SETTLE_MS = 60_000;
-const NODE = { id: 'ring', address: 'ring:1', capacityBytes: 2 ** 40, usedBytes: 0, virtualNodes: 1 };
 
 /**
  * Mounts write, change and delete small files, while the leader rewrites packs and deletes blocks.
+ * Some files have blocks of their own, and are closed before these are stored.
  * Each read must give the bytes of a model. In the end the rows must agree with each other, and
  * half of each pack must be used.
  */
@@ -59,7 +59,8 @@ class PacksRun {
 
   async run(): Promise<void> {
     const { mounts, events, putFailures, putDelays, elections } = this.#options;
-    void this.#reportRing();
+    // The leader deletes copies only on nodes that report to it.
+    this.cluster.addBlockNode();
     for (let i = 0; i < mounts; i++) this.#mount(`m${i}`);
     this.#ring.faults = { failures: putFailures, delays: putDelays };
     for (let i = 0; i < events; i++) {
@@ -80,23 +81,6 @@ class PacksRun {
     this.#users.push(new User(vfs, this.#world.random(name)));
   }
 
-  /** The leader deletes copies only on nodes that report to it. */
-  async #reportRing(): Promise<void> {
-    const { network, timers } = this.cluster;
-    const hello = { session: 0, nonce: EMPTY_BYTES, client: NODE.id, clusterId: '', observer: true };
-    for (;;) {
-      try {
-        const connection = await network.connector(NODE.id).connect(this.cluster.leader!.address);
-        await connection.call({ $case: 'hello', value: hello });
-        await connection.call({ $case: 'blockNodeReport', value: { node: NODE } });
-        connection.close();
-      } catch {
-        // The leader has changed.
-      }
-      await timers.sleep(2_000);
-    }
-  }
-
   async #event(user: User): Promise<void> {
     const kinds = ['make', 'change', 'remove', 'remove', 'read', 'pause', 'pause'] as const;
     const kind = this.#files.length === 0 ? 'make' : this.#pick(kinds);
@@ -108,6 +92,9 @@ class PacksRun {
     for (let left = this.#random.below(kind === 'make' ? 24 : 12); left >= 0; left--) {
       if (kind === 'make') {
         this.#files.push(await user.make());
+        // Its blocks may still be on their way.
+        if (this.#random.below(8) === 0)
+          await this.#use(this.#pick([user, user, ...this.#users]), 'read', this.#files.at(-1)!);
         this.counts.files++;
       } else if (this.#files.length > 0) {
         await this.#use(user, kind, this.#pick(this.#files));

@@ -98,8 +98,7 @@ export class User {
   }
 
   async #write({ ino, node }: ModelFile, handle: FileHandle, offset: number): Promise<void> {
-    const length =
-      1 + this.#random.below(this.#random.below(16) === 0 ? 1.2 * PACKED_FILE_BYTES_MAX : 24_000);
+    const length = 1 + this.#random.below(this.#random.below(16) === 0 ? 2 * PACKED_FILE_BYTES_MAX : 24_000);
     const from = this.#random.below(NOISE.length - length);
     const data = NOISE.subarray(from, from + length);
     await this.#vfs.write(ROOT, ino, handle, offset, data);

@@ -1,9 +1,11 @@
 import { defined } from '../../../src/base/assert.ts';
+import { EMPTY_BYTES } from '../../../src/base/bytes.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import type { MetaClientOptions } from '../../../src/client/meta/options.ts';
 import { ReadPoints } from '../../../src/client/meta/read-points.ts';
 import { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
+import type { BlockNodeInfo } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { MetaServerComponents } from '../../../src/server/meta/context.ts';
 import { MetaServer } from '../../../src/server/meta/meta-server.ts';
 import { MemoryBlockService } from '../blocks/memory-block-service.ts';
@@ -114,6 +116,28 @@ export class MetaCluster {
     const client = this.client(name, options);
     await this.timers.until(() => client.stats().leaseHeld, 10_000, 'lease');
     return client;
+  }
+
+  /** A block node that only reports to the leader, every two seconds. The test may change it. */
+  addBlockNode(): BlockNodeInfo {
+    const node = { id: 'ring', address: 'ring:1', capacityBytes: 2 ** 40, usedBytes: 0, virtualNodes: 1 };
+    void this.#report(node);
+    return node;
+  }
+
+  async #report(node: BlockNodeInfo): Promise<void> {
+    const hello = { session: 0, nonce: EMPTY_BYTES, client: node.id, clusterId: '', observer: true };
+    for (;;) {
+      try {
+        const connection = await this.network.connector(node.id).connect(this.leader!.address);
+        await connection.call({ $case: 'hello', value: hello });
+        await connection.call({ $case: 'blockNodeReport', value: { node } });
+        connection.close();
+      } catch {
+        // The leader has changed.
+      }
+      await this.timers.sleep(2_000);
+    }
   }
 
   /** Counts the requests of one kind that reach a server from now on. */

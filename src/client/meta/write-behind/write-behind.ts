@@ -126,6 +126,8 @@ export class WriteBehind {
       ok = tries < RECLAIMS_PER_CHANGE_MAX && this.#answer(ops, options);
     }
     if (ok) return { index: this.#hooks.seenIndex(), body: { $case: 'ok', value: ok } };
+    const unstored = options.blocks?.unstored;
+    if (unstored !== undefined) await unstored.store().finally(() => unstored.release());
     await race(this.#prepare(ops));
     if (lock === undefined && options.sameSession === true) await race(locks.confirmed(ops));
     // The batch is sent now anyway, and takes these along.

@@ -223,7 +223,11 @@ export interface PingReply {
   leaseValid: boolean;
   /** Blocks that are uploaded from now on count as uploaded after this commit. */
   appliedIndex?: number | undefined;
-  members?: MemberAddresses | undefined;
+  members?:
+    | MemberAddresses
+    | undefined;
+  /** Bytes of blocks that the client may have answered and not stored, for as long as this lease. */
+  blockCredit?: number | undefined;
 }
 
 /** The metadata servers of now. With them, a process outlives the servers that it was started with. */
@@ -1973,7 +1977,7 @@ export const ClientCounts: MessageFns<ClientCounts> = {
 };
 
 function createBasePingReply(): PingReply {
-  return { time: undefined, leaseValid: false, appliedIndex: undefined, members: undefined };
+  return { time: undefined, leaseValid: false, appliedIndex: undefined, members: undefined, blockCredit: undefined };
 }
 
 export const PingReply: MessageFns<PingReply> = {
@@ -1989,6 +1993,9 @@ export const PingReply: MessageFns<PingReply> = {
     }
     if (message.members !== undefined) {
       MemberAddresses.encode(message.members, writer.uint32(34).fork()).join();
+    }
+    if (message.blockCredit !== undefined) {
+      writer.uint32(560).uint64(message.blockCredit);
     }
     return writer;
   },
@@ -2036,6 +2043,14 @@ export const PingReply: MessageFns<PingReply> = {
             }
 
             message.members = MemberAddresses.decode(reader, reader.uint32());
+            continue;
+          }
+          case 70: {
+            if (tag !== 560) {
+              break;
+            }
+
+            message.blockCredit = longToNumber(reader.uint64());
             continue;
           }
         }

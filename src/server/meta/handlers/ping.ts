@@ -21,6 +21,7 @@ export function pingSession(ctx: SessionContext, { counts }: Ping): PingReply {
     leaseValid,
     appliedIndex: replica.appliedIndex(),
     members: memberAddresses(replica),
+    ...(session.worksAhead && { blockCredit: lead.registry.credit.bytes(lead.space.mounts) }),
   };
 }
 

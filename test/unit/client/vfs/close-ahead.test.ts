@@ -1,0 +1,138 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { deferred } from '../../../../src/base/async.ts';
+import { FsError } from '../../../../src/base/errno.ts';
+import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
+import { MIB, SESSION_TTL_MS } from '../../../../src/base/limits.ts';
+import { O_RDWR } from '../../../../src/base/posix.ts';
+import { Vfs } from '../../../../src/client/vfs/vfs.ts';
+import { keptBlocks } from '../../../../src/content/block-upload.ts';
+import { BLOCK_CREDIT_BYTES } from '../../../../src/server/meta/limits.ts';
+import { type BlockMap, MemoryBlockService } from '../../../support/blocks/memory-block-service.ts';
+import { MetaCluster } from '../../../support/meta/meta-cluster.ts';
+import { bytes, ROOT, readPath } from '../../../support/mount/vfs-fixture.ts';
+
+/** Too large for a pack. */
+const contentOf = (name: string, length = MIB / 2): Uint8Array => Buffer.alloc(length, name);
+
+/** A mount that has the root directory, and whose puts the test can stop. */
+async function open() {
+  const cluster = new MetaCluster();
+  const { timers, logger } = cluster;
+  const node = cluster.addBlockNode();
+  const ring: BlockMap = new Map();
+  const mount = async (name: string, worksAhead = false) => {
+    const [meta, blocks] = [await cluster.leased(name, { worksAhead }), new MemoryBlockService(ring)];
+    return { meta, blocks, vfs: new Vfs({ meta, blocks, timers, logger }) };
+  };
+  const { meta, blocks, vfs } = await mount('writer', true);
+  const save = async (name: string, length?: number): Promise<void> => {
+    await vfs.lookup(ROOT, ROOT_INO, bytes(name)).catch(() => undefined);
+    const { attr, handle } = await vfs.create(ROOT, ROOT_INO, bytes(name), 0o644, O_RDWR);
+    await vfs.write(ROOT, attr.ino as Ino, handle, 0, contentOf(name, length));
+    await vfs.flush(ROOT, attr.ino as Ino, handle);
+    await vfs.release(attr.ino as Ino, handle);
+  };
+  const stopPuts = (): (() => void) => {
+    const gate = deferred();
+    blocks.hooks.beforePut = () => gate.promise;
+    return () => gate.resolve();
+  };
+  const expect = async (reader: Vfs, name: string, content = name): Promise<void> => {
+    assert.equal(Buffer.compare(await readPath(reader, name), contentOf(content)), 0, name);
+  };
+  const isSettled = async (work: Promise<unknown>, ms = 1_000): Promise<boolean> => {
+    let settled = false;
+    void work.then(() => (settled = true));
+    await timers.advance(ms);
+    return settled;
+  };
+  await timers.resolve(save('first', 1));
+  await timers.advance(1_000);
+  return { cluster, timers, node, ring, mount, meta, blocks, vfs, save, stopPuts, expect, isSettled };
+}
+
+describe('close(2) under a delegation', () => {
+  it('does not wait for blocks, but later changes, fsync and other mounts do', async () => {
+    const { cluster, timers, mount, meta, vfs, save, stopPuts, expect, isSettled } = await open();
+    const other = await mount('other');
+    const goOn = stopPuts();
+    const commits = cluster.count('commit');
+    await timers.resolve(save('temporary'));
+    await timers.resolve(vfs.rename(ROOT, ROOT_INO, bytes('temporary'), ROOT_INO, bytes('file'), 0));
+    await timers.resolve(expect(vfs, 'file', 'temporary'));
+    const waits = [meta.durable(), expect(other.vfs, 'file', 'temporary')];
+    assert.deepEqual([await isSettled(Promise.race(waits)), commits()], [false, 0]);
+    goOn();
+    await timers.resolve(Promise.all(waits));
+  });
+
+  it('waits when the credit is used up', async () => {
+    const { timers, save, stopPuts, isSettled } = await open();
+    for (let i = 0; i < 4; i++) await timers.resolve(save(`prompt${i}`, 4 * MIB));
+    await timers.advance(1_000);
+    const goOn = stopPuts();
+    for (let i = 0; i < BLOCK_CREDIT_BYTES / (4 * MIB); i++) await timers.resolve(save(`f${i}`, 4 * MIB));
+    const last = save('last');
+    assert.equal(await isSettled(last), false);
+    goOn();
+    await timers.resolve(last);
+  });
+
+  it('waits behind a slow link', async () => {
+    const { timers, meta, blocks, save, isSettled } = await open();
+    blocks.hooks.beforePut = () => timers.sleep(3_000);
+    for (const name of ['a', 'b']) await timers.resolve(save(name).then(() => meta.durable()));
+    assert.equal(await isSettled(save('c')), false);
+  });
+
+  it('reports ENOSPC, because a ring that fills up gives no credit', async () => {
+    const { timers, node, blocks, save } = await open();
+    node.usedBytes = node.capacityBytes - 1024 * MIB;
+    await timers.advance(3_000);
+    blocks.failNextPut(new FsError('ENOSPC'));
+    await assert.rejects(timers.resolve(save('file')), { code: 'ENOSPC' });
+  });
+
+  it('loses nothing if puts fail afterwards', async () => {
+    const { timers, mount, meta, blocks, vfs, save, stopPuts, expect } = await open();
+    const goOn = stopPuts();
+    await timers.resolve(save('file'));
+    for (const code of ['ENOSPC', 'ETIMEDOUT', 'ENOSPC'] as const) blocks.failNextPut(new FsError(code));
+    goOn();
+    await timers.advance(100);
+    await timers.resolve(expect(vfs, 'file'));
+    await timers.resolve(meta.durable());
+    await timers.resolve(expect((await mount('other')).vfs, 'file'));
+  });
+
+  it('is replayed only after its blocks', async () => {
+    const { cluster, timers, mount, meta, save, stopPuts, expect, isSettled } = await open();
+    const goOn = stopPuts();
+    await timers.resolve(save('file'));
+    cluster.network.partition(
+      ['writer'],
+      cluster.members.map(({ address }) => address),
+    );
+    await timers.advance(2 * SESSION_TTL_MS);
+    cluster.network.heal();
+    const durable = timers.sleep(5_000).then(() => meta.durable());
+    assert.deepEqual([await isSettled(durable, 10_000), meta.hasUnsent], [false, true]);
+    goOn();
+    await timers.resolve(durable);
+    assert.equal(meta.stats().changesReplayed, 2);
+    await timers.resolve(expect((await mount('other')).vfs, 'file'));
+  });
+
+  it('leaves the content to the next mount', async () => {
+    const { timers, mount, meta, save, stopPuts, expect } = await open();
+    stopPuts();
+    await timers.resolve(save('file'));
+    const unsent = meta.unsent()!;
+    meta.abandon();
+    const next = await mount('next', true);
+    const keep = (contents: readonly Uint8Array[]) => keptBlocks(next, 0, () => contents);
+    await timers.resolve(next.meta.adopt(unsent, { isOldEpoch: false, wasBegun: false, keep }));
+    await timers.resolve(expect((await mount('other')).vfs, 'file'));
+  });
+});
