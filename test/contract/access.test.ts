@@ -56,6 +56,7 @@ const META: Readonly<Record<MetaCase, string>> = {
   openInodesReply: 'sca',
   getLock: 'sca',
   lockWait: 'sca',
+  wantDelegation: 'sca',
   blockNodeReport: 's',
   reconcileBlocks: 's',
   readPoint: 's',

@@ -38,6 +38,8 @@ interface Inode {
   /** Undefined for the root. */
   parent: Inode | undefined;
   name: string;
+  /** A second name of a file. */
+  other?: { readonly parent: Inode; readonly name: string } | undefined;
   /** Bytes of a file, or entries of a directory. */
   size: number;
 }
@@ -111,15 +113,12 @@ class Run {
     const dice = this.#random.below(10);
     const { parent } = inode;
     if (dice < 3 && parent !== undefined && among.includes(parent) && !isWithin(directory, inode)) {
-      if (dice > 0 || inode.isDirectory) await commit(rename(parent.ino, inode.name, directory.ino, name));
-      else {
-        for (const op of [link(inode.ino, directory.ino, name), unlink(parent.ino, inode.name)]) {
-          await commit(op);
-        }
-      }
-      parent.size--;
-      directory.size++;
-      Object.assign(inode, { parent: directory, name });
+      if (dice > 0 || inode.isDirectory) {
+        await commit(rename(parent.ino, inode.name, directory.ino, name));
+        parent.size--;
+        directory.size++;
+        Object.assign(inode, { parent: directory, name });
+      } else await this.#relink(inode, { parent: directory, name }, commit);
     } else if (dice < 7 && !inode.isDirectory) {
       inode.size++;
       await commit(dice < 5 ? append(inode.ino, [inline(0, 'x')]) : truncate(inode.ino, inode.size));
@@ -131,12 +130,29 @@ class Run {
     }
   }
 
+  /** Gives a file a second name. If it has one, removes the first. */
+  async #relink(file: Inode, other: NonNullable<Inode['other']>, commit: (op: Op) => unknown): Promise<void> {
+    if (file.other === undefined) {
+      await commit(link(file.ino, other.parent.ino, other.name));
+      other.parent.size++;
+      file.other = other;
+      return;
+    }
+    await commit(unlink(file.parent!.ino, file.name));
+    file.parent!.size--;
+    Object.assign(file, file.other, { other: undefined });
+  }
+
   async #visit(visitor: MetaClient, inode: Inode): Promise<void> {
     this.#trace.push(`visit ${inode.ino}`);
     await this.#check(visitor, inode);
     this.#found.add(inode);
-    for (const child of this.#inodes.filter(({ parent }) => parent === inode).slice(-1)) {
-      const attr = await visitor.lookup(inode.ino, bytes(child.name));
+    const children = this.#inodes.filter(({ parent, other }) => parent === inode || other?.parent === inode);
+    for (const child of children.slice(-1)) {
+      const attr = await visitor.lookup(
+        inode.ino,
+        bytes((child.parent === inode ? child : child.other!).name),
+      );
       assert.deepEqual([attr?.ino, attr?.size], [child.ino, child.size], this.#trace.join('\n'));
       this.#found.add(child);
     }
@@ -202,6 +218,6 @@ it('appends of two clients follow each other in a file that has moved into a new
 
 it('finds a planted mistake: a file gets the cover of the directory into which it moves', async (t) => {
   withOldLeader(t);
-  t.mock.method(HeldDelegations.prototype, 'moved', () => undefined);
+  t.mock.method(HeldDelegations.prototype, 'expose', () => undefined);
   await assert.rejects(appendToMovedFile(), { name: 'AssertionError', message: /^offsets/ });
 });

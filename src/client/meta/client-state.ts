@@ -3,6 +3,7 @@ import { FsError } from '../../base/errno.ts';
 import { type Ino, ROOT_INO } from '../../base/ids.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
 import { changeSetOfAnswer, recallOf } from '../../core/namespace/change-set.ts';
+import { LEVEL } from '../../core/namespace/level.ts';
 import type { ClientCounts, MetaRequest, Topology } from '../../gen/ringfs/v1/meta.ts';
 import type { CommitResult } from '../../gen/ringfs/v1/namespace.ts';
 import type { InodeChange } from '../../ports/meta-service.ts';
@@ -154,6 +155,14 @@ export class ClientState {
         isWaiting: () => this.requests.inFlight + this.commits.pending > 0,
         send: (batch, uploadAgain) => this.commits.submitBatch(batch, uploadAgain),
         reclaim: (inos) => this.#tell(this.leader.link?.connection, { $case: 'reclaim', value: { inos } }),
+        level: () => this.session.known?.level ?? LEVEL.base,
+        want: async (request) => {
+          try {
+            await this.requests.ask('wantDelegation', request, this.deadline('commit', undefined));
+          } catch (error) {
+            logger.debug({ err: error, ino: request.ino }, 'asking for a delegation failed');
+          }
+        },
         namesEnd: () => this.listeners.namesEnd(),
         readLocks: async (wanted) => {
           const { value } = await this.requests.ask('getLock', { wanted }, this.deadline('setlk', undefined));

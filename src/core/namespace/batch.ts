@@ -10,10 +10,13 @@ import {
 import { staleUploads } from './blocks.ts';
 import { mergeChangeSets } from './change-set.ts';
 import { executeOps } from './commit.ts';
-import { CommitContext, fail } from './context.ts';
+import { type Ancestry, CommitContext, fail } from './context.ts';
 import { DelegatedElsewhere, giveBack, holdsAll } from './delegations.ts';
+import { inodeKey } from './keys.ts';
+import { LEVEL } from './level.ts';
 import { extentsSentBy } from './operations.ts';
 import { rejectedResult } from './outcome.ts';
+import { ATTR } from './rows.ts';
 import { earlierAnswer, hasApplied, recordAnswer } from './sessions.ts';
 import { type ApplyOutcome, type ChangeSet, type LockGrant, RowNotLoaded, type Rows } from './types.ts';
 
@@ -109,6 +112,7 @@ function applyChange(rows: Rows, index: number, session: number, change: Change,
   if (time === undefined) throw new FsError('EINVAL', 'a change has a time');
   const ctx = new CommitContext(rows, index, time, session);
   ctx.isAnswered = true;
+  ctx.ancestry = ancestryOfBatch(ctx);
   rows.begin();
   try {
     const { ok, changes } = executeOps(ctx, ops);
@@ -122,3 +126,14 @@ function applyChange(rows: Rows, index: number, session: number, change: Change,
     throw error;
   }
 }
+
+/**
+ * The client has checked its move against cycles already. An ancestor of the target may have been
+ * delegated to another session since, and that must not fail the change.
+ */
+const ancestryOfBatch =
+  (ctx: CommitContext): Ancestry =>
+  (directory) => {
+    const attr = ctx.level >= LEVEL.epochs ? ctx.rows.read(inodeKey(directory), ATTR) : undefined;
+    return (attr ?? ctx.directory(directory)).parent;
+  };

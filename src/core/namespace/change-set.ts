@@ -1,3 +1,4 @@
+import { S_IFDIR } from '../../base/posix.ts';
 import type { RecalledInode } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr, CommitOk, Edits, Op, TouchedInode } from '../../gen/ringfs/v1/namespace.ts';
 import { placedExtents } from './content.ts';
@@ -70,6 +71,16 @@ export const isCreated = ({ previousVersion }: ChangedInode): boolean => previou
 /** Whether the content of a file has changed, or the entries of a directory. */
 export const hasNewData = (inode: ChangedInode): boolean =>
   inode.attr.dataVersion !== inode.previousDataVersion;
+
+/** The directories that were renamed, each with the parent that it had before. */
+export function renamedDirectories({ entries }: Edits): { readonly ino: number; readonly from: number }[] {
+  const left = new Map<number, number>();
+  for (const { parent, before } of entries) if (before?.type === S_IFDIR) left.set(before.ino, parent);
+  if (left.size === 0) return [];
+  return entries.flatMap(({ after }) =>
+    after !== undefined && left.has(after.ino) ? [{ ino: after.ino, from: left.get(after.ino)! }] : [],
+  );
+}
 
 /** The notice for those that have the inode in a cache. */
 export function recallOf(inode: ChangedInode): RecalledInode {

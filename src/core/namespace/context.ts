@@ -5,10 +5,11 @@ import { OPS_PER_COMMIT_MAX } from '../../base/limits.ts';
 import { fileType, isDirectory, isRegular } from '../../base/posix.ts';
 import type { Attr, Dentry, Edits, Extent, Time } from '../../gen/ringfs/v1/namespace.ts';
 import { coveringDirectory, DelegatedElsewhere, holderOf } from './delegations.ts';
-import { chunkKey, delegationKey, dentryKey, inodeKey, orphanKey } from './keys.ts';
+import { CLUSTER_KEY, chunkKey, delegationKey, dentryKey, inodeKey, orphanKey } from './keys.ts';
+import { LEVEL, levelOf } from './level.ts';
 import { RELATIVE_INO_MAX } from './limits.ts';
-import { lastIn, withoutName } from './names.ts';
-import { ATTR, DENTRY, ORPHAN } from './rows.ts';
+import { lastIn, withHome, withoutName } from './names.ts';
+import { ATTR, CLUSTER, DENTRY, ORPHAN } from './rows.ts';
 import type { ChangedInode, ChangeSet, LockGrant, Rows } from './types.ts';
 
 /**
@@ -21,6 +22,12 @@ export const nextVersion = (attr: { readonly version: number }): number => attr.
 export function fail(code: ErrnoName, detail?: string): never {
   throw new FsError(code, detail);
 }
+
+/**
+ * The parent of `directory`, for the check that `moved` does not go below itself. `directory`
+ * itself ends the walk, as at the root.
+ */
+export type Ancestry = (directory: number, moved: Attr) => number;
 
 /**
  * The state of one commit while it is applied: its log index, its time and its change set.
@@ -41,6 +48,8 @@ export class CommitContext {
   readonly edits: Edits = { entries: [], content: [], xattrs: [] };
   /** True for a change that its client answers under delegations. */
   isAnswered = false;
+  /** Undefined: the check against cycles reads each ancestor as any other directory. */
+  ancestry: Ancestry | undefined;
   /** Directories already known not to be delegated to another session. 0 means "no directory". */
   readonly #accessible = [0];
   /** Changed inodes in the order of their first change, with their versions before the commit. */
@@ -53,6 +62,10 @@ export class CommitContext {
     this.rows = rows;
     this.index = index;
     this.time = time;
+  }
+
+  get level(): number {
+    return levelOf(this.rows.read(CLUSTER_KEY, CLUSTER));
   }
 
   /** Resolves the inode number in a field of an operation (see RELATIVE_INO_MAX). */
@@ -206,8 +219,13 @@ export class CommitContext {
     const place =
       nlink === 0
         ? { parent: 0, names: lastIn(directory) }
-        : attr.parent === 0 && { names: withoutName(attr, directory) };
+        : attr.parent === 0 && this.severalNames(attr, withoutName(attr, directory));
     return this.update(attr, { nlink, ...place, ...this.ctime() }, false);
+  }
+
+  /** The place of a file that has, or has had, names in several directories. */
+  severalNames(file: Attr, names: Attr['names']): Pick<Attr, 'parent' | 'names'> {
+    return { parent: 0, names: this.level >= LEVEL.epochs ? withHome(file, names) : names };
   }
 
   /**

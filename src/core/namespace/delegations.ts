@@ -13,7 +13,8 @@ import type { ApplyOutcome, ChangeSet, Granted, Rows } from './types.ts';
 /**
  * A delegation gives one session the right to change a directory before the cluster knows of the
  * changes. The client answers them at once and sends them later, in batches. A delegation covers
- * the attributes of the directory, its entries, and the files whose names are all in it.
+ * the attributes of the directory, its entries, and its files. A file with names in several
+ * directories belongs to one of them, its home.
  *
  * From level 2 on, a regular file can have a delegation of its own. It covers the attributes, the
  * content and the locks, wherever the file has names. It goes before that of the directory.
@@ -38,10 +39,10 @@ export class DelegatedElsewhere extends Error {
 
 /**
  * The directory whose delegation would cover the inode. 0: none can, because the file has no
- * name, or has had names in several directories.
+ * name or no home.
  */
-export function coveringDirectory(attr: Pick<Attr, 'ino' | 'mode' | 'parent'>): number {
-  return isDirectory(attr) ? attr.ino : attr.parent;
+export function coveringDirectory(attr: Pick<Attr, 'ino' | 'mode' | 'parent' | 'names'>): number {
+  return isDirectory(attr) ? attr.ino : attr.parent || (attr.names?.home ?? 0);
 }
 
 /** All inodes whose delegation would cover this one. */

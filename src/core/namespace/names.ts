@@ -36,6 +36,17 @@ export function withoutName(file: Named, directory: number): Attr['names'] {
   return { directories };
 }
 
+/**
+ * `names` with a home: the directory whose delegation covers the file. The home of `file` stays as
+ * long as it has a name there.
+ */
+export function withHome(file: Named, names: Attr['names']): Attr['names'] {
+  const directories = names?.directories ?? [];
+  const before = file.parent || file.names?.home;
+  const home = directories.some(({ ino }) => ino === before) ? before : directories[0]?.ino;
+  return { directories, home };
+}
+
 /** `names` of a file without a name. `directory` had its last one, or is where it was made. */
 export const lastIn = (directory: number): Attr['names'] => ({
   directories: [{ ino: directory, count: 0 }],

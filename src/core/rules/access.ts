@@ -79,6 +79,7 @@ export const META_ACCESS: Table<MetaCase> = {
   openInodesReply: ALL,
   getLock: ALL,
   lockWait: ALL,
+  wantDelegation: ALL,
   blockNodeReport: SERVERS,
   reconcileBlocks: SERVERS,
   readPoint: SERVERS,

@@ -138,5 +138,6 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
   reconcileBlocks: message({ copies: listOf(blockCopy, RECONCILE_PAGE_BLOCKS) }),
   getLock: message({ wanted: required(setLock) }),
   lockWait: message({ ino: judgedLater, ticket: free }),
+  wantDelegation: message({ ino: judgedLater, changesEntries: free }),
   readPoint: nothing,
 });

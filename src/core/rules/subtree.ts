@@ -45,6 +45,7 @@ const READ: Table<RequestBody, readonly number[]> = {
   listXattr: inoOf,
   getLock: ({ wanted }) => (wanted === undefined ? [] : [wanted.ino]),
   lockWait: inoOf,
+  wantDelegation: inoOf,
   // `inodesOf` has its inodes.
   commit: none,
   hello: none,

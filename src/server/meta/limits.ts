@@ -55,6 +55,8 @@ export const DELEGATION_WALK_MIN = 3;
 /** A session that changes the next directory within this time is on a walk. */
 export const DELEGATION_STRIDE_MS = 1_000;
 export const DELEGATIONS_PER_WALK_MAX = 64;
+/** Subdirectories that a session gets at once if it renames them. A client gives back as many. */
+export const DELEGATIONS_PER_RENAME_MAX = 128;
 /** Directories of which the leader remembers a recall, or the end of a delegation. */
 export const DELEGATION_MEMORY_MAX = 4096;
 

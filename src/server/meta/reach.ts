@@ -99,20 +99,19 @@ export class Reach {
 
 /** The delegations of other sessions under which `directory` may have been made. */
 async function coversOver({ lead, session, replica }: Context, directory: number): Promise<number[]> {
-  const { delegations } = lead;
+  const rootsOf = (ino: number): number[] => lead.delegations.possibleCovers(session.id, ino);
   const covers: number[] = [];
   const passed = new Set([0]);
-  // Each directory on the way up to the delegated one has the same cover.
-  let roots = delegations.possibleCovers(session.id, directory);
-  for (let at = directory; roots.length > 0 && !passed.has(at); ) {
+  // Each directory on the way up to the delegated one has a cover too.
+  for (let at = directory; !passed.has(at) && rootsOf(at).length > 0; ) {
     passed.add(at);
     const [attr] = await findAttrs(replica.state, [at]);
+    // After the read, because the rows may show a move that has added to them.
+    const roots = rootsOf(directory);
     // If the holder has removed a directory meanwhile, the way is not known.
     if (attr === undefined || attr.nlink === 0) return [...covers, ...roots];
+    if (roots.includes(attr.parent) && rootsOf(at).includes(attr.parent)) covers.push(attr.parent);
     at = attr.parent;
-    if (roots.includes(at)) covers.push(at);
-    const above = new Set(delegations.possibleCovers(session.id, at));
-    roots = roots.filter((root) => above.has(root));
   }
   return covers;
 }

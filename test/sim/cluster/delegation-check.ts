@@ -1,4 +1,5 @@
 import { isDirectory } from '../../../src/base/posix.ts';
+import type { ChangedInode } from '../../../src/core/namespace/types.ts';
 import type { Applied } from '../../../src/server/meta/replica.ts';
 import { Violation } from '../harness/world.ts';
 import type { SimWorld } from './world.ts';
@@ -18,6 +19,9 @@ export class DelegationCheck {
   readonly #grants = new Map<number, Grant>();
   /** For each directory that a batch has made: the grants of its parent at that time. */
   readonly #covers = new Map<number, readonly Grant[]>();
+  /** The present parent of each directory that has changed, and those that have changed it. */
+  readonly #parents = new Map<number, number>();
+  readonly #moved = new Set<number>();
 
   constructor(world: SimWorld) {
     this.#world = world;
@@ -49,6 +53,7 @@ export class DelegationCheck {
       const message = `entry ${index} of session ${session} changed directory ${attr.ino} under another's cover`;
       this.#world.fail(new Violation('delegation', message));
     }
+    this.#follow(changes?.inodes ?? [], givenBack);
     for (const ino of givenBack) {
       const grant = this.#grants.get(ino);
       if (grant !== undefined) grant.ended = true;
@@ -56,6 +61,24 @@ export class DelegationCheck {
     for (const { ino } of granted ? [...granted.delegations, ...granted.files] : []) {
       this.#grants.set(ino, { session: granted!.session, ended: false });
     }
+  }
+
+  /** A cover that has moved lasts only while its new place is delegated. */
+  #follow(inodes: readonly ChangedInode[], givenBack: readonly number[]): void {
+    for (const { attr } of inodes.filter((inode) => isDirectory(inode.attr))) {
+      if ((this.#parents.get(attr.ino) ?? attr.parent) !== attr.parent) this.#moved.add(attr.ino);
+      this.#parents.set(attr.ino, attr.parent);
+    }
+    const isCovered = (ino: number): boolean => this.#covers.get(ino)?.some(({ ended }) => !ended) === true;
+    const isHeld = (ino: number): boolean =>
+      this.#grants.get(ino)?.ended === false && !givenBack.includes(ino);
+    const isCut = (ino: number, hasMoved: boolean): boolean => {
+      if (!isCovered(ino)) return false;
+      const [parent, moved] = [this.#parents.get(ino)!, hasMoved || this.#moved.has(ino)];
+      return isCovered(parent) ? isCut(parent, moved) : moved && !isHeld(parent);
+    };
+    if (givenBack.length === 0 && inodes.length === 0) return;
+    for (const ino of [...this.#covers.keys()].filter((each) => isCut(each, false))) this.#covers.delete(ino);
   }
 
   /** The grants that apply to a directory now. `parents` has the new directories of this batch. */

@@ -102,6 +102,8 @@ const CASES: readonly Case[] = [
   },
   { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 10 },
   { mistake: 'move-with-cover', checks: ['linearizability'], profile: 'trees', from: 41, finds: /tree/ },
+  { mistake: 'covers-apart', checks: ['linearizability'], profile: 'trees', from: 19, finds: /tree/ },
+  { mistake: 'move-unnoticed', checks: ['linearizability'], profile: 'trees', from: 9, finds: /tree/ },
   { mistake: 'handle-past-cover', checks: ['linearizability'], profile: 'trees', from: 1, finds: /tree/ },
   { mistake: 'read-past-files', checks: ['linearizability'], profile: 'files', from: 2 },
   { mistake: 'commit-past-files', checks: ['delegation'], profile: 'files', from: 1, finds: /file/ },

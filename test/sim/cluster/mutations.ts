@@ -33,6 +33,7 @@ import { figure8, ownEntriesLost } from './figure-8.ts';
 import { FILE_MUTATIONS } from './file-mistakes.ts';
 import type { LinkTampering } from './links.ts';
 import { LOAN_MUTATIONS } from './loan-mistakes.ts';
+import { MOVE_MUTATIONS } from './move-mistakes.ts';
 import { SHARING_MUTATIONS } from './sharing-mistakes.ts';
 import type { SimWorld } from './world.ts';
 
@@ -253,6 +254,7 @@ function keepDelegations(replica: Replica): Replica {
 
 export const MUTATIONS = {
   ...FILE_MUTATIONS,
+  ...MOVE_MUTATIONS,
   ...LOAN_MUTATIONS,
   ...SHARING_MUTATIONS,
   /** Every candidate gets every vote. */

@@ -6,6 +6,7 @@ import type { Attr, CommitOk, Op } from '../../../src/gen/ringfs/v1/namespace.ts
 import {
   bytes,
   DIR,
+  link,
   makeNode,
   REG,
   RENAME_FLAGS,
@@ -83,6 +84,8 @@ export class TreeUser {
     const known = [...this.#directories, ...this.#files];
     if (dice < 15) return { kind: 'mkdir', ...place(), label: ++this.#tree.counter };
     if (dice < 23) return { kind: 'mkfile', ...place(), label: ++this.#tree.counter };
+    if (dice < 29 && this.#files.length > 0)
+      return { kind: 'link', ...place(), label: this.#pick(this.#files) };
     if (dice < 33) return { kind: 'rmdir', ...usedPlace() };
     if (dice < 38) return { kind: 'rmfile', ...usedPlace() };
     if (dice < 60) {
@@ -138,6 +141,8 @@ export class TreeUser {
         const mode = (input.kind === 'mkdir' ? DIR : REG) | 0o755;
         return makeNode(this.#ino(input.parent), input.name, mode, { uid: input.label });
       }
+      case 'link':
+        return link(this.#ino(input.label), this.#ino(input.parent), input.name);
       case 'rmdir':
         return rmdir(this.#ino(input.parent), input.name);
       case 'rmfile':

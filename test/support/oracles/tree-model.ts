@@ -12,7 +12,7 @@ export interface Place {
 }
 
 export type TreeInput =
-  | ({ readonly kind: 'mkdir' | 'mkfile'; readonly label: Label } & Place)
+  | ({ readonly kind: 'mkdir' | 'mkfile' | 'link'; readonly label: Label } & Place)
   | ({ readonly kind: 'rmdir' | 'rmfile' | 'find' } & Place)
   | ({
       readonly kind: 'move';
@@ -34,7 +34,7 @@ interface Node extends Place {
   readonly gid: number;
 }
 
-/** The inodes that have a name, in the order of their labels. */
+/** One node for each name, in the order of the labels. */
 type Tree = readonly Node[];
 
 /** The errors that an operation may give, or else its effect and its answer. */
@@ -53,7 +53,7 @@ export const TREE_READS: ReadonlySet<string> = new Set(['find', 'getattr', 'read
 export const attrText = ({ nlink, size, gid }: { nlink: number; size: number; gid: number }): string =>
   nlink === 0 ? 'removed' : `${nlink} links, size ${size}, gid ${gid}`;
 
-/** Nested directories that are made, moved and removed, and files with one name in them. */
+/** Nested directories that are made, moved and removed, and files with names in them. */
 export const treeModel: SequentialModel<Tree, TreeInput, TreeOutput> = {
   initial: () => [],
 
@@ -87,6 +87,8 @@ function expected(tree: Tree, input: TreeInput): Expected {
       const node = { label, parent, name, isDirectory: input.kind === 'mkdir', gid: 0 };
       return changing([...tree, node].sort((a, b) => a.label - b.label));
     }
+    case 'link':
+      return link(tree, input);
     case 'rmdir':
     case 'rmfile':
       return exists(tree, input.parent) ? remove(tree, input, input.kind === 'rmdir') : failing(...GONE);
@@ -115,8 +117,19 @@ function getattr(tree: Tree, label: Label): Expected {
   if (!exists(tree, label)) return { errors: GONE, value: attrText({ nlink: 0, size: 0, gid: 0 }) };
   const { isDirectory = true, gid = 0 } = nodeOf(tree, label) ?? {};
   const children = childrenOf(tree, label);
-  const nlink = isDirectory ? 2 + children.filter((child) => child.isDirectory).length : 1;
+  const names = tree.filter((node) => node.label === label);
+  const nlink = isDirectory ? 2 + children.filter((child) => child.isDirectory).length : names.length;
   return { errors: [], value: attrText({ nlink, size: children.length, gid }) };
+}
+
+function link(tree: Tree, { label, parent, name }: Place & { readonly label: Label }): Expected {
+  const file = nodeOf(tree, label);
+  const errors = [
+    ...(file === undefined || !exists(tree, parent) ? GONE : []),
+    ...(nodeAt(tree, { parent, name }) === undefined ? [] : ['EEXIST']),
+  ];
+  if (file === undefined || errors.length > 0) return failing(...errors);
+  return changing([...tree, { ...file, parent, name }].sort((a, b) => a.label - b.label));
 }
 
 function remove(tree: Tree, place: Place, asDirectory: boolean): Expected {
@@ -145,7 +158,7 @@ function move(tree: Tree, input: Extract<TreeInput, { kind: 'move' }>): Expected
   const [source, target] = [nodeAt(tree, input), nodeAt(tree, to)];
   if (source === undefined || (target === undefined && mode === 'exchange')) return failing('ENOENT');
   if (target !== undefined && mode === 'noreplace') return failing('EEXIST');
-  if (target === source) return { errors: [], value: '' };
+  if (target?.label === source.label) return { errors: [], value: '' };
   if (isWithin(tree, newParent, source)) return failing('EINVAL');
   const moved = tree.map((node) => (node === source ? { ...node, ...to } : node));
   if (target === undefined) return changing(moved);

@@ -5,6 +5,7 @@ import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { CHANGES_PER_BATCH_MAX, CHUNK_SIZE_BYTES } from '../../../src/base/limits.ts';
 import { BATCHES_IN_FLIGHT_MAX, STAGING_MS } from '../../../src/client/limits.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { Moves } from '../../../src/client/meta/write-behind/moves.ts';
 import { isPacked } from '../../../src/core/namespace/extents.ts';
 import { RELATIVE_INO_MAX, RESERVED_INOS } from '../../../src/core/namespace/limits.ts';
 import { formatAcl } from '../../../src/core/namespace/posix-acl.ts';
@@ -404,7 +405,9 @@ for (const [what, size, op] of ONE_BYTE_MORE) {
   });
 }
 
-test('directories that are built in one place and moved to another end delegations only once', async () => {
+test('directories that are built in one place and moved to another end delegations only once', async (t) => {
+  // As if the leader kept the target from this client.
+  t.mock.method(Moves.prototype, 'want', () => undefined);
   const cluster = new MetaCluster();
   const target = await inoOf(cluster, await cluster.leased('b'), mkdir(ROOT_INO, 'target'));
   const { client } = await ahead(cluster);

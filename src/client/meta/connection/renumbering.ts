@@ -5,6 +5,7 @@ const INO_FIELDS: ReadonlySet<string> = new Set([
   'parent',
   'newParent',
   'source',
+  'home',
   'nextFiles',
   'giveBack',
   'open',

@@ -41,7 +41,8 @@ export function notePlaces(cache: MetaCache, inos: Iterable<number>, places: Map
   for (let depth = 0; wanted.size > 0 && depth < REPLAY_PATH_DEPTH_MAX; depth++) {
     const parents = new Set<number>();
     for (const ino of wanted) {
-      const parent = cache.newestAttr(ino)?.parent ?? 0;
+      const attr = cache.newestAttr(ino);
+      const parent = attr?.parent || (attr?.names?.home ?? 0);
       if (parent !== 0 && parent !== ino) parents.add(parent);
     }
     for (const parent of parents) {

@@ -8,6 +8,7 @@ import {
   rowId,
   TABLE,
 } from '../../../core/namespace/keys.ts';
+import { rowsVersionOf } from '../../../core/namespace/level.ts';
 import { type RowCodec, RowNotLoaded, type Rows } from '../../../core/namespace/types.ts';
 import type { Attr, Chunk, Dentry } from '../../../gen/ringfs/v1/namespace.ts';
 import type {
@@ -34,6 +35,8 @@ export interface KnownTree {
   locks?(ino: number): LockRow | undefined;
   /** Inode numbers that the session has reserved. */
   readonly grants?: SessionGrantsRow;
+  /** The cluster has at least this level. */
+  level?(): number;
 }
 
 interface Write {
@@ -130,6 +133,8 @@ export class CachedRows implements Rows {
         return this.#xattrRow(key);
       case TABLE.sessionGrants:
         return tree.grants;
+      case TABLE.cluster:
+        return tree.level && { formatVersion: rowsVersionOf(tree.level()) };
       case TABLE.lock:
         return tree.locks?.(numberOfKey(key));
       // No other session has a delegation here: `attr` returns only inodes that are delegated to

@@ -281,7 +281,9 @@ export class DelegatedLocks {
     const named = inodesOf(ops.filter(isLeaving));
     if (named.size === 0) return;
     for (const [ino, { unit }] of this.#files) {
-      if (named.has(ino) || named.has(unit)) this.#leave(ino);
+      // A file with names in several directories may be meant through any of them.
+      const hasOtherNames = unit !== ino && this.#c.ownAttr(ino)?.parent !== unit;
+      if (named.has(ino) || named.has(unit) || hasOtherNames) this.#leave(ino);
     }
   }
 

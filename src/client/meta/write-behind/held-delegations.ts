@@ -1,26 +1,17 @@
 import { assert } from '../../../base/assert.ts';
 import { coveringDirectory } from '../../../core/namespace/delegations.ts';
+import { directoriesOf } from '../../../core/namespace/names.ts';
 import type { Attr, Delegation, InoRange } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionGrantsRow } from '../../../gen/ringfs/v1/rows.ts';
-import { MOVED_IN_FILES_MAX } from '../../limits.ts';
+import { Cover, CoverGroup } from './covers.ts';
 import { HeldFiles } from './held-files.ts';
-
-/**
- * The delegation that covers a directory which this client has created. The cover ends with that
- * delegation.
- */
-interface Cover {
-  /** The delegated directory. */
-  readonly root: number;
-  readonly epoch: number;
-  /** Files that were moved into the directory. Other clients may reach them without a path. */
-  readonly movedIn: Set<number>;
-}
 
 interface Held {
   readonly epoch: number;
   /** The value of `#uses` at the last use of the directory, or of one below it. */
   usedAt: number;
+  /** Of the directories that are created under it from now on. */
+  group: CoverGroup;
 }
 
 /**
@@ -55,7 +46,10 @@ export class HeldDelegations {
   }
 
   granted(delegations: readonly Delegation[], inos: InoRange | undefined): void {
-    for (const { ino, epoch } of delegations) this.#delegated.set(ino, { epoch, usedAt: ++this.#uses });
+    for (const { ino, epoch } of delegations) {
+      this.#delegated.get(ino)?.group.end();
+      this.#delegated.set(ino, { epoch, usedAt: ++this.#uses, group: new CoverGroup() });
+    }
     // Ranges ascend, and the last one stays here when it is used up.
     const end = this.#inos.at(-1)?.end ?? 0;
     if (inos === undefined || inos.next < end || inos.end <= end) return;
@@ -98,12 +92,22 @@ export class HeldDelegations {
   }
 
   #coverOf(directory: number): Delegation | undefined {
+    const root = this.#cover(directory)?.root.ino;
+    return root === undefined ? undefined : this.#use(root, this.#delegated.get(root)!);
+  }
+
+  #cover(directory: number): Cover | undefined {
     const cover = this.#created.get(directory);
-    if (cover === undefined) return undefined;
-    const root = this.#delegated.get(cover.root);
-    if (root?.epoch === cover.epoch) return this.#use(cover.root, root);
+    if (cover === undefined || !cover.group.ended) return cover;
     this.#created.delete(directory);
     return undefined;
+  }
+
+  /** The groups of the covers that directories in this one may have, first that of new ones. */
+  #groupsIn(directory: number): CoverGroup[] {
+    const held = this.#delegated.get(directory);
+    if (held?.group.ended === true) held.group = new CoverGroup();
+    return [held?.group, this.#cover(directory)?.group].filter((group) => group !== undefined);
   }
 
   #use(ino: number, held: Held): Delegation {
@@ -120,28 +124,46 @@ export class HeldDelegations {
   covers(attr: Attr): boolean {
     const directory = this.unitOf(attr);
     if (this.delegationOf(directory) === undefined) return false;
-    const movedIn = this.#created.get(directory)?.movedIn;
-    if (movedIn === undefined || directory === attr.ino || this.#delegated.has(directory)) return true;
-    return movedIn.size < MOVED_IN_FILES_MAX && !movedIn.has(attr.ino);
+    if (directory === attr.ino || this.#delegated.has(directory)) return true;
+    return this.isHidden(attr);
   }
 
-  /** A rename between two directories has changed this file. */
-  moved({ ino, parent }: Attr): void {
-    const cover = this.#created.get(parent);
-    if (cover !== undefined && cover.movedIn.size < MOVED_IN_FILES_MAX) cover.movedIn.add(ino);
+  /** Whether a cover includes the file. Each path to it then passes a delegation of its group. */
+  isHidden(file: Attr): boolean {
+    return this.#cover(coveringDirectory(file))?.includes(file.ino) === true;
+  }
+
+  /** Other clients may know this file. No cover includes it, wherever its home is later. */
+  expose(file: Attr): void {
+    for (const { ino } of directoriesOf(file)) this.#cover(ino)?.expose(file.ino);
+  }
+
+  /** From now on, the covers in these two directories end together. */
+  join(directory: number, other: number): void {
+    const [first, ...rest] = [...this.#groupsIn(directory), ...this.#groupsIn(other)];
+    for (const group of rest) first!.join(group);
+  }
+
+  /** These delegations, and those whose covers end with them. */
+  withJoined(directories: readonly number[]): number[] {
+    const ending = directories.flatMap((directory) => this.#delegated.get(directory)?.group ?? []);
+    const isJoined = ({ group }: Held): boolean => ending.some((each) => each.endsWith(group));
+    const all = ending.length === 0 ? [] : [...this.#delegated];
+    return [...directories, ...all.flatMap(([directory, held]) => (isJoined(held) ? [directory] : []))];
   }
 
   /** This client has created `directory` in `parent`. */
   created(directory: number, parent: number): void {
     const root = this.delegationOf(parent);
-    if (root !== undefined) {
-      this.#created.set(directory, { root: root.ino, epoch: root.epoch, movedIn: new Set() });
-    }
+    if (root !== undefined) this.#created.set(directory, new Cover(root, this.#groupsIn(parent)[0]!));
   }
 
-  /** This also ends the cover of all directories that were created inside of these. */
+  /** This also ends all covers of their groups. */
   giveBack(directories: readonly number[]): void {
-    for (const directory of directories) this.#delegated.delete(directory);
+    for (const directory of directories) {
+      this.#delegated.get(directory)?.group.end();
+      this.#delegated.delete(directory);
+    }
     this.files.end(directories);
     if (this.#delegated.size === 0) this.#created.clear();
   }

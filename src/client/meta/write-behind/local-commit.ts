@@ -5,6 +5,7 @@ import { executeOps } from '../../../core/namespace/commit.ts';
 import { CommitContext } from '../../../core/namespace/context.ts';
 import { splitAtChunks } from '../../../core/namespace/extents.ts';
 import { chunkKey, sessionGrantsKey } from '../../../core/namespace/keys.ts';
+import { LEVEL } from '../../../core/namespace/level.ts';
 import { nodeMadeBy } from '../../../core/namespace/operations.ts';
 import { CHUNK, SESSION_GRANTS } from '../../../core/namespace/rows.ts';
 import { type ChangeSet, RowNotLoaded, type Rows } from '../../../core/namespace/types.ts';
@@ -16,6 +17,7 @@ import { basesOf } from '../replay/footprints.ts';
 import type { Footprint } from '../replay/steps.ts';
 import { CachedRows } from './cached-rows.ts';
 import type { HeldDelegations } from './held-delegations.ts';
+import { leasedAncestry } from './leased-ancestry.ts';
 
 /** The part of the tree that this client may change without the cluster. */
 export interface DelegatedTree {
@@ -23,6 +25,8 @@ export interface DelegatedTree {
   readonly delegations: HeldDelegations;
   /** The current attributes of an inode that a delegation covers. Undefined: not known. */
   readonly ownAttr: (ino: number) => Attr | undefined;
+  /** The cluster has at least this level. */
+  readonly level: () => number;
 }
 
 /** A commit that the state machine has applied to cached rows. The cache does not have it yet. */
@@ -41,7 +45,7 @@ export interface LocalCommit {
  * not cached or not delegated. Throws the same FsError as the cluster would.
  */
 export function commitLocally(
-  { cache, delegations, ownAttr }: DelegatedTree,
+  { cache, delegations, ownAttr, level }: DelegatedTree,
   original: readonly Op[],
   { time, underLock }: { readonly time: Time; readonly underLock: boolean },
 ): LocalCommit | undefined {
@@ -73,15 +77,23 @@ export function commitLocally(
       return xattrs;
     },
     grants: delegations.grants,
+    level,
   });
   try {
     const ctx = new CommitContext(rows, 0, time, 0);
     ctx.isAnswered = true;
+    // The cache lacks the effect of an earlier operation of the same change.
+    if (ops.length === 1 && level() >= LEVEL.epochs) ctx.ancestry = leasedAncestry(cache);
     const { ok, changes } = executeOps(ctx, ops);
     for (const { attr } of changes.inodes) {
       const isOwn =
         attrs.some(({ ino }) => ino === attr.ino) || ops.some((op) => nodeMadeBy(op)?.ino === attr.ino);
       assert(isOwn, 'a changed inode is delegated, or is new and has a reserved number');
+      if (attr.names?.home === undefined) continue;
+      // The file may have got another home, which the change has not read.
+      const delegation = delegations.delegationOf(delegations.unitOf(attr));
+      if (delegation === undefined) return undefined;
+      reliesOn.push(delegation);
     }
     if (ops.some(nodeMadeBy)) delegations.used(rows.read(sessionGrantsKey(0), SESSION_GRANTS)!);
     const bases = basesOf(cache, original, ok, attrs);

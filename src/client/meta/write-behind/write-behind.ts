@@ -1,20 +1,13 @@
-import { LruMap } from '../../../base/lru-map.ts';
-import { isDirectory, S_IFDIR } from '../../../base/posix.ts';
-import { type AnsweredChangeSet, isCreated } from '../../../core/namespace/change-set.ts';
-import { lockRequestedBy, moveBy, nodeMadeBy } from '../../../core/namespace/operations.ts';
-import type { ChangeSet } from '../../../core/namespace/types.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import type { AnsweredChangeSet } from '../../../core/namespace/change-set.ts';
+import { lockRequestedBy } from '../../../core/namespace/operations.ts';
 import type { Granted, RecallDelegations } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr, CommitOk, CommitResult, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { CommitOptions, MetaService } from '../../../ports/meta-service.ts';
 import type { Deadline } from '../../deadline.ts';
-import {
-  DELEGATIONS_GIVEN_BACK,
-  DELEGATIONS_HELD_MAX,
-  STAGING_DIRECTORIES_MAX,
-  STAGING_MS,
-} from '../../limits.ts';
+import { DELEGATIONS_GIVEN_BACK, DELEGATIONS_HELD_MAX } from '../../limits.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
 import { notePlaces } from '../replay/footprints.ts';
 import { ChangeLog, type ChangeLogHooks } from './change-log.ts';
@@ -23,10 +16,18 @@ import { HeldDelegations } from './held-delegations.ts';
 import { Lending, type LendingHooks, RECLAIMS_PER_CHANGE_MAX } from './lending.ts';
 import { commitLocally, type DelegatedTree, directoriesOf } from './local-commit.ts';
 import { missingRows } from './missing-rows.ts';
+import { Moves, type MovesHooks } from './moves.ts';
 import { TurnKeeper, type TurnKeeperHooks } from './turn-keeper.ts';
 
-export interface WriteBehindHooks extends DelegatedLocksHooks, ChangeLogHooks, TurnKeeperHooks, LendingHooks {
+export interface WriteBehindHooks
+  extends DelegatedLocksHooks,
+    ChangeLogHooks,
+    TurnKeeperHooks,
+    LendingHooks,
+    MovesHooks {
   seenIndex(): number;
+  /** The cluster has at least this level. */
+  level(): number;
   /** Resolves when the kernel keeps no names of directories that are being given back. */
   namesEnd(): Promise<void>;
   /** The next change of these inodes by another client may come without a recall. */
@@ -64,6 +65,7 @@ export class WriteBehind {
   readonly #cache: MetaCache;
   readonly #tree: DelegatedTree;
   readonly #timers: Timers;
+  readonly #moves: Moves;
   readonly #hooks: WriteBehindHooks;
   recalls = 0;
   /** The session has had an earlier connection. */
@@ -73,12 +75,6 @@ export class WriteBehind {
    * is not used.
    */
   #givingAllBack = 0;
-  /**
-   * Directories whose delegation ended because a directory moved out of them. Installers do this
-   * for each package. A commit for each mkdir(2) is faster than the wait for the kernel's names.
-   * The value is the time at which the directory stops counting as one.
-   */
-  readonly #staging = new LruMap<number, number>(STAGING_DIRECTORIES_MAX);
   /** Runs while files are held. */
   #idleFiles: TimerHandle | undefined;
 
@@ -96,7 +92,8 @@ export class WriteBehind {
       const attr = components.cache.attr(ino);
       return attr !== undefined && delegations.covers(attr) ? attr : undefined;
     };
-    this.#tree = { cache: components.cache, delegations, ownAttr };
+    this.#tree = { cache: components.cache, delegations, ownAttr, level: () => hooks.level() };
+    this.#moves = new Moves({ tree: this.#tree, timers: components.timers }, hooks);
     this.lending = new Lending({ ...components, delegations, log }, hooks);
     this.locks = new DelegatedLocks({ ...components, delegations, log, ownAttr }, hooks);
   }
@@ -114,6 +111,8 @@ export class WriteBehind {
     const missing = isLocal && !lacksBlocks(options) ? missingRows(this.#tree, first) : undefined;
     if (missing?.chunk !== undefined) await reads.getChunks(missing.ino, missing.chunk, 1, options.signal);
     if (missing?.xattrs === true) await reads.listxattr(missing.ino, options.signal);
+    const wanting = isLocal ? this.#moves.want(first) : undefined;
+    if (wanting !== undefined) await race(wanting);
     while (log.full) await race(log.progress());
     const refusal = log.replays.takeRefusal(ops);
     if (refusal !== undefined) throw refusal;
@@ -147,32 +146,23 @@ export class WriteBehind {
     const { delegations, log } = this;
     if (delegations.size + delegations.files.size === 0) return undefined;
     if (lacksBlocks(options) || log.full || log.replaying) return undefined;
-    if (ops.some((op) => this.#leavesDelegation(op) || this.#isStaged(op))) return undefined;
+    if (this.#moves.prepare(ops).length > 0 || ops.some((op) => this.#moves.isStaged(op))) return undefined;
     const time = this.#hooks.now();
     const local = commitLocally(this.#tree, ops, { time, underLock: options.sameSession === true });
     if (local === undefined) return undefined;
     const lent = this.lending.admit(local);
     if (lent !== undefined) return lent;
     const { changes, reliesOn, footprint } = local;
-    this.#followDirectories(changes);
+    this.#moves.answered(changes, footprint.attrs);
     for (const { ino } of reliesOn) this.#turns.used(ino);
     this.#cache.apply(changes, 'delegated');
     this.locks.moving(changes);
-    this.applied(ops, changes);
+    delegations.files.named(changes.edits.entries);
     const { uploadedAt, blocks } = options;
     const inos = changes.inodes.map(({ attr }) => attr.ino);
     const directories = directoriesOf(changes);
     log.append({ time, ops: local.ops, uploadedAt, blocks, inos, directories, footprint }, reliesOn);
     return footprint.ok;
-  }
-
-  #followDirectories({ inodes }: ChangeSet): void {
-    for (const inode of inodes) {
-      const { attr } = inode;
-      if (!isDirectory(attr)) continue;
-      if (isCreated(inode)) this.delegations.created(attr.ino, attr.parent);
-      else if (inode.removed) this.delegations.removed(attr.ino);
-    }
   }
 
   /** To be called before the cache is dropped. A replay may need the names of changed files. */
@@ -188,19 +178,10 @@ export class WriteBehind {
     delegations.files.notePlaces((ino) => log.touches(ino), log.replays.places);
   }
 
-  /** Must be called for each commit that took effect, here or in the cluster. */
-  applied(ops: readonly Op[], { inodes, edits }: AnsweredChangeSet): void {
-    this.delegations.files.named(edits?.entries ?? []);
-    for (const op of ops) {
-      const move = moveBy(op);
-      if (move === undefined) continue;
-      const { parent } = move.from;
-      for (const { attr } of inodes) {
-        if (attr.ino === parent || attr.ino === move.to.parent) continue;
-        if (!isDirectory(attr)) this.delegations.moved(attr);
-        else if (this.#isStaging(parent)) this.#stage(parent);
-      }
-    }
+  /** Must be called for each commit that the cluster has applied. */
+  applied(ops: readonly Op[], changes: AnsweredChangeSet): void {
+    this.delegations.files.named(changes.edits?.entries ?? []);
+    this.#moves.applied(ops, changes);
   }
 
   /**
@@ -232,16 +213,7 @@ export class WriteBehind {
    * the delegation that covers it, the delegation is given back first.
    */
   async #prepare(ops: readonly Op[]): Promise<void> {
-    const directories: number[] = [];
-    for (const op of ops) {
-      const move = moveBy(op);
-      if (move === undefined || !this.#leavesDelegation(op)) continue;
-      this.#stage(move.from.parent);
-      directories.push(
-        ...this.delegations.rootsOf(move.from.parent),
-        ...this.delegations.rootsOf(move.to.parent),
-      );
-    }
+    const directories = this.#moves.prepare(ops);
     if (directories.length > 0) await this.#giveBack(directories);
     this.locks.asking(ops);
   }
@@ -355,7 +327,7 @@ export class WriteBehind {
 
   /** From now on, the cluster decides all changes in these directories. */
   #end(directories: readonly number[]): void {
-    this.locks.giveBack(directories);
+    this.locks.giveBack(this.delegations.withJoined(directories));
     this.delegations.giveBack(directories);
     this.#turns.ended(directories);
     this.#dropOutlived();
@@ -375,36 +347,5 @@ export class WriteBehind {
       await this.#hooks.namesEnd();
       await this.log.giveBack(directories);
     });
-  }
-
-  /**
-   * Whether a rename may move a directory out of the delegation that covers it. Other clients could
-   * then reach the directory, and everything below it, without a recall.
-   */
-  #leavesDelegation(op: Op): boolean {
-    const move = moveBy(op);
-    if (move === undefined) return false;
-    const [parent, newParent] = [move.from.parent, move.to.parent];
-    const { delegations } = this;
-    if (`${delegations.rootsOf(parent)}` === `${delegations.rootsOf(newParent)}`) return false;
-    const ends = [this.#cache.entry(parent, move.from.name), this.#cache.entry(newParent, move.to.name)];
-    if (ends.includes(undefined)) return true;
-    const moved = ends.flatMap((entry) => (entry?.type === S_IFDIR ? [entry.ino] : []));
-    // A delegation moves with its directory. Only a cover depends on the path.
-    return moved.length > 0 && [...moved, parent, newParent].some((ino) => delegations.hasCover(ino));
-  }
-
-  /** Whether the operation makes a directory that will probably move away. It gets no cover. */
-  #isStaged(op: Op): boolean {
-    const made = nodeMadeBy(op);
-    return made !== undefined && isDirectory(made) && this.#isStaging(made.parent);
-  }
-
-  #stage(directory: number): void {
-    this.#staging.set(directory, this.#timers.nowMs() + STAGING_MS);
-  }
-
-  #isStaging(directory: number): boolean {
-    return this.#timers.nowMs() < (this.#staging.peek(directory) ?? 0);
   }
 }

@@ -226,6 +226,10 @@ function inodeProblems(ino: number, attr: Attr, about: AboutInode): Problem[] {
       if (links?.count !== attr.nlink || count <= (links.directories.get(directory) ?? 0)) continue;
       problems.push({ check: 'file-names', detail: `it has fewer than ${count} names in ${directory}` });
     }
+    const home = attr.names?.home;
+    if (home !== undefined && links?.count === attr.nlink && !links.directories.has(home)) {
+      problems.push({ check: 'file-names', detail: `it has no name in its home ${home}` });
+    }
     if (about.listing !== undefined) {
       problems.push({ check: 'not-a-directory', detail: `${about.listing.entries} entries are in it` });
     }

@@ -21,11 +21,10 @@ function apply(ctx: CommitContext, op: Link): OpResult {
   if (attr.nlink === 0 && !ctx.adoptOrphan(attr)) fail('ENOENT', 'the inode has no name left');
   if (attr.nlink >= LINK_COUNT_MAX) fail('EMLINK');
 
-  // No single directory covers a file with names in several directories.
   const place =
     attr.nlink === 0 || attr.parent === parentIno
       ? { parent: parentIno, names: undefined }
-      : { parent: 0, names: withName(attr, parentIno) };
+      : ctx.severalNames(attr, withName(attr, parentIno));
   const linked = ctx.update(attr, { nlink: attr.nlink + 1, ...place, ...ctx.ctime() }, false);
   ctx.putDentry(parentIno, op.name, linked);
   ctx.updateDirectory(parentIno, 1, 0);

@@ -63,7 +63,7 @@ function isWithin(ctx: CommitContext, directory: number, ancestor: Attr): boolea
   if (ancestor.nlink === 2) return false;
   let ino = directory;
   for (let depth = 0; depth < DIRECTORY_WALK_MAX; depth++) {
-    const { parent } = ctx.directory(ino);
+    const parent = ctx.ancestry?.(ino, ancestor) ?? ctx.directory(ino).parent;
     if (parent === ancestor.ino) return true;
     if (parent === ino) return false;
     ino = parent;
@@ -124,7 +124,7 @@ function settle(ctx: CommitContext, moved: Attr, oldParent: number, parent: numb
   // The other names of a file stay where they are.
   const hasOtherNames = !isDirectory(attr) && attr.nlink > 1 && attr.parent !== parent;
   const place = hasOtherNames
-    ? { parent: 0, names: movedName(attr, oldParent, parent) }
+    ? ctx.severalNames(attr, movedName(attr, oldParent, parent))
     : { parent, names: undefined };
   ctx.update(attr, { ...ctx.ctime(), ...place }, false);
 }

@@ -53,6 +53,7 @@ export interface MetaRequest {
     | { $case: "lockWait"; value: LockWaitRequest }
     | { $case: "readPoint"; value: ReadPointRequest }
     | { $case: "getXattrs"; value: GetXattrsRequest }
+    | { $case: "wantDelegation"; value: WantDelegation }
     | { $case: "looked"; value: Looked }
     | { $case: "reclaim"; value: Reclaim }
     | undefined;
@@ -102,6 +103,7 @@ export interface MetaReply {
     /** push */
     { $case: "recallDelegations"; value: RecallDelegations }
     | { $case: "getXattrs"; value: GetXattrsReply }
+    | { $case: "wantDelegation"; value: WantDelegationReply }
     | { $case: "looked"; value: LendingReply }
     | { $case: "reclaim"; value: LendingReply }
     | //
@@ -402,6 +404,19 @@ export interface ListXattrReply {
   values: Uint8Array[];
   attr: Attr | undefined;
   leased: boolean;
+}
+
+/**
+ * From cluster level 2 on. Asks for a directory that no commit of the client has earned yet. If the
+ * leader agrees, it pushes Granted.
+ */
+export interface WantDelegation {
+  ino: number;
+  /** the client waits for the reply, and then changes entries there */
+  changesEntries: boolean;
+}
+
+export interface WantDelegationReply {
 }
 
 export interface StatFsRequest {
@@ -753,6 +768,9 @@ export const MetaRequest: MessageFns<MetaRequest> = {
       case "getXattrs":
         GetXattrsRequest.encode(message.body.value, writer.uint32(290).fork()).join();
         break;
+      case "wantDelegation":
+        WantDelegation.encode(message.body.value, writer.uint32(562).fork()).join();
+        break;
       case "looked":
         Looked.encode(message.body.value, writer.uint32(482).fork()).join();
         break;
@@ -952,6 +970,14 @@ export const MetaRequest: MessageFns<MetaRequest> = {
             message.body = { $case: "getXattrs", value: GetXattrsRequest.decode(reader, reader.uint32()) };
             continue;
           }
+          case 70: {
+            if (tag !== 562) {
+              break;
+            }
+
+            message.body = { $case: "wantDelegation", value: WantDelegation.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 60: {
             if (tag !== 482) {
               break;
@@ -1071,6 +1097,9 @@ export const MetaReply: MessageFns<MetaReply> = {
         break;
       case "getXattrs":
         GetXattrsReply.encode(message.body.value, writer.uint32(290).fork()).join();
+        break;
+      case "wantDelegation":
+        WantDelegationReply.encode(message.body.value, writer.uint32(562).fork()).join();
         break;
       case "looked":
         LendingReply.encode(message.body.value, writer.uint32(482).fork()).join();
@@ -1323,6 +1352,14 @@ export const MetaReply: MessageFns<MetaReply> = {
             }
 
             message.body = { $case: "getXattrs", value: GetXattrsReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 70: {
+            if (tag !== 562) {
+              break;
+            }
+
+            message.body = { $case: "wantDelegation", value: WantDelegationReply.decode(reader, reader.uint32()) };
             continue;
           }
           case 60: {
@@ -3481,6 +3518,98 @@ export const ListXattrReply: MessageFns<ListXattrReply> = {
             message.leased = reader.bool();
             continue;
           }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseWantDelegation(): WantDelegation {
+  return { ino: 0, changesEntries: false };
+}
+
+export const WantDelegation: MessageFns<WantDelegation> = {
+  encode(message: WantDelegation, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ino !== 0) {
+      writer.uint32(8).uint64(message.ino);
+    }
+    if (message.changesEntries !== false) {
+      writer.uint32(16).bool(message.changesEntries);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WantDelegation {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWantDelegation();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ino = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.changesEntries = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseWantDelegationReply(): WantDelegationReply {
+  return {};
+}
+
+export const WantDelegationReply: MessageFns<WantDelegationReply> = {
+  encode(_: WantDelegationReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WantDelegationReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWantDelegationReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;

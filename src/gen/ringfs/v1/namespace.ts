@@ -104,6 +104,8 @@ export interface Attr {
 /** The directories in which a file has names. If there are very many, some are missing. */
 export interface NameList {
   directories: NamesIn[];
+  /** From level 2 on: one of them with a name of the file. Its delegation covers the file. */
+  home?: number | undefined;
 }
 
 export interface NamesIn {
@@ -1208,13 +1210,16 @@ export const Attr: MessageFns<Attr> = {
 };
 
 function createBaseNameList(): NameList {
-  return { directories: [] };
+  return { directories: [], home: undefined };
 }
 
 export const NameList: MessageFns<NameList> = {
   encode(message: NameList, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.directories) {
       NamesIn.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.home !== undefined) {
+      writer.uint32(16).uint64(message.home);
     }
     return writer;
   },
@@ -1238,6 +1243,14 @@ export const NameList: MessageFns<NameList> = {
             }
 
             message.directories.push(NamesIn.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.home = longToNumber(reader.uint64());
             continue;
           }
         }

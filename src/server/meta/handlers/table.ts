@@ -20,6 +20,7 @@ import { readPoint } from './read-point.ts';
 import { reconcileBlocks } from './reconcile-blocks.ts';
 import { statFs } from './stat-fs.ts';
 import { topology } from './topology.ts';
+import { wantDelegation } from './want-delegation.ts';
 
 type ValueOf<Body extends { readonly $case: string; readonly value: unknown }, C extends string> = Extract<
   Body,
@@ -66,6 +67,7 @@ const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: 
   lockWait: { needs: 'session', run: lockWait },
   looked: { needs: 'session', run: looked },
   reclaim: { needs: 'session', run: reclaim },
+  wantDelegation: { needs: 'session', run: wantDelegation },
   goodbye: { needs: 'session', run: goodbye },
 };
 

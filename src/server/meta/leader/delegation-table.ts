@@ -237,6 +237,17 @@ export class DelegationTable {
   }
 
   /**
+   * The session has moved a directory. A directory that it has made under one of its delegations
+   * may now be below another one, which was granted later.
+   */
+  movedDirectory(session: number): void {
+    const roots = [...this.#firstInos.keys()].filter((root) => this.#holders.get(root) === session);
+    const isKnown = roots.length === this.#held.get(session);
+    const first = isKnown ? Math.min(...roots.map((root) => this.#firstInos.get(root)!)) : 0;
+    for (const root of roots) this.#firstInos.set(root, first);
+  }
+
+  /**
    * The state machine passes over directories that are delegated by then. Resolves when the session
    * was told. Never rejects.
    */

@@ -1,6 +1,6 @@
 import { LruMap } from '../../../base/lru-map.ts';
 import { isDirectory } from '../../../base/posix.ts';
-import { hasNewData } from '../../../core/namespace/change-set.ts';
+import { hasNewData, renamedDirectories } from '../../../core/namespace/change-set.ts';
 import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import type { ChangeSet } from '../../../core/namespace/types.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
@@ -10,6 +10,7 @@ import {
   DELEGATION_MEMORY_MAX,
   DELEGATION_STRIDE_MS,
   DELEGATION_WALK_MIN,
+  DELEGATIONS_PER_RENAME_MAX,
   DELEGATIONS_PER_WALK_MAX,
 } from '../limits.ts';
 import type { DelegationTable } from './delegation-table.ts';
@@ -61,6 +62,8 @@ export class GrantPolicy {
   /** The last walk below each directory. */
   readonly #walks = new LruMap<number, Walk>(DELEGATION_MEMORY_MAX);
   readonly #strides = new LruMap<number, Stride>(DELEGATION_MEMORY_MAX);
+  /** The last session that renamed a subdirectory of each directory. */
+  readonly #renamers = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
   /** The last session that used each file or directory. */
   readonly #users = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
   readonly #removals: RemovalWalks;
@@ -79,10 +82,11 @@ export class GrantPolicy {
    * A commit of the session was applied. If it has changed no entries, it has only changed files or
    * attributes, as `chmod -R` does.
    */
-  committed(session: number, { inodes }: ChangeSet): void {
+  committed(session: number, { inodes, edits }: ChangeSet): void {
     const changed = inodes.filter((inode) => isDirectory(inode.attr) && !inode.removed && hasNewData(inode));
     for (const { attr } of changed) this.proposeGrant(session, attr);
     if (changed[0] !== undefined) void this.#proposeRemoved(session, changed[0].attr, inodes);
+    for (const { ino, from } of renamedDirectories(edits)) void this.#renamed(session, ino, from);
     if (changed.length > 0) return;
     for (const { attr } of inodes) {
       const directory = coveringDirectory(attr);
@@ -101,6 +105,21 @@ export class GrantPolicy {
     } catch (error) {
       logger.debug({ err: error, ino: directory.ino }, 'a tree could not be read, and is not delegated');
     }
+  }
+
+  /**
+   * A rename needs the delegation of the directory that it moves. A session that has renamed two
+   * subdirectories of one parent probably renames the others too. Never rejects.
+   */
+  async #renamed(session: number, directory: number, parent: number): Promise<void> {
+    const { delegations } = this.#c;
+    const again = this.#renamers.peek(parent) === session;
+    if (again) this.#renamers.delete(parent);
+    else this.#renamers.set(parent, session);
+    if (!again || !delegations.accepts(session)) return;
+    const siblings = await this.#subdirectories(session, directory, parent).catch(() => []);
+    const inos = siblings.slice(0, DELEGATIONS_PER_RENAME_MAX);
+    if (inos.length > 0 && delegations.accepts(session)) await delegations.propose(session, inos);
   }
 
   /** The pause doubles if the directory is recalled again soon. */

@@ -2,7 +2,7 @@ import { assert } from '../../../base/assert.ts';
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { S_IFDIR } from '../../../base/posix.ts';
-import { isCreated } from '../../../core/namespace/change-set.ts';
+import { isCreated, renamedDirectories } from '../../../core/namespace/change-set.ts';
 import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import { levelOf } from '../../../core/namespace/level.ts';
 import {
@@ -295,6 +295,8 @@ export class LeaderState {
       if (outcome.granted !== undefined) this.delegations.granted(outcome.granted);
       const made = isBatch(outcome) ? outcome.changes?.inodes.findLast(isCreated) : undefined;
       if (made !== undefined) this.delegations.made(outcome.session, made.attr.ino);
+      const moved = outcome.changes && renamedDirectories(outcome.changes.edits);
+      if (moved !== undefined && moved.length > 0) this.delegations.movedDirectory(outcome.session);
     }
     // The directories of a batch are delegated already.
     for (const { outcome } of batch) {
