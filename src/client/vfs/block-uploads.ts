@@ -47,8 +47,9 @@ export class BlockUploads {
     const { meta, blocks } = this.#core;
     const bytes = groupBytes + slice.bytes;
     // Data under a lock is stored before the lock is given back, which mostly follows at once.
-    if (state.exclusiveLocks > 0 || slice.uncertainFrom !== undefined || state.failedAttempts > 0)
+    if (state.exclusiveLocks > 0 || slice.uncertainFrom !== undefined || state.failedAttempts > 0) {
       return false;
+    }
     for (;;) {
       const { storage } = slice;
       const credit = Math.min(meta.blockCredit ?? 0, blocks.promptBytes);

@@ -48,8 +48,9 @@ export class DelegationCheck {
       this.#world.fail(new Violation('delegation', message));
     }
     for (const { attr } of changes?.inodes ?? []) {
-      if (this.#covers.get(attr.ino)?.some((cover) => !cover.ended && cover.session !== session) !== true)
+      if (this.#covers.get(attr.ino)?.some((cover) => !cover.ended && cover.session !== session) !== true) {
         continue;
+      }
       const message = `entry ${index} of session ${session} changed directory ${attr.ino} under another's cover`;
       this.#world.fail(new Violation('delegation', message));
     }

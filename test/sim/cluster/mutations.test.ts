@@ -101,7 +101,7 @@ const CASES: readonly Case[] = [
     finds: /operations do not end/,
   },
   { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 10 },
-  { mistake: 'move-with-cover', checks: ['linearizability'], profile: 'trees', from: 41, finds: /tree/ },
+  { mistake: 'move-with-cover', checks: ['linearizability'], profile: 'trees', from: 54, finds: /tree/ },
   { mistake: 'covers-apart', checks: ['linearizability'], profile: 'trees', from: 19, finds: /tree/ },
   { mistake: 'move-unnoticed', checks: ['linearizability'], profile: 'trees', from: 9, finds: /tree/ },
   { mistake: 'handle-past-cover', checks: ['linearizability'], profile: 'trees', from: 1, finds: /tree/ },

@@ -84,8 +84,9 @@ export class TreeUser {
     const known = [...this.#directories, ...this.#files];
     if (dice < 15) return { kind: 'mkdir', ...place(), label: ++this.#tree.counter };
     if (dice < 23) return { kind: 'mkfile', ...place(), label: ++this.#tree.counter };
-    if (dice < 29 && this.#files.length > 0)
+    if (dice < 29 && this.#files.length > 0) {
       return { kind: 'link', ...place(), label: this.#pick(this.#files) };
+    }
     if (dice < 33) return { kind: 'rmdir', ...usedPlace() };
     if (dice < 38) return { kind: 'rmfile', ...usedPlace() };
     if (dice < 60) {

@@ -93,8 +93,9 @@ class PacksRun {
       if (kind === 'make') {
         this.#files.push(await user.make());
         // Its blocks may still be on their way.
-        if (this.#random.below(8) === 0)
+        if (this.#random.below(8) === 0) {
           await this.#use(this.#pick([user, user, ...this.#users]), 'read', this.#files.at(-1)!);
+        }
         this.counts.files++;
       } else if (this.#files.length > 0) {
         await this.#use(user, kind, this.#pick(this.#files));

@@ -35,7 +35,7 @@ export class BlockCredit {
     return fits && now - atMs <= BLOCK_NODE_ALIVE_MS ? BLOCK_CREDIT_BYTES : 0;
   }
 
-  /** Never rejects. Without a majority of the nodes, puts may have to wait, and there is no room. */
+  /** Never rejects. Without a majority of the nodes, puts may wait, so there is no room. */
   async #check(atMs: number): Promise<void> {
     this.#checkedMs = atMs;
     const nodes = (await this.#states().catch(() => [])).filter(takesBlocks);
