@@ -27,7 +27,7 @@ const commentWidth = {
 };
 
 export default [
-  { ignores: ['dist/**', 'src/gen/**', 'node_modules/**', '*.cjs', '*.js', 'scripts/**'] },
+  { ignores: ['dist/**', 'src/gen/ringfs/**', 'node_modules/**', '*.cjs', '*.js', 'scripts/**'] },
   {
     files: ['src/**/*.ts', 'mount/**/*.ts', 'test/**/*.ts'],
     linterOptions: { reportUnusedDisableDirectives: 'error' },
