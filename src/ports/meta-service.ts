@@ -148,7 +148,6 @@ export interface MetaService {
   lastingLookup?(parent: Ino, name: Uint8Array): Attr | null | undefined;
   /** See FileSystem. */
   mayKeepNames(directory: Ino): boolean;
-  onNamesEnd(listener: () => Promise<void>): void;
   /**
    * Called when changes that `commit` had answered were lost, or have met a conflict in a replay.
    * The next commit that names one of the inodes fails with EIO.

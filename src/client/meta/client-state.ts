@@ -163,7 +163,6 @@ export class ClientState {
             logger.debug({ err: error, ino: request.ino }, 'asking for a delegation failed');
           }
         },
-        namesEnd: () => this.listeners.namesEnd(),
         readLocks: async (wanted) => {
           const { value } = await this.requests.ask('getLock', { wanted }, this.deadline('setlk', undefined));
           return value.alone?.locks;

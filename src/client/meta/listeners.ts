@@ -15,7 +15,6 @@ export class Listeners {
   /** See the methods of MetaService that set these. */
   onLoss: (inos: readonly Ino[], error: FsError) => void = () => undefined;
   onRecovery: () => void = () => undefined;
-  namesEnd: () => Promise<void> = () => Promise.resolve();
 
   constructor(logger: Logger) {
     this.#logger = logger;

@@ -193,10 +193,6 @@ export class MetaClient extends MetaReads implements MetaService {
     return this.#state.writeBehind?.mayKeepNames(directory) === true;
   }
 
-  onNamesEnd(listener: () => Promise<void>): void {
-    this.#state.listeners.namesEnd = listener;
-  }
-
   onLoss(listener: (inos: readonly Ino[], error: FsError) => void): void {
     this.#state.listeners.onLoss = listener;
   }

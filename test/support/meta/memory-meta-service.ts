@@ -358,10 +358,6 @@ export class MemoryMetaService implements MetaService {
     return false;
   }
 
-  onNamesEnd(): void {
-    // The kernel keeps no names.
-  }
-
   answersAhead(): boolean {
     return this.ahead;
   }

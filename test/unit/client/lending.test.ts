@@ -20,7 +20,6 @@ class Scene {
   readonly reclaims = this.cluster.count('reclaim');
   writer!: MetaClient;
   reader!: MetaClient;
-  namesEnds = 0;
 
   static async start(prepare?: (cluster: MetaCluster) => void): Promise<Scene> {
     const scene = new Scene();
@@ -28,7 +27,6 @@ class Scene {
     prepare?.(cluster);
     scene.writer = await cluster.leased('a', { worksAhead: true });
     scene.reader = await cluster.leased('b', { worksAhead: true });
-    scene.writer.onNamesEnd(async () => void scene.namesEnds++);
     await scene.make(mkdir(ROOT_INO, 'first'));
     await timers.until(() => scene.writer.mayKeepNames(ROOT_INO), 1000, 'a delegation');
     await timers.resolve(scene.writer.readdir(ROOT_INO, bytes(''), 100, true));
@@ -71,7 +69,7 @@ test('one look serves a whole tree, and ends neither a delegation nor the names 
   const { requests } = scene.reader.stats();
   for (const directory of directories) await scene.list(directory);
   assert.equal(scene.reader.stats().requests, requests);
-  assert.deepEqual([scene.looks(), scene.namesEnds, scene.writer.stats().delegationsRecalled], [1, 0, 0]);
+  assert.deepEqual([scene.looks(), scene.writer.stats().delegationsRecalled], [1, 0]);
 });
 
 test('a directory is lent too if its writer has ended just before the look', async () => {
@@ -136,12 +134,12 @@ test('a writer and a reader that never pause both go on, and the writer has most
   assert.equal(writer.stats().delegationsRecalled, 0);
 });
 
-test('a change by the reader waits for the names in the kernel, also in a new directory', async () => {
+test('a change by the reader recalls the delegation, also in a new directory', async () => {
   const scene = await Scene.start();
   const [directory] = await scene.tree(1);
   await scene.list(directory!);
   await scene.timers.resolve(scene.reader.commit([unlink(directory!, 'f')]));
-  assert.equal(scene.namesEnds, 1);
+  assert.equal(scene.writer.stats().delegationsRecalled, 1);
   assert.equal(await scene.timers.resolve(scene.writer.lookup(directory!, bytes('f'))), undefined);
 });
 

@@ -5,6 +5,7 @@ import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { CHANGES_PER_BATCH_MAX, CHUNK_SIZE_BYTES } from '../../../src/base/limits.ts';
 import { BATCHES_IN_FLIGHT_MAX, STAGING_MS } from '../../../src/client/limits.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { ChangeLog } from '../../../src/client/meta/write-behind/change-log.ts';
 import { Moves } from '../../../src/client/meta/write-behind/moves.ts';
 import { isPacked } from '../../../src/core/namespace/extents.ts';
 import { RELATIVE_INO_MAX, RESERVED_INOS } from '../../../src/core/namespace/limits.ts';
@@ -411,15 +412,14 @@ test('directories that are built in one place and moved to another end delegatio
   const cluster = new MetaCluster();
   const target = await inoOf(cluster, await cluster.leased('b'), mkdir(ROOT_INO, 'target'));
   const { client } = await ahead(cluster);
-  let ends = 0;
-  client.onNamesEnd(async () => void ends++);
+  const giveBack = t.mock.method(ChangeLog.prototype, 'giveBack');
   for (let i = 0; i < 10; i++) {
     await inoOf(cluster, client, mkfile(await inoOf(cluster, client, mkdir(ROOT_INO, 'new')), 'file'));
     await cluster.timers.resolve(client.lookup(target, bytes(`d${i}`)));
     await inoOf(cluster, client, rename(ROOT_INO, 'new', target, `d${i}`));
     await cluster.timers.advance(STAGING_MS / 4);
   }
-  assert.equal(ends, 1);
+  assert.equal(giveBack.mock.callCount(), 1);
   await cluster.timers.advance(STAGING_MS);
   const { changesAhead } = client.stats();
   await inoOf(cluster, client, mkdir(ROOT_INO, 'stays'));

@@ -28,8 +28,6 @@ export interface WriteBehindHooks
   seenIndex(): number;
   /** The cluster has at least this level. */
   level(): number;
-  /** Resolves when the kernel keeps no names of directories that are being given back. */
-  namesEnd(): Promise<void>;
   /** The next change of these inodes by another client may come without a recall. */
   onForgotten(inos: readonly number[]): void;
 }
@@ -300,10 +298,7 @@ export class WriteBehind {
   connected(): void {
     if (this.#wasConnected) {
       this.#givingAllBack++;
-      void this.#hooks
-        .namesEnd()
-        .then(() => this.log.giveBack('all'))
-        .then(() => this.#givingAllBack--);
+      void this.log.giveBack('all').then(() => this.#givingAllBack--);
     }
     this.#wasConnected = true;
   }
@@ -341,11 +336,7 @@ export class WriteBehind {
   /** Never rejects. */
   async #giveBack(directories: readonly number[]): Promise<void> {
     this.#end(directories);
-    // The changes travel while the names in the kernel expire.
     this.log.seal();
-    await this.delegations.files.returning(directories, async () => {
-      await this.#hooks.namesEnd();
-      await this.log.giveBack(directories);
-    });
+    await this.delegations.files.returning(directories, () => this.log.giveBack(directories));
   }
 }

@@ -301,7 +301,7 @@ export class DelegationTable {
       [...delegations, ...files].map(({ ino }) => ino),
       session,
       // The holder of a file has its pending changes in its cache.
-      (file) => this.#holders.has(file),
+      (file) => this.holderOf(file),
     );
     if (settled === undefined) announce();
     else this.#noteAnnouncing(session, settled.then(announce));

@@ -64,8 +64,6 @@ export interface LeaseStats {
  * docs/internals/leases.md has the whole proof.
  */
 export class LeaseTable {
-  /** The session that holds a delegated file. Loans sets it, because it lends such files. */
-  holderOf: (file: number) => number | undefined = () => undefined;
   readonly #timers: Timers;
   readonly #leasesPerSessionMax: number;
   readonly #holders = new Set<Holder>();
@@ -261,12 +259,12 @@ export class LeaseTable {
   recallDirectories(
     directories: readonly number[],
     exceptSession: number,
-    isDelegated: (file: number) => boolean = () => false,
+    holderOf: (file: number) => number | undefined = () => undefined,
   ): Promise<unknown> | undefined {
     const inos = [...directories];
     const foreign = new SetMap<number, number>();
     for (const file of directories.flatMap((directory) => [...this.#files.in(directory)])) {
-      const holder = (isDelegated(file) ? this.holderOf(file) : undefined) ?? exceptSession;
+      const holder = holderOf(file) ?? exceptSession;
       if (holder === exceptSession) inos.push(file);
       else foreign.add(holder, file);
     }

@@ -8,7 +8,7 @@ import type { SessionTable } from './sessions.ts';
 
 export interface LoansComponents {
   readonly timers: Timers;
-  readonly leases: Pick<LeaseTable, 'recallDirectories' | 'holderOf'>;
+  readonly leases: Pick<LeaseTable, 'recallDirectories'>;
   readonly sessions: Pick<SessionTable, 'get'>;
   readonly delegations: Pick<DelegationTable, 'recall' | 'holderOf'>;
 }
@@ -39,7 +39,6 @@ export class Loans {
 
   constructor(components: LoansComponents) {
     this.#c = components;
-    components.leases.holderOf = (file) => components.delegations.holderOf(file);
   }
 
   /** Number of answered looks. A read takes it before its barrier, and passes it to `lend`. */
@@ -130,7 +129,7 @@ export class Loans {
       link,
       tick: () => ++this.#tick,
       recallLeases: (directories) =>
-        leases.recallDirectories(directories, session, (file) => delegations.holderOf(file) !== undefined),
+        leases.recallDirectories(directories, session, (file) => delegations.holderOf(file)),
     });
     this.#lenders.set(session, lender);
     return lender;
