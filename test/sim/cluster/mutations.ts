@@ -6,6 +6,7 @@ import { OwnVersions } from '../../../src/client/meta/replay/own-versions.ts';
 import { Replay } from '../../../src/client/meta/replay/replay.ts';
 import { HeldDelegations } from '../../../src/client/meta/write-behind/held-delegations.ts';
 import { TABLE } from '../../../src/core/namespace/keys.ts';
+import { RowView } from '../../../src/core/namespace/row-view.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import { type Batch, Command, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import {
@@ -105,7 +106,7 @@ function commitOldTerms(world: SimWorld): LinkTampering {
   };
 }
 
-/** A deposed leader goes on to answer reads for some time. */
+/** A deposed leader goes on to answer reads for some time. Commits wait, so its clients stay. */
 function overstay(replica: Replica, world: SimWorld): Replica {
   let deposedMs = Number.NEGATIVE_INFINITY;
   const leads = (): boolean => replica.isLeader() || world.nowMs - deposedMs < OVERSTAY_MS;
@@ -114,6 +115,11 @@ function overstay(replica: Replica, world: SimWorld): Replica {
     readBarrier: async () => {
       if (!leads()) throw new NotLeaderError(undefined);
     },
+    proposeAndRead: (command) =>
+      replica.proposeAndRead(command).catch(async (error: unknown) => {
+        await new Promise<void>((resolve) => world.queue.after(OVERSTAY_MS, resolve));
+        throw error;
+      }),
     onRoleChange: (listener) => {
       replica.onRoleChange((role, term) => {
         if (role === 'leader') return listener(role, term);
@@ -288,15 +294,12 @@ export const MUTATIONS = {
       if (server === 's2') loseRow(disk);
     },
   },
-  /**
-   * Reads do not wait until the state has all answered commits, nor confirm that this server still
-   * leads. The disk is slow, so that both matter.
-   */
-  'read-without-barrier': {
-    disk: (disk) => {
-      disk.tamper = () => ({ sync: true });
+  /** Reads see only the rows that the store has, and miss those of the last commits. */
+  'read-stored-rows': {
+    methods: (mock) => {
+      mock.method(RowView.prototype, 'unwritten', () => undefined);
+      mock.method(RowView.prototype, 'unwrittenWhere', () => []);
     },
-    replica: (replica) => changed(replica, { readBarrier: async () => undefined, leaseValid: () => true }),
   },
   /** A read ignores changes of the inodes that it finds, if they came before it found them. */
   'lease-unseen-inodes': { methods: (mock) => void mock.getter(LeaseTable.prototype, 'changes', () => 0) },
