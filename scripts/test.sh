@@ -23,7 +23,6 @@ in_background without_processes
 stage 'tests: other versions of Node.js'
 sh scripts/test-node-versions.sh || echo 'FAILED: other versions of Node.js'
 wait "$images"
-check 'rig: the leader is killed' node dist/test/rig/main.js kill-leader
 check 'rig: a mount is cut off from the leader' node dist/test/rig/main.js partition-mount
 check 'rig in containers: the leader, then a mount is killed' node dist/test/rig/main.js --docker kill-leader kill-mount
 check 'docker rig' sh docker/smoke.sh

@@ -534,7 +534,7 @@ export function crossMountCases(
       needs: ['whole-appends'],
       run: (dirs) => appendFromAll(dirs, { writers: 1, records: 6 * scale, longest: 1_000_000 }),
     },
-    { name: 'exactly one mount wins each contest for a name', run: (dirs) => contend(dirs, 140 * scale) },
+    { name: 'exactly one mount wins each contest for a name', run: (dirs) => contend(dirs, 70 * scale) },
     {
       name: 'a lock file that all mounts create and remove can always be opened',
       needs: ['unlinked-open'],

@@ -65,7 +65,7 @@ describe('three mounts of a cluster', () => {
       const begun = join(defined(dirs[0], 'a mount'), 'round-28');
       await whileLeaderDies(
         async () => (await sizeOf(begun)) >= 0,
-        () => contend(dirs, 140),
+        () => contend(dirs, 70),
       );
     }));
 

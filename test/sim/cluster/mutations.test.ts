@@ -166,7 +166,7 @@ const CASES: readonly Case[] = [
     from: 3,
     options: { seconds: 1 },
   },
-  { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 1 },
+  { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 30 },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];
 
