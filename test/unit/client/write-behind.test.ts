@@ -419,7 +419,10 @@ test('directories that are built in one place and moved to another end delegatio
     await inoOf(cluster, client, rename(ROOT_INO, 'new', target, `d${i}`));
     await cluster.timers.advance(STAGING_MS / 4);
   }
-  assert.equal(giveBack.mock.callCount(), 1);
+  const ends = giveBack.mock.calls.filter(
+    ({ arguments: [inos] }) => inos === 'all' || inos?.includes(ROOT_INO),
+  );
+  assert.equal(ends.length, 1);
   await cluster.timers.advance(STAGING_MS);
   const { changesAhead } = client.stats();
   await inoOf(cluster, client, mkdir(ROOT_INO, 'stays'));

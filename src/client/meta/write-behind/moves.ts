@@ -34,7 +34,7 @@ export class Moves {
   readonly #hooks: MovesHooks;
   /**
    * Directories whose delegation ended because a directory moved out of them. Installers do this
-   * for each package. A commit for each mkdir(2) is faster than the wait for the kernel's names.
+   * for each package. A commit for each mkdir(2) is faster than a new delegation each time.
    * The value is the time at which the directory stops counting as one.
    */
   readonly #staging = new LruMap<number, number>(STAGING_DIRECTORIES_MAX);

@@ -120,6 +120,7 @@ describe('data of commit bfeb8cb', () => {
     const [first, deep] = ['/first', '/first/deep'].map((name) => old.tree('data')[name]!.ino);
     assert.equal(attrOf('/first/random')?.parent, first);
     assert.deepEqual(attrOf('/first/size-8193')?.names, {
+      home: undefined,
       directories: [first, deep].map((ino) => ({ ino, count: 1 })),
     });
 

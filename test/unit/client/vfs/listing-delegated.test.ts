@@ -12,7 +12,9 @@ async function prepared(): Promise<{ readonly cluster: MetaCluster; readonly gat
   const cluster = new MetaCluster();
   const { timers } = cluster;
   const mount = await cluster.leased('mount', { worksAhead: true });
-  const directory = (await timers.resolve(mount.commit([mkdir(ROOT_INO, 'd')]))).results[0]?.ino as Ino;
+  // If the mount had the parent too, it would lend both.
+  const maker = await cluster.leased('maker');
+  const directory = (await timers.resolve(maker.commit([mkdir(ROOT_INO, 'd')]))).results[0]?.ino as Ino;
   await timers.resolve(mount.commit([mkfile(directory, 'f')]));
   await timers.until(() => mount.mayKeepNames(directory), 1000, 'a delegation');
   const gateway = await cluster.leased('gateway');
