@@ -13,7 +13,7 @@ interface AheadChange {
   readonly inodes: readonly string[];
   readonly answeredAt: number;
   /** Each time that the cluster has applied it. */
-  readonly applied: { readonly at: number; readonly inodes: readonly string[] }[];
+  readonly applied: { readonly at: number; readonly inodes: readonly string[]; readonly names: string }[];
 }
 
 /** A client has changed an inode in the cluster. */
@@ -22,6 +22,8 @@ interface Touch {
   readonly at: number;
   readonly wrote: boolean;
 }
+
+const CONFLICT = '(conflict of';
 
 /** An inode keeps its time of birth when a replay gives it another number. */
 const identityOf = ({ btimeSec, btimeNsec }: Attr): string => `${btimeSec}.${btimeNsec}`;
@@ -99,10 +101,13 @@ export class AnsweredChanges {
     if (change === undefined) return undefined;
     const inodes = touched?.map(({ attr }) => identityOf(attr!)) ?? change.inodes;
     // A conflict copy is another inode. A new inode is made again only if no trace of it is left.
-    const earlier = change.applied.find((each) => each.inodes[0] === inodes[0]);
+    // Another caller of the client may have changed other names at the same virtual time.
+    const names = ops.flatMap(namesOf).join('/');
+    const isSame = (other: string): boolean => other === names || `${other}${names}`.includes(CONFLICT);
+    const earlier = change.applied.find((each) => each.inodes[0] === inodes[0] && isSame(each.names));
     const isOnce = kindsOf(ops) === 'appendExtents' || !this.#isTouchedByOthers(change, inodes.slice(0, 1));
     if (earlier !== undefined && isOnce) this.#world.fail(new Violation('replayed-twice', key));
-    change.applied.push({ at, inodes });
+    change.applied.push({ at, inodes, names });
     return change;
   }
 
@@ -211,8 +216,12 @@ export class AnsweredChanges {
   }
 }
 
-function hasConflictName({ body }: Op): boolean {
-  const value = body?.value ?? {};
-  const name = 'newName' in value ? value.newName : 'name' in value ? value.name : undefined;
-  return name instanceof Uint8Array && text(name).includes('(conflict of');
+/** The name that an operation makes comes last. */
+function namesOf({ body }: Op): string[] {
+  const { name, newName } = (body?.value ?? {}) as { name?: Uint8Array; newName?: Uint8Array };
+  return [name, newName].flatMap((each) => (each === undefined ? [] : [text(each)]));
+}
+
+function hasConflictName(op: Op): boolean {
+  return namesOf(op).at(-1)?.includes(CONFLICT) === true;
 }

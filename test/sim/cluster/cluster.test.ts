@@ -50,6 +50,8 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [269127064, 'revoked', 'a rename without effect relied on no delegation, and had an effect later'],
   [3576857219, 'ahead', 'the checker forgot an inode number that only an answer in doubt had shown'],
   [366418569, 'trees', 'the checker forgot the cover of a directory whose own delegation had ended'],
+  [2079483280, 'trees', 'the checker ended a cover below a delegation that had moved'],
+  [11503420, 'walks', 'the checker took two changes at one instant for one that was applied twice'],
   [116, 'mixed', 'timers that fired early were set again without end'],
 ];
 

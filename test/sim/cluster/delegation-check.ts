@@ -76,7 +76,8 @@ export class DelegationCheck {
     const isCut = (ino: number, hasMoved: boolean): boolean => {
       if (!isCovered(ino)) return false;
       const [parent, moved] = [this.#parents.get(ino)!, hasMoved || this.#moved.has(ino)];
-      return isCovered(parent) ? isCut(parent, moved) : moved && !isHeld(parent);
+      if (isHeld(parent)) return false;
+      return isCovered(parent) ? isCut(parent, moved) : moved;
     };
     if (givenBack.length === 0 && inodes.length === 0) return;
     for (const ino of [...this.#covers.keys()].filter((each) => isCut(each, false))) this.#covers.delete(ino);
