@@ -48,7 +48,8 @@ export async function audit(site: Site): Promise<void> {
       site.ring.nodes.every(({ acceptedMs }) => acceptedMs > sinceMs)
     );
   });
-  compareRows(site);
+  // A replica stores its rows a little after it has applied them.
+  await site.until('agreement', 'the replicas have stored the same rows', () => haveSameRows(site));
   ledger.check(files);
   const { findings } = await namespaceFindings(site.servers[0]!.disk.image().memory.stateRows!);
   for (const { check, detail } of findings) world.expect(false, 'rows', `${check}: ${detail}`);
@@ -62,7 +63,7 @@ function isCaughtUp(site: Site): boolean {
   );
 }
 
-function compareRows({ world, servers }: Site): void {
+function haveSameRows({ servers }: Site): boolean {
   const rowsOf = ({ disk }: MetaMachine): Uint8Array =>
     Buffer.concat(
       disk.memory
@@ -71,11 +72,7 @@ function compareRows({ world, servers }: Site): void {
         .flat(),
     );
   const [first, ...others] = servers.map(rowsOf);
-  world.expect(
-    others.every((rows) => equalBytes(rows, first!)),
-    'agreement',
-    'replicas have different rows at one index',
-  );
+  return others.every((rows) => equalBytes(rows, first!));
 }
 
 /** A new mount, which has nothing in its cache. */

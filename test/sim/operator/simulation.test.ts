@@ -12,6 +12,7 @@ const FOUND: readonly number[] = [
   28, // The blocks of a lost history were collected a few at a time, below the brake's threshold.
   2197151454, // A program appended to a file that it deleted at the same time.
   3096850479, // An old image was accepted once its log was compacted.
+  3133906218, // The audit compared stores that had not written their last entry yet.
   3141834853, // A line that a lost majority had committed was taken for pending.
   3707245032, // Mounts replayed their changes into an old image, before it was fenced.
 ];
