@@ -1,6 +1,5 @@
 import type { ServerId } from '../../../src/base/ids.ts';
-import { FORMAT_VERSION } from '../../../src/core/namespace/cluster.ts';
-import { LEVEL_MAX } from '../../../src/core/namespace/level.ts';
+import { LEVEL_MAX, rowsVersionOf } from '../../../src/core/namespace/level.ts';
 import type { RaftStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import type { MetaMember } from '../../../src/gen/ringfs/v1/meta.ts';
 import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -60,11 +59,11 @@ export class MemoryReplica implements Replica {
   }
 
   /** The first entry of a cluster. */
-  init(clusterId = 'c1', replicas = 3): void {
+  init(clusterId = 'c1', replicas = 3, level: number = LEVEL_MAX): void {
     this.machine.apply({
       body: {
         $case: 'initCluster',
-        value: { clusterId, replicas, formatVersion: FORMAT_VERSION, time: { sec: 1, nsec: 0 } },
+        value: { clusterId, replicas, formatVersion: rowsVersionOf(level), time: { sec: 1, nsec: 0 } },
       },
     });
   }

@@ -43,6 +43,7 @@ export class MetaCluster {
   constructor(
     options: {
       readonly members?: number;
+      readonly level?: number;
       readonly seed?: number;
       readonly latencyMs?: () => number;
       readonly relays?: boolean;
@@ -63,7 +64,7 @@ export class MetaCluster {
     this.members = Array.from({ length: options.members ?? 3 }, (_, i) => this.#member(`s${i + 1}`));
     const all = this.members.map(({ replica, address }) => ({ id: replica.id, address, voter: true }));
     for (const { replica } of this.members) replica.memberList = all;
-    this.members[0]?.replica.init();
+    this.members[0]?.replica.init(undefined, undefined, options.level);
     this.elect(0);
   }
 

@@ -1,0 +1,36 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { ROOT_INO } from '../../../src/base/ids.ts';
+import { LEVEL } from '../../../src/core/namespace/level.ts';
+import { GrantPolicy } from '../../../src/server/meta/leader/grant-policy.ts';
+import { MetaCluster } from '../../support/meta/meta-cluster.ts';
+import { append, bytes, inline, mkfile } from '../../support/namespace/namespace-ops.ts';
+
+// At level 1, a replica or the next leader may be of RingFS 0.1.0.
+for (const level of [LEVEL.base, LEVEL.epochs]) {
+  const isNew = level === LEVEL.epochs;
+
+  describe(`at level ${level}`, () => {
+    it(`a read ${isNew ? 'borrows' : 'recalls'} a delegated directory`, async () => {
+      const cluster = new MetaCluster({ level });
+      const { timers } = cluster;
+      const writer = await cluster.leased('a', { worksAhead: true });
+      await timers.resolve(writer.commit([mkfile(ROOT_INO, 'first')]));
+      await timers.until(() => writer.stats().delegations === 1, 1000, 'a delegation');
+      await timers.resolve(writer.commit([mkfile(ROOT_INO, 'new')]));
+      const reader = await cluster.leased('b');
+      assert.ok(await timers.resolve(reader.lookup(ROOT_INO, bytes('new'))));
+      assert.equal(writer.stats().delegationsRecalled, isNew ? 0 : 1);
+    });
+
+    it(`a file is ${isNew ? '' : 'not '}delegated by itself`, async (t) => {
+      t.mock.method(GrantPolicy.prototype, 'proposeGrant', () => undefined);
+      const cluster = new MetaCluster({ level });
+      const { timers } = cluster;
+      const writer = await cluster.leased('a', { worksAhead: true });
+      const { ino } = (await timers.resolve(writer.commit([mkfile(ROOT_INO, 'f')]))).results[0]!;
+      for (let i = 0; i < 20; i++) await timers.resolve(writer.commit([append(ino, [inline(0, 'x')])]));
+      assert.equal(writer.stats().changesAhead > 0, isNew);
+    });
+  });
+}
