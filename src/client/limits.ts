@@ -118,8 +118,6 @@ export const BATCHES_IN_FLIGHT_MAX = 4;
 export const KEPT_BLOCK_BYTES_MAX = 64 * MIB;
 /** A batch is sent when it keeps this much. So the earlier ones end before the limit is reached. */
 export const BATCH_KEPT_BYTES_MAX = KEPT_BLOCK_BYTES_MAX / BATCHES_IN_FLIGHT_MAX;
-/** Bytes of blocks that are answered ahead of their puts, while the speed of puts is unknown. */
-export const AHEAD_BYTES_START = MIB;
 /** Blocks of an answered change are offered to full block nodes again after this time. */
 export const FULL_RING_PAUSE_MS = 2_000;
 /**

@@ -6,12 +6,12 @@ import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { defined } from '../../src/base/assert.ts';
+import type { StatusJson } from '../support/processes/cluster-status.ts';
 import {
   environment,
   type Finished,
   RINGFS_MAIN,
   ringfs,
-  type StatusJson,
   TestCluster,
   until,
 } from '../support/processes/test-cluster.ts';

@@ -10,12 +10,12 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { defined } from '../../src/base/assert.ts';
+import type { StatusJson } from '../support/processes/cluster-status.ts';
 import {
   environment,
   freePorts,
   RINGFS_MAIN,
   ringfs,
-  type StatusJson,
   sha256,
   TestCluster,
   until,

@@ -3,7 +3,7 @@ import { type Deferred, deferred } from '../../base/async.ts';
 import type { BlockId } from '../../base/ids.ts';
 import type { BlockRange, BlockService } from '../../ports/block-service.ts';
 import type { Clock } from '../../ports/clock.ts';
-import { AHEAD_BYTES_START, PUT_BYTES_IN_FLIGHT_MAX, PUT_PROMPT_MS } from '../limits.ts';
+import { AHEAD_BYTES_MAX, AHEAD_BYTES_START, AHEAD_PROMPT_MS } from './limits.ts';
 
 /**
  * The blocks as a mount sees them. A change can be answered while its blocks are still being put.
@@ -29,7 +29,7 @@ export class BlocksAhead implements BlockService {
   }
 
   /**
-   * About so many bytes are stored within PUT_PROMPT_MS. No more are answered ahead, because later
+   * About so many bytes are stored within AHEAD_PROMPT_MS. No more are answered ahead, because later
    * changes and recalls wait for them.
    */
   get promptBytes(): number {
@@ -88,9 +88,9 @@ export class BlocksAhead implements BlockService {
   async put(...request: Parameters<BlockService['put']>): Promise<BlockId> {
     const startMs = this.#clock.nowMs();
     const id = await this.#ring.put(...request);
-    const isPrompt = this.#clock.nowMs() - startMs <= PUT_PROMPT_MS;
+    const isPrompt = this.#clock.nowMs() - startMs <= AHEAD_PROMPT_MS;
     const bytes = isPrompt ? this.#promptBytes + request[0].length : this.#promptBytes / 2;
-    this.#promptBytes = Math.min(bytes, PUT_BYTES_IN_FLIGHT_MAX);
+    this.#promptBytes = Math.min(bytes, AHEAD_BYTES_MAX);
     return id;
   }
 

@@ -1,11 +1,11 @@
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import type { Attr, CommitOk, Op } from '../../gen/ringfs/v1/namespace.ts';
-import type { BlockService } from '../../ports/block-service.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { CommitOptions, MetaService } from '../../ports/meta-service.ts';
 import { BlocksAhead } from './blocks-ahead.ts';
+import type { VfsComponents } from './components.ts';
 import { PositionTable } from './directory-positions.ts';
 import { DirectoryReadAhead } from './directory-read-ahead.ts';
 import { DirtyBudget } from './dirty-budget.ts';
@@ -16,13 +16,6 @@ import { KernelCache } from './kernel-cache.ts';
 import { VFS_FREE_SPACE_MS, VFS_LOSSES_MAX } from './limits.ts';
 import type { VfsOptions } from './options.ts';
 import { interruptible } from './wait.ts';
-
-export interface VfsComponents {
-  readonly meta: MetaService;
-  readonly blocks: BlockService;
-  readonly timers: Timers;
-  readonly logger: Logger;
-}
 
 export type Committed = CommitOk & { readonly index: number };
 

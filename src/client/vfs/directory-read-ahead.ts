@@ -6,7 +6,7 @@ import { LruMap } from '../../base/lru-map.ts';
 import { isRegular } from '../../base/posix.ts';
 import { blockOf } from '../../content/extents.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
-import type { VfsComponents } from './core.ts';
+import type { VfsComponents } from './components.ts';
 import { FileOrder, type ListedFile } from './file-order.ts';
 
 /** Directories that are followed at the same time. */

@@ -112,3 +112,9 @@ export const VFS_INLINE_BYTES_PER_TRANSACTION_MAX = 512 * 1024;
 export const VFS_INLINE_FILE_BYTES_MIN = 1024;
 /** Extents of content that a transaction copies by reference. With more, it is written anew. */
 export const VFS_COPIED_EXTENTS_MAX = 32;
+/** Bytes of blocks that are answered ahead of their puts, while the speed of puts is unknown. */
+export const AHEAD_BYTES_START = MIB;
+/** The most, on a fast link. The credit of the leader limits them too. */
+export const AHEAD_BYTES_MAX = 64 * MIB;
+/** Puts that end within this time count as fast. */
+export const AHEAD_PROMPT_MS = 1_000;

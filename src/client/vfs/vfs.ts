@@ -26,8 +26,9 @@ import type {
 import type { Expectation, FileChange, WholeContent, WholeFiles } from '../../ports/whole-files.ts';
 import type { WriteBackCounters } from './block-uploads.ts';
 import { Compactor } from './compaction.ts';
+import type { VfsComponents } from './components.ts';
 import type { VfsContext } from './context.ts';
-import { type LossCounts, type VfsComponents, VfsCore } from './core.ts';
+import { type LossCounts, VfsCore } from './core.ts';
 import { Locks } from './locks/locks.ts';
 import * as op from './op.ts';
 import { copyRange } from './ops/copy-range.ts';

@@ -3,7 +3,7 @@ import { CommitContext } from '../../../src/core/namespace/context.ts';
 import type { Granted } from '../../../src/core/namespace/types.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
 import { Reach } from '../../../src/server/meta/reach.ts';
-import type { Mutation } from './mutations.ts';
+import type { Mutation } from './mutation.ts';
 
 /** Mistakes in the delegations of single files. */
 export const FILE_MUTATIONS = {

@@ -2,7 +2,7 @@ import { ChangeLog } from '../../../src/client/meta/write-behind/change-log.ts';
 import { Lending } from '../../../src/client/meta/write-behind/lending.ts';
 import type { Look } from '../../../src/gen/ringfs/v1/meta.ts';
 import { Reach } from '../../../src/server/meta/reach.ts';
-import type { Mutation } from './mutations.ts';
+import type { Mutation } from './mutation.ts';
 
 /** Mistakes in the lending of delegated directories to readers. */
 export const LOAN_MUTATIONS = {

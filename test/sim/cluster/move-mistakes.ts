@@ -1,6 +1,6 @@
 import { HeldDelegations } from '../../../src/client/meta/write-behind/held-delegations.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
-import type { Mutation } from './mutations.ts';
+import type { Mutation } from './mutation.ts';
 
 /** Mistakes in the rules for moves of directories and for hard links. */
 export const MOVE_MUTATIONS = {

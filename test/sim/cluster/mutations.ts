@@ -1,4 +1,3 @@
-import type { TestContext } from 'node:test';
 import { instantOfMs } from '../../../src/base/instant.ts';
 import { F_UNLCK } from '../../../src/base/posix.ts';
 import { Entry } from '../../../src/client/meta/commits/commit-entry.ts';
@@ -16,7 +15,7 @@ import {
   type SnapshotPart,
 } from '../../../src/gen/ringfs/v1/raft.ts';
 import type { KvWrite } from '../../../src/ports/kv-store.ts';
-import type { RpcConnection, RpcConnector } from '../../../src/ports/rpc.ts';
+import type { RpcConnection } from '../../../src/ports/rpc.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
 import { LeaseTable } from '../../../src/server/meta/leader/leases.ts';
 import { Loans } from '../../../src/server/meta/leader/loans.ts';
@@ -29,31 +28,17 @@ import {
 import { type Applied, NotLeaderError, type Replica } from '../../../src/server/meta/replica.ts';
 import { SimProcess } from '../harness/world.ts';
 import type { SimDisk } from './disk.ts';
-import type { Breakable } from './faults.ts';
 import { figure8, ownEntriesLost } from './figure-8.ts';
 import { FILE_MUTATIONS } from './file-mistakes.ts';
 import type { LinkTampering } from './links.ts';
 import { LOAN_MUTATIONS } from './loan-mistakes.ts';
 import { MOVE_MUTATIONS } from './move-mistakes.ts';
+import type { Mutation } from './mutation.ts';
 import { SHARING_MUTATIONS } from './sharing-mistakes.ts';
 import type { SimWorld } from './world.ts';
 
 /** A deposed leader answers reads for this long. */
 const OVERSTAY_MS = 3_000;
-
-type Connector = RpcConnector<MetaRequest, MetaReply>;
-
-/** A mistake planted between the parts of the product. The product's code is unchanged. */
-export interface Mutation {
-  links?(world: SimWorld): LinkTampering;
-  /** Replaces the random faults. */
-  faults?(target: Breakable): void;
-  disk?(disk: SimDisk, server: string): void;
-  replica?(replica: Replica, world: SimWorld): Replica;
-  connector?(connector: Connector): Connector;
-  /** Replaces methods of the product for one test, where no interface lies in between. */
-  methods?(mock: TestContext['mock']): void;
-}
 
 /** `replica` with some methods replaced. */
 function changed(replica: Replica, changes: Partial<Replica>): Replica {

@@ -16,7 +16,7 @@ import { grantEagerly } from './eager-grants.ts';
 import { type Breakable, Faults } from './faults.ts';
 import { Histories } from './histories.ts';
 import { RaftLinks } from './links.ts';
-import type { Mutation } from './mutations.ts';
+import type { Mutation } from './mutation.ts';
 import type { SimCounts, SimOptions } from './options.ts';
 import { addressOf, SimServer, type SimServerComponents } from './server.ts';
 import { type SharedTree, TREE_NAMES } from './tree-user.ts';

@@ -9,7 +9,39 @@ import { keyFileFor } from '../../../src/daemon/keys.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
 import { KeyRing } from '../../../src/io/tls/key-ring.ts';
 import { processKeys, setProcessKeys } from '../../../src/io/tls/process-keys.ts';
-import type { StatusJson } from './test-cluster.ts';
+
+export interface ServerStatusJson {
+  readonly id: string;
+  readonly pid: number | null;
+  readonly address: string;
+  readonly roles: readonly string[];
+  readonly health: string;
+  readonly detail: string;
+  readonly raft: { role: string; term: number; commitIndex: number; appliedIndex: number } | null;
+  readonly ring: {
+    joined: boolean;
+    share: number;
+    members: number;
+    blocks: number;
+    storedBytes: number;
+    corruptFound: number;
+    repaired: number;
+    underReplicated: number;
+    quarantinedSegments: number;
+    repair: { droppedBlocks: number } | null;
+    scrub: {
+      passes: number;
+      found: number;
+      healed: number;
+      lastPass: { blocks: number; bad: number; endedUnixSec: number } | null;
+    } | null;
+  } | null;
+}
+export interface StatusJson {
+  readonly health: string;
+  readonly leader: string | null;
+  readonly servers: readonly ServerStatusJson[];
+}
 
 let latest: Promise<unknown> = Promise.resolve();
 

@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { FAILPOINT_VARIABLE } from '../../../src/daemon/server/failpoint.ts';
-import { clusterStatus } from './cluster-status.ts';
-import { environment, freePorts, RINGFS_MAIN, type StatusJson, until } from './test-cluster.ts';
+import { clusterStatus, type StatusJson } from './cluster-status.ts';
+import { environment, freePorts, RINGFS_MAIN, until } from './test-cluster.ts';
 
 /** A server process and its output. */
 class ServerHandle {

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { ownKeyFile } from '../../../src/io/os/own-clusters.ts';
 import { KEY_VARIABLE } from '../../../src/text/settings.ts';
-import { clusterStatus } from './cluster-status.ts';
+import { clusterStatus, type ServerStatusJson, type StatusJson } from './cluster-status.ts';
 import { pollPause } from './poll-pause.ts';
 
 /** Real processes: a cluster started with the user's command, in its own directory. */
@@ -16,39 +16,6 @@ const READY_TIMEOUT_MS = 120_000;
 /** The metrics ports follow three server ports and two ports for tests. */
 const METRICS_PORT_OFFSET = 5;
 const PORTS_PER_PROCESS = 200;
-
-export interface ServerStatusJson {
-  readonly id: string;
-  readonly pid: number | null;
-  readonly address: string;
-  readonly roles: readonly string[];
-  readonly health: string;
-  readonly detail: string;
-  readonly raft: { role: string; term: number; commitIndex: number; appliedIndex: number } | null;
-  readonly ring: {
-    joined: boolean;
-    share: number;
-    members: number;
-    blocks: number;
-    storedBytes: number;
-    corruptFound: number;
-    repaired: number;
-    underReplicated: number;
-    quarantinedSegments: number;
-    repair: { droppedBlocks: number } | null;
-    scrub: {
-      passes: number;
-      found: number;
-      healed: number;
-      lastPass: { blocks: number; bad: number; endedUnixSec: number } | null;
-    } | null;
-  } | null;
-}
-export interface StatusJson {
-  readonly health: string;
-  readonly leader: string | null;
-  readonly servers: readonly ServerStatusJson[];
-}
 
 export interface Finished {
   readonly status: number | null;
