@@ -84,8 +84,9 @@ export class DirectoryReadAhead {
     if (visit.begun.size < ENTRIES_MAX) visit.begun.add(ino);
     visit.ahead.delete(ino);
     for (const order of visit.orders ?? []) order.step(ino);
-    if (skims || visit.state === 'busy' || visit.begun.size < FILES_MIN || visit.readBytes < BYTES_MIN)
+    if (skims || visit.state === 'busy' || visit.begun.size < FILES_MIN || visit.readBytes < BYTES_MIN) {
       return;
+    }
     visit.state = 'busy';
     this.#lead(parent as Ino, visit).catch((error: unknown) => {
       visit.state = 'given-up';

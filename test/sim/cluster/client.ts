@@ -181,19 +181,20 @@ export class SimClient {
         return onlyReads && !isRead(input) ? pick(choose) : input;
       };
       if (dice < nesting * walking) await this.#walk(group, !onlyReads && this.#random.below(4) === 0, who);
-      else if (dice < nesting)
+      else if (dice < nesting) {
         await this.performInTree(
           group,
           pick(() => this.#treeUser(group).choose()),
           who,
         );
-      else if (dice < nesting + locking && !onlyReads) await this.locks.use(this.#lockFile(group), who);
-      else
+      } else if (dice < nesting + locking && !onlyReads) await this.locks.use(this.#lockFile(group), who);
+      else {
         await this.#performWithLookups(
           group,
           pick(() => this.#choose(group)),
           who,
         );
+      }
     }
   }
 
@@ -279,8 +280,9 @@ export class SimClient {
   /** Performs one operation and records it. Undefined: the outcome is unknown. */
   perform(group: number, input: FileCall, who: string): Promise<FileOutput | undefined> {
     const learn = (output: FileOutput): void => {
-      if (input.kind === 'create' && output.ok && output.file !== undefined)
+      if (input.kind === 'create' && output.ok && output.file !== undefined) {
         this.#newest[group] = output.file;
+      }
       this.#learn(group, output);
     };
     return this.#record(`files ${group}`, who, input, () => this.#execute(input), learn);

@@ -73,8 +73,9 @@ function withFileGrants(
   request: CommitRequest,
   { $case, value }: Changes,
 ): Uint8Array {
-  if ($case !== 'commit' || request.answered === true || !lead.fileGrants.delegatesWith(value))
+  if ($case !== 'commit' || request.answered === true || !lead.fileGrants.delegatesWith(value)) {
     return request.command;
+  }
   return Command.encode({ body: { $case, value: { ...value, delegatesFiles: true } } }).finish();
 }
 
