@@ -205,10 +205,7 @@ export interface KeptBlocks {
   contents(): readonly Uint8Array[];
   /** Puts all blocks again. Returns the new value of `uploadedAt`. Throws FsError. */
   uploadAgain(): Promise<number>;
-  /**
-   * Present if their first puts may not have ended. The cluster gets the commit only after
-   * them.
-   */
+  /** Present if their first puts may not have ended. The commit is sent only after them. */
   readonly unstored?: UnstoredBlocks | undefined;
 }
 

@@ -29,7 +29,7 @@ export class BlocksAhead implements BlockService {
   }
 
   /**
-   * About so many bytes are stored within AHEAD_PROMPT_MS. No more are answered ahead, because later
+   * About so many bytes are stored in AHEAD_PROMPT_MS. No more are answered ahead, because later
    * changes and recalls wait for them.
    */
   get promptBytes(): number {
