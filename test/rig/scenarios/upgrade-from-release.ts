@@ -42,8 +42,9 @@ export const upgradeFromRelease: Scenario = {
     await rig.stop('s3');
     rig.install('s3', 'released');
     await rig.start('s3');
+    // The log has version 2 once it has moved to its files. Otherwise the rows have version 3.
     await until('the old release refuses the data', REFUSED_MS, async () =>
-      /has format version 3/.test(await rig.log('s3')),
+      /has format version [23]/.test(await rig.log('s3')),
     );
     stage.note(`${RELEASED_COMMIT} refuses the data of s3`);
     await replace(stage, 's3', 'this');
