@@ -12,9 +12,9 @@ import { CACHED_ATTRS_MAX } from '../limits.ts';
 import { layoutGroups, type SizedFile } from './cache/layout-groups.ts';
 import { ListingChoice } from './cache/listing-choice.ts';
 import type { DirectoryPage, Layout, MetaCache } from './cache/meta-cache.ts';
-import { NameWalk } from './cache/name-walk.ts';
 import { Xattrs } from './cache/xattr-cache.ts';
 import type { MetaAnswer, MetaQuestion, MetaRequests } from './connection/meta-requests.ts';
+import { NameWalk } from './read-ahead/name-walk.ts';
 import { ReadAhead } from './read-ahead/read-ahead.ts';
 import type { WriteBehind } from './write-behind/write-behind.ts';
 

@@ -1,11 +1,11 @@
+import { OrderDetector } from '../../base/order-detector.ts';
+
 /** A file of a directory, and the bytes of it that are worth fetching ahead. */
 export interface ListedFile {
   readonly ino: number;
   readonly bytes: number;
 }
 
-/** A step of up to so many files is in order. Workers that share one list overtake each other. */
-const STEP_FILES_MAX = 8;
 /** Steps that decide whether a reader follows an order. */
 const STEPS_MIN = 2;
 
@@ -13,9 +13,7 @@ const STEPS_MIN = 2;
 export class FileOrder {
   readonly files: readonly ListedFile[];
   readonly #ranks: ReadonlyMap<number, number>;
-  #position = -1;
-  /** Rises with each step in this order, and falls with each other step. */
-  #score = 0;
+  readonly #detector = new OrderDetector(-1, (from, to) => to - from);
 
   constructor(files: readonly ListedFile[]) {
     this.files = files;
@@ -24,25 +22,18 @@ export class FileOrder {
 
   /** 0 if the reader does not follow this order. */
   get confidence(): number {
-    return this.#score >= STEPS_MIN ? this.#score : 0;
+    const { score } = this.#detector;
+    return score >= STEPS_MIN ? score : 0;
   }
 
   /** Rank of the file that the reader will probably take next. */
   get next(): number {
-    return this.#position + 1;
+    return this.#detector.position + 1;
   }
 
   /** The reader has begun with this file. */
   step(ino: number): void {
     const rank = this.#ranks.get(ino);
-    if (rank === undefined) return;
-    const distance = rank - this.#position;
-    if (Math.abs(distance) > STEP_FILES_MAX) {
-      this.#score >>= 1;
-      this.#position = rank;
-    } else if (distance > 0) {
-      this.#score = Math.min(this.#score + 1, STEP_FILES_MAX);
-      this.#position = rank;
-    }
+    if (rank !== undefined) this.#detector.step(rank);
   }
 }
