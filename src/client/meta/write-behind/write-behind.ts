@@ -51,9 +51,7 @@ const FILE_IDLE_MS = 1_000;
 const lacksBlocks = ({ uploadedAt, blocks }: CommitOptions): boolean =>
   uploadedAt !== undefined && blocks === undefined;
 
-/**
- * Answers changes before the cluster has them, in delegated directories and files.
- */
+/** Answers changes before the cluster has them, in delegated directories and files. */
 export class WriteBehind {
   readonly delegations = new HeldDelegations();
   readonly log: ChangeLog;
@@ -128,7 +126,7 @@ export class WriteBehind {
     await race(this.#prepare(ops));
     if (lock === undefined && options.sameSession === true) await race(locks.confirmed(ops));
     // The batch is sent now anyway, and takes these along.
-    void this.#giveBackFiles(this.delegations.files.surplus());
+    void this.#giveBack('files', this.delegations.files.surplus());
     // The commit must come after every change that was answered, so nothing is awaited in between.
     log.seal();
     const result = await route.submit();
@@ -212,7 +210,7 @@ export class WriteBehind {
    */
   async #prepare(ops: readonly Op[]): Promise<void> {
     const directories = this.#moves.prepare(ops);
-    if (directories.length > 0) await this.#giveBack(directories);
+    if (directories.length > 0) await this.#giveBack('directories', directories);
     this.locks.asking(ops);
   }
 
@@ -220,7 +218,7 @@ export class WriteBehind {
     // A replay changes the local numbers of files.
     const isRefused = this.#givingAllBack > 0 || this.log.replaying;
     const unusable = isRefused ? files.map(({ ino }) => ino) : this.delegations.files.granted(files);
-    void this.#giveBackFiles(unusable);
+    void this.#giveBack('files', unusable);
     this.#watchIdleFiles();
     // A batch under way that gives a directory back may end its new delegation too.
     const doubtful = delegations
@@ -229,9 +227,9 @@ export class WriteBehind {
     const usable = this.#givingAllBack > 0 ? [] : delegations.filter(({ ino }) => !doubtful.includes(ino));
     this.delegations.granted(usable, lastInos ?? inos);
     if (sharedMs !== undefined) for (const { ino } of usable) this.#turns.granted(ino, sharedMs);
-    if (doubtful.length > 0) void this.#giveBack(doubtful);
+    void this.#giveBack('directories', doubtful);
     if (this.delegations.size >= DELEGATIONS_HELD_MAX) {
-      void this.#giveBack(this.delegations.leastUsed(DELEGATIONS_GIVEN_BACK));
+      void this.#giveBack('directories', this.delegations.leastUsed(DELEGATIONS_GIVEN_BACK));
     }
   }
 
@@ -250,18 +248,7 @@ export class WriteBehind {
     const isFile = (ino: number): boolean => files.has(ino);
     // A file that is not held here is among the others, and can be granted again at once.
     const others = inos.filter((ino) => !isFile(ino));
-    await Promise.all([
-      this.#giveBackFiles(inos.filter(isFile)),
-      others.length > 0 && this.#giveBack(others),
-    ]);
-  }
-
-  /** The kernel keeps no names under the delegation of a file, so nothing waits. Never rejects. */
-  async #giveBackFiles(inos: readonly number[]): Promise<void> {
-    if (inos.length === 0) return;
-    this.#keepFileNames();
-    this.#end(inos);
-    await this.delegations.files.returning(inos, () => this.log.giveBack(inos));
+    await Promise.all([this.#giveBack('files', inos.filter(isFile)), this.#giveBack('directories', others)]);
   }
 
   #watchIdleFiles(): void {
@@ -269,7 +256,7 @@ export class WriteBehind {
     if (files.size === 0) return;
     this.#idleFiles ??= this.#timers.after(FILE_IDLE_MS, () => {
       this.#idleFiles = undefined;
-      void this.#giveBackFiles(files.idle());
+      void this.#giveBack('files', files.idle());
       this.#watchIdleFiles();
     });
   }
@@ -320,11 +307,11 @@ export class WriteBehind {
     if (this.log.pending > 0) this.log.replays.epochEnded();
   }
 
-  /** From now on, the cluster decides all changes in these directories. */
-  #end(directories: readonly number[]): void {
-    this.locks.giveBack(this.delegations.withJoined(directories));
-    this.delegations.giveBack(directories);
-    this.#turns.ended(directories);
+  /** From now on, the cluster decides all changes in these directories and files. */
+  #end(inos: readonly number[]): void {
+    this.locks.giveBack(this.delegations.withJoined(inos));
+    this.delegations.giveBack(inos);
+    this.#turns.ended(inos);
     this.#dropOutlived();
   }
 
@@ -333,10 +320,15 @@ export class WriteBehind {
     if (dropped.size > 0) this.#hooks.onForgotten([...dropped]);
   }
 
-  /** Never rejects. */
-  async #giveBack(directories: readonly number[]): Promise<void> {
-    this.#end(directories);
-    this.log.seal();
-    await this.delegations.files.returning(directories, () => this.log.giveBack(directories));
+  /**
+   * Gives delegations back after all changes so far. Files go with the open batch, and directories
+   * in a batch of their own. Never rejects.
+   */
+  async #giveBack(kind: 'files' | 'directories', inos: readonly number[]): Promise<void> {
+    if (inos.length === 0) return;
+    this.#keepFileNames();
+    this.#end(inos);
+    if (kind === 'directories') this.log.seal();
+    await this.delegations.files.returning(inos, () => this.log.giveBack(inos));
   }
 }
