@@ -1,5 +1,6 @@
 import { forEachLimited } from '../../base/async.ts';
 import { asFsError, FsError } from '../../base/errno.ts';
+import type { Compactor } from './compaction.ts';
 import type { VfsContext } from './context.ts';
 import { VFS_FLUSHES_MAX } from './limits.ts';
 import { interruptible } from './wait.ts';
@@ -53,8 +54,23 @@ async function changesStored(core: Parts['core'], signal: AbortSignal): Promise<
   }
 }
 
+/** The last flush. If nothing is stored for the close timeout, the rest is logged as lost. */
+export async function storeOrDrop(parts: Parts, compactor: Compactor): Promise<void> {
+  const { core, writeBack } = parts;
+  const work = async (): Promise<void> => {
+    await compactor.close();
+    await writeBack.flushAll();
+    await writeBack.close();
+  };
+  const over = new AbortController();
+  const silence = untilNoProgress(parts, over.signal);
+  await Promise.race([work(), silence.catch(() => undefined)]);
+  over.abort();
+  for (const state of core.inodes.dirty()) core.logLoss(state, state.dropAll(), state.lastError);
+}
+
 /** Resolves once nothing was stored for the close timeout. Rejects when `signal` is aborted. */
-export async function untilNoProgress({ core, writeBack }: Parts, signal: AbortSignal): Promise<void> {
+async function untilNoProgress({ core, writeBack }: Parts, signal: AbortSignal): Promise<void> {
   const progress = (): number => core.budget.released + writeBack.counters.blocksPut;
   for (let before = -1; before !== progress(); ) {
     before = progress();

@@ -1,9 +1,9 @@
 import { assert } from '../../base/assert.ts';
-import { asFsError, type ErrnoName, FsError } from '../../base/errno.ts';
+import { FsError } from '../../base/errno.ts';
 import { type Ino, ROOT_INO } from '../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX, CHUNK_SIZE_BYTES, READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { checkName, isDirectory, isSymlink, S_IFDIR } from '../../base/posix.ts';
-import { type RequestSnapshot, RequestStats } from '../../base/request-stats.ts';
+import type { RequestSnapshot } from '../../base/request-stats.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type {
   CacheInvalidation,
@@ -31,6 +31,7 @@ import type { VfsContext } from './context.ts';
 import { type LossCounts, VfsCore } from './core.ts';
 import { Locks } from './locks/locks.ts';
 import * as op from './op.ts';
+import { OperationStats } from './operation-stats.ts';
 import { copyRange } from './ops/copy-range.ts';
 import { fallocate } from './ops/fallocate.ts';
 import { lookup, lookupInode, tryLookup } from './ops/lookup.ts';
@@ -47,7 +48,7 @@ import { getxattr, lacksXattr, listxattr, removexattr, setxattr } from './ops/xa
 import { DEFAULT_VFS_OPTIONS, type VfsOptions } from './options.ts';
 import { DirectoryStream } from './readdir.ts';
 import { readFile } from './reader.ts';
-import { storeAll, untilNoProgress } from './store-all.ts';
+import { storeAll, storeOrDrop } from './store-all.ts';
 import { interruptible } from './wait.ts';
 import { WholeContents } from './whole-contents.ts';
 import { WriteBack } from './write-back.ts';
@@ -66,12 +67,6 @@ export interface VfsStats {
 type Operation<T> = (ctx: VfsContext, ino: Ino) => Promise<T>;
 
 /**
- * Errors that indicate a problem of the system, and not of the request. They are logged as
- * warnings.
- */
-const SYSTEM_FAILURES: ReadonlySet<ErrnoName> = new Set(['EIO', 'ETIMEDOUT', 'ENOSPC', 'ENFILE', 'ENOMEM']);
-
-/**
  * POSIX semantics over the metadata cluster and the block ring. Each operation has one method here;
  * its code is in `ops/`.
  *
@@ -84,7 +79,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   readonly #writeBack: WriteBack;
   readonly #locks: Locks;
   readonly #contents: WholeContents;
-  readonly #stats = new RequestStats();
+  readonly #stats: OperationStats;
   #closing: Promise<void> | undefined;
   /** False: `syncfs` fails at once, so that an unmount does not wait for the servers again. */
   syncWaits = true;
@@ -97,6 +92,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     assert(CHUNK_SIZE_BYTES % all.blockSizeBytes === 0, 'a block never crosses a chunk boundary');
     assert(all.blockSizeBytes <= BLOCK_SIZE_BYTES_MAX, 'the block size is within its limit');
     this.#core = new VfsCore(components, all);
+    this.#stats = new OperationStats(this.#core);
     this.#compactor = new Compactor(this.#core);
     this.#writeBack = new WriteBack(this.#core, this.#compactor);
     this.#locks = new Locks(this.#core, this.#writeBack);
@@ -111,7 +107,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
 
   /** Runs an operation. Throws EIO once the VFS is closing. Handles can still be released then. */
   #run<T>(ctx: OpContext, name: string, ino: Ino, work: Operation<T>): Promise<T> {
-    return this.#measure(name, ino, () => {
+    return this.#stats.measure(name, ino, () => {
       if (this.#closing !== undefined) throw new FsError('EIO', 'closed');
       const { caller, signal } = ctx;
       return work({ core: this.#core, writeBack: this.#writeBack, caller, signal }, this.#real(ino));
@@ -121,27 +117,6 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   /** The same for an operation that finds an inode, so that the kernel knows it or has it open. */
   #find<T>(ctx: OpContext, name: string, ino: Ino, work: Operation<T>): Promise<T> {
     return this.#core.opening(() => this.#run(ctx, name, ino, work));
-  }
-
-  /**
-   * Counts an operation, measures its duration and logs its failure. All operations go through
-   * here.
-   */
-  async #measure<T>(name: string, ino: Ino, work: () => Promise<T>): Promise<T> {
-    const { timers, logger } = this.#core;
-    const startMs = timers.nowMs();
-    try {
-      const result = await work();
-      this.#stats.note(name, timers.nowMs() - startMs, 'ok');
-      return result;
-    } catch (thrown) {
-      const error = asFsError(thrown);
-      this.#stats.note(name, timers.nowMs() - startMs, error.code);
-      const fields = { op: name, ino, errno: error.code, err: error };
-      if (SYSTEM_FAILURES.has(error.code)) logger.warn(fields, 'operation failed');
-      else logger.debug(fields, 'operation failed');
-      throw error;
-    }
   }
 
   stats(): VfsStats {
@@ -366,7 +341,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   }
 
   release(ino: Ino, handle: FileHandle): Promise<void> {
-    return this.#measure('release', ino, async () => {
+    return this.#stats.measure('release', ino, async () => {
       const { state } = this.#core.handles.removeFile(handle);
       const unlocked = this.#locks.releaseHandle(ino, handle);
       await letGo({ core: this.#core, writeBack: this.#writeBack }, state);
@@ -406,7 +381,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   }
 
   releasedir(ino: Ino, handle: FileHandle): Promise<void> {
-    return this.#measure('releasedir', ino, async () => {
+    return this.#stats.measure('releasedir', ino, async () => {
       const { stream, positions } = this.#core.handles.removeDirectory(handle);
       stream.close();
       this.#core.positions.close(this.#real(ino), positions);
@@ -504,22 +479,10 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
    * data.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#close();
+    if (this.#closing === undefined) {
+      this.#locks.close();
+      this.#closing = storeOrDrop({ core: this.#core, writeBack: this.#writeBack }, this.#compactor);
+    }
     return this.#closing;
-  }
-
-  async #close(): Promise<void> {
-    const { inodes } = this.#core;
-    this.#locks.close();
-    const work = async (): Promise<void> => {
-      await this.#compactor.close();
-      await this.#writeBack.flushAll();
-      await this.#writeBack.close();
-    };
-    const over = new AbortController();
-    const silence = untilNoProgress({ core: this.#core, writeBack: this.#writeBack }, over.signal);
-    await Promise.race([work(), silence.catch(() => undefined)]);
-    over.abort();
-    for (const state of inodes.dirty()) this.#core.logLoss(state, state.dropAll(), state.lastError);
   }
 }
