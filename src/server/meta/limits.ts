@@ -181,11 +181,13 @@ export const APPLY_DELAY_MS = 200;
 export const APPLY_WRITE_DELAY_MS = 200;
 export const APPLY_WRITE_ENTRIES_MAX = 64;
 /**
- * A leader collects entries for this time, or up to this size, for a follower that no commit waits
- * for. The time is far below the heartbeat interval and the election timeout.
+ * A leader collects entries for a follower that no commit waits for, until the next heartbeat or
+ * up to these limits. The messages count as in flight, so they must stay below RAFT_INFLIGHT_MAX.
  */
+export const PACE_BYTES_MAX = 256 * 1024;
+export const PACE_MESSAGES_MAX = 24;
+/** A commit that takes longer needs that follower. Far below the election timeout. */
 export const PACE_MS = 20;
-export const PACE_BYTES_MAX = 128 * 1024;
 /** Frequently used rows of the namespace that are kept in memory. */
 export const ROW_CACHE_BYTES_MAX = 32 * MIB;
 /** Bytes of the rows in one part of a snapshot stream. */

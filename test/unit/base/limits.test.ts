@@ -28,6 +28,7 @@ test('the largest command fits one append message, and a batch fits a command', 
 test('followers hear of the leader several times within an election timeout', () => {
   assert.ok(3 * meta.RAFT_HEARTBEAT_TICKS < meta.RAFT_ELECTION_TICKS);
   assert.ok(3 * meta.PACE_MS < meta.RAFT_ELECTION_TICKS * meta.RAFT_TICK_MS);
+  assert.ok(2 * meta.PACE_MESSAGES_MAX < meta.RAFT_INFLIGHT_MAX);
 });
 
 test('a commit of the write-back fits a command', () => {

@@ -1,7 +1,7 @@
 import type { ServerId } from '../../../base/ids.ts';
 import { type RaftConfState, type RaftMessage, RaftMessageType } from '../../../gen/ringfs/v1/raft.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
-import { PACE_BYTES_MAX, PACE_MS } from '../limits.ts';
+import { PACE_BYTES_MAX, PACE_MESSAGES_MAX, PACE_MS } from '../limits.ts';
 
 export interface ThriftySenderComponents {
   readonly timers: Timers;
@@ -12,21 +12,19 @@ export interface ThriftySenderComponents {
 interface Held {
   readonly messages: RaftMessage[];
   bytes: number;
-  /** Index of the first held entry. */
-  readonly index: number;
 }
 
 /**
  * Delays appends to followers that no commit waits for ("thrifty" replication). A commit needs only
  * the leader and the fastest followers that form a quorum with it. Entries for all other voters are
- * held for up to PACE_MS and sent together. So a slower follower persists and answers once for many
- * commits.
+ * held until the next heartbeat and sent together. So a slower follower persists and answers once
+ * for many commits.
  *
  * This is safe because messages are only delayed, never reordered or dropped.
  *
- * If a held entry is not committed after PACE_MS, a fast follower has become slow or is gone. Then
- * a race begins: every voter is sent everything at once, and the first to answer are the new fast
- * followers.
+ * If an entry is not committed after PACE_MS, a fast follower has become slow or is gone. Then a
+ * race begins: every voter is sent everything at once, and the first to answer are the new fast
+ * followers. The check runs once in PACE_MS, so a commit waits twice that time at most.
  */
 export class ThriftySender {
   readonly #c: ThriftySenderComponents;
@@ -68,8 +66,7 @@ export class ThriftySender {
       const isAppend = message.type === RaftMessageType.APPEND && message.entries.length > 0;
       if (isAppend) this.#lastIndex = Math.max(this.#lastIndex, lastIndexOf(message));
       if (isAppend && this.#mayHold(message.to)) {
-        const held = this.#hold(message);
-        if (held.bytes >= PACE_BYTES_MAX) now.push(...this.#take(message.to));
+        if (isFull(this.#hold(message))) now.push(...this.#take(message.to));
       } else {
         now.push(...this.#take(message.to), message);
       }
@@ -91,19 +88,14 @@ export class ThriftySender {
   race(): void {
     this.#fast.clear();
     this.#raceFrom = this.#lastIndex + 1;
-    this.flush();
-  }
-
-  unreachable(id: ServerId): void {
-    if (this.#fast.has(id)) this.race();
-  }
-
-  /** Sends all held messages. */
-  flush(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
     const messages = [...this.#held.keys()].flatMap((to) => this.#take(to));
     if (messages.length > 0) this.#c.send(messages);
+  }
+
+  unreachable(id: ServerId): void {
+    if (this.#fast.has(id)) this.race();
   }
 
   /** Drops all held messages, because this replica no longer leads. */
@@ -125,20 +117,23 @@ export class ThriftySender {
   #hold(message: RaftMessage): Held {
     let held = this.#held.get(message.to);
     if (held === undefined) {
-      held = { messages: [], bytes: 0, index: message.entries[0]!.index };
+      held = { messages: [], bytes: 0 };
       this.#held.set(message.to, held);
     }
     held.messages.push(message);
     for (const entry of message.entries) held.bytes += entry.data.length;
-    this.#timer ??= this.#c.timers.after(PACE_MS, () => this.#onTimer());
+    this.#watch();
     return held;
   }
 
-  #onTimer(): void {
-    this.#timer = undefined;
-    const isLate = [...this.#held.values()].some((held) => held.index > this.#commit);
-    if (isLate) this.race();
-    else this.flush();
+  /** Starts a race unless all entries up to now are committed within PACE_MS. */
+  #watch(): void {
+    const index = this.#lastIndex;
+    this.#timer ??= this.#c.timers.after(PACE_MS, () => {
+      this.#timer = undefined;
+      if (this.#commit < index) this.race();
+      else if (this.#commit < this.#lastIndex) this.#watch();
+    });
   }
 
   /** Removes and returns the held messages for a peer, merged where possible. */
@@ -148,6 +143,10 @@ export class ThriftySender {
     this.#held.delete(to);
     return joined(held.messages);
   }
+}
+
+function isFull({ bytes, messages }: Held): boolean {
+  return bytes >= PACE_BYTES_MAX || messages.length >= PACE_MESSAGES_MAX;
 }
 
 function lastIndexOf(message: RaftMessage): number {

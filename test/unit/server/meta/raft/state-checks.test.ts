@@ -5,6 +5,7 @@ import { TABLE } from '../../../../../src/core/namespace/keys.ts';
 import { RaftSnapshotMeta } from '../../../../../src/gen/ringfs/v1/raft.ts';
 import type { KvStore, KvWrite } from '../../../../../src/ports/kv-store.ts';
 import type { MetaStorage } from '../../../../../src/ports/meta-storage.ts';
+import { RAFT_HEARTBEAT_TICKS, RAFT_TICK_MS } from '../../../../../src/server/meta/limits.ts';
 import type { StateCheckLimits } from '../../../../../src/server/meta/raft/state-check-limits.ts';
 import { StateStore } from '../../../../../src/server/meta/raft/state-store.ts';
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
@@ -97,6 +98,8 @@ describe('replicas compare their states', () => {
     await cluster.stop(other.id);
     await propose(cluster, 150);
     await cluster.until(() => (cluster.leader()?.status().firstIndex ?? 0) > 100, 'the log is compacted');
+    // The leader holds entries for a follower until the next heartbeat.
+    await cluster.during(cluster.timers.sleep(RAFT_HEARTBEAT_TICKS * RAFT_TICK_MS), 'a heartbeat');
     await cluster.start(other.id);
     await cluster.untilCaughtUp();
     assert.deepEqual(cluster.network.snapshotsTo, [other.id]);

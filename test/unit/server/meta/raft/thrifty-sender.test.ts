@@ -4,7 +4,7 @@ import type { ServerId } from '../../../../../src/base/ids.ts';
 import { NO_MEMBERS } from '../../../../../src/core/raft/conf-change.ts';
 import { createMessage } from '../../../../../src/core/raft/messages.ts';
 import { EntryType, type RaftMessage, RaftMessageType } from '../../../../../src/gen/ringfs/v1/raft.ts';
-import { PACE_BYTES_MAX, PACE_MS } from '../../../../../src/server/meta/limits.ts';
+import { PACE_BYTES_MAX, PACE_MESSAGES_MAX, PACE_MS } from '../../../../../src/server/meta/limits.ts';
 import { ThriftySender } from '../../../../../src/server/meta/raft/thrifty-sender.ts';
 import { SteppedTimers } from '../../../../support/clock/stepped-timers.ts';
 
@@ -86,10 +86,32 @@ describe('ThriftySender', () => {
       leader.sender.onCommit(leader.last);
     }
     assert.deepEqual(leader.take(), ['s2: 2-2 commit 1', 's2: 3-3 commit 2', 's2: 4-4 commit 3']);
-    leader.timers.advance(PACE_MS);
-    assert.deepEqual(leader.take(), ['s3: 2-4 commit 3']);
     leader.timers.advance(10 * PACE_MS);
     assert.deepEqual(leader.take(), []);
+    leader.sender.send([createMessage(RaftMessageType.HEARTBEAT, id('s1'), id('s3'), TERM)]);
+    assert.deepEqual(leader.take(), ['s3: 2-4 commit 3', 's3: heartbeat']);
+  });
+
+  it('collects fewer messages than may be in flight', () => {
+    const leader = settled();
+    for (let i = 0; i < PACE_MESSAGES_MAX; i++) leader.append();
+    assert.deepEqual(
+      leader.take().filter((sent) => sent.startsWith('s3')),
+      [`s3: 2-${leader.last} commit ${leader.last - 1}`],
+    );
+  });
+
+  it('notices a late commit that began while an earlier one was watched', () => {
+    const leader = settled();
+    leader.append();
+    leader.sender.onCommit(2);
+    leader.timers.advance(PACE_MS - 1);
+    leader.append();
+    leader.take();
+    leader.timers.advance(PACE_MS);
+    assert.deepEqual(leader.take(), []);
+    leader.timers.advance(1);
+    assert.deepEqual(leader.take(), ['s3: 2-3 commit 2']);
   });
 
   it('sends collected entries before any other message to the same peer', () => {
