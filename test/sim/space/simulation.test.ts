@@ -40,6 +40,11 @@ describe('metadata disks in a simulated cluster', () => {
     });
   }
 
+  it('keep their room if the log is compacted between two measurements', async () => {
+    const { violation } = await run(1749004080, {});
+    assert.equal(violation, undefined, violation?.message);
+  });
+
   for (const [name, check, plant] of MISTAKES) {
     it(`are checked so that it is noticed if ${name}`, async (t) => {
       plant(t);

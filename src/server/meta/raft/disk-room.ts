@@ -24,7 +24,7 @@ export interface DiskRoomComponents {
   readonly timers: Pick<Clock, 'nowMs'>;
   readonly logger: Logger;
   readonly storage: Pick<MetaStorage, 'location' | 'use' | 'reclaim'>;
-  readonly log: Pick<RaftLogStore, 'bytesAfter'>;
+  readonly log: Pick<RaftLogStore, 'bytesAfter' | 'forgetSizes' | 'startIndex'>;
   readonly state: Pick<StateStore, 'applied'>;
 }
 
@@ -39,6 +39,8 @@ export class DiskRoom {
   #use: DiskUse | undefined;
   #own: RaftRoom | undefined;
   #dueMs = 0;
+  /** The start of the log at an earlier moment. */
+  #start = { index: 0, atMs: Number.NEGATIVE_INFINITY };
   #measuring = false;
   #failing = false;
 
@@ -59,6 +61,7 @@ export class DiskRoom {
 
   tick(): void {
     const { timers, storage, logger } = this.#c;
+    this.#forgetOldEntries();
     if (this.#measuring || timers.nowMs() < this.#dueMs) return;
     this.#dueMs = timers.nowMs() + MEASURE_INTERVAL_MS;
     void this.measure();
@@ -70,6 +73,17 @@ export class DiskRoom {
     storage.reclaim(freeBytes < 2 * this.keptBytes).catch((error: unknown) => {
       logger.warn({ err: error }, 'the space of deleted metadata could not be freed');
     });
+  }
+
+  /**
+   * A busy cluster compacts entries before a measurement shows them. So they count for as long as a
+   * report does. Followers keep them too, because each may lead next.
+   */
+  #forgetOldEntries(): void {
+    const { timers, log } = this.#c;
+    if (timers.nowMs() - this.#start.atMs < REPORT_AGE_MS_MAX) return;
+    log.forgetSizes(this.#start.index);
+    this.#start = { index: log.startIndex, atMs: timers.nowMs() };
   }
 
   /** Never rejects. After a failure, the last measurement stays. */

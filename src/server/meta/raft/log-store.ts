@@ -48,6 +48,8 @@ export class RaftLogStore {
   /** Stored bytes of each entry from #start + 1 on. */
   readonly #sizes: number[] = [];
   #bytes = 0;
+  /** The same for the last compacted entries, up to #start. */
+  #compactedSizes: number[] = [];
   #hardState: HardState = { term: 0, votedFor: undefined, commit: 0 };
 
   private constructor(storage: MetaStorage, kv: LogKv) {
@@ -71,11 +73,15 @@ export class RaftLogStore {
     return this.#bytes;
   }
 
-  /** Stored bytes of the entries after `index`. */
+  /** Stored bytes of the entries after `index`. Compacted ones count until `forgetSizes`. */
   bytesAfter(index: number): number {
-    let bytes = 0;
-    for (let at = Math.max(0, index - this.#start); at < this.#sizes.length; at++) bytes += this.#sizes[at]!;
-    return bytes;
+    const at = index - this.#start;
+    return sumFrom(this.#compactedSizes, at + this.#compactedSizes.length) + sumFrom(this.#sizes, at);
+  }
+
+  /** Compacted entries up to `index` no longer count in `bytesAfter`. */
+  forgetSizes(index: number): void {
+    this.#compactedSizes.splice(0, index - this.#start + this.#compactedSizes.length);
   }
 
   /** The hard state as last written. */
@@ -196,7 +202,10 @@ export class RaftLogStore {
     assert(meta.index > this.#start && meta.index <= this.lastIndex, 'compaction stays within the log');
     const oldStart = this.#start;
     await this.#kv.write([putSealed(SNAPSHOT_META_KEY, encodeSnapshotMeta(meta))], { sync: true });
-    for (const size of this.#sizes.splice(0, meta.index - oldStart)) this.#bytes -= size;
+    for (const size of this.#sizes.splice(0, meta.index - oldStart)) {
+      this.#bytes -= size;
+      this.#compactedSizes.push(size);
+    }
     this.#start = meta.index;
   }
 
@@ -223,6 +232,7 @@ export class RaftLogStore {
     }
     await this.#kv.write(batch, { sync: true });
     this.#truncateSizes(this.#start + 1);
+    this.#compactedSizes = [];
     this.#start = meta.index;
     this.#hardState = hardState;
     // Files give their space back only now.
@@ -288,6 +298,12 @@ export function damagedError(location: string, what: string, cause?: unknown): D
       `an empty directory, because its votes would be lost`,
     { cause },
   );
+}
+
+function sumFrom(sizes: readonly number[], first: number): number {
+  let sum = 0;
+  for (let at = Math.max(0, first); at < sizes.length; at++) sum += sizes[at]!;
+  return sum;
 }
 
 function putSealed(

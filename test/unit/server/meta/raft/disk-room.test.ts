@@ -1,10 +1,17 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { diskBudget, roomBytes } from '../../../../../src/core/space/budget.ts';
-import { RaftConfState, RaftMessage, RaftMessageType } from '../../../../../src/gen/ringfs/v1/raft.ts';
+import {
+  RaftConfState,
+  RaftEntry,
+  RaftMessage,
+  RaftMessageType,
+} from '../../../../../src/gen/ringfs/v1/raft.ts';
 import { DiskRoom } from '../../../../../src/server/meta/raft/disk-room.ts';
+import { RaftLogStore } from '../../../../../src/server/meta/raft/log-store.ts';
 import { SteppedTimers } from '../../../../support/clock/stepped-timers.ts';
 import { RecordingLogger } from '../../../../support/output/recording-logger.ts';
+import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
 
 const MIB = 1024 * 1024;
 const totalBytes = 1024 * MIB;
@@ -17,12 +24,14 @@ async function setUp() {
   const use = { totalBytes, freeBytes: totalBytes, folderBytes: 0, stateBytes: 0 };
   use.freeBytes -= roomBytes(use) - 100 * MIB;
   const confState = { ...RaftConfState.decode(EMPTY), voters: ['s1', 's2', 's3'] };
+  const log = await RaftLogStore.open(new MemoryMetaStorage());
+  await log.load();
   const disk = new DiskRoom(
     {
       timers,
       logger: new RecordingLogger(),
       storage: { location: '/data/meta', use: async () => ({ ...use }), reclaim: async () => undefined },
-      log: { bytesAfter: () => 0 },
+      log,
       state: { applied: { index: 1, term: 1, confState, stateHash: 0 } },
     },
     's1',
@@ -36,7 +45,7 @@ async function setUp() {
     await disk.measure();
     return disk.outgoing([ANSWER])[0]?.room?.displaced;
   };
-  return { timers, disk, take };
+  return { timers, disk, take, log, confState };
 }
 
 describe('the room on the disk of a replica', () => {
@@ -68,6 +77,23 @@ describe('the room on the disk of a replica', () => {
     do taken += MIB;
     while ((await take(MIB, 'others')) === false);
     assert.equal(taken, 101 * MIB + workingBytes / 2 + spareBytes);
+  });
+
+  it('does not grow when entries that no measurement shows yet are compacted', async () => {
+    const { timers, disk, log, confState } = await setUp();
+    const entry = { ...RaftEntry.decode(EMPTY), term: 1, data: new Uint8Array(MIB) };
+    const entries = [1, 2, 3, 4].map((index) => ({ ...entry, index }));
+    await log.append(entries, undefined, { sync: true });
+    const roomAfter = (ms: number): number => {
+      timers.advance(ms);
+      disk.tick();
+      return Math.round(disk.clusterBytes() / MIB);
+    };
+    assert.equal(roomAfter(0), 94);
+    await log.compact({ index: 3, term: 1, confState });
+    assert.deepEqual([1_000, 1_000, 1_000].map(roomAfter), [94, 94, 94]);
+    // A voter that is far behind gets a snapshot, and none of these entries.
+    assert.equal(roomAfter(3_000), 98);
   });
 
   it('is limited by voters that answer, and not by learners or by the last release', async () => {

@@ -134,6 +134,21 @@ describe('RaftLogStore', () => {
       [10, 3, 0, 0],
     );
   });
+
+  it('goes on counting compacted entries, until their sizes are forgotten', async () => {
+    const log = await RaftLogStore.open(new MemoryMetaStorage());
+    await log.load();
+    await log.append(entries(1, 10), undefined, { sync: true });
+    const each = log.bytes / 10;
+    const counts = (): number[] => [0, 2, 5, 9].map((index) => log.bytesAfter(index) / each);
+    for (const index of [4, 8]) await log.compact({ index, term: 1, confState: CONF });
+    assert.deepEqual([counts(), log.bytes / each], [[10, 8, 5, 1], 2]);
+    log.forgetSizes(4);
+    assert.deepEqual(counts(), [6, 6, 5, 1]);
+    await log.reset({ index: 50, term: 1, confState: CONF });
+    log.forgetSizes(8);
+    assert.deepEqual(counts(), [0, 0, 0, 0]);
+  });
 });
 
 describe('Proposals', () => {
