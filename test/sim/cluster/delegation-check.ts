@@ -22,6 +22,8 @@ export class DelegationCheck {
   /** The present parent of each directory that has changed, and those that have changed it. */
   readonly #parents = new Map<number, number>();
   readonly #moved = new Set<number>();
+  /** Directories that have lost their covers by a move. Those made in them have the same covers. */
+  readonly #cut = new Set<number>();
 
   constructor(world: SimWorld) {
     this.#world = world;
@@ -77,10 +79,13 @@ export class DelegationCheck {
       if (!isCovered(ino)) return false;
       const [parent, moved] = [this.#parents.get(ino)!, hasMoved || this.#moved.has(ino)];
       if (isHeld(parent)) return false;
-      return isCovered(parent) ? isCut(parent, moved) : moved;
+      return isCovered(parent) ? isCut(parent, moved) : moved || this.#cut.has(parent);
     };
     if (givenBack.length === 0 && inodes.length === 0) return;
-    for (const ino of [...this.#covers.keys()].filter((each) => isCut(each, false))) this.#covers.delete(ino);
+    for (const ino of [...this.#covers.keys()].filter((each) => isCut(each, false))) {
+      this.#covers.delete(ino);
+      this.#cut.add(ino);
+    }
   }
 
   /** The grants that apply to a directory now. `parents` has the new directories of this batch. */
