@@ -2,8 +2,10 @@ import { equalBytes, toHex } from '../../../src/base/bytes.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import { decodeCommand } from '../../../src/core/namespace/apply.ts';
 import { CLUSTER_KEY } from '../../../src/core/namespace/keys.ts';
+import { extentsSentBy } from '../../../src/core/namespace/operations.ts';
 import { CLUSTER } from '../../../src/core/namespace/rows.ts';
-import type { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { OTHER_HISTORY_COPIES_MIN } from '../../../src/core/namespace/suspect-copies.ts';
+import type { Command, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { ClusterRow } from '../../../src/gen/ringfs/v1/rows.ts';
 import { carriesCommand } from '../../../src/server/meta/raft/applier.ts';
 import { decodeEntry, entryKey, unseal } from '../../../src/server/meta/raft/log-codec.ts';
@@ -31,7 +33,7 @@ export class LogChecks {
   /**
    * Blocks of the files that a recovery has lost. They must stay until the operator releases them.
    */
-  guarded: ReadonlySet<BlockId> = new Set();
+  #guarded: ReadonlySet<BlockId> = new Set();
 
   constructor(world: OperatorWorld) {
     this.#world = world;
@@ -44,7 +46,7 @@ export class LogChecks {
       onInstalled: () => this.#world.trace(`${id} has installed a snapshot`),
       onStateOpened: () => undefined,
       onLogWrite: (batch) => {
-        if (!isOwn() || (!this.isAtBase && this.guarded.size === 0)) return;
+        if (!isOwn() || (!this.isAtBase && !this.isGuarding)) return;
         for (const write of batch) {
           const { key } = write;
           if (write.type !== 'put' || key.length !== ENTRY_KEY.length || key[0] !== ENTRY_KEY[0]) continue;
@@ -66,16 +68,34 @@ export class LogChecks {
     };
   }
 
+  /** Fewer blocks do not set the brake. */
+  guard(blocks: readonly BlockId[]): void {
+    this.#guarded = new Set(blocks.length >= OTHER_HISTORY_COPIES_MIN ? blocks : []);
+  }
+
+  get isGuarding(): boolean {
+    return this.#guarded.size > 0;
+  }
+
+  /** A mount that stood still may replay a lost file at any time. Its blocks then get rows. */
+  #onOps(ops: readonly Op[]): void {
+    const named = new Set(ops.flatMap(extentsSentBy).map(({ blockId }) => toHex(blockId)));
+    this.guard([...this.#guarded].filter((id) => !named.has(id)));
+  }
+
   #onCommand(id: string, disk: MetaDisk, { body }: Command): void {
     const world = this.#world;
     const isBase = body?.$case === 'initCluster' ? isBaseRow(body.value) : BASE_COMMANDS.has(body?.$case);
     world.expect(isBase || !this.isAtBase, 'level', `${id} logs a ${body?.$case} of level 2 at level 1`);
-    if (body?.$case !== 'condemnBlocks' || disk.isWrong) return;
-    const hit = body.value.copies.filter(({ blockId }) => this.guarded.has(toHex(blockId) as BlockId));
+    if (disk.isWrong) return;
+    if (body?.$case === 'commit') this.#onOps(body.value.ops);
+    if (body?.$case === 'batch') this.#onOps(body.value.changes.flatMap(({ ops }) => ops));
+    if (body?.$case !== 'condemnBlocks') return;
+    const hit = body.value.copies.filter(({ blockId }) => this.#guarded.has(toHex(blockId) as BlockId));
     world.expect(
       hit.length === 0,
       'brake',
-      `${hit.length} of ${this.guarded.size} blocks of lost files are condemned`,
+      `${hit.length} of ${this.#guarded.size} blocks of lost files are condemned`,
     );
   }
 }

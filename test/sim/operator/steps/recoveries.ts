@@ -1,6 +1,5 @@
 import type { BlockId } from '../../../../src/base/ids.ts';
 import { newEpoch } from '../../../../src/core/namespace/identity.ts';
-import { OTHER_HISTORY_COPIES_MIN } from '../../../../src/core/namespace/suspect-copies.ts';
 import { decodeDump } from '../../../../src/server/meta/maintenance/dump-format.ts';
 import { MaintenanceError } from '../../../../src/server/meta/maintenance/errors.ts';
 import { forceSingleMember, surveySurvivor } from '../../../../src/server/meta/maintenance/force-single.ts';
@@ -156,7 +155,7 @@ async function beginAnew(
   ledger.goBackTo(kept);
   site.wentBack = true;
   logs.isAtBase = false;
-  logs.guarded = new Set();
+  logs.guard([]);
   await site.sleep(site.between(0, 2_000));
   await start();
   const { disk } = await site.leader();
@@ -166,8 +165,7 @@ async function beginAnew(
   // Mounts hand over their pending changes now, which may refer to some of these blocks. Programs
   // delete others.
   await site.sleep(3 * GRACE_MS);
-  const rowless = lost.filter((id) => isLost(id) && disk.referencesTo(id) === undefined);
-  if (rowless.length >= OTHER_HISTORY_COPIES_MIN) logs.guarded = new Set(rowless);
+  logs.guard(lost.filter((id) => isLost(id) && disk.referencesTo(id) === undefined));
 }
 
 /** The servers that were thought lost start again, and elect a leader of the old epoch. */
@@ -209,12 +207,14 @@ async function returnOfMajority(
 /** Many blocks of lost files must raise an alarm. The audit gives them up. */
 async function expectBrake(site: Site): Promise<void> {
   const { world, logs } = site;
-  if (logs.guarded.size > 0) {
+  if (logs.isGuarding) {
     await site.ask('the brake is set', async ({ server }) =>
-      (await server.garbage(false))?.held === true ? true : undefined,
+      (await server.garbage(false))?.held === true || !logs.isGuarding ? true : undefined,
     );
+  }
+  if (logs.isGuarding) {
     world.counts.brakes++;
     world.expect(site.problems().length > 0, 'health', 'all is ok while garbage collection has stopped');
   }
-  logs.guarded = new Set();
+  logs.guard([]);
 }
