@@ -169,8 +169,9 @@ export class Lender {
     this.#returning = returning.promise;
     this.#reclaims++;
     this.#except = undefined;
-    for (const directory of directories) this.#loans.delete(directory);
-    await this.#c.recallLeases(directories);
+    // The holder may name any inode, also one outside its path, or one that another session holds.
+    const lent = directories.filter((directory) => this.#loans.delete(directory));
+    await this.#c.recallLeases(lent);
     // The wait also ends with the leadership, without a confirmation. The stream is closed then.
     if (!this.#closed) link.reclaimed({ inos: [...this.#loans.keys()] });
     if (askedMs !== undefined) this.#pace.holderWaited(askedMs);

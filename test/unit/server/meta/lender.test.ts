@@ -11,13 +11,17 @@ class Holder {
   readonly looks: Look[] = [];
   /** The lent directories of each answer to a reclaim. */
   readonly answers: number[][] = [];
+  readonly recalled: number[] = [];
   tick = 0;
   recall: Promise<void> | undefined;
   readonly lender = new Lender({
     timers: this.timers,
     link: { look: (look) => this.looks.push(look), reclaimed: ({ inos }) => this.answers.push(inos) },
     tick: () => ++this.tick,
-    recallLeases: () => this.recall,
+    recallLeases: (directories) => {
+      this.recalled.push(...directories);
+      return this.recall;
+    },
   });
 
   /** Resolves when the look has arrived. Its result answers it. */
@@ -82,6 +86,15 @@ test('a reclaim is answered after the recall of leases, and not after the end of
     await reclaiming;
     assert.deepEqual(holder.answers, isClosed ? [] : [[]]);
   }
+});
+
+test('a reclaim recalls only leases in directories that this holder has lent', async () => {
+  const holder = new Holder();
+  await holder.timers.resolve(holder.lender.reclaim([1]));
+  await (await holder.look([2]))();
+  holder.lends(3);
+  await holder.timers.resolve(holder.lender.reclaim([1, 2, 3, 4]));
+  assert.deepEqual(holder.recalled, [2, 3]);
 });
 
 test('a look without an answer fails', async () => {
