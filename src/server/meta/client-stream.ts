@@ -113,6 +113,10 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     return principal?.role === 'client' ? this.#c.server.clients.rightsOf(principal) : undefined;
   }
 
+  get root(): number | undefined {
+    return this.#rights?.subtree?.ino;
+  }
+
   /** Ends the stream of a client that was revoked. Returns whether it did. */
   closeIfRevoked(): boolean {
     const { principal } = this;

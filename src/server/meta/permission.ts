@@ -3,7 +3,7 @@ import { answerKey, sessionGrantsKey } from '../../core/namespace/keys.ts';
 import { findAttrs } from '../../core/namespace/read.ts';
 import { SESSION_GRANTS } from '../../core/namespace/rows.ts';
 import { changesRefusal } from '../../core/rules/client-rights.ts';
-import { inodesOf, isInside } from '../../core/rules/subtree.ts';
+import { inodesOf } from '../../core/rules/subtree.ts';
 import {
   type Batch,
   type ChangeFailure,
@@ -52,12 +52,7 @@ async function firstOutside(
     attrs = await findAttrs(replica.state, wanted);
   }
   for (const attr of attrs) {
-    let inside = isInside(attr, root, parents.known);
-    while (typeof inside === 'object') {
-      await parents.load(inside.unknown);
-      inside = isInside(attr, root, parents.known);
-    }
-    if (!inside) return { ino: attr.ino, exists: true };
+    if (!(await parents.isInside(attr, root))) return { ino: attr.ino, exists: true };
   }
   const found = new Set(attrs.map(({ ino }) => ino));
   const missing = wanted.find(

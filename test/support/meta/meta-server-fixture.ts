@@ -89,14 +89,27 @@ export class MetaServerFixture {
   }
 
   /** Opens a session of a client with a key of its own, and these rights. */
-  async clientWith(rights: Partial<ClientRights>): Promise<StubMetaClient> {
+  async clientWith(
+    rights: Partial<ClientRights>,
+    abilities: StubMetaClient['abilities'] = {},
+  ): Promise<StubMetaClient> {
     const name = `client${++this.#keys}`;
     const keyId = this.#keys.toString(16).padStart(32, '0');
     const value = { name, keyId, readOnly: false, squash: undefined, added: undefined, ...rights };
     const { result } = await this.server.clients({ change: { $case: 'add', value } });
     assert.equal(result?.$case, 'clients', JSON.stringify(result));
     const client = this.stub({ role: 'client', name, keyId });
+    client.abilities = abilities;
     await client.hello();
+    return client;
+  }
+
+  /** Opens or resumes the session of a client that takes all kinds of delegations. */
+  async mount(session = 0): Promise<StubMetaClient> {
+    const client = this.stub();
+    client.abilities = { worksAhead: true, lends: true, takesFiles: true, takesTurns: true };
+    await client.hello(session);
+    await client.ping();
     return client;
   }
 

@@ -1,6 +1,6 @@
 import { defined } from '../../../src/base/assert.ts';
 import type { Principal } from '../../../src/core/rules/access.ts';
-import type { HelloReply, MetaReply, MetaRequest, Recall } from '../../../src/gen/ringfs/v1/meta.ts';
+import type { Hello, HelloReply, MetaReply, MetaRequest, Recall } from '../../../src/gen/ringfs/v1/meta.ts';
 import {
   Command,
   type CommitResult,
@@ -44,6 +44,8 @@ export class StubMetaClient implements RpcPeer<MetaReply> {
   autoAck = true;
   /** The answer to queries for open inodes. Undefined: no answer. */
   openInodes: Set<number> | undefined = new Set();
+  /** What its hello announces. */
+  abilities: Pick<Hello, 'worksAhead' | 'lends' | 'takesFiles' | 'takesTurns'> = {};
   open = true;
   session = 0;
   sequence = 0;
@@ -109,10 +111,8 @@ export class StubMetaClient implements RpcPeer<MetaReply> {
   async hello(session = 0, clusterId = ''): Promise<HelloReply> {
     const nonce = NONCES.get(session) ?? new Uint8Array(16).fill(streams % 256);
     if (session === 0) nonce[0] = streams >> 8;
-    const reply = await this.ask(
-      { $case: 'hello', value: { session, nonce, client: this.remote, clusterId, observer: false } },
-      'hello',
-    );
+    const value = { ...this.abilities, session, nonce, client: this.remote, clusterId, observer: false };
+    const reply = await this.ask({ $case: 'hello', value }, 'hello');
     this.session = reply.session;
     NONCES.set(reply.session, nonce);
     return reply;
@@ -152,6 +152,15 @@ export class StubMetaClient implements RpcPeer<MetaReply> {
 
   get recalls(): Recall[] {
     return this.log.flatMap(({ body }) => (body.$case === 'recall' ? [body.value] : []));
+  }
+
+  /** The directories and files of all grants so far. */
+  get delegated(): number[] {
+    return this.log
+      .flatMap(({ body }) =>
+        body.$case === 'granted' ? [...body.value.delegations, ...body.value.files] : [],
+      )
+      .map(({ ino }) => ino);
   }
 
   get queries(): number[][] {

@@ -20,6 +20,7 @@ import {
 } from '../limits.ts';
 import { proposeCommand } from '../propose.ts';
 import { isTransient, type Replica } from '../replica.ts';
+import type { GracePeriod } from './grace-period.ts';
 import type { LeaseTable } from './leases.ts';
 import type { SessionTable } from './sessions.ts';
 
@@ -29,6 +30,7 @@ export interface DelegationComponents {
   readonly logger: Logger;
   readonly leases: LeaseTable;
   readonly sessions: SessionTable;
+  readonly gracePeriod: Pick<GracePeriod, 'wait'>;
   /** Whether the disks have room for changes that mounts answer ahead. */
   readonly hasRoom: () => boolean;
   readonly listGrants: () => Promise<readonly SessionGrants[]>;
@@ -189,9 +191,11 @@ export class DelegationTable {
 
   /**
    * Resolves when the present delegations of `directories` have ended. The rows have all accepted
-   * changes of their holders then. `holdMs` is for turns, as in RecallDelegations.
+   * changes of their holders then. `holdMs` is for turns, as in RecallDelegations. After `close` it
+   * resolves at once.
    */
   async recall(directories: readonly number[], holdMs?: number): Promise<void> {
+    if (this.#closed) return;
     const { sessions } = this.#c;
     const bySession = new SetMap<number, number>();
     const waits: Promise<void>[] = [];
@@ -215,7 +219,7 @@ export class DelegationTable {
 
   /** Begins to recall all delegations. */
   recallAll(): void {
-    if (!this.#closed && this.#holders.size > this.#recalls.size) void this.recall([...this.#holders.keys()]);
+    if (this.#holders.size > this.#recalls.size) void this.recall([...this.#holders.keys()]);
   }
 
   /** Whether the session may get a further delegation now. */
@@ -267,7 +271,7 @@ export class DelegationTable {
 
   /**
    * A grant was applied. Its session is told once no other session caches what the delegations
-   * cover.
+   * cover. Leases of a former leader cannot be recalled, so it also waits for the grace period.
    */
   granted({ session, delegations, files, inos }: Granted): void {
     if (inos !== undefined) this.#reserve(session, inos);
@@ -303,8 +307,10 @@ export class DelegationTable {
       // The holder of a file has its pending changes in its cache.
       (file) => this.holderOf(file),
     );
-    if (settled === undefined) announce();
-    else this.#noteAnnouncing(session, settled.then(announce));
+    const grace = this.#c.gracePeriod.wait();
+    const unused = grace === undefined ? settled : Promise.all([settled, grace]);
+    if (unused === undefined) announce();
+    else this.#noteAnnouncing(session, unused.then(announce));
   }
 
   #noteAnnouncing(session: number, announced: Promise<void>): void {

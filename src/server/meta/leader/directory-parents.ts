@@ -1,6 +1,6 @@
 import { isDirectory } from '../../../base/posix.ts';
 import type { ChangedInode } from '../../../core/namespace/types.ts';
-import type { Parents } from '../../../core/rules/subtree.ts';
+import { isInside } from '../../../core/rules/subtree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { DIRECTORY_PARENTS_MAX } from '../limits.ts';
 
@@ -18,12 +18,17 @@ export class DirectoryParents {
     this.#getattr = getattr;
   }
 
-  get known(): Parents {
-    return this.#parents;
+  /** Whether an inode is in the subtree of `root`. */
+  async isInside(attr: Attr, root: number): Promise<boolean> {
+    for (;;) {
+      const inside = isInside(attr, root, this.#parents);
+      if (typeof inside === 'boolean') return inside;
+      await this.#load(inside.unknown);
+    }
   }
 
   /** Reads the parent of a directory. It is known afterwards, unless the directory has changed. */
-  load(directory: number): Promise<void> {
+  #load(directory: number): Promise<void> {
     const running = this.#reads.get(directory);
     if (running !== undefined) return running;
     const read = this.#getattr(directory).then(

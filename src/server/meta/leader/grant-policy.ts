@@ -23,6 +23,9 @@ export interface GrantPolicyComponents {
   readonly logger: Logger;
   readonly leases: Pick<LeaseTable, 'isUsedByOthers'>;
   readonly delegations: Pick<DelegationTable, 'accepts' | 'heldByOthers' | 'isFree' | 'propose'>;
+  /** The directory to which a session is restricted. It gets no delegation outside. */
+  readonly rootOf: (session: number) => number | undefined;
+  readonly isInside: (directory: Attr, root: number) => Promise<boolean>;
   /** Whether a session waits for its turn in the directory. */
   readonly isAwaited: (directory: number) => boolean;
   readonly listSubdirectories: (directory: number) => Promise<readonly number[]>;
@@ -145,7 +148,7 @@ export class GrantPolicy {
     const before = this.#walks.peek(parent);
     const changed = before?.session === session ? before.changed + 1 : 1;
     this.#walks.set(parent, { session, changed });
-    const siblingsOf = changed > DELEGATION_WALK_MIN ? parent : undefined;
+    const siblingsOf = changed > DELEGATION_WALK_MIN && ino !== this.#c.rootOf(session) ? parent : undefined;
     const isWalking = this.#isWalking(session);
     const { directories, lastMs } = this.#strides.peek(session) ?? NO_STRIDE;
     const now = this.#c.timers.nowMs();
@@ -173,7 +176,11 @@ export class GrantPolicy {
     if (!again || !delegations.isFree(ino) || !delegations.accepts(session)) return;
     try {
       const directory = await this.#c.readCovering(ino);
-      if (directory !== undefined) this.proposeGrant(session, directory);
+      if (directory === undefined) return;
+      // The home of a file with several names may be outside.
+      const root = this.#c.rootOf(session);
+      if (root === undefined || (await this.#c.isInside(directory, root)))
+        this.proposeGrant(session, directory);
     } catch (error) {
       this.#c.logger.debug({ err: error, ino }, 'a directory could not be read, and is not delegated');
     }

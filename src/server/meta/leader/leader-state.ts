@@ -111,6 +111,7 @@ export class LeaderState {
         onAttached: (session) => {
           this.loans.detached(session.id);
           this.gracePeriod.heard(session.id);
+          this.space.countMounts();
         },
         onDetached: (session) => {
           this.loans.detached(session.id);
@@ -129,6 +130,7 @@ export class LeaderState {
       recallDelegations: () => this.delegations.recallAll(),
     });
     this.delegations = new DelegationTable({
+      gracePeriod: this.gracePeriod,
       hasRoom: () => this.space.allowsDelegations,
       replica,
       timers,
@@ -157,6 +159,8 @@ export class LeaderState {
       logger,
       leases: this.leases,
       delegations: this.delegations,
+      rootOf: (session) => this.sessions.get(session)?.link?.root,
+      isInside: (directory, root) => this.parents.isInside(directory, root),
       isAwaited: (directory) => this.turns.isAwaited(directory),
       listSubdirectories: async (ino) => {
         const { entries } = await readdir(state, ino, EMPTY_BYTES, READDIR_ENTRIES_MAX, false);

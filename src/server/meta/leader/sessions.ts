@@ -37,6 +37,8 @@ export interface SessionLink {
   readonly remote: string;
   /** The peer that its certificate names. Undefined without keys. */
   readonly principal: Principal | undefined;
+  /** The directory to which the client is restricted, if it has a path. */
+  readonly root?: number | undefined;
   recall(recall: Recall): void;
   query(query: OpenInodesQuery): void;
   lockGranted(granted: LockGranted): void;

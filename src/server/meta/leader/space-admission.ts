@@ -59,17 +59,22 @@ export class SpaceAdmission {
 
   start(): void {
     this.#timer = this.#c.timers.after(CHECK_INTERVAL_MS, () => {
-      this.#mounts = this.#c.mounts();
-      this.#check();
+      this.countMounts();
       this.start();
     });
+  }
+
+  /** Must be called at each hello. After a change of leader, all mounts arrive at once. */
+  countMounts(): void {
+    this.#mounts = this.#c.mounts();
+    this.#check();
   }
 
   close(): void {
     this.#timer?.cancel();
   }
 
-  /** The number of sessions that take delegations, as of the last check. */
+  /** The number of sessions that take delegations, as of the last count. */
   get mounts(): number {
     return this.#mounts;
   }

@@ -48,6 +48,8 @@ async function table(): Promise<{
   const timers = new VirtualTimers();
   const components = {
     hasRoom: () => true,
+    gracePeriod: { wait: () => undefined },
+    rootOf: () => undefined,
     sharedMs: () => 0,
     isAwaited: () => false,
     onRecall: (directory: number) => policy.recalled(directory),

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { BUSY_CHANGES_MIN, WRITER_MS } from '../../../../src/server/meta/leader/sharing.ts';
 import { LEASE_MARGIN_MS, LEASE_TTL_MS } from '../../../../src/server/meta/limits.ts';
 import {
   isSettled,
@@ -96,6 +97,49 @@ describe('change of leader', () => {
     await second.stub().hello(b.session);
     assert.equal(await isSettled(commit), true);
     assert.equal(timers.nowMs(), 0);
+  });
+
+  it('the new leader tells of no delegation while leases of the old one may be in use', async () => {
+    const requests: RequestBody[] = [
+      { $case: 'wantDelegation', value: { ino: ROOT, changesEntries: false } },
+      { $case: 'wantDelegation', value: { ino: ROOT, changesEntries: true } },
+    ];
+    for (const request of [undefined, ...requests]) {
+      const { second, a, timers, change } = await failover();
+      await change();
+      const mount = await second.mount(a.session);
+      mount.sequence = a.sequence;
+      const reply = mount.call(request ?? mount.commitRequest([mkfile(ROOT, 'g')]));
+      await turn();
+      await timers.advance(BOUND_MS - 1);
+      assert.equal(mount.delegated.length, 0);
+      await timers.advance(1);
+      await reply;
+      await turn();
+      assert.ok(mount.delegated.includes(ROOT));
+    }
+  });
+
+  it('requests that wait for a look or a turn end with the leadership, and leave no timer', async () => {
+    const fixture = await leaderFixture();
+    const [holder, reader] = [await fixture.mount(), await fixture.mount()];
+    await holder.commit([mkfile(ROOT, 'f')]);
+    await turn();
+    const waiting = [reader.call({ $case: 'getAttr', value: { ino: ROOT } })];
+    // Each of these is busy, so the second one waits behind the turn of the first.
+    await fixture.timers.advance(WRITER_MS + 1);
+    for (const writer of [await fixture.mount(), await fixture.mount()]) {
+      for (let i = 0; i <= BUSY_CHANGES_MIN; i++) {
+        waiting.push(writer.call(writer.commitRequest([mkfile(ROOT, `g${i}`)])));
+      }
+    }
+    await turn();
+    assert.ok(holder.log.some(({ body }) => body.$case === 'look'));
+    fixture.replica.becomeFollower();
+    assert.equal(await isSettled(Promise.all(waiting)), true);
+    for (const reply of await Promise.all(waiting)) assert.equal(reply.$case, 'notLeader');
+    await fixture.timers.advance(BOUND_MS);
+    assert.equal(fixture.timers.waiting, 0);
   });
 
   it('a new session does not replace a missing one', async () => {

@@ -4,8 +4,8 @@ import { fromHex, toHex } from '../../../../src/base/bytes.ts';
 import { ERRNO, FsError } from '../../../../src/base/errno.ts';
 import { MetaReply } from '../../../../src/gen/ringfs/v1/meta.ts';
 import { Command, CommitResult, type Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
-import { SESSIONS_PER_CLIENT_MAX } from '../../../../src/server/meta/limits.ts';
-import { leaderFixture } from '../../../support/meta/meta-server-fixture.ts';
+import { DELEGATION_WALK_MIN, SESSIONS_PER_CLIENT_MAX } from '../../../../src/server/meta/limits.ts';
+import { leaderFixture, turn } from '../../../support/meta/meta-server-fixture.ts';
 import { inoOf, type StubMetaClient } from '../../../support/meta/stub-meta-client.ts';
 import {
   bytes,
@@ -40,7 +40,11 @@ async function errnoOf(client: StubMetaClient, ino: number): Promise<number> {
   return reply.$case === 'error' ? reply.value.errno : 0;
 }
 
-async function batch(client: StubMetaClient, changes: readonly Op[][]): Promise<CommitResult> {
+async function batch(
+  client: StubMetaClient,
+  changes: readonly Op[][],
+  giveBack: number[] = [],
+): Promise<CommitResult> {
   const value = {
     session: client.session,
     sequence: ++client.sequence,
@@ -48,7 +52,7 @@ async function batch(client: StubMetaClient, changes: readonly Op[][]): Promise<
     after: 0,
     reliesOn: [],
     changes: changes.map((ops) => ({ time: { sec: 1, nsec: 0 }, ops })),
-    giveBack: [],
+    giveBack,
   };
   const command = Command.encode({ body: { $case: 'batch', value } }).finish();
   return await client.ask({ $case: 'commit', value: { command } }, 'commit');
@@ -60,6 +64,21 @@ describe('a client with a path', () => {
     const ask = (ino: number) => alice.call({ $case: 'getAttr', value: { ino } });
     assert.deepEqual(await ask(secret), await ask(999_999));
     assert.match(String(fixture.audited.at(-1)?.reason), /outside \/projects/);
+  });
+
+  it('gets no delegation outside, with which it could stall other clients', async () => {
+    const { fixture, admin, dir, secret } = await setUp();
+    await admin.commit([mkdir(ROOT, 'beside'), link(secret, dir, 'shared')]);
+    await admin.call({ $case: 'goodbye', value: {} });
+    const mount = await fixture.clientWith({ subtree: { path: '/projects', ino: 0 } }, { worksAhead: true });
+    // The home of this file is the root directory.
+    for (const mode of [0o600, 0o640, 0o644]) await mount.commit([setAttr(secret, { mode })]);
+    for (let i = 0; i <= DELEGATION_WALK_MIN; i++) {
+      await mount.commit([mkfile(dir, `f${i}`)]);
+      await turn();
+      await batch(mount, [], [dir]);
+    }
+    assert.deepEqual([...new Set(mount.delegated)], [dir]);
   });
 
   it('gets its part of a pack, and never the name by which it could read the rest', async () => {

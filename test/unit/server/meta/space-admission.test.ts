@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ERRNO } from '../../../../src/base/errno.ts';
+import { AHEAD_BYTES_PER_MOUNT } from '../../../../src/core/space/budget.ts';
 import type { Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { leaderFixture, turn } from '../../../support/meta/meta-server-fixture.ts';
 import { inoOf } from '../../../support/meta/stub-meta-client.ts';
@@ -109,5 +110,21 @@ describe('a leader without room for metadata', () => {
       outcomes.push(await commit(op.mkfile(1, `g${outcomes.length}`)));
     }
     assert.deepEqual(outcomes, ['ok', 'ENOSPC', 'ENOSPC', 'ok', 'ok']);
+  });
+});
+
+describe('a leader with little room', () => {
+  it('counts each mount from its hello on, as a new leader must', async () => {
+    const fixture = await leaderFixture();
+    fixture.replica.room = 3.5 * AHEAD_BYTES_PER_MOUNT;
+    const granted: boolean[] = [];
+    for (const name of ['a', 'b', 'c', 'd']) {
+      const ino = inoOf(await (await fixture.client()).commit([op.mkdir(1, name)]));
+      const mount = await fixture.mount();
+      await mount.commit([op.mkfile(ino, 'f')]);
+      await turn();
+      granted.push(mount.delegated.length > 0);
+    }
+    assert.deepEqual(granted, [true, true, false, false]);
   });
 });
