@@ -1,5 +1,6 @@
 import { crc32 } from '../../../base/checksum.ts';
 import type { ServerId } from '../../../base/ids.ts';
+import { putU32, putU64, readU32, readU64 } from '../../../core/namespace/keys.ts';
 import type { HardState } from '../../../core/raft/types.ts';
 import { RaftEntry, RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';
 
@@ -28,7 +29,7 @@ const ENTRY_PREFIX = 0x65; // 'e'
 export function entryKey(index: number): Uint8Array {
   const key = new Uint8Array(9);
   key[0] = ENTRY_PREFIX;
-  new DataView(key.buffer).setBigUint64(1, BigInt(index));
+  putU64(key, 1, index);
   return key;
 }
 
@@ -38,13 +39,13 @@ export function entryRange(first: number): { gte: Uint8Array; lt: Uint8Array } {
 }
 
 export function indexOfKey(key: Uint8Array): number {
-  return Number(new DataView(key.buffer, key.byteOffset, key.byteLength).getBigUint64(1));
+  return readU64(key, 1);
 }
 
 export function seal(key: Uint8Array, content: Uint8Array): Uint8Array {
   const sealed = new Uint8Array(4 + content.length);
   sealed.set(content, 4);
-  new DataView(sealed.buffer).setUint32(0, crc32(key, content));
+  putU32(sealed, 0, crc32(key, content));
   return sealed;
 }
 
@@ -52,8 +53,7 @@ export function seal(key: Uint8Array, content: Uint8Array): Uint8Array {
 export function unseal(key: Uint8Array, sealed: Uint8Array): Uint8Array {
   if (sealed.length < 4) throw new ChecksumError('value too short');
   const content = sealed.subarray(4);
-  const stored = new DataView(sealed.buffer, sealed.byteOffset).getUint32(0);
-  if (stored !== crc32(key, content)) throw new ChecksumError('checksum mismatch');
+  if (readU32(sealed, 0) !== crc32(key, content)) throw new ChecksumError('checksum mismatch');
   return content;
 }
 
