@@ -8,6 +8,8 @@ import { METADATA } from '../cluster/simulator.ts';
 import { findProfile } from './profiles.ts';
 import { shrink } from './shrink.ts';
 import { parseSetting } from './simulator.ts';
+import { afterSecondsAwake } from './worker-pool.ts';
+import { SimProcess, World } from './world.ts';
 
 describe('shrinking', () => {
   it('keeps only the options that a failure needs', async () => {
@@ -19,6 +21,20 @@ describe('shrinking', () => {
     assert.deepEqual([smallest.kills, smallest.transfers], [options.kills, options.transfers]);
     assert.deepEqual([smallest.seconds, smallest.clients, smallest.fibers], [3, 2, 1]);
     assert.ok(changed('loss') && smallest.loss === 0 && smallest.partitions === 0);
+  });
+});
+
+describe('the time limit of a run', () => {
+  it('does not count the time in which the process is stopped', () => {
+    const world = new World(1);
+    const parent = new SimProcess(world, 'parent', { rate: 1, wallMs: 0 });
+    const endedMs: number[] = [];
+    afterSecondsAwake(parent, 5, () => endedMs.push(world.nowMs));
+    const cancelled = afterSecondsAwake(parent, 5, () => assert.fail('a cancelled limit has ended'));
+    world.queue.after(1_500, () => parent.pause(60_000));
+    world.queue.after(63_000, () => cancelled.cancel());
+    while (world.queue.runNext(Number.POSITIVE_INFINITY));
+    assert.deepEqual(endedMs, [64_500]);
   });
 });
 

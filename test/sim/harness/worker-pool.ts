@@ -1,12 +1,36 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import type { Timers } from '../../../src/ports/clock.ts';
+import type { TimerHandle, Timers } from '../../../src/ports/clock.ts';
 import type { SimReport, SimTask } from './worker.ts';
 
 /** A run takes about a second of processor time. The limit allows for a busy machine. */
-const ANSWER_MS_MAX = 600_000;
+const ANSWER_SECONDS_MAX = 600;
 
 const WORKER = fileURLToPath(new URL('./worker.js', import.meta.url));
+
+/**
+ * Runs leave much garbage, and V8 needs many runs to optimize their code. So it collects seldom, and
+ * keeps the code of a process that has stood still. With --single-threaded-gc it would drop it too.
+ */
+const WORKER_FLAGS = [
+  '--enable-source-maps',
+  '--heap-growing-percent=300',
+  '--min-semi-space-size=32',
+  '--no-parallel-scavenge',
+  '--no-memory-reducer',
+  '--no-flush-bytecode',
+];
+
+/** Counts the seconds one by one. A time in which the process was stopped counts as one. */
+export function afterSecondsAwake(timers: Timers, seconds: number, callback: () => void): TimerHandle {
+  const count = (left: number): TimerHandle =>
+    timers.after(1_000, () => {
+      if (left > 1) timer = count(left - 1);
+      else callback();
+    });
+  let timer = count(seconds);
+  return { cancel: () => timer.cancel() };
+}
 
 /**
  * Processes that do one run at a time. If a process dies or hangs, its run counts as failed and the
@@ -36,8 +60,8 @@ export class WorkerPool {
         this.#idle.push(child);
         resolve(message as SimReport);
       };
-      const timer = this.#timers.after(ANSWER_MS_MAX, () =>
-        lost('hang', `the run did not end within ${ANSWER_MS_MAX} ms`),
+      const timer = afterSecondsAwake(this.#timers, ANSWER_SECONDS_MAX, () =>
+        lost('hang', `the run did not end within ${ANSWER_SECONDS_MAX} s`),
       );
       const finish = (): void => {
         timer.cancel();
@@ -56,10 +80,7 @@ export class WorkerPool {
   }
 
   #fork(): ChildProcess {
-    // Runs leave much garbage. With --single-threaded-gc, V8 would also drop their optimized code.
-    const child = fork(WORKER, [], {
-      execArgv: ['--enable-source-maps', '--heap-growing-percent=300', '--min-semi-space-size=32'],
-    });
+    const child = fork(WORKER, [], { execArgv: WORKER_FLAGS });
     this.#all.add(child);
     return child;
   }

@@ -19,6 +19,7 @@ export class MemoryKvStore implements KvStore {
   readonly #keys: string[] = [];
   #closed = false;
   #writes = 0;
+  #bytes = 0;
 
   constructor(hooks: MemoryKvHooks = {}) {
     this.hooks = hooks;
@@ -31,6 +32,11 @@ export class MemoryKvStore implements KvStore {
 
   get size(): number {
     return this.#keys.length;
+  }
+
+  /** The length of all keys and values. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {
@@ -119,12 +125,18 @@ export class MemoryKvStore implements KvStore {
   }
 
   #put(key: string, value: Uint8Array): void {
-    if (!this.#values.has(key)) this.#keys.splice(this.#position(key), 0, key);
+    const before = this.#values.get(key);
+    if (before === undefined) this.#keys.splice(this.#position(key), 0, key);
+    this.#bytes += value.length - (before?.length ?? -key.length);
     this.#values.set(key, value);
   }
 
   #delete(key: string): void {
-    if (this.#values.delete(key)) this.#keys.splice(this.#position(key), 1);
+    const before = this.#values.get(key);
+    if (before === undefined) return;
+    this.#values.delete(key);
+    this.#keys.splice(this.#position(key), 1);
+    this.#bytes -= key.length + before.length;
   }
 
   #assertOpen(): void {

@@ -53,6 +53,7 @@ interface Frame<State> {
   next: number;
   /** The operations that led here. Backtracking undoes them. */
   readonly taken: readonly number[];
+  readonly before: Frame<State> | undefined;
 }
 
 /**
@@ -78,13 +79,14 @@ class Search<State, Input, Output> {
   readonly #unknown: readonly Operation<Input, Output>[];
   readonly #stepsMax: number;
   readonly #done: Uint8Array;
-  readonly #tried = new Set<string>();
-  readonly #stack: Frame<State>[] = [];
+  /** The keys of the states from which no order continues, by the operations that are done. */
+  readonly #deadEnds = new Map<string, Set<string>>();
+  #top: Frame<State> | undefined;
   /** The first position in `known` that is not done. */
   #first = 0;
   #left: number;
   #steps = 0;
-  #best: number[] = [];
+  #best: Frame<State> | undefined;
   #bestDepth = 0;
 
   constructor(
@@ -103,37 +105,43 @@ class Search<State, Input, Output> {
 
   run(): LinearizabilityVerdict<Input, Output> {
     this.#push(this.#model.initial(), []);
-    while (this.#stack.length > 0) {
+    for (let frame = this.#top; frame !== undefined; frame = this.#top) {
       if (this.#left === 0) return this.#verdict('ok');
       if (this.#steps > this.#stepsMax) return this.#verdict('unknown');
-      const frame = this.#stack.at(-1)!;
       if (frame.next >= frame.candidates.length) {
-        this.#stack.pop();
-        for (const at of frame.taken) this.#untake(at);
+        this.#backtrack(frame);
         continue;
       }
       const at = frame.candidates[frame.next++]!;
       const state = this.#step(frame.state, at);
       if (state === undefined) continue;
       this.#take(at);
-      const key = this.#key(state);
-      if (this.#tried.has(key)) {
-        this.#untake(at);
-        continue;
-      }
-      this.#tried.add(key);
-      this.#push(state, [at]);
+      if (this.#deadEnds.get(this.#doneKey())?.has(this.#model.key(state)) === true) this.#untake(at);
+      else this.#push(state, [at]);
     }
     return this.#verdict('violation');
   }
 
+  /** Only a state that was left can be reached again. So most states never need their key. */
+  #backtrack({ state, taken, before }: Frame<State>): void {
+    this.#top = before;
+    if (before === undefined) return;
+    for (const at of taken.slice(1)) this.#untake(at);
+    const done = this.#doneKey();
+    this.#deadEnds.set(done, (this.#deadEnds.get(done) ?? new Set<string>()).add(this.#model.key(state)));
+    this.#untake(taken[0]!);
+  }
+
   #verdict(verdict: 'ok' | 'violation' | 'unknown'): LinearizabilityVerdict<Input, Output> {
     if (verdict !== 'violation') return { verdict, steps: this.#steps, order: [], stuck: [] };
-    const done = new Set(this.#best);
+    const path: Frame<State>[] = [];
+    for (let frame = this.#best; frame !== undefined; frame = frame.before) path.push(frame);
+    const best = path.reverse().flatMap(({ taken }) => taken);
+    const done = new Set(best);
     const left = this.#known.filter((_, at) => !done.has(at));
     const end = Math.min(...left.map((op) => op.ret));
     const stuck = left.filter((op) => op.call < end);
-    return { verdict, steps: this.#steps, order: this.#best.map((at) => this.#at(at)), stuck };
+    return { verdict, steps: this.#steps, order: best.map((at) => this.#at(at)), stuck };
   }
 
   /** Enters `state`. Also takes every operation that is possible now and changes nothing. */
@@ -153,11 +161,11 @@ class Search<State, Input, Output> {
       }
       if (changed) candidates = this.#candidates();
     }
-    this.#stack.push({ state, candidates, next: 0, taken: all });
+    this.#top = { state, candidates, next: 0, taken: all, before: this.#top };
     const depth = this.#known.length - this.#left;
     if (depth <= this.#bestDepth) return;
     this.#bestDepth = depth;
-    this.#best = this.#stack.flatMap((frame) => frame.taken);
+    this.#best = this.#top;
   }
 
   /**
@@ -212,15 +220,16 @@ class Search<State, Input, Output> {
     this.#first = Math.min(this.#first, position);
   }
 
-  #key(state: State): string {
-    let done = '';
-    // All positions before `first` are done.
-    for (let at = this.#first; at < this.#done.length; at += 16) {
-      let word = 0;
-      for (let bit = 0; bit < 16; bit++) word |= (this.#done[at + bit] ?? 0) << bit;
-      done += String.fromCharCode(word);
+  /** All positions before `first` are done, and none that was called after its return. */
+  #doneKey(): string {
+    const known = this.#known;
+    const end = known[this.#first]?.ret ?? 0;
+    let key = `${this.#first}`;
+    for (let at = this.#first; at < known.length && known[at]!.call < end; at++) {
+      if (this.#done[at] === 1) key += ` ${at}`;
     }
-    return `${this.#first}/${done}/${this.#model.key(state)}`;
+    for (let at = known.length; at < this.#done.length; at++) if (this.#done[at] === 1) key += ` ${at}`;
+    return key;
   }
 }
 

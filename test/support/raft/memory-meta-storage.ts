@@ -86,10 +86,7 @@ export class MemoryMetaStorage implements MetaStorage {
 
   useNow(): DiskUse {
     const { totalBytes, otherBytes } = this.disk ?? { totalBytes: 2 ** 40, otherBytes: 0 };
-    const bytesOf = ({ live }: Disk): number =>
-      this.disk === undefined
-        ? 0
-        : live.dumpSync().reduce((sum, [key, value]) => sum + key.length + value.length, 0);
+    const bytesOf = ({ live }: Disk): number => (this.disk === undefined ? 0 : live.bytes);
     const states = [...this.#states.values()].map(bytesOf);
     const folderBytes = states.reduce((sum, bytes) => sum + bytes, bytesOf(this.#log));
     const freeBytes = Math.max(0, totalBytes - otherBytes - folderBytes);
