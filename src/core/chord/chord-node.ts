@@ -1,7 +1,9 @@
-import { defined, unreachable } from '../../base/assert.ts';
+import { unreachable } from '../../base/assert.ts';
+import { Fingers } from './fingers.ts';
 import { addPowerOfTwo, isBetween, type Position } from './identifiers.ts';
 import { closestOwn, ownersOf, successorOf } from './owners.ts';
 import type { Placement } from './placement.ts';
+import { type Purpose, Requests, type Via } from './requests.ts';
 import { isSufficient, reconcile, type SuccessorList } from './successor-list.ts';
 import {
   CHORD_LIMITS,
@@ -16,33 +18,6 @@ import {
 } from './types.ts';
 import { sameMember, type VirtualNode } from './virtual-node.ts';
 import { VirtualNodes } from './virtual-nodes.ts';
-
-/** A machine to ask. Its name may be unknown. */
-type Via = { readonly address: string; readonly nodeId: string | undefined };
-
-/** The purpose of a pending request. */
-type Purpose =
-  | { readonly kind: 'stabilize'; readonly node: VirtualNode; readonly asked: Member }
-  /**
-   * Asks a member that lies closer than the successor. It was found as the successor's predecessor,
-   * or by looking up the place of `node`. It becomes the successor when it answers.
-   */
-  | {
-      readonly kind: 'candidate';
-      readonly node: VirtualNode;
-      readonly asked: Member;
-      /**
-       * Set if the member was found by looking up the place of `node`: the machine that named it,
-       * and the number of lookups so far.
-       */
-      readonly placing?: { readonly via: Via; readonly hops: number };
-    }
-  | { readonly kind: 'extend'; readonly node: VirtualNode; readonly asked: Member }
-  | { readonly kind: 'check'; readonly node: VirtualNode; readonly asked: Member }
-  | { readonly kind: 'notify'; readonly asked: Member }
-  | { readonly kind: 'place'; readonly node: VirtualNode; readonly via: Via; readonly hops: number }
-  | { readonly kind: 'finger'; readonly node: VirtualNode; readonly bit: number; readonly hops: number }
-  | { readonly kind: 'leave' };
 
 /**
  * If the peer knows no member after this node, its answer counts as this many failed tries to find
@@ -69,9 +44,8 @@ export class ChordNode {
   readonly address: string;
   readonly #limits: ChordLimits;
   readonly #own: VirtualNodes;
-  readonly #pending = new Map<number, Purpose>();
-  #outbox: ChordMessage[] = [];
-  #nextId = 1;
+  readonly #requests = new Requests();
+  readonly #fingers: Fingers;
   #left = false;
 
   constructor(config: ChordConfig) {
@@ -79,6 +53,7 @@ export class ChordNode {
     this.address = config.address;
     this.#limits = { ...CHORD_LIMITS, ...config.limits };
     this.#own = new VirtualNodes(config, this.#limits);
+    this.#fingers = new Fingers(this.#own, this.#requests, this.#limits);
   }
 
   /** Changes with every change of a successor list or a predecessor. */
@@ -139,9 +114,7 @@ export class ChordNode {
 
   /** Takes the messages that have to be sent, in order. */
   takeMessages(): ChordMessage[] {
-    const out = this.#outbox;
-    this.#outbox = [];
-    return out;
+    return this.#requests.takeMessages();
   }
 
   /** To be called once per unit of time (see CHORD_LIMITS). */
@@ -151,7 +124,7 @@ export class ChordNode {
     for (const node of this.#own.all) {
       if (node.stabilizeAt <= this.#own.now && !node.stabilizing) this.#stabilize(node);
       if (node.checkPredecessorAt <= this.#own.now) this.#checkPredecessor(node);
-      if (node.fixFingerAt <= this.#own.now) this.#fixFinger(node);
+      if (node.fixFingerAt <= this.#own.now) this.#fingers.fix(node);
     }
   }
 
@@ -175,7 +148,7 @@ export class ChordNode {
         if (neighbor === undefined || told.has(neighbor.nodeId)) continue;
         told.add(neighbor.nodeId);
         const body: ChordBody = { kind: 'leave', predecessor, successors: others };
-        this.#send(neighbor, neighbor.position, node.self, body, { kind: 'leave' });
+        this.#requests.send(neighbor, neighbor.position, node.self, body, { kind: 'leave' });
       }
     }
     this.#left = true;
@@ -212,7 +185,7 @@ export class ChordNode {
 
   /** To be called with the answer to message `id`. */
   reply(id: number, reply: ChordReply): void {
-    const purpose = this.#takePending(id);
+    const purpose = this.#requests.take(id);
     if ('asked' in purpose) this.nodeHeard(purpose.asked.nodeId);
     switch (purpose.kind) {
       case 'stabilize':
@@ -228,7 +201,7 @@ export class ChordNode {
         this.#onPlace(purpose, reply);
         break;
       case 'finger':
-        this.#onFinger(purpose.node, purpose.bit, purpose.hops, reply);
+        this.#fingers.onReply(purpose.node, purpose.bit, purpose.hops, reply);
         break;
       case 'check':
       case 'notify':
@@ -244,7 +217,7 @@ export class ChordNode {
    * such virtual node. `unreachable`: the caller also calls `nodeDown` once it is sure.
    */
   failed(id: number, reason: 'unreachable' | 'member-unknown'): void {
-    const purpose = this.#takePending(id);
+    const purpose = this.#requests.take(id);
     if (purpose.kind === 'stabilize') {
       purpose.node.stabilizing = false;
       purpose.node.stabilizeAt = this.#own.now + 1;
@@ -275,7 +248,7 @@ export class ChordNode {
   /** Asks `via` for the successor of `behind`. */
   #place(node: VirtualNode, via: Via, behind = node.self, hops = 0): void {
     const body: ChordBody = { kind: 'find', key: justBehind(behind) };
-    this.#send(via, undefined, node.self, body, { kind: 'place', node, via, hops });
+    this.#requests.send(via, undefined, node.self, body, { kind: 'place', node, via, hops });
   }
 
   /**
@@ -393,7 +366,7 @@ export class ChordNode {
     const local = this.#own.at(successor.position);
     if (local !== undefined) this.#rectify(local, node.self);
     else {
-      this.#send(
+      this.#requests.send(
         successor,
         successor.position,
         node.self,
@@ -441,44 +414,6 @@ export class ChordNode {
     this.#askNeighbors(node, predecessor, { kind: 'check', node, asked: predecessor });
   }
 
-  /**
-   * Looks up one finger per call, from the farthest down to those that the successor list covers.
-   */
-  #fixFinger(node: VirtualNode): void {
-    node.fixFingerAt = this.#own.now + this.#limits.fixFingerTicks;
-    const last = node.successors.members.at(-1);
-    if (node.successors.whole || last === undefined) {
-      node.fingers.clear();
-      return;
-    }
-    const bit = node.nextFinger;
-    const start = addPowerOfTwo(node.self.position, bit);
-    if (isBetween(node.self.position, start, last.position) || bit === 0) {
-      for (const known of node.fingers.keys()) if (known <= bit) node.fingers.delete(known);
-      node.nextFinger = 255;
-      return;
-    }
-    node.nextFinger = bit - 1;
-    const found = successorOf(this.#own.all, start);
-    if (found.done) this.#setFinger(node, bit, found.member);
-    else this.#find(found.member, node, start, { kind: 'finger', node, bit, hops: 0 });
-  }
-
-  #onFinger(node: VirtualNode, bit: number, hops: number, reply: ChordReply): void {
-    const { result } = reply;
-    if (result === undefined || this.#own.isExcluded(result)) return;
-    if (reply.done) this.#setFinger(node, bit, result);
-    else if (hops < this.#limits.hopsMax && result.nodeId !== this.nodeId) {
-      const start = addPowerOfTwo(node.self.position, bit);
-      this.#find(result, node, start, { kind: 'finger', node, bit, hops: hops + 1 });
-    }
-  }
-
-  #setFinger(node: VirtualNode, bit: number, member: Member): void {
-    if (member.nodeId === this.nodeId) node.fingers.delete(bit);
-    else node.fingers.set(bit, member);
-  }
-
   #onPlace({ node, via, hops }: Purpose & { kind: 'place' }, reply: ChordReply): void {
     const { result } = reply;
     if (result === undefined) {
@@ -493,7 +428,12 @@ export class ChordNode {
       if (hops >= this.#limits.hopsMax || this.#own.isExcluded(result) || result.nodeId === this.nodeId) {
         return;
       }
-      this.#find(result, node, justBehind(node.self), { kind: 'place', node, via: result, hops: hops + 1 });
+      this.#requests.find(result, node, justBehind(node.self), {
+        kind: 'place',
+        node,
+        via: result,
+        hops: hops + 1,
+      });
       return;
     }
     const first = node.successors.members[0];
@@ -515,10 +455,6 @@ export class ChordNode {
     }
   }
 
-  #find(via: Member, node: VirtualNode, key: Position, purpose: Purpose): void {
-    this.#send(via, via.position, node.self, { kind: 'find', key }, purpose);
-  }
-
   #handleLeave(sender: Member, target: VirtualNode, successors: readonly Member[]): void {
     this.nodeDown(sender.nodeId);
     if (target.successors.members.length > 0 && !isOnlyOwn(target, this.nodeId)) return;
@@ -531,29 +467,15 @@ export class ChordNode {
   #askNeighbors(node: VirtualNode, member: Member, purpose: Purpose): void {
     const local = this.#own.at(member.position);
     if (local === undefined) {
-      this.#send(member, member.position, node.self, { kind: 'neighbors' }, purpose);
+      this.#requests.send(member, member.position, node.self, { kind: 'neighbors' }, purpose);
       return;
     }
-    const id = this.#nextId++;
-    this.#pending.set(id, purpose);
-    this.reply(id, this.#neighborsOf(local));
+    this.reply(this.#requests.add(purpose), this.#neighborsOf(local));
   }
 
   #neighborsOf(node: VirtualNode): ChordReply {
     const successors = this.#own.isReliable(node) ? node.successors.members : [];
     return { ...NO_REPLY, predecessor: node.predecessor, successors };
-  }
-
-  #send(to: Via, target: Position | undefined, sender: Member, body: ChordBody, purpose: Purpose): void {
-    const id = this.#nextId++;
-    this.#pending.set(id, purpose);
-    this.#outbox.push({ id, address: to.address, nodeId: to.nodeId, request: { target, sender, body } });
-  }
-
-  #takePending(id: number): Purpose {
-    const purpose = defined(this.#pending.get(id), 'pending ring message');
-    this.#pending.delete(id);
-    return purpose;
   }
 }
 
