@@ -1,20 +1,10 @@
-import { Semaphore } from '../../base/async.ts';
 import type { BlockId } from '../../base/ids.ts';
-import { putRequest, receivedBlock } from '../../content/compressed-block.ts';
-import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
-import { toPosition } from '../../core/chord/identifiers.ts';
 import type { Member } from '../../core/chord/types.ts';
 import type { RepairProgress } from '../../gen/ringfs/v1/block.ts';
-import { BlockErrorCode } from '../../gen/ringfs/v1/block.ts';
 import type { DrainProgress } from '../../gen/ringfs/v1/namespace.ts';
-import type { HashedBlock } from '../../ports/block-store.ts';
-import { BlockStoreError } from '../../ports/block-store.ts';
-import type { Timers } from '../../ports/clock.ts';
-import type { Logger } from '../../ports/logger.ts';
 import { type Amount, WalkProgress } from './drain.ts';
 import {
   DRAIN_WALK_INTERVAL_MS,
-  REPAIR_COPIES_IN_FLIGHT_MAX,
   REPAIR_DEBOUNCE_MS,
   REPAIR_INTERVAL_MS,
   REPAIR_PAGE_BLOCKS,
@@ -22,34 +12,9 @@ import {
   REPAIR_QUEUE_MAX,
   REPAIR_RETRY_MS,
 } from './limits.ts';
-import type { LocalBlocks } from './local-blocks.ts';
 import { OwnersInOrder } from './owners-in-order.ts';
-import type { RateLimiter } from './rate-limiter.ts';
-import type { RingDriver } from './ring-driver.ts';
+import { type Presence, type RepairComponents, RepairCopies, type RepairOptions } from './repair-copies.ts';
 import { Sleeper } from './sleeper.ts';
-import { blockIdToWire } from './wire.ts';
-
-export interface RepairComponents {
-  readonly ring: RingDriver;
-  readonly pool: BlockNodePool;
-  readonly local: LocalBlocks;
-  readonly rateLimiter: RateLimiter;
-  readonly timers: Timers;
-  readonly logger: Logger;
-}
-
-export interface RepairOptions {
-  readonly nodeId: string;
-  readonly replicas: number;
-}
-
-/** For each block, whether a node has it. Undefined if the node does not answer. */
-type Presence = ReadonlyMap<BlockId, boolean> | undefined;
-
-interface FetchedCopy {
-  readonly block: HashedBlock;
-  readonly uploadedAt: number;
-}
 
 interface Copy {
   readonly id: BlockId;
@@ -83,22 +48,17 @@ export class Repair {
   readonly #components: RepairComponents;
   readonly #options: RepairOptions;
   readonly #abort = new AbortController();
-  readonly #copying = new Semaphore(REPAIR_COPIES_IN_FLIGHT_MAX);
+  readonly #copies: RepairCopies;
   /** Blocks that an owner lacks after a put. */
   readonly #reported = new Set<BlockId>();
   /** Blocks with copies that this node should have made and could not. It tries again soon. */
   readonly #failed = new Set<BlockId>();
   /** Such blocks of the last walk that found no room in `#failed`. */
   #failedMore = 0;
-  readonly #healing = new Map<BlockId, Promise<boolean>>();
   #running: Promise<void> | undefined;
   readonly #sleeper: Sleeper;
   #walkDueMs: number;
-  /** Owners that have refused a copy for lack of space. They get none before this time. */
-  readonly #fullUntilMs = new Map<string, number>();
   #retryDueMs = Number.POSITIVE_INFINITY;
-  #repaired = 0;
-  #sent = { blocks: 0, bytes: 0 };
   readonly #progress = new WalkProgress();
   /** Owners of each block in a whole ring. A block with fewer owners may lack a copy elsewhere. */
   #ownersExpected = 1;
@@ -113,13 +73,14 @@ export class Repair {
   constructor(components: RepairComponents, options: RepairOptions) {
     this.#components = components;
     this.#options = options;
+    this.#copies = new RepairCopies(components, options, this.#abort.signal);
     this.#sleeper = new Sleeper(components.timers);
     this.#walkDueMs = components.timers.nowMs() + REPAIR_DEBOUNCE_MS;
   }
 
   /** Copies made since the start, on this node or on others. */
   get repaired(): number {
-    return this.#repaired;
+    return this.#copies.repaired;
   }
 
   /** Blocks known to lack a copy. */
@@ -150,8 +111,8 @@ export class Repair {
       walking,
       checkedBlocks: checked,
       totalBlocks: total,
-      copiedBlocks: this.#sent.blocks,
-      copiedBytes: this.#sent.bytes,
+      copiedBlocks: this.#copies.sent.blocks,
+      copiedBytes: this.#copies.sent.bytes,
       bytesPerSecondMax: this.#components.rateLimiter.bytesPerSecond,
       // The others report every second, and so hear of this start within the debounce time.
       justStarted:
@@ -169,7 +130,7 @@ export class Repair {
     this.#abort.abort();
     this.#sleeper.wake();
     await this.#running;
-    await Promise.all([...this.#healing.values()]);
+    await this.#copies.healed();
   }
 
   /** Blocks may have new owners. Repeated changes put the walk off. */
@@ -202,25 +163,9 @@ export class Repair {
     this.#scheduleRetry(REPAIR_DEBOUNCE_MS);
   }
 
-  /**
-   * Replaces a missing or bad copy by one from another node. Resolves with whether this node has a
-   * good copy now. Never rejects.
-   */
+  /** See RepairCopies.heal. */
   heal(id: BlockId): Promise<boolean> {
-    let healing = this.#healing.get(id);
-    if (healing === undefined) {
-      healing = this.#copying
-        .run(() => this.#heal(id))
-        .catch((error: unknown) => {
-          // The status tells of a full disk, on which the log may lie too.
-          const level = error instanceof BlockStoreError && error.code === 'no-space' ? 'debug' : 'warn';
-          this.#components.logger[level]({ err: error, block: id }, 'healing a block failed');
-          return false;
-        })
-        .finally(() => this.#healing.delete(id));
-      this.#healing.set(id, healing);
-    }
-    return healing;
+    return this.#copies.heal(id);
   }
 
   #scheduleWalk(delayMs: number): void {
@@ -297,7 +242,7 @@ export class Repair {
     const doubts = this.#doubts;
     this.#walkRepairs = false;
     let failedBlocks = 0;
-    const repairedBefore = this.#repaired;
+    const repairedBefore = this.#copies.repaired;
     const stats = await local.store.stats();
     this.#progress.begin({ blocks: stats.blocks, bytes: stats.storedBytes });
     let after: BlockId | undefined;
@@ -319,7 +264,7 @@ export class Repair {
     this.#failedMore = full ? Math.max(0, failedBlocks - this.#failed.size) : 0;
     this.#planRetry(0);
     const tookMs = timers.nowMs() - startMs;
-    const repaired = this.#repaired - repairedBefore;
+    const repaired = this.#copies.repaired - repairedBefore;
     logger.info({ blocks, repaired, failed: failedBlocks, tookMs }, 'walked over all blocks');
     // Walks take at most a tenth of the time, or half of it while this node drains.
     const watched = this.#progress.draining && !this.#progress.done;
@@ -350,7 +295,9 @@ export class Repair {
     }
     const presence = new Map<string, Presence>();
     await Promise.all(
-      [...asked].map(async ([other, entry]) => presence.set(other, await this.#ask(entry.member, entry.ids))),
+      [...asked].map(async ([other, entry]) =>
+        presence.set(other, await this.#copies.ask(entry.member, entry.ids)),
+      ),
     );
     const outcomes = await Promise.all(blocks.map((block) => this.#repairBlock(block, presence)));
     const left = blocks.filter((_, i) => !outcomes[i]!.everywhere);
@@ -362,19 +309,6 @@ export class Repair {
       failed: outcomes.filter(({ failed }) => failed).length,
       left: { blocks: left.length, bytes: left.reduce((sum, { length }) => sum + length, 0) },
     };
-  }
-
-  async #ask(member: Member, ids: readonly BlockId[]): Promise<Presence> {
-    const { pool, logger } = this.#components;
-    try {
-      const has = { $case: 'has', value: { blockIds: ids.map(blockIdToWire) } } as const;
-      const reply = await pool.call(member.address, has, { signal: this.#abort.signal });
-      if (reply.$case !== 'has' || reply.value.present.length !== ids.length) return undefined;
-      return new Map(ids.map((id, i) => [id, reply.value.present[i]!]));
-    } catch (error) {
-      logger.debug({ err: error, to: member.nodeId }, 'an owner did not answer repair');
-      return undefined;
-    }
   }
 
   async #repairBlock(
@@ -394,109 +328,9 @@ export class Repair {
     for (const member of missing) {
       this.#walkRepairs = true;
       const answered = presence.get(member.nodeId) !== undefined;
-      if (!answered || this.#abort.signal.aborted || !(await this.#copyTo(member, id, length))) failed = true;
+      if (!answered || this.#abort.signal.aborted || !(await this.#copies.copyTo(member, id, length)))
+        failed = true;
     }
     return { failed, everywhere: !failed && owners.length >= this.#ownersExpected };
-  }
-
-  /** Resolves with whether the owner lacks nothing now. Never rejects. */
-  async #copyTo(member: Member, id: BlockId, length: number): Promise<boolean> {
-    try {
-      return await this.#copying.run(() => this.#send(member, id, length));
-    } catch (error) {
-      const { logger } = this.#components;
-      logger.debug({ err: error, block: id, to: member.nodeId }, 'repair could not send a copy');
-      return false;
-    }
-  }
-
-  async #send(member: Member, id: BlockId, length: number): Promise<boolean> {
-    const { local, pool, rateLimiter, logger, timers } = this.#components;
-    const { signal } = this.#abort;
-    if (signal.aborted) return false;
-    if (timers.nowMs() < (this.#fullUntilMs.get(member.nodeId) ?? 0)) {
-      return !(await local.store.has([id]))[0];
-    }
-    await rateLimiter.take(length, signal);
-    // Another node may have sent the block while this copy waited for its turn.
-    if ((await this.#ask(member, [id]))?.get(id) === true) return true;
-    // The new copy gets the upload index of this one.
-    const [entry] = await local.store.stat([id]);
-    const block = await local.getVerified(id);
-    // Garbage collection has deleted the block since it was listed, so no copy is missing.
-    if (block === 'missing') return true;
-    if (block === 'corrupt') {
-      void this.heal(id);
-      return false;
-    }
-    const rest = { blockId: blockIdToWire(id), replicate: false, uploadedAt: entry?.uploadedAt };
-    const reply = await pool.call(member.address, putRequest(block, rest), { lane: 'data', signal });
-    if (reply.$case === 'error' && reply.value.code === BlockErrorCode.NO_SPACE) {
-      if (!this.#fullUntilMs.has(member.nodeId)) {
-        logger.warn({ to: member.nodeId }, 'an owner is full: repair waits');
-      }
-      this.#fullUntilMs.set(member.nodeId, timers.nowMs() + REPAIR_RETRY_MS / 2);
-      return false;
-    }
-    if (reply.$case !== 'put') {
-      logger.warn(
-        { block: id, to: member.nodeId, reply: reply.$case },
-        'an owner refused a copy from repair',
-      );
-      return false;
-    }
-    this.#fullUntilMs.delete(member.nodeId);
-    this.#repaired++;
-    this.#sent = { blocks: this.#sent.blocks + 1, bytes: this.#sent.bytes + length };
-    return true;
-  }
-
-  async #heal(id: BlockId): Promise<boolean> {
-    const { local, ring, logger } = this.#components;
-    if (this.#abort.signal.aborted) return false;
-    const state = await local.verify(id);
-    if (state === 'good') return true;
-    const { owners } = await ring.lookup(toPosition(id), this.#options.replicas + 1);
-    const copy = (await this.#fetch(id, owners)) ?? (await this.#fetch(id, this.#otherNodes(owners)));
-    if (this.#abort.signal.aborted) return false;
-    if (copy === undefined) {
-      // The bad copy stays. Its disk may become readable again, and no node has a better one.
-      logger.error({ block: id, state }, 'no good copy of a block was found');
-      return false;
-    }
-    if (state === 'corrupt') await local.replace(copy.block, copy.uploadedAt);
-    else await local.put(copy.block, copy.uploadedAt);
-    this.#repaired++;
-    logger.info({ block: id, state }, 'fetched a good copy of a block');
-    return true;
-  }
-
-  /**
-   * All other nodes, by one member each. After a change of the ring, the last good copy may be on a
-   * node that is no owner.
-   */
-  #otherNodes(asked: readonly Member[]): Member[] {
-    const others = new Map(this.#components.ring.core.knownMembers().map((m) => [m.nodeId, m]));
-    for (const { nodeId } of asked) others.delete(nodeId);
-    return [...others.values()];
-  }
-
-  /** The first good copy from one of these nodes. */
-  async #fetch(id: BlockId, nodes: readonly Member[]): Promise<FetchedCopy | undefined> {
-    const { pool, logger } = this.#components;
-    for (const member of nodes) {
-      if (member.nodeId === this.#options.nodeId) continue;
-      try {
-        const value = { blockId: blockIdToWire(id), withUploadedAt: true, compressed: true };
-        const get = { $case: 'get', value } as const;
-        const reply = await pool.call(member.address, get, { lane: 'data', signal: this.#abort.signal });
-        if (reply.$case !== 'get') continue;
-        const block = receivedBlock(reply.value);
-        if (block?.id === id) return { block, uploadedAt: reply.value.uploadedAt ?? 0 };
-      } catch (error) {
-        logger.debug({ err: error, block: id, from: member.nodeId }, 'a copy could not be fetched');
-      }
-    }
-    return undefined;
   }
 }

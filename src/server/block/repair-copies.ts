@@ -1,0 +1,198 @@
+import { Semaphore } from '../../base/async.ts';
+import type { BlockId } from '../../base/ids.ts';
+import { putRequest, receivedBlock } from '../../content/compressed-block.ts';
+import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
+import { toPosition } from '../../core/chord/identifiers.ts';
+import type { Member } from '../../core/chord/types.ts';
+import { BlockErrorCode } from '../../gen/ringfs/v1/block.ts';
+import { BlockStoreError, type HashedBlock } from '../../ports/block-store.ts';
+import type { Timers } from '../../ports/clock.ts';
+import type { Logger } from '../../ports/logger.ts';
+import { REPAIR_COPIES_IN_FLIGHT_MAX, REPAIR_RETRY_MS } from './limits.ts';
+import type { LocalBlocks } from './local-blocks.ts';
+import type { RateLimiter } from './rate-limiter.ts';
+import type { RingDriver } from './ring-driver.ts';
+import { blockIdToWire } from './wire.ts';
+
+export interface RepairComponents {
+  readonly ring: RingDriver;
+  readonly pool: BlockNodePool;
+  readonly local: LocalBlocks;
+  readonly rateLimiter: RateLimiter;
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+export interface RepairOptions {
+  readonly nodeId: string;
+  readonly replicas: number;
+}
+
+/** For each block, whether a node has it. Undefined if the node does not answer. */
+export type Presence = ReadonlyMap<BlockId, boolean> | undefined;
+
+interface FetchedCopy {
+  readonly block: HashedBlock;
+  readonly uploadedAt: number;
+}
+
+/** Sends and fetches single copies of blocks. `Repair` decides which ones, and when. */
+export class RepairCopies {
+  readonly #components: RepairComponents;
+  readonly #options: RepairOptions;
+  readonly #signal: AbortSignal;
+  readonly #copying = new Semaphore(REPAIR_COPIES_IN_FLIGHT_MAX);
+  readonly #healing = new Map<BlockId, Promise<boolean>>();
+  /** Owners that have refused a copy for lack of space. They get none before this time. */
+  readonly #fullUntilMs = new Map<string, number>();
+  /** Copies made since the start, on this node or on others. */
+  repaired = 0;
+  sent = { blocks: 0, bytes: 0 };
+
+  constructor(components: RepairComponents, options: RepairOptions, signal: AbortSignal) {
+    this.#components = components;
+    this.#options = options;
+    this.#signal = signal;
+  }
+
+  /**
+   * Replaces a missing or bad copy by one from another node. Resolves with whether this node has a
+   * good copy now. Never rejects.
+   */
+  heal(id: BlockId): Promise<boolean> {
+    let healing = this.#healing.get(id);
+    if (healing === undefined) {
+      healing = this.#copying
+        .run(() => this.#heal(id))
+        .catch((error: unknown) => {
+          // The status tells of a full disk, on which the log may lie too.
+          const level = error instanceof BlockStoreError && error.code === 'no-space' ? 'debug' : 'warn';
+          this.#components.logger[level]({ err: error, block: id }, 'healing a block failed');
+          return false;
+        })
+        .finally(() => this.#healing.delete(id));
+      this.#healing.set(id, healing);
+    }
+    return healing;
+  }
+
+  /** Resolves when the present calls of `heal` have ended. */
+  healed(): Promise<unknown> {
+    return Promise.all(this.#healing.values());
+  }
+
+  /** Asks a node which of the blocks it has. Never rejects. */
+  async ask(member: Member, ids: readonly BlockId[]): Promise<Presence> {
+    const { pool, logger } = this.#components;
+    try {
+      const has = { $case: 'has', value: { blockIds: ids.map(blockIdToWire) } } as const;
+      const reply = await pool.call(member.address, has, { signal: this.#signal });
+      if (reply.$case !== 'has' || reply.value.present.length !== ids.length) return undefined;
+      return new Map(ids.map((id, i) => [id, reply.value.present[i]!]));
+    } catch (error) {
+      logger.debug({ err: error, to: member.nodeId }, 'an owner did not answer repair');
+      return undefined;
+    }
+  }
+
+  /** Resolves with whether the owner lacks nothing now. Never rejects. */
+  async copyTo(member: Member, id: BlockId, length: number): Promise<boolean> {
+    try {
+      return await this.#copying.run(() => this.#send(member, id, length));
+    } catch (error) {
+      const { logger } = this.#components;
+      logger.debug({ err: error, block: id, to: member.nodeId }, 'repair could not send a copy');
+      return false;
+    }
+  }
+
+  async #send(member: Member, id: BlockId, length: number): Promise<boolean> {
+    const { local, pool, rateLimiter, logger, timers } = this.#components;
+    const signal = this.#signal;
+    if (signal.aborted) return false;
+    if (timers.nowMs() < (this.#fullUntilMs.get(member.nodeId) ?? 0)) {
+      return !(await local.store.has([id]))[0];
+    }
+    await rateLimiter.take(length, signal);
+    // Another node may have sent the block while this copy waited for its turn.
+    if ((await this.ask(member, [id]))?.get(id) === true) return true;
+    // The new copy gets the upload index of this one.
+    const [entry] = await local.store.stat([id]);
+    const block = await local.getVerified(id);
+    // Garbage collection has deleted the block since it was listed, so no copy is missing.
+    if (block === 'missing') return true;
+    if (block === 'corrupt') {
+      void this.heal(id);
+      return false;
+    }
+    const rest = { blockId: blockIdToWire(id), replicate: false, uploadedAt: entry?.uploadedAt };
+    const reply = await pool.call(member.address, putRequest(block, rest), { lane: 'data', signal });
+    if (reply.$case === 'error' && reply.value.code === BlockErrorCode.NO_SPACE) {
+      if (!this.#fullUntilMs.has(member.nodeId)) {
+        logger.warn({ to: member.nodeId }, 'an owner is full: repair waits');
+      }
+      this.#fullUntilMs.set(member.nodeId, timers.nowMs() + REPAIR_RETRY_MS / 2);
+      return false;
+    }
+    if (reply.$case !== 'put') {
+      logger.warn(
+        { block: id, to: member.nodeId, reply: reply.$case },
+        'an owner refused a copy from repair',
+      );
+      return false;
+    }
+    this.#fullUntilMs.delete(member.nodeId);
+    this.repaired++;
+    this.sent = { blocks: this.sent.blocks + 1, bytes: this.sent.bytes + length };
+    return true;
+  }
+
+  async #heal(id: BlockId): Promise<boolean> {
+    const { local, ring, logger } = this.#components;
+    if (this.#signal.aborted) return false;
+    const state = await local.verify(id);
+    if (state === 'good') return true;
+    const { owners } = await ring.lookup(toPosition(id), this.#options.replicas + 1);
+    const copy = (await this.#fetch(id, owners)) ?? (await this.#fetch(id, this.#otherNodes(owners)));
+    if (this.#signal.aborted) return false;
+    if (copy === undefined) {
+      // The bad copy stays. Its disk may become readable again, and no node has a better one.
+      logger.error({ block: id, state }, 'no good copy of a block was found');
+      return false;
+    }
+    if (state === 'corrupt') await local.replace(copy.block, copy.uploadedAt);
+    else await local.put(copy.block, copy.uploadedAt);
+    this.repaired++;
+    logger.info({ block: id, state }, 'fetched a good copy of a block');
+    return true;
+  }
+
+  /**
+   * All other nodes, by one member each. After a change of the ring, the last good copy may be on a
+   * node that is no owner.
+   */
+  #otherNodes(asked: readonly Member[]): Member[] {
+    const others = new Map(this.#components.ring.core.knownMembers().map((m) => [m.nodeId, m]));
+    for (const { nodeId } of asked) others.delete(nodeId);
+    return [...others.values()];
+  }
+
+  /** The first good copy from one of these nodes. */
+  async #fetch(id: BlockId, nodes: readonly Member[]): Promise<FetchedCopy | undefined> {
+    const { pool, logger } = this.#components;
+    for (const member of nodes) {
+      if (member.nodeId === this.#options.nodeId) continue;
+      try {
+        const value = { blockId: blockIdToWire(id), withUploadedAt: true, compressed: true };
+        const get = { $case: 'get', value } as const;
+        const reply = await pool.call(member.address, get, { lane: 'data', signal: this.#signal });
+        if (reply.$case !== 'get') continue;
+        const block = receivedBlock(reply.value);
+        if (block?.id === id) return { block, uploadedAt: reply.value.uploadedAt ?? 0 };
+      } catch (error) {
+        logger.debug({ err: error, block: id, from: member.nodeId }, 'a copy could not be fetched');
+      }
+    }
+    return undefined;
+  }
+}
