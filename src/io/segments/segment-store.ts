@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX, SEGMENT_SIZE_BYTES_MAX } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
-import { blockOf, storedContent } from '../../content/compressed-block.ts';
+import { storedContent } from '../../content/compressed-block.ts';
 import {
   type BlockEntry,
   type BlockPlace,
@@ -27,7 +27,6 @@ import { DiskSpace } from './disk-space.ts';
 import type { SegmentFiles } from './files.ts';
 import {
   RECORD_DELETE,
-  RECORD_MOVE,
   RECORD_PUT,
   RECORD_TOUCH,
   recordSize,
@@ -36,11 +35,13 @@ import {
 } from './format.ts';
 import { Inspection } from './inspection.ts';
 import { type RecoveredStore, recoverStore } from './recovery.ts';
+import { Relocation } from './relocation.ts';
 import type { ScannedRecord } from './scan.ts';
 import { type PlacedBlock, readBlock, readLeaves, SegmentReaders } from './segment-readers.ts';
 import { SegmentUsage } from './segment-usage.ts';
 import { SegmentWriter, type StoredBlock } from './segment-writer.ts';
 import { storeError } from './store-error.ts';
+import { StoreGate } from './store-gate.ts';
 
 export interface SegmentStoreComponents {
   readonly files: SegmentFiles;
@@ -149,13 +150,8 @@ class SegmentStore implements BlockStore {
   #inspecting: Promise<unknown> = Promise.resolve();
   readonly #storeId: Uint8Array;
   readonly files: StoreFiles;
-  /** The present change of each block. Changes of one block take turns. Never rejects. */
-  readonly #busy = new Map<BlockId, Promise<void>>();
   /** Blocks whose delete failed. They are in the index, but the disk may have the delete record. */
   readonly #uncertain = new Set<BlockId>();
-  #moving = 0;
-  #reads = 0;
-  #onReadsDone: (() => void) | undefined;
   readonly #committer: Committer;
   #checkpointing: Promise<number> | undefined;
   #counting: Promise<void> | undefined;
@@ -163,6 +159,7 @@ class SegmentStore implements BlockStore {
   #storedBytes: number;
   #checkpointedFileBytes: number;
   readonly #closing = new AbortController();
+  readonly #gate = new StoreGate(this.#closing.signal);
 
   constructor(
     components: Parts,
@@ -191,17 +188,23 @@ class SegmentStore implements BlockStore {
         },
       },
     );
+    const relocation = new Relocation({
+      index: this.#index,
+      gate: this.#gate,
+      read: (id, place) => readBlock(this.#readers, { storeId: this.#storeId, id, place }),
+      append: (change, content) => this.#append(change, content),
+    });
     const store = {
-      move: (segment: number, record: ScannedRecord) => this.#move(segment, record),
+      move: (segment: number, record: ScannedRecord) => relocation.move(segment, record),
       space: () => space.forCompaction(),
       checkpoint: () => this.#checkpoint(),
       retireReaders: (segment: number) => this.#readers.retire(segment),
       damaged: (segment: number) => this.#inspection.isDamaged(segment),
-      busy: () => this.#busy.size > this.#moving || this.#reads > 0,
+      busy: () => this.#gate.changes > relocation.moving || this.#gate.reads > 0,
     };
     this.#compaction = new Compaction({ files, writer, usage: this.#usage, timers, logger, store }, options);
     const evacuate = (id: BlockId, entry: IndexEntry, what: 'block' | 'touch'): Promise<boolean> =>
-      this.#evacuate(id, entry, what);
+      relocation.evacuate(id, entry, what);
     this.#inspection = new Inspection(
       { files, index: this.#index, writer, usage: this.#usage, logger, store: { ...store, evacuate } },
       { storeId: options.storeId, damaged: recovered.damaged },
@@ -228,7 +231,7 @@ class SegmentStore implements BlockStore {
     const { id, data, compressed, leafHashes } = block;
     const { length } = data;
     assert(length <= BLOCK_SIZE_BYTES_MAX, 'block is too large');
-    return this.#exclusive(id, async () => {
+    return this.#gate.exclusive(id, async () => {
       const before = await this.#index.get(id);
       if (before !== undefined && !this.#uncertain.has(id)) {
         await this.#raise(id, before, uploadedAt);
@@ -246,7 +249,7 @@ class SegmentStore implements BlockStore {
 
   touch(ids: readonly BlockId[], uploadedAt: number): Promise<boolean[]> {
     const one = (id: BlockId): Promise<boolean> =>
-      this.#exclusive(id, async () => {
+      this.#gate.exclusive(id, async () => {
         const before = await this.#index.get(id);
         if (before === undefined || this.#uncertain.has(id)) return false;
         await this.#raise(id, before, uploadedAt);
@@ -256,7 +259,7 @@ class SegmentStore implements BlockStore {
   }
 
   delete(id: BlockId, before?: number): Promise<DeleteOutcome> {
-    return this.#exclusive(id, async () => {
+    return this.#gate.exclusive(id, async () => {
       const entry = await this.#index.get(id);
       if (entry === undefined) return 'missing';
       if (before !== undefined && entry.uploadedAt >= before) return 'kept';
@@ -277,11 +280,11 @@ class SegmentStore implements BlockStore {
   }
 
   place(id: BlockId): Promise<BlockPlace | undefined> {
-    return this.#reading(() => this.#index.get(id));
+    return this.#gate.reading(() => this.#index.get(id));
   }
 
   #readPlace<T>(id: BlockId, read: (block: PlacedBlock) => Promise<T>): Promise<T | undefined> {
-    return this.#reading(async () => {
+    return this.#gate.reading(async () => {
       let last: IndexEntry | undefined;
       for (let attempt = 0; ; attempt++) {
         const entry = await this.#index.get(id);
@@ -299,14 +302,14 @@ class SegmentStore implements BlockStore {
   }
 
   has(ids: readonly BlockId[]): Promise<boolean[]> {
-    return this.#reading(async () => {
+    return this.#gate.reading(async () => {
       const entries = await this.#index.getMany(ids);
       return entries.map((entry, i) => entry !== undefined && !this.#uncertain.has(ids[i]!));
     });
   }
 
   stat(ids: readonly BlockId[]): Promise<(BlockEntry | undefined)[]> {
-    return this.#reading(async () => {
+    return this.#gate.reading(async () => {
       const entries = await this.#index.getMany(ids);
       return entries.map((entry, i) => {
         if (entry === undefined) return undefined;
@@ -316,18 +319,18 @@ class SegmentStore implements BlockStore {
   }
 
   list(after: BlockId | undefined, until: BlockId | undefined, limit: number): Promise<BlockEntry[]> {
-    return this.#reading(() => this.#index.list(after, until, limit));
+    return this.#gate.reading(() => this.#index.list(after, until, limit));
   }
 
   reclaim(): Promise<void> {
-    return this.#reading(async () => {
+    return this.#gate.reading(async () => {
       await this.#counting;
       await this.#compaction.reclaim();
     });
   }
 
   inspect(limit: number): Promise<StoreInspection> {
-    return this.#reading(async () => {
+    return this.#gate.reading(async () => {
       await this.#counting;
       // One inspection at a time.
       const inspection = this.#inspecting.then(() => this.#inspection.run(limit));
@@ -340,7 +343,7 @@ class SegmentStore implements BlockStore {
   }
 
   stats(): Promise<BlockStoreStats> {
-    return this.#reading(async () => {
+    return this.#gate.reading(async () => {
       const quarantined = await this.#components.files.quarantined();
       const availableBytes = await this.#space.available(Number.POSITIVE_INFINITY);
       const { fileBytes, sizes } = this.#writer;
@@ -373,76 +376,19 @@ class SegmentStore implements BlockStore {
     this.#closing.abort();
     await this.#compaction.stop().catch(() => {});
     await this.#counting;
-    while (this.#busy.size > 0) await Promise.all(this.#busy.values());
+    await this.#gate.changesDone();
     await this.#checkpointing;
-    if (this.#reads > 0) {
-      await new Promise<void>((resolve) => {
-        this.#onReadsDone = resolve;
-      });
-    }
+    await this.#gate.readsDone();
     await this.#checkpoint();
     await this.#writer.close();
     await this.#readers.close();
     await this.#components.kv.close();
   }
 
-  /** A block as it lies on the disk. Undefined if its record is damaged. */
-  async #readable(id: BlockId, entry: IndexEntry): Promise<StoredBlock | undefined> {
-    try {
-      return await readBlock(this.#readers, { storeId: this.#storeId, id, place: entry });
-    } catch (error) {
-      if (error instanceof BlockStoreError && error.code === 'corrupt') return undefined;
-      throw error;
-    }
-  }
-
   async #raise(id: BlockId, before: IndexEntry, uploadedAt: number): Promise<void> {
     if (uploadedAt <= before.uploadedAt) return;
     await this.#takeSpace(recordSize(RECORD_TOUCH, before));
     await this.#append({ ...before, type: RECORD_TOUCH, id, uploadedAt, before });
-  }
-
-  /** Copies a record to the end of the store if it is live. An unreadable one stays where it is. */
-  #move(segment: number, { id, offset, type }: ScannedRecord): Promise<void> {
-    this.#moving++;
-    return this.#exclusive(id, async () => {
-      const before = await this.#index.get(id);
-      if (before === undefined) return;
-      if (type === RECORD_TOUCH) {
-        if (before.touchSegment === segment) {
-          await this.#append({ ...before, type: RECORD_TOUCH, id, before });
-        }
-        return;
-      }
-      if (before.segment !== segment || before.offset !== offset) return;
-      const block = await this.#readable(id, before);
-      if (block !== undefined) {
-        await this.#append({ ...before, type: RECORD_MOVE, id, before }, block);
-      }
-    }).finally(() => {
-      this.#moving--;
-    });
-  }
-
-  /**
-   * Copies a block, or only its touch record, out of a damaged segment. Resolves with false if the
-   * content is not good.
-   */
-  #evacuate(id: BlockId, seen: IndexEntry, what: 'block' | 'touch'): Promise<boolean> {
-    return this.#exclusive(id, async () => {
-      const before = await this.#index.get(id);
-      if (before?.segment !== seen.segment || before.offset !== seen.offset) return true;
-      if (what === 'touch') {
-        if (before.touchSegment === seen.touchSegment) {
-          await this.#append({ ...before, type: RECORD_TOUCH, id, before });
-        }
-        return true;
-      }
-      const block = await this.#readable(id, before);
-      if (block === undefined || blockOf(block)?.id !== id) return false;
-      await this.#append({ ...before, type: RECORD_MOVE, id, before }, block);
-      return true;
-    });
   }
 
   /** Durable and in the index when resolved. */
@@ -485,40 +431,5 @@ class SegmentStore implements BlockStore {
       this.#compaction.kick();
       throw new BlockStoreError('no-space', 'block store is full');
     }
-  }
-
-  async #exclusive<T>(id: BlockId, change: () => Promise<T>): Promise<T> {
-    for (let busy = this.#busy.get(id); busy !== undefined; busy = this.#busy.get(id)) await busy;
-    this.#assertOpen();
-    const result = change();
-    const done = result.then(
-      () => {},
-      () => {},
-    );
-    this.#busy.set(id, done);
-    try {
-      return await result;
-    } catch (error) {
-      throw storeError(error);
-    } finally {
-      this.#busy.delete(id);
-    }
-  }
-
-  async #reading<T>(read: () => Promise<T>): Promise<T> {
-    this.#assertOpen();
-    this.#reads++;
-    try {
-      return await read();
-    } catch (error) {
-      throw storeError(error);
-    } finally {
-      this.#reads--;
-      if (this.#reads === 0) this.#onReadsDone?.();
-    }
-  }
-
-  #assertOpen(): void {
-    if (this.#closing.signal.aborted) throw new BlockStoreError('closed', 'block store is closed');
   }
 }

@@ -1,0 +1,83 @@
+import type { BlockId } from '../../base/ids.ts';
+import { blockOf } from '../../content/compressed-block.ts';
+import { BlockStoreError } from '../../ports/block-store.ts';
+import type { BlockIndex, IndexEntry } from './block-index.ts';
+import type { Change } from './committer.ts';
+import { RECORD_MOVE, RECORD_TOUCH } from './format.ts';
+import type { ScannedRecord } from './scan.ts';
+import type { StoredBlock } from './segment-writer.ts';
+import type { StoreGate } from './store-gate.ts';
+
+interface RelocationComponents {
+  readonly index: BlockIndex;
+  readonly gate: StoreGate;
+  read(id: BlockId, place: IndexEntry): Promise<StoredBlock>;
+  /** Durable and in the index when resolved. */
+  append(change: Change, content?: StoredBlock): Promise<void>;
+}
+
+/** Copies live records to the end of the store, for compaction and inspection. */
+export class Relocation {
+  readonly #c: RelocationComponents;
+  /** Calls of `move` under way. */
+  moving = 0;
+
+  constructor(components: RelocationComponents) {
+    this.#c = components;
+  }
+
+  /** Copies a record to the end of the store if it is live. An unreadable one stays where it is. */
+  move(segment: number, { id, offset, type }: ScannedRecord): Promise<void> {
+    this.moving++;
+    return this.#c.gate
+      .exclusive(id, async () => {
+        const before = await this.#c.index.get(id);
+        if (before === undefined) return;
+        if (type === RECORD_TOUCH) {
+          if (before.touchSegment === segment) {
+            await this.#c.append({ ...before, type: RECORD_TOUCH, id, before });
+          }
+          return;
+        }
+        if (before.segment !== segment || before.offset !== offset) return;
+        const block = await this.#readable(id, before);
+        if (block !== undefined) {
+          await this.#c.append({ ...before, type: RECORD_MOVE, id, before }, block);
+        }
+      })
+      .finally(() => {
+        this.moving--;
+      });
+  }
+
+  /**
+   * Copies a block, or only its touch record, out of a damaged segment. Resolves with false if the
+   * content is not good.
+   */
+  evacuate(id: BlockId, seen: IndexEntry, what: 'block' | 'touch'): Promise<boolean> {
+    return this.#c.gate.exclusive(id, async () => {
+      const before = await this.#c.index.get(id);
+      if (before?.segment !== seen.segment || before.offset !== seen.offset) return true;
+      if (what === 'touch') {
+        if (before.touchSegment === seen.touchSegment) {
+          await this.#c.append({ ...before, type: RECORD_TOUCH, id, before });
+        }
+        return true;
+      }
+      const block = await this.#readable(id, before);
+      if (block === undefined || blockOf(block)?.id !== id) return false;
+      await this.#c.append({ ...before, type: RECORD_MOVE, id, before }, block);
+      return true;
+    });
+  }
+
+  /** A block as it lies on the disk. Undefined if its record is damaged. */
+  async #readable(id: BlockId, entry: IndexEntry): Promise<StoredBlock | undefined> {
+    try {
+      return await this.#c.read(id, entry);
+    } catch (error) {
+      if (error instanceof BlockStoreError && error.code === 'corrupt') return undefined;
+      throw error;
+    }
+  }
+}
