@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { COVERS_MAX } from '../../../src/client/meta/write-behind/covers.ts';
 import { HeldDelegations } from '../../../src/client/meta/write-behind/held-delegations.ts';
 import { CommitContext } from '../../../src/core/namespace/context.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -133,6 +134,37 @@ async function moveBelowAnother(): Promise<{ scene: Scene; other: MetaClient; to
   assert.equal(scene.owner.stats().changesPending, 1);
   return { scene, other, top, inner };
 }
+
+describe('covers', () => {
+  const NUMBER = 2 ** 40;
+
+  it('are forgotten after their delegation, while another one lasts', () => {
+    const delegations = new HeldDelegations();
+    delegations.granted(
+      [2, 3].map((ino) => ({ ino, epoch: 1 })),
+      undefined,
+    );
+    for (let i = 1; i < COVERS_MAX; i++) delegations.created(NUMBER + i, 2);
+    delegations.giveBack([2]);
+    delegations.created(NUMBER, 3);
+    assert.deepEqual([delegations.crowded(), delegations.coverCount], [[], 1]);
+  });
+
+  it('end with their delegation when they are too many', async (t) => {
+    const scene = await Scene.open();
+    const top = await scene.earn(await scene.old(ROOT_INO, 'top'));
+    const { created } = HeldDelegations.prototype;
+    const makeMany = function (this: HeldDelegations, directory: number, parent: number): void {
+      for (let i = 0; i < COVERS_MAX; i++) created.call(this, i === 0 ? directory : NUMBER + i, parent);
+    };
+    t.mock.method(HeldDelegations.prototype, 'created', makeMany);
+    const made = await scene.commit(mkdir(top, 'last'));
+    assert.equal(scene.owner.stats().delegations, 0);
+    await scene.commit(mkfile(made, 'file'));
+    assert.equal(await scene.size(made), 1);
+    await scene.close();
+  });
+});
 
 describe('moves of directories', () => {
   it('stay ahead between two directories, of which the target was never changed', async () => {

@@ -1,6 +1,9 @@
 import type { Delegation } from '../../../gen/ringfs/v1/namespace.ts';
 import { MOVED_IN_FILES_MAX } from '../../limits.ts';
 
+/** With so many covers, a client gives their delegations back. Each takes about 100 bytes. */
+export const COVERS_MAX = 131_072;
+
 /**
  * Covers that end together. Each delegation has a group. A move or a link can make an inode
  * reachable through a second delegation, so it joins their groups.

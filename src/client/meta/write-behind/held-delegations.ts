@@ -3,7 +3,7 @@ import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import { directoriesOf } from '../../../core/namespace/names.ts';
 import type { Attr, Delegation, InoRange } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionGrantsRow } from '../../../gen/ringfs/v1/rows.ts';
-import { Cover, CoverGroup } from './covers.ts';
+import { COVERS_MAX, Cover, CoverGroup } from './covers.ts';
 import { HeldFiles } from './held-files.ts';
 
 interface Held {
@@ -29,6 +29,11 @@ export class HeldDelegations {
   /** Number of delegated directories. */
   get size(): number {
     return this.#delegated.size;
+  }
+
+  /** Number of covers, with those that have ended and are not forgotten yet. */
+  get coverCount(): number {
+    return this.#created.size;
   }
 
   get directories(): Iterable<number> {
@@ -156,6 +161,21 @@ export class HeldDelegations {
   created(directory: number, parent: number): void {
     const root = this.delegationOf(parent);
     if (root !== undefined) this.#created.set(directory, new Cover(root, this.#groupsIn(parent)[0]!));
+  }
+
+  /**
+   * The delegations to give back because there are too many covers. A single cover cannot end: the
+   * directory could then move away unnoticed, with the covers below it.
+   */
+  crowded(): number[] {
+    if (this.coverCount < COVERS_MAX) return [];
+    const roots = new Set<number>();
+    for (const directory of this.#created.keys()) {
+      // This forgets a cover that has ended.
+      const cover = this.#cover(directory);
+      if (cover !== undefined) roots.add(cover.root.ino);
+    }
+    return this.coverCount < COVERS_MAX / 2 ? [] : [...roots];
   }
 
   /** This also ends all covers of their groups. */

@@ -158,6 +158,8 @@ export class WriteBehind {
     const inos = changes.inodes.map(({ attr }) => attr.ino);
     const directories = directoriesOf(changes);
     log.append({ time, ops: local.ops, uploadedAt, blocks, inos, directories, footprint }, reliesOn);
+    const crowded = delegations.crowded();
+    if (crowded.length > 0) void this.#giveBack('directories', crowded);
     return footprint.ok;
   }
 
