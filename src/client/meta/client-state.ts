@@ -186,9 +186,10 @@ export class ClientState {
 
   /** A replay goes on while `close` waits for it. */
   #replayPort(clientName: string): ReplayPort {
-    const { timers } = this.#c;
+    const { timers, logger } = this.#c;
     return {
       timers,
+      logger,
       host: clientName.replace(/[:/].*/s, ''),
       ask: (question, value) =>
         this.requests.ask(

@@ -122,6 +122,17 @@ for (const ending of ['delegation', 'session']) {
       await scene.check({ ...START, 'd/large': LARGE });
     });
 
+    it('wait for full block nodes, so that a save does not leave an empty file', async () => {
+      const scene = await Scene.begin();
+      await scene.cutOff(save('d/f', LARGE));
+      await end(scene, look);
+      collectGarbage(scene.cluster.machine);
+      scene.blocks.clear();
+      for (let i = 0; i < 3; i++) scene.a.blocks.failNextPut(new FsError('ENOSPC'));
+      await scene.heal();
+      await scene.check({ ...START, 'd/f': LARGE });
+    });
+
     for (const isApplied of [true, false]) {
       it(`take effect once if the session ends ${isApplied ? 'after' : 'before'} any step of the replay`, async () => {
         const own = all(

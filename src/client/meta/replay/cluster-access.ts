@@ -10,9 +10,10 @@ import type {
 } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import { KeyRefused } from '../../../ports/key-refused.ts';
+import type { Logger } from '../../../ports/logger.ts';
 import { BlocksMissing, type KeptBlocks } from '../../../ports/meta-service.ts';
 import type { ValuesOf } from '../../../ports/rpc.ts';
-import { REPLAY_PAUSE_MS } from '../../limits.ts';
+import { FULL_RING_PAUSE_MS, REPLAY_PAUSE_MS } from '../../limits.ts';
 import { type CommitBody, SessionEnded } from '../commits/commit-entry.ts';
 import type { MetaAnswer, MetaQuestion } from '../connection/meta-requests.ts';
 import type { OpBody, Place } from './steps.ts';
@@ -20,6 +21,7 @@ import type { OpBody, Place } from './steps.ts';
 /** The parts of the client that a replay uses. None of them reads or fills the cache. */
 export interface ReplayPort {
   readonly timers: Timers;
+  readonly logger: Logger;
   /** Names the machine in conflict copies. */
   readonly host: string;
   ask<Q extends MetaQuestion>(question: Q, value: ValuesOf<MetaRequest>[Q]): Promise<MetaAnswer<Q>>;
@@ -68,6 +70,22 @@ export async function patiently<T>(
     } catch (error) {
       if (port.isClosed() || !isPassing(error)) throw error;
       await port.timers.sleep(REPLAY_PAUSE_MS);
+    }
+  }
+}
+
+/**
+ * Like `patiently`, for the blocks of an answered change. It also waits for space on the block
+ * nodes. Without the content, a later rename could replace a good file by an empty one.
+ */
+export async function storePatiently<T>(port: ReplayPort, store: () => Promise<T>): Promise<T> {
+  for (let tries = 1; ; tries++) {
+    try {
+      return await patiently(port, store);
+    } catch (error) {
+      if (port.isClosed() || asFsError(error).code !== 'ENOSPC') throw error;
+      if (tries === 1) port.logger.warn({ err: error }, 'a closed file waits for space on the block nodes');
+      await port.timers.sleep(FULL_RING_PAUSE_MS);
     }
   }
 }
@@ -129,7 +147,7 @@ export class ClusterAccess {
 
   /** Returns the new value of `uploadedAt`. */
   upload(blocks: KeptBlocks): Promise<number> {
-    return patiently(this.port, () => blocks.uploadAgain());
+    return storePatiently(this.port, () => blocks.uploadAgain());
   }
 
   async #submit(commit: ReplayCommit): Promise<CommitResult | 'changed' | 'doubt'> {
