@@ -70,7 +70,7 @@ export class VfsCore {
     this.inodes = new InodeTable(options);
     this.kernel = new KernelCache(() => this.timers.nowMs(), components.meta.root);
     this.budget = new DirtyBudget(options.dirtyBytesMax);
-    this.directoryReadAhead = new DirectoryReadAhead(components);
+    this.directoryReadAhead = new DirectoryReadAhead({ ...components, blocks: this.blocks });
     this.meta.setOpenInodesProbe((inos) => this.#openAmong(inos));
     this.meta.onLoss((inos, error) => this.#lost(inos, error));
     this.meta.onRecovery(() => this.#recovered());

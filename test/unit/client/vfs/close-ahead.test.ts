@@ -106,6 +106,22 @@ describe('close(2) under a delegation', () => {
     await timers.resolve(expect((await mount('other')).vfs, 'file'));
   });
 
+  it('does not let read-ahead ask the ring for blocks that it lacks', async () => {
+    const { timers, ring, meta, blocks, vfs, save, stopPuts, expect } = await open();
+    for (const name of 'abcd') await timers.resolve(save(name));
+    await timers.resolve(meta.durable());
+    stopPuts();
+    await timers.resolve(save('e'));
+    await timers.resolve(vfs.lookup(ROOT, ROOT_INO, bytes('first')));
+    for (const name of 'abc') await timers.resolve(expect(vfs, name));
+    await timers.advance(100);
+    assert.ok(blocks.prefetched.length > 0);
+    assert.deepEqual(
+      [...blocks.prefetched, ...blocks.expected].filter((id) => !ring.has(id)),
+      [],
+    );
+  });
+
   it('is replayed only after its blocks', async () => {
     const { cluster, timers, mount, meta, save, stopPuts, expect, isSettled } = await open();
     const goOn = stopPuts();
