@@ -44,7 +44,7 @@ export class TurnKeeper {
     if (turn !== undefined) turn.uses++;
   }
 
-  /** Whether the recall of this delegation is likely. Names in the kernel would delay it. */
+  /** Whether the recall of this delegation is likely. */
   isShared(root: number): boolean {
     const turn = this.#turns.get(root);
     return turn !== undefined && this.#timers.nowMs() < turn.sharedUntilMs;
