@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
+import { MetaCache } from '../../../src/client/meta/cache/meta-cache.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
 import { BUSY_CHANGES_MIN, WRITER_MS } from '../../../src/server/meta/leader/sharing.ts';
 import { ROUND_MS } from '../../../src/server/meta/leader/turns.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
@@ -149,5 +151,18 @@ describe('a mount that changes a shared directory now and then', () => {
     const commits = cluster.count('commit');
     await all([repeat(100, (i) => create(busy, `b${i}`))]);
     assert.ok(commits() <= 3 * BUSY_CHANGES_MIN, `${commits()} commits`);
+  });
+});
+
+describe('a turn', () => {
+  it('is forgotten with its session', () => {
+    const { timers, logger } = new MetaCluster();
+    const writeBehind = new WriteBehind({ timers, logger, cache: new MetaCache(() => true) }, {} as never);
+    const grant = { delegations: [{ ino: 2, epoch: 1 }], files: [] };
+    writeBehind.granted({ ...grant, sharedMs: 1_000 });
+    assert.equal(writeBehind.mayKeepNames(2), false);
+    writeBehind.sessionLost();
+    writeBehind.granted(grant);
+    assert.equal(writeBehind.mayKeepNames(2), true);
   });
 });

@@ -10,7 +10,7 @@ interface Held {
   readonly epoch: number;
   /** The value of `#uses` at the last use of the directory, or of one below it. */
   usedAt: number;
-  /** Of the directories that are created under it from now on. */
+  /** The group of the directories that are created under it from now on. */
   group: CoverGroup;
 }
 
@@ -108,7 +108,7 @@ export class HeldDelegations {
     return undefined;
   }
 
-  /** The groups of the covers that directories in this one may have, first that of new ones. */
+  /** The groups of the covers of its subdirectories. A new subdirectory gets the first one. */
   #groupsIn(directory: number): CoverGroup[] {
     const held = this.#delegated.get(directory);
     if (held?.group.ended === true) held.group = new CoverGroup();

@@ -28,8 +28,8 @@ export interface LendingHooks {
 /**
  * Lets other clients read the directories that are delegated to this one. The leader gives them
  * leases there, so this client must reclaim such a directory before it answers a change in it.
- * `server/meta/leader/loans.ts` is the other side. This lasts for one connection. A file with
- * a delegation of its own counts as a directory here.
+ * Loans end with the connection. A file with a delegation of its own counts as a directory here.
+ * `server/meta/leader/loans.ts` is the other side.
  */
 export class Lending {
   readonly #c: LendingComponents;
@@ -47,7 +47,7 @@ export class Lending {
     this.#hooks = hooks;
   }
 
-  /** The directories and held files that cover what a change changes, before it and after it. */
+  /** The directories and held files that cover the changed inodes, before and after the change. */
   #unitsOf({ changes, footprint }: LocalCommit): number[] {
     const units: number[] = [];
     const add = (attr: Attr): void => {
@@ -66,7 +66,10 @@ export class Lending {
     return this.#lent.has(directory) || (this.#except !== undefined && !isExcepted(this.#except, directory));
   }
 
-  /** The lent directories that keep a change from being answered here. Undefined: it will be. */
+  /**
+   * Returns the lent directories that a change touches. If there are none, the caller must answer
+   * the change, and its directories count as busy.
+   */
   admit(change: LocalCommit): number[] | undefined {
     const units = this.#unitsOf(change);
     if (units.some((unit) => this.#isLent(unit))) return units.filter((unit) => this.#isLent(unit));
@@ -98,6 +101,7 @@ export class Lending {
     return { id, inos: busy, unused: except.unused };
   }
 
+  /** The numbers of the next new inodes. A second look may name no other range than the first. */
   #unused(): InoRange | undefined {
     const range = this.#c.delegations.grants.inos.find(({ next, end }) => next < end);
     return this.#except === undefined || this.#except.unused?.end === range?.end ? range : undefined;

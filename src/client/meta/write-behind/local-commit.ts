@@ -106,7 +106,7 @@ export function commitLocally(
 }
 
 /** The directories whose entries the cluster does not know before it has the change. */
-export function directoriesOf({ inodes, edits }: ChangeSet): number[] {
+export function editedDirectories({ inodes, edits }: ChangeSet): number[] {
   const made = inodes.filter((inode) => isCreated(inode) && isDirectory(inode.attr));
   return [...edits.entries.map(({ parent }) => parent), ...made.map(({ attr }) => attr.ino)];
 }

@@ -33,9 +33,9 @@ export class Moves {
   readonly #timers: Timers;
   readonly #hooks: MovesHooks;
   /**
-   * Directories whose delegation ended because a directory moved out of them. Installers do this
-   * for each package. A commit for each mkdir(2) is faster than a new delegation each time.
-   * The value is the time at which the directory stops counting as one.
+   * Staging directories, and until when they count as such. The delegation of each has ended
+   * because a directory moved out of it. Installers do this for each package. A commit for each
+   * mkdir(2) is then faster than a new delegation each time.
    */
   readonly #staging = new LruMap<number, number>(STAGING_DIRECTORIES_MAX);
   /** Directories that this client has asked for, and the time at which it may ask again. */

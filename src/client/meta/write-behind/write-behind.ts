@@ -14,7 +14,7 @@ import { ChangeLog, type ChangeLogHooks } from './change-log.ts';
 import { DelegatedLocks, type DelegatedLocksHooks } from './delegated-locks.ts';
 import { HeldDelegations } from './held-delegations.ts';
 import { Lending, type LendingHooks, RECLAIMS_PER_CHANGE_MAX } from './lending.ts';
-import { commitLocally, type DelegatedTree, directoriesOf } from './local-commit.ts';
+import { commitLocally, type DelegatedTree, editedDirectories } from './local-commit.ts';
 import { missingRows } from './missing-rows.ts';
 import { Moves, type MovesHooks } from './moves.ts';
 import { TurnKeeper, type TurnKeeperHooks } from './turn-keeper.ts';
@@ -125,7 +125,7 @@ export class WriteBehind {
     if (unstored !== undefined) await unstored.store().finally(() => unstored.release());
     await race(this.#prepare(ops));
     if (lock === undefined && options.sameSession === true) await race(locks.confirmed(ops));
-    // The batch is sent now anyway, and takes these along.
+    // A batch is sent now anyway, so giving files back costs no further one.
     void this.#giveBack('files', this.delegations.files.surplus());
     // The commit must come after every change that was answered, so nothing is awaited in between.
     log.seal();
@@ -135,8 +135,8 @@ export class WriteBehind {
   }
 
   /**
-   * Applies `ops` here and adds them to the change log. Undefined if the cluster has to decide. A
-   * list has the lent directories that are in the way.
+   * Applies `ops` here and adds them to the change log. Undefined if the cluster has to decide.
+   * Returns a list of lent directories if they must be reclaimed first.
    */
   #answer(ops: readonly Op[], options: CommitOptions): CommitOk | number[] | undefined {
     const { delegations, log } = this;
@@ -156,7 +156,7 @@ export class WriteBehind {
     delegations.files.named(changes.edits.entries);
     const { uploadedAt, blocks } = options;
     const inos = changes.inodes.map(({ attr }) => attr.ino);
-    const directories = directoriesOf(changes);
+    const directories = editedDirectories(changes);
     log.append({ time, ops: local.ops, uploadedAt, blocks, inos, directories, footprint }, reliesOn);
     const crowded = delegations.crowded();
     if (crowded.length > 0) void this.#giveBack('directories', crowded);
@@ -248,7 +248,7 @@ export class WriteBehind {
     if (holdMs !== undefined) await this.#turns.hold(inos, holdMs);
     const { files } = this.delegations;
     const isFile = (ino: number): boolean => files.has(ino);
-    // A file that is not held here is among the others, and can be granted again at once.
+    // A recall does not tell files from directories. An unknown inode counts as a directory.
     const others = inos.filter((ino) => !isFile(ino));
     await Promise.all([this.#giveBack('files', inos.filter(isFile)), this.#giveBack('directories', others)]);
   }
@@ -296,6 +296,7 @@ export class WriteBehind {
     this.keepNames();
     this.log.seal();
     this.locks.sessionLost();
+    this.#turns.ended(this.delegations.directories);
     this.delegations.clear();
     this.#dropOutlived();
     this.#wasConnected = false;
