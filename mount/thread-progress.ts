@@ -1,5 +1,4 @@
 import { readFileSync } from 'node:fs';
-import { processState } from '../src/io/os/process-state.ts';
 
 /**
  * Progress of a thread that may wait for a processor. The value changes when the thread runs.
@@ -7,10 +6,13 @@ import { processState } from '../src/io/os/process-state.ts';
  */
 export type ThreadProgress = (thread: number) => string | undefined;
 
-/** Reads /proc, which has an entry for every thread (proc_pid_schedstat(5)). */
+/**
+ * Reads /proc, which has an entry for every thread (proc_pid_schedstat(5)). `stat` would wait for
+ * execve(2), which may wait for this mount while it closes files.
+ */
 export const threadProgress: ThreadProgress = (thread) => {
-  if (processState(thread)?.state !== 'R') return undefined;
   try {
+    if (!readFileSync(`/proc/${thread}/status`, 'latin1').includes('\nState:\tR')) return undefined;
     return readFileSync(`/proc/${thread}/schedstat`, 'latin1');
   } catch {
     return undefined;
