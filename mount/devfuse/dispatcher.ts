@@ -21,6 +21,7 @@ import {
   type Negotiated,
   negotiate,
 } from './protocol/init.ts';
+import { encodeStore } from './protocol/notices.ts';
 import { MalformedRequest, type RequestReader } from './protocol/wire.ts';
 import { RequestProfile } from './request-profile.ts';
 
@@ -44,6 +45,12 @@ function newController(): AbortController {
   const controller = new AbortController();
   shareListener(controller.signal);
   return controller;
+}
+
+function bytesOf(pieces: readonly Uint8Array[]): number {
+  let bytes = 0;
+  for (const piece of pieces) bytes += piece.length;
+  return bytes;
 }
 
 /** Passes every request to its handler and sends the reply. No request makes it throw. */
@@ -147,6 +154,8 @@ export class Dispatcher {
           accessLists: hasAccessLists(negotiated),
           hasCoherentDirectIo: (negotiated.flags2 & INIT_FLAG2.DIRECT_IO_ALLOW_MMAP) !== 0,
           directHandles: new Set(),
+          storePages: (ino, content) =>
+            this.#channel.reply([encodeStore(ino, bytesOf(content)), ...content]) === 'delivered',
         };
       }
       this.#channel.reply([finishReply(encodeInit(negotiated, this.#options.init), header.unique)]);
@@ -251,9 +260,7 @@ export class Dispatcher {
     if (data === undefined || data.length === 0) {
       outcome = this.#channel.reply([finishReply(message, unique)]);
     } else {
-      let dataBytes = 0;
-      for (const piece of data) dataBytes += piece.length;
-      outcome = this.#channel.reply([finishReply(message, unique, dataBytes), ...data]);
+      outcome = this.#channel.reply([finishReply(message, unique, bytesOf(data)), ...data]);
     }
     if (outcome === 'delivered') return;
     reply.undelivered?.();

@@ -23,6 +23,8 @@ export interface BlockService {
    * FsError EIO if no replica has a good copy, and ETIMEDOUT.
    */
   read(id: BlockId, range: BlockRange, signal?: AbortSignal): Promise<Uint8Array>;
+  /** `read` without waiting. Undefined if the bytes are not in memory. */
+  peek?(id: BlockId, range: BlockRange): Uint8Array | undefined;
   /** Fetches the whole block into the cache, unless too many are being fetched. Never rejects. */
   prefetch(id: BlockId): Promise<void>;
   /** Bytes of prefetched blocks that the cache can keep until they are read. */

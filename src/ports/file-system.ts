@@ -227,6 +227,12 @@ export interface FileSystem {
     options?: WriteOptions,
   ): Promise<number>;
   /**
+   * The whole content of a small file that was just opened for reading, if it is in memory. The
+   * caller puts it into the kernel's pages at once, and answers the open with `keepCache`. The
+   * kernel has no pages of the file then, and no other descriptor. So it holds no lock of a page.
+   */
+  firstPages?(handle: FileHandle): readonly Uint8Array[] | undefined;
+  /**
    * `write` without waiting. False: nothing was written, call `write`. With `unlessSuidSgid`, the
    * file must be known to have no bits that a write clears.
    */

@@ -109,6 +109,21 @@ for round in range(60):
 `;
 
 /**
+ * The first open of a small file may bring its pages. Several threads open each file at once, and
+ * its next version has another length.
+ */
+const SMALL_FILES_ARE_CURRENT = `
+a, b = sys.argv[1], sys.argv[2]
+lengths = [1, 4095, 4096, 4097, 20000, 131072, 131073] * 3
+for version in range(3):
+    contents = {"/%d" % i: pattern(lengths[i - version], i + version) for i in range(len(lengths))}
+    for name, content in contents.items(): write_file(a + name, content)
+    def check(name): assert read_file(b + name) == contents[name], (version, name)
+    for name in sorted(os.listdir(b))[:10]: check("/" + name)
+    in_parallel(check, [name for name in contents for thread in range(4)])
+`;
+
+/**
  * Reads or changes on one mount, then checks the other without waiting. `other` has everything in
  * its cache before.
  */
@@ -512,6 +527,10 @@ export function crossMountCases(
       name: 'a file that stays open shows what another mount has changed under a lock',
       needs: ['cluster-locks'],
       run: (dirs) => pythonOn(dirs, OPEN_FILE_IS_CURRENT),
+    },
+    {
+      name: 'small files that are opened for the first time have their last content',
+      run: (dirs) => pythonOn(dirs, SMALL_FILES_ARE_CURRENT),
     },
     {
       name: 'a file handle of one mount works on every other, until the file is deleted',

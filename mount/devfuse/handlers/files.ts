@@ -61,8 +61,11 @@ export const open: Handler = async (request, context) => {
     abandon(context, ino, opened);
     throw error;
   }
+  // This saves the READ, and the GETATTR for the access time that would follow it.
+  const content = opened.directIo ? undefined : context.fileSystem.firstPages?.(opened.handle);
+  const result = content === undefined ? opened : { ...opened, keepCache: context.storePages(ino, content) };
   return {
-    message: encodeOpen(opened.handle, openFlags(opened, flags, context)),
+    message: encodeOpen(opened.handle, openFlags(result, flags, context)),
     undelivered: () => abandon(context, ino, opened),
   };
 };

@@ -41,6 +41,8 @@ export interface HandlerContext {
   readonly hasCoherentDirectIo: boolean;
   /** Open files that bypass the page cache. */
   readonly directHandles: Set<FileHandle>;
+  /** Fills the kernel's pages of a file at once. It waits for their locks. False: it has failed. */
+  readonly storePages: (ino: Ino, content: readonly Uint8Array[]) => boolean;
 }
 
 /** Only requests that create something contain a umask. */

@@ -131,6 +131,7 @@ export const FSYNC_DATA_ONLY = 1 << 0;
 export const LK_FLOCK = 1 << 0;
 
 export const NOTIFY_INVAL_INODE = 2;
+export const NOTIFY_STORE = 4;
 
 /** sizeof(struct fuse_in_header). */
 export const IN_HEADER_BYTES = 40;

@@ -1,5 +1,5 @@
 import type { CacheInvalidation } from '../../../src/ports/file-system.ts';
-import { NOTIFY_INVAL_INODE, OUT_HEADER_BYTES } from './constants.ts';
+import { NOTIFY_INVAL_INODE, NOTIFY_STORE, OUT_HEADER_BYTES } from './constants.ts';
 import { MessageWriter } from './wire.ts';
 
 /**
@@ -15,4 +15,17 @@ export function encodeInvalInode(invalidation: CacheInvalidation): Buffer {
     .u64(invalidation.ino)
     .i64(invalidation.data ? 0 : -1) // a negative offset: attributes only
     .i64(0).bytes; // from there to the end
+}
+
+/** The same with struct fuse_notify_store_out, for `dataBytes` that follow, from offset 0 on. */
+export function encodeStore(ino: number, dataBytes: number): Buffer {
+  const length = OUT_HEADER_BYTES + 24;
+  return new MessageWriter(Buffer.allocUnsafe(length))
+    .u32(length + dataBytes)
+    .i32(NOTIFY_STORE)
+    .u64(0)
+    .u64(ino)
+    .u64(0)
+    .u32(dataBytes)
+    .u32(0).bytes;
 }

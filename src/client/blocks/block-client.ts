@@ -202,11 +202,8 @@ export class BlockClient implements BlockService {
 
   async read(id: BlockId, range: BlockRange, signal?: AbortSignal): Promise<Uint8Array> {
     const { offset, length } = range;
-    const cached = this.#cache.get(id);
-    if (cached !== undefined) {
-      this.#counts.gets++;
-      return cached.subarray(offset, offset + length);
-    }
+    const cached = this.peek(id, range);
+    if (cached !== undefined) return cached;
     if (this.#flights.get(id)?.awaited === true || length > PARTIAL_READ_BYTES_MAX) {
       return (await this.get(id, signal)).subarray(offset, offset + length);
     }
@@ -214,6 +211,13 @@ export class BlockClient implements BlockService {
     const deadline = this.#deadline('reading a part of a block', signal);
     deadline.check();
     return await deadline.race(this.#partial.read(id, range));
+  }
+
+  peek(id: BlockId, range: BlockRange): Uint8Array | undefined {
+    const { offset, length } = range;
+    const cached = this.#cache.get(id)?.subarray(offset, offset + length) ?? this.#partial.peek(id, range);
+    if (cached !== undefined) this.#counts.gets++;
+    return cached;
   }
 
   prefetch(id: BlockId): Promise<void> {

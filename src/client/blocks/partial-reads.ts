@@ -28,16 +28,20 @@ export class PartialReads {
     this.#c = components;
   }
 
-  /** Throws as `fetch` does. */
-  async read(id: BlockId, range: BlockRange): Promise<Uint8Array> {
+  /** Undefined if the cache lacks a leaf. */
+  peek(id: BlockId, range: BlockRange): Uint8Array | undefined {
     const { cache } = this.#c;
     const known = cache.partial(id);
+    if (known === undefined || known.missing(leavesOf(range)) !== undefined) return undefined;
+    cache.hits++;
+    return known.slice(range);
+  }
+
+  /** For a range that `peek` lacks. Throws as `fetch` does. */
+  async read(id: BlockId, range: BlockRange): Promise<Uint8Array> {
+    const known = this.#c.cache.partial(id);
     const wanted = leavesOf(range);
-    const missing = known === undefined ? wanted : known.missing(wanted);
-    if (missing === undefined) {
-      cache.hits++;
-      return known!.slice(range);
-    }
+    const missing = known?.missing(wanted) ?? wanted;
     return (await this.#fetchShared(id, missing, known)).slice(range);
   }
 

@@ -73,6 +73,11 @@ export class BlocksAhead implements BlockService {
     return Promise.resolve(data.subarray(range.offset, range.offset + range.length));
   }
 
+  peek(id: BlockId, range: BlockRange): Uint8Array | undefined {
+    const data = this.#held.get(id)?.data;
+    return data?.subarray(range.offset, range.offset + range.length) ?? this.#ring.peek?.(id, range);
+  }
+
   prefetch(id: BlockId): Promise<void> {
     return this.#held.has(id) ? Promise.resolve() : this.#ring.prefetch(id);
   }

@@ -1,7 +1,8 @@
+import { count } from '../../base/counts.ts';
 import { type Ino, ROOT_INO } from '../../base/ids.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import type { CommitOk } from '../../gen/ringfs/v1/namespace.ts';
-import type { CacheInvalidation } from '../../ports/file-system.ts';
+import type { CacheInvalidation, FileHandle } from '../../ports/file-system.ts';
 import type { InodeChange } from '../../ports/meta-service.ts';
 import { VFS_CACHED_INODES_MAX, VFS_LOOKUP_HOLD_MS } from './limits.ts';
 
@@ -16,6 +17,13 @@ export class KernelCache {
    * looked up, and always counts as referenced.
    */
   readonly #lookups = new Map<number, number>();
+  /** Opens of each inode in `#lookups`. The kernel drops its pages before the last FORGET. */
+  readonly #opens = new Map<number, number>();
+  /**
+   * Inodes whose old pages may still exist, with the first handle that was told to drop them. The
+   * kernel drops them when the opening thread runs again. A later open must not rely on that.
+   */
+  readonly #dropping = new Map<number, FileHandle>();
   readonly #nowMs: () => number;
   readonly #root: Ino;
   /** Inodes looked up since `#recentFromMs`. `#lessRecent` has those of the interval before. */
@@ -77,20 +85,36 @@ export class KernelCache {
     this.#recentFromMs = now;
   }
 
-  forget(ino: number, count: number): void {
-    const left = (this.#lookups.get(ino) ?? 0) - count;
+  forget(ino: number, lookups: number): void {
+    const left = (this.#lookups.get(ino) ?? 0) - lookups;
     if (left > 0) this.#lookups.set(ino, left);
-    else this.#lookups.delete(ino);
+    else {
+      this.#lookups.delete(ino);
+      this.#opens.delete(ino);
+      this.#dropping.delete(ino);
+    }
   }
 
   /**
    * Records that the file is opened at `dataVersion`. Returns whether the kernel's pages are of
    * that version.
    */
-  opened(ino: number, dataVersion: number): boolean {
-    const keep = this.#pages.peek(ino) === dataVersion;
+  opened(ino: number, dataVersion: number, handle: FileHandle): boolean {
+    const isSame = this.#pages.peek(ino) === dataVersion;
     this.#pages.set(ino, dataVersion);
-    return keep;
+    if (!isSame && this.#opens.has(ino)) this.#dropping.set(ino, handle);
+    if (this.#lookups.has(ino)) count(this.#opens, ino, 1);
+    return isSame && !this.#dropping.has(ino);
+  }
+
+  /** A request through a handle shows that its open(2) has ended. Handles ascend. */
+  used(ino: number, handle: FileHandle): void {
+    if (handle >= (this.#dropping.get(ino) ?? Number.POSITIVE_INFINITY)) this.#dropping.delete(ino);
+  }
+
+  /** Whether the last `opened` was the kernel's first open of the inode, and at `dataVersion`. */
+  awaitsFirstPages(ino: number, dataVersion: number): boolean {
+    return this.#opens.get(ino) === 1 && this.#pages.peek(ino) === dataVersion;
   }
 
   /**

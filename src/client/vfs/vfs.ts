@@ -29,6 +29,7 @@ import { Compactor } from './compaction.ts';
 import type { VfsComponents } from './components.ts';
 import type { VfsContext } from './context.ts';
 import { type LossCounts, VfsCore } from './core.ts';
+import { firstPages } from './first-pages.ts';
 import { Locks } from './locks/locks.ts';
 import * as op from './op.ts';
 import { OperationStats } from './operation-stats.ts';
@@ -261,6 +262,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     offset: number,
     length: number,
   ): Promise<readonly Uint8Array[]> {
+    this.#core.kernel.used(ino, handle);
     return this.#run(ctx, 'read', ino, (ctx) => readFile(ctx, ctx.core.handles.file(handle), offset, length));
   }
 
@@ -275,6 +277,11 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return this.#run(ctx, 'write', ino, (ctx) =>
       write(ctx, ctx.core.handles.file(handle), offset, data, options),
     );
+  }
+
+  firstPages(handle: FileHandle): readonly Uint8Array[] | undefined {
+    const file = this.#closing === undefined ? this.#core.handles.openFile(handle) : undefined;
+    return file && firstPages(this.#core, file);
   }
 
   tryWrite(handle: FileHandle, offset: number, data: Uint8Array, options: TryWriteOptions): boolean {
@@ -319,6 +326,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   }
 
   flush(ctx: OpContext, ino: Ino, handle: FileHandle, lockOwner?: bigint): Promise<void> {
+    this.#core.kernel.used(ino, handle);
     return this.#run(ctx, 'flush', ino, async (ctx) => {
       const file = ctx.core.handles.fileToClose(handle);
       // Started before the flush, so that the locks are released even if the flush fails.

@@ -73,6 +73,12 @@ export class MemoryBlockService implements BlockService {
     return data.subarray(offset, offset + length);
   }
 
+  /** What was put or read through this service counts as being in memory. */
+  peek(id: BlockId, { offset, length }: BlockRange): Uint8Array | undefined {
+    const block = this.puts.includes(id) || this.gets.includes(id) ? this.blocks.get(id) : undefined;
+    return block && (this.#cipher?.decrypt(0, block) ?? block).subarray(offset, offset + length);
+  }
+
   async prefetch(id: BlockId): Promise<void> {
     this.prefetched.push(id);
   }

@@ -41,8 +41,8 @@ export async function open(ctx: VfsContext, ino: Ino, flags: number): Promise<Op
     // An empty file is truncated too, because O_TRUNC updates its times (open(2)). `: >stamp`
     // relies on this.
     if ((flags & O_TRUNC) !== 0 && writable) await setattr(ctx, ino, { size: 0 });
-    const keepCache = core.kernel.opened(ino, state.attr.dataVersion) && core.meta.watches(ino);
     const handle = addHandle(ctx, state, flags);
+    const keepCache = core.kernel.opened(ino, state.attr.dataVersion, handle) && core.meta.watches(ino);
     return { handle, keepCache, directIo: (flags & O_DIRECT) !== 0, lockable: false };
   } catch (thrown) {
     state.handles--;
@@ -89,8 +89,8 @@ export async function tmpfile(
 function openCreated(ctx: VfsContext, flags: number, attr: Attr): OpenResult & { attr: Attr } {
   const { core } = ctx;
   const state = core.inodes.retain(attr.ino as Ino, attr);
-  core.kernel.opened(attr.ino, attr.dataVersion);
   const handle = addHandle(ctx, state, flags);
+  core.kernel.opened(attr.ino, attr.dataVersion, handle);
   return {
     handle,
     keepCache: false,

@@ -1,0 +1,36 @@
+import { KIB } from '../../base/limits.ts';
+import { blockOf } from '../../content/extents.ts';
+import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
+import type { VfsCore } from './core.ts';
+import type { OpenFile } from './handle-table.ts';
+
+/** To copy so much costs about as much as one request. The program may read less. */
+export const FIRST_PAGES_BYTES_MAX = 128 * KIB;
+
+/** See FileSystem.firstPages. */
+export function firstPages(core: VfsCore, { state, writable }: OpenFile): Uint8Array[] | undefined {
+  const { ino, size, dataVersion } = state.attr;
+  if (writable || size === 0 || size > FIRST_PAGES_BYTES_MAX || state.dirty || state.stale) return undefined;
+  if (!core.kernel.awaitsFirstPages(ino, dataVersion)) return undefined;
+  // Only a lease tells of the next change.
+  if (core.meta.cached?.attr(ino)?.dataVersion !== dataVersion) return undefined;
+  const pieces: Uint8Array[] = [];
+  let end = 0;
+  let bytesInBlocks = 0;
+  for (const extent of core.meta.cachedChunks(state.attr, 0, 1)?.[0]?.extents ?? []) {
+    const piece = extent.offset === end ? contentOf(core, extent) : undefined;
+    if (piece === undefined) return undefined;
+    pieces.push(piece);
+    end += piece.length;
+    bytesInBlocks += piece.length - extent.inline.length;
+  }
+  if (end !== size) return undefined;
+  core.directoryReadAhead.observe(state.attr, 0, bytesInBlocks);
+  return pieces;
+}
+
+function contentOf({ blocks }: VfsCore, extent: Extent): Uint8Array | undefined {
+  const block = blockOf(extent);
+  if (block === undefined) return extent.inline;
+  return blocks.peek(block, { offset: extent.blockOffset, length: extent.length });
+}
