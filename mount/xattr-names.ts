@@ -5,7 +5,8 @@ const SYSTEM = Buffer.from('system.');
 const TRUSTED = Buffer.from('trusted.');
 
 function startsWith(name: Uint8Array, prefix: Buffer): boolean {
-  return prefix.equals(name.subarray(0, prefix.length));
+  for (let at = 0; at < prefix.length; at++) if (name[at] !== prefix[at]) return false;
+  return true;
 }
 
 /**

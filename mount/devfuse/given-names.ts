@@ -1,14 +1,14 @@
 import { type Deferred, deferred } from '../../src/base/async.ts';
-import { SetMap } from '../../src/base/set-map.ts';
 import type { TimerHandle, Timers } from '../../src/ports/clock.ts';
 import type { ThreadProgress } from '../thread-progress.ts';
-import { NAME_POLL_MS, NAME_SWEEP_MS, NAME_VALIDITY_MARGIN_MS, NAME_VALIDITY_MS } from './limits.ts';
+import { NAME_POLL_MS, NAME_SWEEP_MS, NAME_VALIDITY_MARGIN_MS } from './limits.ts';
 
-/** The names that were given between two sweeps. They expire together. */
+/** The names of one validity that were given between two sweeps. They expire together. */
 class Generation {
+  readonly validityMs: number;
   readonly directories = new Set<number>();
   /** The directories of these names, by the inode to which they lead. */
-  readonly parents = new SetMap<number, number>();
+  readonly parents = new Map<number, number[]>();
   /** Directories between which a rename may have moved one of these names. */
   readonly joined = new Set<number>();
   /** Inodes whose lease has ended since. */
@@ -20,12 +20,16 @@ class Generation {
   /** The validity of the names of all other threads began at this time at the latest. */
   begunMs = 0;
   readonly expired: Deferred<void> = deferred();
+
+  constructor(validityMs: number) {
+    this.validityMs = validityMs;
+  }
 }
 
 /**
  * The names that the kernel may still use without a LOOKUP.
  *
- * The kernel starts to count NAME_VALIDITY_MS when the thread that asked runs again. On a busy
+ * The kernel starts to count the validity when the thread that asked runs again. On a busy
  * machine, that can be long after the reply. So a name has expired only when its thread has run,
  * and the validity is over after that.
  */
@@ -34,8 +38,10 @@ export class GivenNames {
   readonly #progress: ThreadProgress;
   /** Oldest first. A thread that does not run keeps only the generation of its last reply. */
   #generations: Generation[] = [];
-  /** The generation that takes new names. */
-  #current: Generation | undefined;
+  /** The generations that take new names, by validity. */
+  readonly #current = new Map<number, Generation>();
+  /** False: no generation has a recalled inode or a closed directory. */
+  #hasMarks = false;
   #sweep: TimerHandle | undefined;
 
   constructor(timers: Timers, progress: ThreadProgress) {
@@ -47,17 +53,29 @@ export class GivenNames {
     return this.#generations.length === 0;
   }
 
-  /** A name goes to `thread` in this turn of the event loop. `ino` is undefined if it is absent. */
-  add(thread: number, directory: number, ino: number | undefined): void {
-    if (this.#current?.threads.has(thread) !== true) this.#hasRun(thread);
-    if (this.#current === undefined) {
-      this.#current = new Generation();
-      this.#generations.push(this.#current);
-      this.#sweep ??= this.#timers.after(NAME_SWEEP_MS, () => this.#look());
+  /**
+   * A name goes to `thread` in this turn of the event loop. `ino` is undefined if it is absent. All
+   * names of one reply must have the same validity.
+   */
+  add(thread: number, directory: number, ino: number | undefined, validityMs: number): void {
+    const current = this.#current.get(validityMs) ?? this.#begin(validityMs);
+    if (!current.threads.has(thread)) {
+      this.#hasRun(thread);
+      current.threads.set(thread, undefined);
     }
-    this.#current.threads.set(thread, undefined);
-    this.#current.directories.add(directory);
-    if (ino !== undefined) this.#current.parents.add(ino, directory);
+    current.directories.add(directory);
+    if (ino === undefined) return;
+    const parents = current.parents.get(ino);
+    if (parents === undefined) current.parents.set(ino, [directory]);
+    else if (!parents.includes(directory)) parents.push(directory);
+  }
+
+  #begin(validityMs: number): Generation {
+    const generation = new Generation(validityMs);
+    this.#current.set(validityMs, generation);
+    this.#generations.push(generation);
+    this.#sweep ??= this.#timers.after(NAME_SWEEP_MS, () => this.#look());
+    return generation;
   }
 
   /** Whether there are names in the directory. */
@@ -67,7 +85,12 @@ export class GivenNames {
 
   /** The directories with a name of the inode. */
   parentsOf(ino: number): number[] {
-    return this.#generations.flatMap(({ parents }) => [...(parents.get(ino) ?? [])]);
+    return this.#generations.flatMap(({ parents }) => parents.get(ino) ?? []);
+  }
+
+  /** `parentsOf(ino).every(test)`, for each change of a program. */
+  areAllParents(ino: number, test: (directory: number) => boolean): boolean {
+    return this.#generations.every(({ parents }) => parents.get(ino)?.every(test) !== false);
   }
 
   /** A rename keeps the validity of the name that it moves. */
@@ -83,6 +106,7 @@ export class GivenNames {
 
   /** Marks the inode until its names have expired. */
   recall(ino: number): void {
+    this.#hasMarks = true;
     for (const { parents, recalled } of this.#generations) if (parents.has(ino)) recalled.add(ino);
   }
 
@@ -97,14 +121,17 @@ export class GivenNames {
       }
     }
     if (all.size === 0) return all;
-    this.#current = undefined;
+    this.#hasMarks = true;
+    this.#current.clear();
     this.#sweep?.cancel();
     this.#sweep = this.#timers.after(0, () => this.#look());
     return all;
   }
 
   isMarked(ino: number): boolean {
-    return this.#generations.some(({ recalled, closed }) => recalled.has(ino) || closed.has(ino));
+    return (
+      this.#hasMarks && this.#generations.some(({ recalled, closed }) => recalled.has(ino) || closed.has(ino))
+    );
   }
 
   /** Resolves when the names of a closed directory have expired. Undefined: it is not closed. */
@@ -120,7 +147,7 @@ export class GivenNames {
   }
 
   #look(): void {
-    this.#current = undefined;
+    this.#current.clear();
     for (const { threads } of this.#generations) {
       for (const [thread, before] of threads) {
         const progress = this.#progress(thread);
@@ -128,12 +155,13 @@ export class GivenNames {
         else threads.set(thread, progress);
       }
     }
-    const begunBeforeMs = this.#timers.nowMs() - NAME_VALIDITY_MS - NAME_VALIDITY_MARGIN_MS;
-    this.#generations = this.#generations.filter(({ threads, begunMs, expired }) => {
-      const lasts = threads.size > 0 || begunMs > begunBeforeMs;
+    const begunBeforeMs = this.#timers.nowMs() - NAME_VALIDITY_MARGIN_MS;
+    this.#generations = this.#generations.filter(({ threads, begunMs, validityMs, expired }) => {
+      const lasts = threads.size > 0 || begunMs + validityMs > begunBeforeMs;
       if (!lasts) expired.resolve();
       return lasts;
     });
+    this.#hasMarks = this.#generations.some(({ recalled, closed }) => recalled.size + closed.size > 0);
     const delayMs = this.#generations.some(({ closed }) => closed.size > 0) ? NAME_POLL_MS : NAME_SWEEP_MS;
     this.#sweep = this.isEmpty ? undefined : this.#timers.after(delayMs, () => this.#look());
   }

@@ -4,11 +4,16 @@ import type { Timers } from '../../src/ports/clock.ts';
 import { type ThreadProgress, threadProgress } from '../thread-progress.ts';
 import { GivenNames } from './given-names.ts';
 import {
+  LISTING_PAUSE_MS,
+  LISTING_THREADS_MAX,
+  LONG_LISTING_ENTRIES_MIN,
   NAME_DIRECTORIES_MAX,
   NAME_POLL_MS,
   NAME_SWEEP_MS,
+  NAME_VALIDITY_MS,
   NAMES_REFUSED_AFTER_RECALL,
   NAMES_REFUSED_AFTER_WAIT,
+  WALK_NAME_VALIDITY_MS,
 } from './limits.ts';
 
 /** Makes the kernel drop the attributes of an inode, at once. False: it does not have the inode. */
@@ -21,7 +26,7 @@ interface OwnChange {
 }
 
 /**
- * Lets the kernel use leased names for NAME_VALIDITY_MS without a LOOKUP, and stops it at a recall.
+ * Lets the kernel use leased names for a short time without a LOOKUP, and stops it at a recall.
  *
  * A notice about a name needs the lock of its directory, and so it can wait for another mount. But
  * the kernel checks the permissions of a directory before it uses any name in it, and a notice
@@ -40,6 +45,8 @@ export class KernelNames {
   readonly #given: GivenNames;
   /** Lookups that each directory answers without a validity, before it gives names again. */
   readonly #refusals = new LruMap<number, number>(NAME_DIRECTORIES_MAX);
+  /** The time of the last listing of each thread. */
+  readonly #listedMs = new LruMap<number, number>(LISTING_THREADS_MAX);
   readonly #changes = new SetMap<number, OwnChange>();
   readonly #moves = new Set<{ readonly from: number; readonly to: number; isRecalled: boolean }>();
   #drop: DropAttributes | undefined;
@@ -65,8 +72,17 @@ export class KernelNames {
   }
 
   /** A leased name goes to `thread` in this turn of the event loop. Without `ino`, it is absent. */
-  give(thread: number, directory: number, ino: number | undefined): void {
-    this.#given.add(thread, directory, ino);
+  give(thread: number, directory: number, ino: number | undefined, validityMs = NAME_VALIDITY_MS): void {
+    this.#given.add(thread, directory, ino, validityMs);
+  }
+
+  /** `thread` gets a part of a listing. Returns the validity of its names. */
+  listing(thread: number, entries: number): number {
+    if (entries === 0) return NAME_VALIDITY_MS;
+    const nowMs = this.#timers.nowMs();
+    const isWalking = nowMs - (this.#listedMs.peek(thread) ?? Number.NEGATIVE_INFINITY) < LISTING_PAUSE_MS;
+    this.#listedMs.set(thread, nowMs);
+    return isWalking && entries >= LONG_LISTING_ENTRIES_MIN ? WALK_NAME_VALIDITY_MS : NAME_VALIDITY_MS;
   }
 
   /** Whether the kernel may keep the attributes of the inode in the reply that is sent now. */
@@ -124,7 +140,7 @@ export class KernelNames {
   ): Promise<T> {
     if (this.#given.isEmpty) return run();
     const isExposed = (ino: number): boolean =>
-      (this.#given.hasNamesIn(ino) && !isOwn(ino)) || !this.#given.parentsOf(ino).every(isOwn);
+      (!isOwn(ino) && this.#given.hasNamesIn(ino)) || !this.#given.areAllParents(ino, isOwn);
     const exposed = inos.filter(isExposed);
     for (const ino of exposed) this.#drop?.(ino);
     const result = run();

@@ -49,6 +49,16 @@ export const REPLY_PIECES_MAX = 512;
  * its directory wait until this time is over.
  */
 export const NAME_VALIDITY_MS = 30;
+/**
+ * The same for the names of a long listing, if its thread has listed before. Such a program uses
+ * the entries one after another. Both must end before a lease that lasts.
+ */
+export const WALK_NAME_VALIDITY_MS = 200;
+/** A program uses fewer entries within NAME_VALIDITY_MS. */
+export const LONG_LISTING_ENTRIES_MIN = 32;
+/** The last listing of a thread counts for this long, and is known for so many threads. */
+export const LISTING_PAUSE_MS = 1_000;
+export const LISTING_THREADS_MAX = 256;
 /** The kernel rounds times up to its ticks. */
 export const NAME_VALIDITY_MARGIN_MS = 20;
 /** Interval at which threads that got such names are looked at, and while a program waits. */

@@ -1,14 +1,12 @@
 import type { Ino } from '../../../src/base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../src/base/limits.ts';
-import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { DirectoryEntry } from '../../../src/ports/file-system.ts';
-import type { Validities } from '../protocol/attributes.ts';
 import { DirectoryPacker, entriesPerReply } from '../protocol/directories.ts';
 import { decodeFsync, decodeHandle, decodeRead, encodeOpen } from '../protocol/files.ts';
 import { encodeEmpty } from '../protocol/plain.ts';
 import { MalformedRequest } from '../protocol/wire.ts';
 import type { Handler, HandlerContext, Reply, Request } from './handler.ts';
-import { entryValidities } from './validities.ts';
+import { listingValidities } from './validities.ts';
 
 /** The kernel asks for a few pages. This limits the reply to a hostile request. */
 const READDIR_REPLY_BYTES_MAX = 1024 * 1024;
@@ -35,9 +33,8 @@ async function list(request: Request, context: HandlerContext, plus: boolean): P
   if (limit === 0) throw new MalformedRequest(`${size} bytes hold no directory entry`);
   const entries = await fileSystem.readdir(ctx, ino, handle, cookie, limit, plus);
 
-  const validities = (name: Uint8Array, attr: Attr): Validities =>
-    entryValidities({ parent: ino, name }, attr, ctx, context);
-  const packer = new DirectoryPacker(sizeBytes, plus ? validities : undefined);
+  const validities = plus ? listingValidities(ino, entries.length, ctx, context) : undefined;
+  const packer = new DirectoryPacker(sizeBytes, validities);
   let packed = 0;
   while (packed < entries.length && packer.add(entries[packed]!)) packed++;
   // The file system has counted a reference for each entry with attributes. The kernel only gets

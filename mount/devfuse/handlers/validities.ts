@@ -8,7 +8,6 @@ import type { HandlerContext } from './handler.ts';
 /** How long the kernel may keep a reply. It must be sent in this turn of the event loop. */
 
 export const NOT_KEPT: Validities = { entry: validityOf(0), attr: validityOf(0) };
-const NAME_VALIDITY = validityOf(NAME_VALIDITY_MS);
 
 /** For attributes to which no name has led. */
 export function attrValidities(ino: number, { names, validities }: HandlerContext): Validities {
@@ -17,19 +16,42 @@ export function attrValidities(ino: number, { names, validities }: HandlerContex
 
 /** For a name and its attributes. `attr` is null if the name is absent. */
 export function entryValidities(
-  entry: Entry,
+  { parent, name }: Entry,
   attr: Attr | null,
-  { caller }: OpContext,
+  ctx: OpContext,
   context: HandlerContext,
 ): Validities {
-  const { fileSystem, validities, names } = context;
-  if (attr !== null && !names.keepsAttributes(attr.ino)) return NOT_KEPT;
-  const isOwn = fileSystem.mayKeepNames(entry.parent);
-  // An absent name is mostly about to be made, here or by another mount.
-  if (attr === null && !isOwn) return validities;
-  if (!names.offers(caller.pid, entry.parent, isOwn) || !fileSystem.isLeased(entry, attr)) return validities;
-  names.give(caller.pid, entry.parent, attr?.ino);
-  return { attr: validities.attr, entry: NAME_VALIDITY };
+  return validitiesIn(parent, NAME_VALIDITY_MS, ctx, context)(name, attr);
+}
+
+/** For the names of a part of a listing, which has `entries` entries. */
+export function listingValidities(
+  directory: Ino,
+  entries: number,
+  ctx: OpContext,
+  context: HandlerContext,
+): (name: Uint8Array, attr: Attr) => Validities {
+  return validitiesIn(directory, context.names.listing(ctx.caller.pid, entries), ctx, context);
+}
+
+function validitiesIn(
+  parent: Ino,
+  validityMs: number,
+  { caller }: OpContext,
+  { fileSystem, validities, names }: HandlerContext,
+): (name: Uint8Array, attr: Attr | null) => Validities {
+  const isOwn = fileSystem.mayKeepNames(parent);
+  const kept = { entry: validityOf(validityMs), attr: validities.attr };
+  return (name, attr) => {
+    if (attr !== null && !names.keepsAttributes(attr.ino)) return NOT_KEPT;
+    // An absent name is mostly about to be made, here or by another mount.
+    if (attr === null && !isOwn) return validities;
+    if (!names.offers(caller.pid, parent, isOwn) || !fileSystem.isLeased({ parent, name }, attr)) {
+      return validities;
+    }
+    names.give(caller.pid, parent, attr?.ino, validityMs);
+    return kept;
+  };
 }
 
 /** Runs a change of the attributes or entries of `inos`. See KernelNames.changing. */

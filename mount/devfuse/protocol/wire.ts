@@ -116,8 +116,17 @@ export class MessageWriter {
     return this;
   }
 
+  /** The checks of Buffer cost more than the write, so only unusual values go there. */
   u32(value: number): this {
-    this.#at = this.bytes.writeUInt32LE(value, this.#at);
+    const { bytes } = this;
+    const at = this.#at;
+    if (value >>> 0 === value && at + 4 <= bytes.length) {
+      bytes[at] = value;
+      bytes[at + 1] = value >>> 8;
+      bytes[at + 2] = value >>> 16;
+      bytes[at + 3] = value >>> 24;
+    } else bytes.writeUInt32LE(value, at);
+    this.#at = at + 4;
     return this;
   }
 

@@ -186,7 +186,7 @@ export class MetaClient extends MetaReads implements MetaService {
 
   lastingLookup(parent: Ino, name: Uint8Array): Attr | null | undefined {
     const { lease, cache } = this.#state;
-    return lease.lasts(LASTING_LEASE_MS_MIN) ? cache.lookup(parent, name) : undefined;
+    return lease.lasts(LASTING_LEASE_MS_MIN) ? cache.leasedLookup(parent, name) : undefined;
   }
 
   mayKeepNames(directory: Ino): boolean {

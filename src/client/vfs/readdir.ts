@@ -122,8 +122,8 @@ export class DirectoryStream {
   }
 
   #entry(cookie: number, { name, ino, type, attr }: DirEntry, withAttrs: boolean): DirectoryEntry {
-    const entry = { name, ino: ino as Ino, type, cookie };
-    return attr && withAttrs ? { ...entry, attr: this.#source.view(attr) } : entry;
+    if (attr === undefined || !withAttrs) return { name, ino: ino as Ino, type, cookie };
+    return { name, ino: ino as Ino, type, cookie, attr: this.#source.view(attr) };
   }
 
   async #pageAfter(

@@ -13,6 +13,8 @@ export interface ModelMount {
   getattr(thread: number, ino: number): Promise<AttrReply>;
   /** The number is 0 if the name is absent. */
   lookup(thread: number, directory: number, name: string): AttrReply;
+  /** READDIRPLUS of a long directory. Returns its entry `x`. */
+  list(thread: number, directory: number): AttrReply;
   rename(thread: number, from: number, to: number): Promise<boolean>;
 }
 
@@ -67,6 +69,15 @@ export class ModelKernel {
     await this.#step(thread, 1, String(directory));
     const { ino } = await this.#step(thread, directory, 'x');
     return ino === 0 ? 'none' : `${ino}@${await this.#attributes(thread, ino)}`;
+  }
+
+  /** getdents(2) of `/directory`. It holds the lock of the directory. */
+  async list(thread: number, directory: number): Promise<void> {
+    await this.#step(thread, 1, String(directory));
+    await this.#locked(async () => {
+      const { ino, validities } = await this.#ask(thread, async () => this.#mount.list(thread, directory));
+      if (ino !== 0) this.#dentries.set(`${directory}/x`, { ino, untilMs: this.#until(validities.entry) });
+    });
   }
 
   /** rename(2) of `/from/x` to `/to/x`. The dentry keeps its validity. */

@@ -1,5 +1,10 @@
 import type { HandlerContext } from '../../../mount/devfuse/handlers/handler.ts';
-import { attrValidities, changing, entryValidities } from '../../../mount/devfuse/handlers/validities.ts';
+import {
+  attrValidities,
+  changing,
+  entryValidities,
+  listingValidities,
+} from '../../../mount/devfuse/handlers/validities.ts';
 import { KernelNames } from '../../../mount/devfuse/kernel-names.ts';
 import { validityOf } from '../../../mount/devfuse/protocol/attributes.ts';
 import type { Ino } from '../../../src/base/ids.ts';
@@ -68,6 +73,13 @@ export class NamesSimulation implements ModelMount {
     return { ino, version: this.#versions.get(ino) ?? 0, validities };
   }
 
+  list(thread: number, directory: number): AttrReply {
+    const ino = this.#fileIn(directory);
+    const validitiesOf = listingValidities(directory as Ino, 100, callerOf(thread), this.#context);
+    const validities = ino === 0 ? this.#context.validities : validitiesOf(bytes('x'), { ino } as Attr);
+    return { ino, version: this.#versions.get(ino) ?? 0, validities };
+  }
+
   rename(thread: number, from: number, to: number): Promise<boolean> {
     const run = async (): Promise<boolean> => {
       this.#isRenaming = true;
@@ -113,7 +125,8 @@ export class NamesSimulation implements ModelMount {
       const directory = this.#directory();
       if (thread === THREADS[0] && this.#random.below(4) === 0) {
         await this.kernel.rename(thread, directory, directory ^ 1);
-      } else await this.#stat(thread, directory);
+      } else if (this.#random.below(8) === 0) await this.kernel.list(thread, directory);
+      else await this.#stat(thread, directory);
     }
   }
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { GivenNames } from '../../../mount/devfuse/given-names.ts';
 import { KernelNames } from '../../../mount/devfuse/kernel-names.ts';
+import { NAME_VALIDITY_MS } from '../../../mount/devfuse/limits.ts';
 import { ModelKernel } from './model-kernel.ts';
 import { NamesSimulation } from './names-simulation.ts';
 
@@ -15,6 +16,12 @@ const MISTAKES: Readonly<Record<string, (mock: TestContext['mock']) => unknown>>
   'a recall of a file ignores its names': (mock) => mock.method(GivenNames.prototype, 'parentsOf', () => []),
   'a validity is counted from the reply': (mock) =>
     mock.method(ModelKernel.prototype, 'progress', () => undefined),
+  'the names of a walk are taken to expire like others': (mock) => {
+    const { add } = GivenNames.prototype;
+    mock.method(GivenNames.prototype, 'add', function (this: GivenNames, ...args: Parameters<typeof add>) {
+      add.call(this, args[0], args[1], args[2], NAME_VALIDITY_MS);
+    });
+  },
   'a rename takes a name past the gate': (mock) => mock.method(GivenNames.prototype, 'join', () => undefined),
   'other threads use a name during its change': (mock) =>
     mock.method(KernelNames.prototype, 'changing', (...args: Parameters<KernelNames['changing']>) =>

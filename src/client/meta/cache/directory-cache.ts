@@ -96,6 +96,13 @@ export class DirectoryCache {
     return { entries, end: complete && start + page.length >= names.length };
   }
 
+  /** The entries of a directory by name, as far as they were listed. */
+  listed(ino: number): CachedEntry[] {
+    const directory = this.#directories.peek(ino);
+    if (directory === undefined || (!directory.complete && directory.knownUpTo === undefined)) return [];
+    return sortedNames(directory).map((name) => directory.entries.get(name)!);
+  }
+
   /** The cached entries of a directory that lead to one of `inos`. */
   namesOf(ino: number, inos: ReadonlySet<number>): [ino: number, name: Uint8Array][] {
     const found: [number, Uint8Array][] = [];

@@ -182,6 +182,11 @@ export class MetaCache {
     return this.#leaseHeld() && !this.#inFlight.mayChange(ino);
   }
 
+  /** `attr` for a caller that has checked the lease. A check reads two clocks. */
+  #leasedAttr(ino: number): Attr | undefined {
+    return this.#inFlight.mayChange(ino) ? undefined : this.#attrs.get(ino);
+  }
+
   /** Whether the inode is cached, even if a commit in flight may change it. */
   has(ino: number): boolean {
     return this.#attrs.peek(ino) !== undefined;
@@ -197,6 +202,11 @@ export class MetaCache {
     return this.#directories.namesOf(directory, inos);
   }
 
+  /** The last known entries of a directory by name, even if the lease has ended since. */
+  listed(directory: number): CachedEntry[] {
+    return this.#directories.listed(directory);
+  }
+
   /** The data version of a recalled listing, for `entriesSince` in a request. */
   entriesSince(directory: number): number | undefined {
     return this.#directories.versionAside(directory);
@@ -205,20 +215,22 @@ export class MetaCache {
   // Reading ---------------------------------------------------------------------------------------
 
   attr(ino: number): Attr | undefined {
-    return this.#usable(ino) ? this.#attrs.get(ino) : undefined;
+    return this.#leaseHeld() ? this.#leasedAttr(ino) : undefined;
   }
 
   /** Undefined: not known. Null: known to be absent. */
   lookup(parent: number, name: Uint8Array): Attr | null | undefined {
-    return this.#usable(parent) ? this.#lookup(parent, name) : undefined;
+    return this.#leaseHeld() ? this.leasedLookup(parent, name) : undefined;
   }
 
-  #lookup(parent: number, name: Uint8Array): Attr | null | undefined {
+  /** `lookup` for a caller that has just checked the lease. */
+  leasedLookup(parent: number, name: Uint8Array): Attr | null | undefined {
+    if (this.#inFlight.mayChange(parent)) return undefined;
     // The attributes may be newer than the entries while the answer to a commit is on its way.
     const attr = this.#attrs.peek(parent);
     if (attr !== undefined && this.#directories.version(parent) !== attr.dataVersion) return undefined;
     const entry = this.#directories.entry(parent, name);
-    return entry ? this.attr(entry.ino) : entry;
+    return entry ? this.#leasedAttr(entry.ino) : entry;
   }
 
   page(ino: number, after: Uint8Array, limit: number, withAttrs: boolean): DirectoryPage | undefined {
@@ -232,9 +244,9 @@ export class MetaCache {
     if (list === undefined) return undefined;
     const entries: DirEntry[] = [];
     for (const { name, entry } of list.entries) {
-      const entryAttr = withAttrs ? this.attr(entry.ino) : undefined;
+      const entryAttr = withAttrs ? this.#leasedAttr(entry.ino) : undefined;
       if (withAttrs && entryAttr === undefined) return undefined;
-      entries.push({ name, ...entry, attr: entryAttr });
+      entries.push({ name, ino: entry.ino, type: entry.type, attr: entryAttr, since: entry.since });
     }
     return { entries, end: list.end, attr };
   }

@@ -31,6 +31,7 @@ export interface ReadAheadComponents {
 export class ReadAhead {
   readonly #c: ReadAheadComponents;
   readonly #order: TreeOrder;
+  readonly #directories: TreeOrder;
   readonly #walks: Walks;
   readonly layouts: FileChoice;
   readonly xattrs: FileChoice;
@@ -44,7 +45,8 @@ export class ReadAhead {
   constructor(components: ReadAheadComponents) {
     const { cache, nowMs } = components;
     this.#c = components;
-    this.#order = new TreeOrder(cache);
+    this.#order = new TreeOrder(cache, 'inodes');
+    this.#directories = new TreeOrder(cache, 'directories');
     this.#walks = new Walks(nowMs);
     this.layouts = new FileChoice((attr) => isRegular(attr) && attr.size > 0 && !cache.chunksOf(attr, 0, 1));
     this.xattrs = new FileChoice(({ ino }) => cache.xattrs(ino) === undefined);
@@ -62,8 +64,9 @@ export class ReadAhead {
       const isMiss = !this.#isListed(ino) && !this.#flights.has(ino);
       const earned = ENTRIES_PER_USE * (1 + directory.size) + (isMiss ? ENTRIES_PER_MISS : 0);
       this.#earned = Math.min(this.#earned + earned, 2 * READDIR_ENTRIES_MAX);
+      // The leader would answer the listing for which the program waits together with the others.
       if (isMiss) this.#load(directory, directory, top);
-      if (this.#coldVisits-- > 0) this.#lead(directory, top);
+      else if (this.#coldVisits-- > 0) this.#lead(directory, top);
     }
     return this.#flights.get(ino);
   }
@@ -75,8 +78,7 @@ export class ReadAhead {
   /** Fetches the directories that follow `from`, as far as they are paid for. */
   #lead(from: Attr, top: number): void {
     let passed = 0;
-    for (const attr of this.#order.after(from, top)) {
-      if (!isDirectory(attr)) continue;
+    for (const attr of this.#directories.after(from, top)) {
       if (++passed > DIRECTORIES_AHEAD_MAX || this.#flights.size >= DIRECTORIES_AHEAD_MAX) return;
       if (this.#isListed(attr.ino) || this.#flights.has(attr.ino) || attr.size > READDIR_ENTRIES_MAX) {
         continue;
@@ -91,8 +93,8 @@ export class ReadAhead {
     this.#coldVisits = 2 * DIRECTORIES_AHEAD_MAX;
     const loaded = Promise.allSettled([this.#c.loadPage(ino as Ino)]).then(() => {
       this.#flights.delete(ino);
-      // The listing has told of subdirectories.
-      if (nlink > 2 && this.#isListed(ino)) this.#lead(from, top);
+      // With more than two links, the listing has told of subdirectories.
+      if ((nlink > 2 || ino === from.ino) && this.#isListed(ino)) this.#lead(from, top);
     });
     this.#flights.set(ino, loaded);
   }

@@ -1,7 +1,6 @@
-import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { LruMap } from '../../../base/lru-map.ts';
-import { isDirectory } from '../../../base/posix.ts';
+import { isDirectory, S_IFDIR } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { CACHED_ATTRS_MAX } from '../../limits.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
@@ -38,10 +37,12 @@ interface Frame {
 /** The order in which programs walk the cached tree: pre-order, and by name. */
 export class TreeOrder {
   readonly #cache: MetaCache;
+  readonly #onlyDirectories: boolean;
   readonly #orders = new LruMap<number, Order>(CACHED_ATTRS_MAX, ({ inos }) => 1 + inos.length);
 
-  constructor(cache: MetaCache) {
+  constructor(cache: MetaCache, of: 'inodes' | 'directories') {
     this.#cache = cache;
+    this.#onlyDirectories = of === 'directories';
   }
 
   /**
@@ -58,7 +59,7 @@ export class TreeOrder {
         const attr = this.#cache.attr(frame.inos[frame.next++]!);
         if (attr === undefined || attr.nlink === 0) continue;
         yield attr;
-        if (top !== undefined && isDirectory(attr)) frames.push(this.#whole(attr.ino));
+        if (top !== undefined && isDirectory(attr)) frames.push(this.#whole(attr));
       }
     }
   }
@@ -70,7 +71,7 @@ export class TreeOrder {
 
   /** The innermost directory is the last one. */
   #pathTo(from: Attr, top: number): Frame[] {
-    const frames = isDirectory(from) ? [this.#whole(from.ino)] : [];
+    const frames = isDirectory(from) ? [this.#whole(from)] : [];
     const passed = new Set([top]);
     for (let at: Attr | undefined = from; at !== undefined && !passed.has(at.ino); ) {
       passed.add(at.ino);
@@ -81,7 +82,9 @@ export class TreeOrder {
     return frames.reverse();
   }
 
-  #whole(directory: number): Frame {
+  #whole({ ino: directory, nlink }: Attr): Frame {
+    // Each subdirectory adds a link.
+    if (this.#onlyDirectories && nlink <= 2) return { inos: [], next: 0, end: 0 };
     const known = this.#orders.get(directory);
     const { inos } = known === undefined || known.inos.length === 0 ? this.#build(directory) : known;
     return { inos, next: 0, end: inos.length };
@@ -101,10 +104,8 @@ export class TreeOrder {
     const inos: number[] = [];
     // A larger directory displaces the attributes of its own entries.
     const fits = (this.#cache.attr(directory)?.size ?? CACHED_ATTRS_MAX) < CACHED_ATTRS_MAX;
-    for (let after = fits ? EMPTY_BYTES : undefined; after !== undefined; ) {
-      const page = this.#cache.page(directory, after, READDIR_ENTRIES_MAX, false);
-      for (const { ino } of page?.entries ?? []) inos.push(ino);
-      after = page?.end === false ? page.entries.at(-1)?.name : undefined;
+    for (const { ino, type } of fits ? this.#cache.listed(directory) : []) {
+      if (!this.#onlyDirectories || type === S_IFDIR) inos.push(ino);
     }
     const order = new Order(inos);
     this.#orders.set(directory, order);

@@ -3,7 +3,12 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { KernelNames } from '../../../../mount/devfuse/kernel-names.ts';
-import { NAME_VALIDITY_MS, NAMES_REFUSED_AFTER_WAIT } from '../../../../mount/devfuse/limits.ts';
+import {
+  LISTING_PAUSE_MS,
+  NAME_VALIDITY_MS,
+  NAMES_REFUSED_AFTER_WAIT,
+  WALK_NAME_VALIDITY_MS,
+} from '../../../../mount/devfuse/limits.ts';
 import { threadProgress } from '../../../../mount/thread-progress.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 
@@ -57,6 +62,22 @@ test('names that expired long ago cost no wait, and leave no timer', async () =>
   await fixture.timers.advance(1_000);
   assert.equal(await waitAfterRecall(fixture), 0);
   assert.equal(fixture.timers.waiting, 0);
+});
+
+test('only a thread that goes on listing gets longer names, and only in long listings', async () => {
+  const { timers, names: given } = names({});
+  const validities = [100, 5, 100].map((entries) => given.listing(THREAD, entries));
+  assert.deepEqual(validities, [NAME_VALIDITY_MS, NAME_VALIDITY_MS, WALK_NAME_VALIDITY_MS]);
+  assert.equal(given.listing(THREAD + 1, 100), NAME_VALIDITY_MS);
+  await timers.advance(LISTING_PAUSE_MS);
+  assert.equal(given.listing(THREAD, 100), NAME_VALIDITY_MS);
+});
+
+test('the longer names of a walk delay no other directory', async () => {
+  const fixture = names({});
+  fixture.names.give(THREAD, DIRECTORY + 10, FILE + 10, WALK_NAME_VALIDITY_MS);
+  fixture.names.give(THREAD, DIRECTORY, FILE);
+  assert.ok((await waitAfterRecall(fixture)) < 2 * NAME_VALIDITY_MS);
 });
 
 test('a recall of a file makes no program wait', () => {
