@@ -109,7 +109,7 @@ export const STAGING_MS = 10_000;
 export const MOVED_IN_FILES_MAX = 4096;
 /** Encoded changes in one batch: half of COMMAND_BYTES_MAX, since the size is estimated. */
 export const BATCH_BYTES_MAX = 512 * KIB;
-/** Batches of one client under way. With so many, changes wait. */
+/** Batches under way. Those that share a pack count as one. With so many, changes wait. */
 export const BATCHES_IN_FLIGHT_MAX = 4;
 /**
  * Blocks of changes that the cluster does not have yet. They stay in memory, because they may have
@@ -126,6 +126,10 @@ export const FULL_RING_PAUSE_MS = 2_000;
  */
 export const PACK_WAIT_MS = 2_000;
 export const PACK_PAUSE_MS = 30_000;
+/** A pack that several batches share. With a larger one, fsync and recalls would wait longer. */
+export const PACK_BYTES_MAX = 2 * MIB;
+/** If a pack is stored within this time, the next may be three times as large. */
+export const PACK_PROMPT_MS = PACK_WAIT_MS / 4;
 /** Changes of one batch whose blocks are uploaded again at the same time. */
 export const UPLOADS_AGAIN_MAX = 8;
 

@@ -205,6 +205,11 @@ export interface KeptBlocks {
   contents(): readonly Uint8Array[];
   /** Puts all blocks again. Returns the new value of `uploadedAt`. Throws FsError. */
   uploadAgain(): Promise<number>;
+  /**
+   * The memory of the contents may be used again once `commit` has resolved. A service that needs
+   * them for longer calls this before, and the returned function when it is done.
+   */
+  pin?(): () => void;
   /** Present if their first puts may not have ended. The commit is sent only after them. */
   readonly unstored?: UnstoredBlocks | undefined;
 }

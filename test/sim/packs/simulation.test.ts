@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import { Packer } from '../../../src/client/meta/write-behind/packer.ts';
 import { BlockUploads } from '../../../src/client/vfs/block-uploads.ts';
 import { BlocksAhead } from '../../../src/client/vfs/blocks-ahead.ts';
 import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -47,6 +48,16 @@ const MISTAKES: readonly (readonly [name: string, check: string, plant: (t: Test
     'a mount reads the blocks of a closed file from the ring too early',
     'error',
     (t) => t.mock.method(BlocksAhead.prototype, 'hold', () => () => undefined),
+  ],
+  [
+    'batches that share a pack change their order',
+    'error',
+    (t) => {
+      const { pack } = Packer.prototype;
+      t.mock.method(Packer.prototype, 'pack', function (this: Packer, ...all: Parameters<typeof pack>) {
+        return pack.apply(this, all)?.then((batches) => batches.reverse());
+      });
+    },
   ],
   [
     'a file gets the place of another one',

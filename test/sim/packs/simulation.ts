@@ -1,5 +1,6 @@
 import { toHex } from '../../../src/base/bytes.ts';
 import { ROOT_INO } from '../../../src/base/ids.ts';
+import { PACKED_FILE_BYTES_MAX } from '../../../src/base/limits.ts';
 import type { Random } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { Vfs } from '../../../src/client/vfs/vfs.ts';
@@ -89,11 +90,12 @@ class PacksRun {
     if (kind === 'make') await user.enter(`d${this.counts.files}`);
     // A program finds files by their paths, which all begin at the root.
     else await this.#clients[this.#users.indexOf(user)]?.getattr(ROOT_INO);
+    const large = this.#random.below(6) === 0;
     for (let left = this.#random.below(kind === 'make' ? 24 : 12); left >= 0; left--) {
       if (kind === 'make') {
-        this.#files.push(await user.make());
+        this.#files.push(await user.make(large));
         // Its blocks may still be on their way.
-        if (this.#random.below(8) === 0) {
+        if (this.#files.at(-1)!.node.content.length > PACKED_FILE_BYTES_MAX || this.#random.below(16) === 0) {
           await this.#use(this.#pick([user, user, ...this.#users]), 'read', this.#files.at(-1)!);
         }
         this.counts.files++;

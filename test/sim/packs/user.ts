@@ -40,11 +40,12 @@ export class User {
     this.#directory = (await this.#vfs.mkdir(ROOT, ROOT_INO, bytes(name), 0o755)).ino as Ino;
   }
 
-  async make(): Promise<ModelFile> {
+  /** A few `large` files fill a batch. */
+  async make(large = false): Promise<ModelFile> {
     const [parent, name] = [this.#directory, bytes(`f${++this.#made}`)];
     const { attr, handle } = await this.#vfs.create(ROOT, parent, name, 0o644, O_RDWR);
     const file = { ino: attr.ino as Ino, parent, name, node: newNode('file', 0o644) };
-    await this.#write(file, handle, 0);
+    await this.#write(file, handle, 0, large);
     await this.#close(file, handle);
     return file;
   }
@@ -97,8 +98,10 @@ export class User {
     this.#vfs.forget(ino, 1);
   }
 
-  async #write({ ino, node }: ModelFile, handle: FileHandle, offset: number): Promise<void> {
-    const length = 1 + this.#random.below(this.#random.below(16) === 0 ? 2 * PACKED_FILE_BYTES_MAX : 24_000);
+  async #write({ ino, node }: ModelFile, handle: FileHandle, offset: number, large = false): Promise<void> {
+    const bytesMax = large ? PACKED_FILE_BYTES_MAX : 24_000;
+    const length =
+      1 + this.#random.below(this.#random.below(16) === 0 ? 2 * PACKED_FILE_BYTES_MAX : bytesMax);
     const from = this.#random.below(NOISE.length - length);
     const data = NOISE.subarray(from, from + length);
     await this.#vfs.write(ROOT, ino, handle, offset, data);

@@ -309,6 +309,42 @@ for (const [outcome, beforePut] of Object.entries(PUTS_OF_PACKS)) {
   });
 }
 
+const SHARED_PACKS: Record<
+  string,
+  { readonly putMs: number; readonly failsFrom?: number; readonly filesMax: number }
+> = {
+  'grow on a fast link': { putMs: 10, filesMax: 20 },
+  'stay small on a slow link': { putMs: 1_000, filesMax: 5 },
+  'leave each batch its own content if they are refused': { putMs: 10, failsFrom: 2, filesMax: 5 },
+};
+for (const [name, { putMs, failsFrom = Number.POSITIVE_INFINITY, filesMax }] of Object.entries(SHARED_PACKS)) {
+  test(`packs ${name}`, async () => {
+    const { cluster, client } = await ahead();
+    const { timers } = cluster;
+    let tries = 0;
+    const beforePut = () =>
+      ++tries < failsFrom ? timers.sleep(putMs) : Promise.reject(new FsError('ENOSPC'));
+    const blocks = new MemoryBlockService(new Map(), { beforePut });
+    client.packInto(blocks);
+    const extentsOf = (ino: number) =>
+      [0, 1, 2].map((i) => ({ ...inline(i * 32_768, new Uint8Array(32_768).fill(ino + i)), packable: true }));
+    const files: Ino[] = [];
+    while (files.length < 80) {
+      const ino = await inoOf(cluster, client, mkfile(ROOT_INO, `f${files.length}`));
+      await timers.resolve(client.commit([write(ino, extentsOf(ino))]));
+      if (files.push(ino) === 5) await timers.resolve(client.durable());
+    }
+    const other = await cluster.leased('b');
+    for (const ino of files) {
+      const [chunk] = (await timers.resolve(other.getChunks(ino, 0, 1))).chunks;
+      const { extents } = await withoutPacks(blocks, chunk!, new AbortController().signal);
+      assert.deepEqual(extents, extentsOf(ino));
+    }
+    const lengths = [...blocks.blocks.values()].map(({ length }) => length);
+ assert.equal(Math.max(...lengths), filesMax * 3 * 32_768);
+  });
+}
+
 /** The cluster decides a commit with a precondition. */
 const IN_THE_CLUSTER = {
   preconditions: [

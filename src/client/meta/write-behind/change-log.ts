@@ -2,18 +2,14 @@ import { assert } from '../../../base/assert.ts';
 import { deferred, forEachLimited } from '../../../base/async.ts';
 import { count } from '../../../base/counts.ts';
 import { asFsError, errnoName, FsError } from '../../../base/errno.ts';
-import { CHANGES_PER_BATCH_MAX, COSTLY_OPS_PER_BATCH_MAX, OPS_PER_COMMIT_MAX } from '../../../base/limits.ts';
 import { coveringDirectory } from '../../../core/namespace/delegations.ts';
-import { extentsSentBy } from '../../../core/namespace/operations.ts';
 import { isCostly } from '../../../core/rules/commit.ts';
-import type { CommitResult, Delegation, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
+import type { CommitResult, Delegation } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
-import type { KeptBlocks } from '../../../ports/meta-service.ts';
 import {
   BATCH_BYTES_MAX,
   BATCH_DELAY_MS,
-  BATCH_KEPT_BYTES_MAX,
   BATCHES_IN_FLIGHT_MAX,
   KEPT_BLOCK_BYTES_MAX,
   UPLOADS_AGAIN_MAX,
@@ -21,30 +17,22 @@ import {
 import { type BatchBody, SessionEnded } from '../commits/commit-entry.ts';
 import { patiently, type ReplayPort } from '../replay/cluster-access.ts';
 import type { ReplayReport } from '../replay/replay.ts';
-import type { AnsweredChange, Footprint } from '../replay/steps.ts';
+import type { AnsweredChange } from '../replay/steps.ts';
 import { StrandedChanges } from '../replay/stranded-changes.ts';
 import { type Adoption, strandedBatches, toUnsent, type UnsentChanges } from '../replay/unsent.ts';
-import type { Packer } from './packer.ts';
+import {
+  bodyOf,
+  bytesOf,
+  type ChangeBatch,
+  hasRoom,
+  hasRoomInPack,
+  isComplete,
+  isEmpty,
+  newBatch,
+  type PendingChange,
+} from './change-batch.ts';
+import { type Packer, packableBytesOf } from './packer.ts';
 import { storeAnswered } from './storing-blocks.ts';
-
-/** Room for the fields of an operation, and of an extent, that are not byte strings. */
-const OP_NUMBERS_BYTES = 100;
-const EXTENT_NUMBERS_BYTES = 70;
-
-/** A change that this client has answered and that the cluster does not have yet. */
-interface PendingChange {
-  readonly time: Time;
-  ops: readonly Op[];
-  uploadedAt?: number | undefined;
-  readonly blocks?: KeptBlocks | undefined;
-  readonly inos: readonly number[];
-  /** Directories whose entries it has changed. */
-  readonly directories: readonly number[];
-  /** Absent for locks, which are never replayed. */
-  readonly footprint?: Footprint;
-  /** For locks. Called if the cluster does not get them with their batch. */
-  readonly onLost?: (() => void) | undefined;
-}
 
 type TreeChange = PendingChange & AnsweredChange;
 
@@ -55,20 +43,6 @@ interface Stranded {
   readonly changes: readonly PendingChange[];
   readonly uploads: ChangeBatch['uploads'];
   readonly maybeApplied: boolean;
-}
-
-interface ChangeBatch {
-  readonly changes: PendingChange[];
-  readonly reliesOn: Map<number, Delegation>;
-  readonly giveBack: number[];
-  /** Files whose base one of the changes keeps. */
-  readonly based: Set<number>;
-  /** The batch is held back until these uploads have ended. They never reject. */
-  readonly uploads: Promise<void>[];
-  keptBytes: number;
-  bytes: number;
-  ops: number;
-  costlyOps: number;
 }
 
 export interface ChangeLogHooks {
@@ -87,21 +61,11 @@ export interface ChangeLogHooks {
   onLost(inos: readonly number[], error: FsError): void;
 }
 
-const newBatch = (): ChangeBatch => ({
-  changes: [],
-  reliesOn: new Map(),
-  giveBack: [],
-  based: new Set(),
-  uploads: [],
-  keptBytes: 0,
-  bytes: 0,
-  ops: 0,
-  costlyOps: 0,
-});
-
 /**
  * The changes that this client has answered before the cluster has them, in order. They are sent in
  * batches, each at the latest BATCH_DELAY_MS after its first change. fsync(2) waits for `flush`.
+ *
+ * Batches that are full of small files wait for each other, and share a pack. They are a group.
  *
  * A batch whose delegations or whose session have ended is stranded. It stays pending until it is
  * replayed.
@@ -111,6 +75,9 @@ export class ChangeLog {
   readonly #logger: Logger;
   readonly #hooks: ChangeLogHooks;
   #open = newBatch();
+  /** The batches that are not sent yet, in order. The last one is `#open`. */
+  #group = [this.#open];
+  #groupsInFlight = 0;
   #timer: TimerHandle | undefined;
   /** Each resolves when its batch is applied or replayed, or has failed. */
   readonly #inFlight = new Map<Promise<void>, ChangeBatch>();
@@ -159,7 +126,7 @@ export class ChangeLog {
 
   /** Too many changes are pending. Wait for `progress` before the next change. */
   get full(): boolean {
-    return this.#keptBytes >= KEPT_BLOCK_BYTES_MAX || this.#inFlight.size >= BATCHES_IN_FLIGHT_MAX;
+    return this.#keptBytes >= KEPT_BLOCK_BYTES_MAX || this.#groupsInFlight >= BATCHES_IN_FLIGHT_MAX;
   }
 
   /** The inodes of the pending changes. */
@@ -184,26 +151,39 @@ export class ChangeLog {
     }
     const costlyOps = ops.filter(isCostly).length;
     const bytes = bytesOf(ops);
-    if (!hasRoom(this.#open, { ops: ops.length, costlyOps, bytes })) this.seal();
+    if (!hasRoom(this.#open, { ops: ops.length, costlyOps, bytes })) this.#nextBatch();
     const batch = this.#open;
     if (footprint !== undefined && footprint.bases.length > 0) {
       footprint.bases = footprint.bases.filter(({ attr }) => !batch.based.has(attr.ino));
       for (const { attr } of footprint.bases) batch.based.add(attr.ino);
     }
     batch.changes.push(change);
+    change.unpin = blocks?.pin?.();
     this.#keptBytes += blocks?.bytes ?? 0;
     batch.keptBytes += blocks?.bytes ?? 0;
     if (blocks?.unstored !== undefined) batch.uploads.push(this.#store(change));
     for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
     batch.bytes += bytes;
+    batch.packableBytes += packableBytesOf(ops);
     batch.ops += ops.length;
     batch.costlyOps += costlyOps;
     for (const ino of inos) count(this.#pendingByIno, ino, 1);
     for (const ino of directories) count(this.#pendingEntries, ino, 1);
     this.#pending++;
     this.changes++;
-    if (isComplete(batch)) this.seal();
-    else this.#arm();
+    this.#arm();
+    if (isComplete(this.#group)) this.seal();
+    else if (batch.bytes >= BATCH_BYTES_MAX) this.#nextBatch();
+  }
+
+  /** The open batch takes no more changes. */
+  #nextBatch(): void {
+    if (hasRoomInPack(this.#group, this.packer?.bytesMax ?? 0)) {
+      this.#open = newBatch();
+      this.#group.push(this.#open);
+    } else {
+      this.seal();
+    }
   }
 
   /** A change whose blocks are refused for good is lost. The others of its batch are applied. */
@@ -222,11 +202,11 @@ export class ChangeLog {
   async giveBack(directories: readonly number[] | 'all'): Promise<void> {
     if (directories === 'all') {
       this.seal();
-      void this.#send(newBatch(), true);
+      this.#open.giveBackAll = true;
     } else {
       this.#open.giveBack.push(...directories);
-      this.seal();
     }
+    this.seal();
     await Promise.all(this.#unanswered);
   }
 
@@ -255,7 +235,7 @@ export class ChangeLog {
 
   #unsentBatches(): AnsweredChange[][] {
     if (this.#isReplayBegun) return [];
-    return [...this.#inFlight.values(), this.#open]
+    return [...this.#inFlight.values(), ...this.#group]
       .map(({ changes }) => changes.filter(isTreeChange).filter(({ ops }) => ops.length > 0))
       .filter((changes) => changes.length > 0);
   }
@@ -299,34 +279,35 @@ export class ChangeLog {
   seal(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    const batch = this.#open;
-    if (batch.changes.length === 0 && batch.giveBack.length === 0) return;
+    const group = isEmpty(this.#open) ? this.#group.slice(0, -1) : this.#group;
+    if (group.length === 0) return;
     this.#open = newBatch();
-    void this.#send(batch, false);
+    this.#group = [this.#open];
+    this.#groupsInFlight++;
+    const uploads = group.flatMap((batch) => batch.uploads);
+    const packed = (): BatchBody[] | Promise<BatchBody[]> => {
+      const plain = group.map(bodyOf);
+      return this.packer?.pack(plain) ?? plain;
+    };
+    const bodies = uploads.length === 0 ? packed() : Promise.all(uploads).then(packed);
+    group.forEach((batch, i) => {
+      const body = bodies instanceof Promise ? bodies.then((all) => all[i]!) : bodies[i]!;
+      void this.#send(batch, body, i === group.length - 1);
+    });
   }
 
   /** Never rejects. */
-  async #send(batch: ChangeBatch, giveBackAll: boolean): Promise<void> {
+  async #send(batch: ChangeBatch, body: BatchBody | Promise<BatchBody>, endsGroup: boolean): Promise<void> {
     const done = deferred();
     this.#inFlight.set(done.promise, batch);
     const number = ++this.batches;
-    const body = (): BatchBody => ({
-      reliesOn: [...batch.reliesOn.values()],
-      changes: batch.changes.map(({ time, ops, uploadedAt }) => ({ time, ops: ops as Op[], uploadedAt })),
-      giveBack: batch.giveBack,
-      ...(giveBackAll && { giveBackAll }),
-    });
     // After missing blocks, the batch carries the content of its pack itself.
     const uploadAgain = async (): Promise<BatchBody> => {
       await forEachLimited(batch.changes, UPLOADS_AGAIN_MAX, (change) => this.#uploadAgain(change));
-      return body();
-    };
-    const packed = (): BatchBody | Promise<BatchBody> => {
-      const plain = body();
-      return this.packer?.pack(plain.changes)?.then((changes) => ({ ...plain, changes })) ?? plain;
+      return bodyOf(batch);
     };
     const answer = this.#hooks
-      .send(batch.uploads.length === 0 ? packed() : Promise.all(batch.uploads).then(packed), uploadAgain)
+      .send(body, uploadAgain)
       .then((result) => this.#answered(batch, result))
       .catch((error: unknown) => this.#failed(batch, error))
       .then((stranded) => {
@@ -340,12 +321,14 @@ export class ChangeLog {
     const isStranded = await answer;
     if (isStranded) await this.#replay;
     this.#inFlight.delete(done.promise);
+    if (endsGroup) this.#groupsInFlight--;
     this.#pending -= batch.changes.length;
     assert(this.#pending >= this.#open.changes.length, 'each change is pending until its batch is done');
-    for (const { inos, directories, blocks } of batch.changes) {
+    for (const { inos, directories, blocks, unpin } of batch.changes) {
       for (const ino of inos) count(this.#pendingByIno, ino, -1);
       for (const ino of directories) count(this.#pendingEntries, ino, -1);
       this.#keptBytes -= blocks?.bytes ?? 0;
+      unpin?.();
     }
     if (this.#pending === 0) {
       const counted = this.#pendingByIno.size + this.#pendingEntries.size + this.#keptBytes;
@@ -452,29 +435,4 @@ export class ChangeLog {
     this.#hooks.onLost(inos, error);
     for (const { onLost } of changes) onLost?.();
   }
-}
-
-const isComplete = ({ changes, bytes, keptBytes }: ChangeBatch): boolean =>
-  changes.length >= CHANGES_PER_BATCH_MAX || bytes >= BATCH_BYTES_MAX || keptBytes >= BATCH_KEPT_BYTES_MAX;
-
-/** Whether `more` fits into a batch. A change that is larger than a batch travels alone. */
-function hasRoom(batch: ChangeBatch, more: { ops: number; costlyOps: number; bytes: number }): boolean {
-  return (
-    batch.ops + more.ops <= OPS_PER_COMMIT_MAX &&
-    batch.costlyOps + more.costlyOps <= COSTLY_OPS_PER_BATCH_MAX &&
-    (batch.bytes + more.bytes <= BATCH_BYTES_MAX || batch.changes.length === 0)
-  );
-}
-
-/** The encoded size of the operations, or a little more. Encoding them twice would cost more. */
-function bytesOf(ops: readonly Op[]): number {
-  let bytes = 0;
-  for (const op of ops) {
-    bytes += OP_NUMBERS_BYTES;
-    for (const { inline } of extentsSentBy(op)) bytes += EXTENT_NUMBERS_BYTES + inline.length;
-    // Names, targets of symbolic links, and values of extended attributes.
-    const fields: Record<string, unknown> = op.body?.value as never;
-    for (const field in fields) if (fields[field] instanceof Uint8Array) bytes += fields[field].length;
-  }
-  return bytes;
 }

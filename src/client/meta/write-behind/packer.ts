@@ -8,7 +8,14 @@ import type { Change, Extent, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../../../ports/block-service.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
-import { PACK_PAUSE_MS, PACK_WAIT_MS } from '../../limits.ts';
+import {
+  BATCH_BYTES_MAX,
+  PACK_BYTES_MAX,
+  PACK_PAUSE_MS,
+  PACK_PROMPT_MS,
+  PACK_WAIT_MS,
+} from '../../limits.ts';
+import type { BatchBody } from '../commits/commit-entry.ts';
 
 export interface PackerComponents {
   readonly blocks: BlockService;
@@ -19,12 +26,13 @@ export interface PackerComponents {
 }
 
 /**
- * Moves the content of the small files of a batch into one block. The batch is also valid as it is,
- * with inline content. So a pack that cannot be stored loses nothing.
+ * Moves the content of the small files of some batches into one block. Each batch is also valid as
+ * it is, with inline content. So a pack that cannot be stored loses nothing.
  */
 export class Packer {
   readonly #c: PackerComponents;
   #pausedUntilMs = 0;
+  #bytesMax = BATCH_BYTES_MAX;
 
   constructor(components: PackerComponents) {
     this.#c = components;
@@ -35,11 +43,20 @@ export class Packer {
     return this.#c.timers.nowMs() >= this.#pausedUntilMs;
   }
 
-  /** The changes to send in place of these. Undefined if no pack pays. Never rejects. */
-  pack(changes: Change[]): Promise<Change[]> | undefined {
+  /** The size of a pack that the link and the ring can probably take in time. */
+  get bytesMax(): number {
+    return this.#bytesMax;
+  }
+
+  /** The batches to send in place of these. Undefined if no pack pays. Never rejects. */
+  pack(batches: readonly BatchBody[]): Promise<BatchBody[]> | undefined {
+    const changes = batches.flatMap((batch) => batch.changes);
     const extents = changes.flatMap(({ ops }) => ops.flatMap(packableExtents));
     const bytes = extents.reduce((sum, { length }) => sum + length, 0);
-    return bytes > INLINE_BYTES_MAX && this.ready ? this.#pack(changes, extents) : undefined;
+    if (bytes <= INLINE_BYTES_MAX || !this.ready) return undefined;
+    return this.#pack(changes, extents).then((packed) =>
+      batches.map((batch) => ({ ...batch, changes: packed.splice(0, batch.changes.length) })),
+    );
   }
 
   async #pack(changes: Change[], extents: readonly Extent[]): Promise<Change[]> {
@@ -49,10 +66,15 @@ export class Packer {
     const timer = timers.after(PACK_WAIT_MS, () =>
       late.abort(new Error(`not stored within ${PACK_WAIT_MS} ms`)),
     );
+    const startMs = timers.nowMs();
     try {
       const stored = storePack({ meta: { seenIndex }, blocks }, data, late.signal);
-      return referringTo(changes, await raceAbort(stored, late.signal));
+      const pack = await raceAbort(stored, late.signal);
+      const next = timers.nowMs() - startMs <= PACK_PROMPT_MS ? Math.max(this.#bytesMax, 3 * data.length) : 0;
+      this.#bytesMax = Math.min(PACK_BYTES_MAX, Math.max(BATCH_BYTES_MAX, next));
+      return referringTo(changes, pack);
     } catch (error) {
+      this.#bytesMax = BATCH_BYTES_MAX;
       this.#pausedUntilMs = timers.nowMs() + PACK_PAUSE_MS;
       logger.warn(
         { err: error, bytes: data.length },
@@ -68,6 +90,12 @@ export class Packer {
 const isWaiting = ({ packable, inline }: Extent): boolean => packable === true && inline.length > 0;
 
 const packableExtents = (op: Op): Extent[] => extentsSentBy(op).filter(isWaiting);
+
+export function packableBytesOf(ops: readonly Op[]): number {
+  let bytes = 0;
+  for (const op of ops) for (const extent of extentsSentBy(op)) if (isWaiting(extent)) bytes += extent.length;
+  return bytes;
+}
 
 /** The same changes with references to a pack, which has their packable extents in order. */
 function referringTo(
