@@ -96,6 +96,7 @@ export class ClientState {
           // A closing client does not extend its lease, so it caches no late replies.
           if (reply.leaseValid && !this.closing) {
             this.blockCredit = reply.blockCredit ?? 0;
+            if (this.writeBehind !== undefined) this.writeBehind.log.sharesPacks = reply.sharedPacks === true;
             this.lease.extend(this.#confirmedMs + link.hello.leaseTtlMs);
           }
           this.commits.confirmed();

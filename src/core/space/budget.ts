@@ -33,6 +33,11 @@ export interface DiskUse {
  * five batches of 512 KiB at most, and each byte of the rows counts twice.
  */
 export const AHEAD_BYTES_PER_MOUNT = 5 * MIB;
+/**
+ * Batches share packs only while there is this much room for each mount. If the packs fail, five
+ * groups of them need 25 MiB. The rest gives the mounts time to learn that the room shrinks.
+ */
+export const SHARED_PACKS_BYTES_PER_MOUNT = 64 * MIB;
 /** With less room than this, not even one mount works ahead, and the server says so. */
 export const ROOM_BYTES_LOW = 2 * AHEAD_BYTES_PER_MOUNT;
 

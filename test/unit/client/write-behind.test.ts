@@ -311,16 +311,26 @@ for (const [outcome, beforePut] of Object.entries(PUTS_OF_PACKS)) {
 
 const SHARED_PACKS: Record<
   string,
-  { readonly putMs: number; readonly failsFrom?: number; readonly filesMax: number }
+  {
+    readonly putMs: number;
+    readonly failsFrom?: number;
+    readonly roomBytes?: number;
+    readonly filesMax: number;
+  }
 > = {
   'grow on a fast link': { putMs: 10, filesMax: 20 },
+  'stay small while the metadata has little room': { putMs: 10, roomBytes: 100 << 20, filesMax: 5 },
   'stay small on a slow link': { putMs: 1_000, filesMax: 5 },
   'leave each batch its own content if they are refused': { putMs: 10, failsFrom: 2, filesMax: 5 },
 };
-for (const [name, { putMs, failsFrom = Number.POSITIVE_INFINITY, filesMax }] of Object.entries(SHARED_PACKS)) {
+for (const [name, { putMs, failsFrom = Number.POSITIVE_INFINITY, roomBytes, filesMax }] of Object.entries(
+  SHARED_PACKS,
+)) {
   test(`packs ${name}`, async () => {
     const { cluster, client } = await ahead();
     const { timers } = cluster;
+    for (const { replica } of cluster.members) replica.room = roomBytes ?? replica.room;
+    await timers.advance(1_000);
     let tries = 0;
     const beforePut = () =>
       ++tries < failsFrom ? timers.sleep(putMs) : Promise.reject(new FsError('ENOSPC'));
@@ -341,7 +351,7 @@ for (const [name, { putMs, failsFrom = Number.POSITIVE_INFINITY, filesMax }] of 
       assert.deepEqual(extents, extentsOf(ino));
     }
     const lengths = [...blocks.blocks.values()].map(({ length }) => length);
- assert.equal(Math.max(...lengths), filesMax * 3 * 32_768);
+    assert.equal(Math.max(...lengths), filesMax * 3 * 32_768);
   });
 }
 

@@ -100,6 +100,8 @@ export class ChangeLog {
   #isAbandoned = false;
   /** Undefined: all inline content travels in the batches. */
   packer: Packer | undefined;
+  /** The leader allows groups of several batches. */
+  sharesPacks = false;
   batches = 0;
   changes = 0;
 
@@ -178,7 +180,7 @@ export class ChangeLog {
 
   /** The open batch takes no more changes. */
   #nextBatch(): void {
-    if (hasRoomInPack(this.#group, this.packer?.bytesMax ?? 0)) {
+    if (this.sharesPacks && hasRoomInPack(this.#group, this.packer?.bytesMax ?? 0)) {
       this.#open = newBatch();
       this.#group.push(this.#open);
     } else {

@@ -229,7 +229,11 @@ export interface PingReply {
     | MemberAddresses
     | undefined;
   /** Bytes of blocks that the client may have answered and not stored, for as long as this lease. */
-  blockCredit?: number | undefined;
+  blockCredit?:
+    | number
+    | undefined;
+  /** Several batches may share a pack. The metadata has room for their content if the pack fails. */
+  sharedPacks?: boolean | undefined;
 }
 
 /** The metadata servers of now. With them, a process outlives the servers that it was started with. */
@@ -2014,7 +2018,14 @@ export const ClientCounts: MessageFns<ClientCounts> = {
 };
 
 function createBasePingReply(): PingReply {
-  return { time: undefined, leaseValid: false, appliedIndex: undefined, members: undefined, blockCredit: undefined };
+  return {
+    time: undefined,
+    leaseValid: false,
+    appliedIndex: undefined,
+    members: undefined,
+    blockCredit: undefined,
+    sharedPacks: undefined,
+  };
 }
 
 export const PingReply: MessageFns<PingReply> = {
@@ -2033,6 +2044,9 @@ export const PingReply: MessageFns<PingReply> = {
     }
     if (message.blockCredit !== undefined) {
       writer.uint32(560).uint64(message.blockCredit);
+    }
+    if (message.sharedPacks !== undefined) {
+      writer.uint32(640).bool(message.sharedPacks);
     }
     return writer;
   },
@@ -2088,6 +2102,14 @@ export const PingReply: MessageFns<PingReply> = {
             }
 
             message.blockCredit = longToNumber(reader.uint64());
+            continue;
+          }
+          case 80: {
+            if (tag !== 640) {
+              break;
+            }
+
+            message.sharedPacks = reader.bool();
             continue;
           }
         }

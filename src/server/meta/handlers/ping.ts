@@ -21,7 +21,10 @@ export function pingSession(ctx: SessionContext, { counts }: Ping): PingReply {
     leaseValid,
     appliedIndex: replica.appliedIndex(),
     members: memberAddresses(replica),
-    ...(session.worksAhead && { blockCredit: lead.registry.credit.bytes(lead.space.mounts) }),
+    ...(session.worksAhead && {
+      blockCredit: lead.registry.credit.bytes(lead.space.mounts),
+      sharedPacks: lead.space.allowsSharedPacks,
+    }),
   };
 }
 

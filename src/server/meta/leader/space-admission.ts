@@ -4,7 +4,7 @@ import { FsError } from '../../../base/errno.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { answerKey } from '../../../core/namespace/keys.ts';
 import { needsRoom } from '../../../core/space/admission.ts';
-import { AHEAD_BYTES_PER_MOUNT } from '../../../core/space/budget.ts';
+import { AHEAD_BYTES_PER_MOUNT, SHARED_PACKS_BYTES_PER_MOUNT } from '../../../core/space/budget.ts';
 import type { CommitRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { Batch, Commit } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
@@ -88,6 +88,10 @@ export class SpaceAdmission {
   /** Whether there is room for all that mounts may answer ahead, and for one more mount. */
   get allowsDelegations(): boolean {
     return this.roomBytes >= (Math.max(1, this.#mounts) + 1) * AHEAD_BYTES_PER_MOUNT;
+  }
+
+  get allowsSharedPacks(): boolean {
+    return this.roomBytes >= (this.#mounts + 1) * SHARED_PACKS_BYTES_PER_MOUNT;
   }
 
   /** Runs `decide`, which puts the changes into the log, or throws NoRoomError. */
