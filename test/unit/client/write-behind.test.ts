@@ -157,20 +157,20 @@ test('blocks that were deleted before a change reached the cluster are uploaded 
   assert.equal(found?.size, 50);
 });
 
-test('a change whose blocks cannot be uploaded again is lost, and the next fsync reports it', async () => {
+test('a change whose blocks are refused for good is lost, and the next fsync reports it', async () => {
   const { cluster, client } = await ahead();
   const file = (await client.commit([mkfile(ROOT_INO, 'f')])).results[0]!.ino;
   const uploadedAt = client.seenIndex();
   collectGarbage(cluster.machine);
   const lost: number[] = [];
   client.onLoss((inos) => lost.push(...inos));
-  const uploadAgain = (): Promise<number> => Promise.reject(new FsError('ENOSPC'));
+  const uploadAgain = (): Promise<number> => Promise.reject(new FsError('EACCES'));
   await client.commit([write(file, [block(0, 100, 'content')])], {
     uploadedAt,
     blocks: { bytes: 100, contents: () => [], uploadAgain },
   });
   await client.commit([mkfile(ROOT_INO, 'after')]);
-  await assert.rejects(cluster.timers.resolve(client.durable()), { code: 'ENOSPC' });
+  await assert.rejects(cluster.timers.resolve(client.durable()), { code: 'EACCES' });
   assert.deepEqual(lost, [file]);
   const other = await cluster.leased('b');
   assert.equal((await cluster.timers.resolve(other.lookup(ROOT_INO, bytes('f'))))?.size, 0);

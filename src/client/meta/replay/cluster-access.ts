@@ -60,7 +60,7 @@ const isPassing = (error: unknown): boolean =>
   error instanceof KeyRefused || (error instanceof FsError && PASSING.has(error.code));
 
 /** Repeats `work` until the servers answer it, or the client is closed. */
-export async function patiently<T>(
+async function patiently<T>(
   port: Pick<ReplayPort, 'timers' | 'isClosed'>,
   work: () => Promise<T>,
 ): Promise<T> {

@@ -15,7 +15,7 @@ import {
   UPLOADS_AGAIN_MAX,
 } from '../../limits.ts';
 import { type BatchBody, SessionEnded } from '../commits/commit-entry.ts';
-import { patiently, type ReplayPort } from '../replay/cluster-access.ts';
+import { type ReplayPort, storePatiently } from '../replay/cluster-access.ts';
 import type { ReplayReport } from '../replay/replay.ts';
 import type { AnsweredChange } from '../replay/steps.ts';
 import { StrandedChanges } from '../replay/stranded-changes.ts';
@@ -32,7 +32,6 @@ import {
   type PendingChange,
 } from './change-batch.ts';
 import { type Packer, packableBytesOf } from './packer.ts';
-import { storeAnswered } from './storing-blocks.ts';
 
 type TreeChange = PendingChange & AnsweredChange;
 
@@ -163,7 +162,10 @@ export class ChangeLog {
     change.unpin = blocks?.pin?.();
     this.#keptBytes += blocks?.bytes ?? 0;
     batch.keptBytes += blocks?.bytes ?? 0;
-    if (blocks?.unstored !== undefined) batch.uploads.push(this.#store(change));
+    const unstored = blocks?.unstored;
+    if (unstored !== undefined) {
+      batch.uploads.push(this.#store(change, () => unstored.store()).finally(() => unstored.release()));
+    }
     for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
     batch.bytes += bytes;
     batch.packableBytes += packableBytesOf(ops);
@@ -186,15 +188,6 @@ export class ChangeLog {
     } else {
       this.seal();
     }
-  }
-
-  /** A change whose blocks are refused for good is lost. The others of its batch are applied. */
-  async #store(change: PendingChange): Promise<void> {
-    const components = { port: this.#hooks.replay, logger: this.#logger };
-    const error = await storeAnswered(components, change.blocks!.unstored!);
-    if (error === undefined) return;
-    this.#lost([change], error);
-    change.ops = [];
   }
 
   /**
@@ -376,15 +369,21 @@ export class ChangeLog {
     this.#hooks.onLost(conflicting, conflict);
   }
 
-  /**
-   * Waits for block nodes that are away. A change whose blocks they refuse is lost. The others of
-   * its batch are still applied.
-   */
   async #uploadAgain(change: PendingChange): Promise<void> {
     const { blocks } = change;
     if (blocks === undefined || change.ops.length === 0) return;
+    await this.#store(change, async () => {
+      change.uploadedAt = await blocks.uploadAgain();
+    });
+  }
+
+  /**
+   * Waits for block nodes that are away or full. The change is lost if `put` fails for good, or if
+   * the client is closed. The others of its batch are still applied. Never rejects.
+   */
+  async #store(change: PendingChange, put: () => Promise<void>): Promise<void> {
     try {
-      change.uploadedAt = await patiently(this.#hooks.replay, () => blocks.uploadAgain());
+      await storePatiently(this.#hooks.replay, put);
     } catch (error) {
       this.#lost([change], asFsError(error));
       change.ops = [];

@@ -11,6 +11,7 @@ import { BLOCK_CREDIT_BYTES } from '../../../../src/server/meta/limits.ts';
 import { type BlockMap, MemoryBlockService } from '../../../support/blocks/memory-block-service.ts';
 import { MetaCluster } from '../../../support/meta/meta-cluster.ts';
 import { bytes, ROOT, readPath } from '../../../support/mount/vfs-fixture.ts';
+import { collectGarbage } from '../../../support/namespace/collect-garbage.ts';
 
 /** Too large for a pack. */
 const contentOf = (name: string, length = MIB / 2): Uint8Array => Buffer.alloc(length, name);
@@ -104,6 +105,18 @@ describe('close(2) under a delegation', () => {
     await timers.resolve(expect(vfs, 'file'));
     await timers.resolve(meta.durable());
     await timers.resolve(expect((await mount('other')).vfs, 'file'));
+  });
+
+  it('waits for space if its blocks are collected meanwhile', async () => {
+    const { cluster, timers, ring, mount, meta, blocks, vfs, save, expect } = await open();
+    await timers.resolve(save('temporary'));
+    await timers.resolve(vfs.rename(ROOT, ROOT_INO, bytes('temporary'), ROOT_INO, bytes('file'), 0));
+    await timers.until(() => ring.size > 0, 100, 'the put');
+    collectGarbage(cluster.machine);
+    ring.clear();
+    for (let i = 0; i < 3; i++) blocks.failNextPut(new FsError('ENOSPC'));
+    await timers.resolve(meta.durable());
+    await timers.resolve(expect((await mount('other')).vfs, 'file', 'temporary'));
   });
 
   it('does not let read-ahead ask the ring for blocks that it lacks', async () => {
