@@ -147,8 +147,10 @@ export class GivenNames {
   }
 
   #look(): void {
+    // A busy thread soon asks again, which is cheaper than /proc.
+    const youngest = new Set(this.#current.values());
     this.#current.clear();
-    for (const { threads } of this.#generations) {
+    for (const { threads } of this.#generations.filter((generation) => !youngest.has(generation))) {
       for (const [thread, before] of threads) {
         const progress = this.#progress(thread);
         if (progress === undefined || (before !== undefined && progress !== before)) this.#hasRun(thread);

@@ -45,8 +45,8 @@ export class KernelNames {
   readonly #given: GivenNames;
   /** Lookups that each directory answers without a validity, before it gives names again. */
   readonly #refusals = new LruMap<number, number>(NAME_DIRECTORIES_MAX);
-  /** The time of the last listing of each thread. */
-  readonly #listedMs = new LruMap<number, number>(LISTING_THREADS_MAX);
+  /** The names that each thread has asked for since its last pause. */
+  readonly #asked = new LruMap<number, { names: number; lastMs: number }>(LISTING_THREADS_MAX);
   readonly #changes = new SetMap<number, OwnChange>();
   readonly #moves = new Set<{ readonly from: number; readonly to: number; isRecalled: boolean }>();
   #drop: DropAttributes | undefined;
@@ -76,13 +76,13 @@ export class KernelNames {
     this.#given.add(thread, directory, ino, validityMs);
   }
 
-  /** `thread` gets a part of a listing. Returns the validity of its names. */
-  listing(thread: number, entries: number): number {
-    if (entries === 0) return NAME_VALIDITY_MS;
-    const nowMs = this.#timers.nowMs();
-    const isWalking = nowMs - (this.#listedMs.peek(thread) ?? Number.NEGATIVE_INFINITY) < LISTING_PAUSE_MS;
-    this.#listedMs.set(thread, nowMs);
-    return isWalking && entries >= LONG_LISTING_ENTRIES_MIN ? WALK_NAME_VALIDITY_MS : NAME_VALIDITY_MS;
+  /** `thread` gets a reply with so many names. Returns their validity. */
+  validityMs(thread: number, names: number): number {
+    const lastMs = this.#timers.nowMs();
+    const asked = this.#asked.peek(thread);
+    const before = asked !== undefined && lastMs - asked.lastMs < LISTING_PAUSE_MS ? asked.names : 0;
+    this.#asked.set(thread, { names: before + names, lastMs });
+    return Math.min(before, names) >= LONG_LISTING_ENTRIES_MIN ? WALK_NAME_VALIDITY_MS : NAME_VALIDITY_MS;
   }
 
   /** Whether the kernel may keep the attributes of the inode in the reply that is sent now. */

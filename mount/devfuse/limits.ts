@@ -50,13 +50,13 @@ export const REPLY_PIECES_MAX = 512;
  */
 export const NAME_VALIDITY_MS = 30;
 /**
- * The same for the names of a long listing, if its thread has listed before. Such a program uses
+ * The same for the names of a long listing, if its thread has got many names before. Such a program uses
  * the entries one after another. Both must end before a lease that lasts.
  */
 export const WALK_NAME_VALIDITY_MS = 200;
-/** A program uses fewer entries within NAME_VALIDITY_MS. */
+/** So many names are many. A program uses fewer within NAME_VALIDITY_MS. */
 export const LONG_LISTING_ENTRIES_MIN = 32;
-/** The last listing of a thread counts for this long, and is known for so many threads. */
+/** The names of a thread are counted until it pauses for this long, and for so many threads. */
 export const LISTING_PAUSE_MS = 1_000;
 export const LISTING_THREADS_MAX = 256;
 /** The kernel rounds times up to its ticks. */

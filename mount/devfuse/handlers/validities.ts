@@ -1,7 +1,6 @@
 import type { Ino } from '../../../src/base/ids.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { Entry, OpContext } from '../../../src/ports/file-system.ts';
-import { NAME_VALIDITY_MS } from '../limits.ts';
 import { type Validities, validityOf } from '../protocol/attributes.ts';
 import type { HandlerContext } from './handler.ts';
 
@@ -21,26 +20,18 @@ export function entryValidities(
   ctx: OpContext,
   context: HandlerContext,
 ): Validities {
-  return validitiesIn(parent, NAME_VALIDITY_MS, ctx, context)(name, attr);
+  return listingValidities(parent, 1, ctx, context)(name, attr);
 }
 
 /** For the names of a part of a listing, which has `entries` entries. */
 export function listingValidities(
-  directory: Ino,
-  entries: number,
-  ctx: OpContext,
-  context: HandlerContext,
-): (name: Uint8Array, attr: Attr) => Validities {
-  return validitiesIn(directory, context.names.listing(ctx.caller.pid, entries), ctx, context);
-}
-
-function validitiesIn(
   parent: Ino,
-  validityMs: number,
+  entries: number,
   { caller }: OpContext,
   { fileSystem, validities, names }: HandlerContext,
 ): (name: Uint8Array, attr: Attr | null) => Validities {
   const isOwn = fileSystem.mayKeepNames(parent);
+  const validityMs = names.validityMs(caller.pid, entries);
   const kept = { entry: validityOf(validityMs), attr: validities.attr };
   return (name, attr) => {
     if (attr !== null && !names.keepsAttributes(attr.ino)) return NOT_KEPT;

@@ -64,13 +64,13 @@ test('names that expired long ago cost no wait, and leave no timer', async () =>
   assert.equal(fixture.timers.waiting, 0);
 });
 
-test('only a thread that goes on listing gets longer names, and only in long listings', async () => {
+test('only a thread that has used many names gets longer ones, and only in long listings', async () => {
   const { timers, names: given } = names({});
-  const validities = [100, 5, 100].map((entries) => given.listing(THREAD, entries));
+  const validities = [100, 5, 100].map((entries) => given.validityMs(THREAD, entries));
   assert.deepEqual(validities, [NAME_VALIDITY_MS, NAME_VALIDITY_MS, WALK_NAME_VALIDITY_MS]);
-  assert.equal(given.listing(THREAD + 1, 100), NAME_VALIDITY_MS);
+  assert.equal(given.validityMs(THREAD + 1, 100), NAME_VALIDITY_MS);
   await timers.advance(LISTING_PAUSE_MS);
-  assert.equal(given.listing(THREAD, 100), NAME_VALIDITY_MS);
+  assert.equal(given.validityMs(THREAD, 100), NAME_VALIDITY_MS);
 });
 
 test('the longer names of a walk delay no other directory', async () => {
@@ -115,4 +115,15 @@ test('the progress of a thread is seen in /proc', async () => {
   idle.kill('SIGKILL');
   await Promise.all([once(busy, 'exit'), once(idle, 'exit')]);
   assert.equal(progress(), undefined);
+});
+
+test('/proc is not read for a thread that keeps asking', async () => {
+  const timers = new VirtualTimers();
+  let reads = 0;
+  const given = new KernelNames(timers, () => `${reads++}`);
+  for (let step = 0; step < 100; step++) {
+    given.give(THREAD, DIRECTORY, FILE + step);
+    await timers.advance(5);
+  }
+  assert.equal(reads, 0);
 });
