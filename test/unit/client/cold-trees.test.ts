@@ -181,6 +181,36 @@ describe('a tree that a client has not seen', () => {
     assert.deepEqual((await tree.run(tree.writer.readdir(tree.top, EMPTY_BYTES, 10, false))).entries, []);
   });
 
+  it('is taken from an idle holder in a few recalls, by a client that removes it', async () => {
+    const tree = await ColdTree.of([4, 4], 6);
+    const { reader, writer, cluster } = tree;
+    // The writer gives all back, and then gets a delegation for each directory.
+    cluster.network.breakStreams('writer');
+    await cluster.timers.advance(3000);
+    for (const ino of tree.files) await tree.run(writer.commit([setAttr(ino, { mode: 0o600 })]));
+    await cluster.timers.advance(1000);
+    assert.equal(writer.stats().delegations, 21);
+    const changes = await tree.run(tree.walk(tree.top, (entry, parent) => tree.remove(entry, parent)));
+    const waited = changes - reader.stats().changesAhead;
+    assert.ok(waited <= 30, `${waited} of ${changes} changes have waited for the cluster`);
+    const recalls = writer.stats().delegationsRecalled;
+    assert.ok(recalls <= 7, `${recalls} recalls for 21 directories`);
+  });
+
+  it('is delegated further while the client removes it ahead of the cluster', async () => {
+    const tree = await ColdTree.of([45], 3);
+    const { reader, cluster } = tree;
+    let waits = 0;
+    const remove = async (entry: ListedEntry, parent: Ino): Promise<void> => {
+      const before = reader.stats().changesAhead;
+      await tree.remove(entry, parent);
+      if (reader.stats().changesAhead === before && before > 20) waits++;
+      await cluster.timers.sleep(5);
+    };
+    await tree.run(tree.walk(tree.top, remove));
+    assert.equal(waits, 0);
+  });
+
   it('shows the change of a file that was fetched ahead', async () => {
     const tree = await ColdTree.of([4, 4], 2);
     await tree.run(tree.walk(tree.top, nothing));

@@ -8,6 +8,7 @@ import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import {
   DELEGATION_MEMORY_MAX,
+  DELEGATION_PAUSE_MS_MIN,
   DELEGATION_STRIDE_MS,
   DELEGATION_WALK_MIN,
   DELEGATIONS_PER_RENAME_MAX,
@@ -22,7 +23,9 @@ export interface GrantPolicyComponents {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly leases: Pick<LeaseTable, 'isUsedByOthers'>;
-  readonly delegations: Pick<DelegationTable, 'accepts' | 'heldByOthers' | 'isFree' | 'propose'>;
+  readonly delegations: Pick<DelegationTable, 'accepts' | 'heldByOthers' | 'isFree' | 'propose' | 'recall'>;
+  /** See Loans.isBusy. */
+  readonly isBusy: (session: number, directory: number) => boolean;
   /** The directory to which a session is restricted. It gets no delegation outside. */
   readonly rootOf: (session: number) => number | undefined;
   readonly isInside: (directory: Attr, root: number) => Promise<boolean>;
@@ -77,7 +80,8 @@ export class GrantPolicy {
       ...components,
       readDirectory: components.readCovering,
       isHeldByOthers: (session, ino) => components.delegations.heldByOthers(session, [ino]).length > 0,
-      isWorthGranting: (ino) => this.#isWorthGranting(ino),
+      recall: (inos) => components.delegations.recall(inos),
+      isWorthGranting: (ino) => this.#isWorthRemoving(ino),
     });
   }
 
@@ -88,25 +92,37 @@ export class GrantPolicy {
   committed(session: number, { inodes, edits }: ChangeSet): void {
     const changed = inodes.filter((inode) => isDirectory(inode.attr) && !inode.removed && hasNewData(inode));
     for (const { attr } of changed) this.proposeGrant(session, attr);
-    if (changed[0] !== undefined) void this.#proposeRemoved(session, changed[0].attr, inodes);
+    const directory = changed[0]?.attr;
+    if (directory !== undefined) {
+      void this.#proposeRemoved(session, () => this.#removals.committed(session, directory, inodes));
+    }
     for (const { ino, from } of renamedDirectories(edits)) void this.#renamed(session, ino, from);
     if (changed.length > 0) return;
     for (const { attr } of inodes) {
-      const directory = coveringDirectory(attr);
-      if (directory !== 0) void this.used(session, directory);
+      const covering = coveringDirectory(attr);
+      if (covering !== 0) void this.used(session, covering);
     }
   }
 
+  /** A batch of the session was applied. Its directories are delegated already. */
+  batchApplied(session: number, { inodes }: ChangeSet): void {
+    const removed = inodes.filter((inode) => inode.removed);
+    if (removed.length === 0) return;
+    const directories = removed.filter(({ attr }) => isDirectory(attr)).length;
+    void this.#proposeRemoved(session, () => this.#removals.removedAhead(session, directories));
+  }
+
   /** Delegates the rest of a tree that the session removes. Never rejects. */
-  async #proposeRemoved(session: number, directory: Attr, inodes: ChangeSet['inodes']): Promise<void> {
+  async #proposeRemoved(session: number, find: () => Promise<number[]>): Promise<void> {
     const { delegations, logger } = this.#c;
     if (!delegations.accepts(session)) return;
     try {
-      const found = await this.#removals.committed(session, directory, inodes);
-      const free = found.filter((ino) => this.#isWorthGranting(ino));
-      if (free.length > 0 && delegations.accepts(session)) await delegations.propose(session, free);
+      const free = (await find()).filter((ino) => this.#isWorthRemoving(ino));
+      if (free.length === 0 || !delegations.accepts(session)) return;
+      for (const ino of free) this.#endPause(ino);
+      await delegations.propose(session, free);
     } catch (error) {
-      logger.debug({ err: error, ino: directory.ino }, 'a tree could not be read, and is not delegated');
+      logger.debug({ err: error, session }, 'a tree could not be read, and is not delegated');
     }
   }
 
@@ -128,6 +144,14 @@ export class GrantPolicy {
   /** The pause doubles if the directory is recalled again soon. */
   recalled(directory: number): void {
     this.#pauses.set(directory, nextPause(this.#pauses.peek(directory), this.#c.timers.nowMs()));
+  }
+
+  /** The next pause is longer all the same. */
+  #endPause(directory: number): void {
+    const pause = this.#pauses.peek(directory);
+    const nowMs = this.#c.timers.nowMs();
+    if (pause !== undefined && pause.untilMs > nowMs)
+      this.#pauses.set(directory, { ...pause, untilMs: nowMs });
   }
 
   pauseLeftMs(directory: number): number {
@@ -189,6 +213,14 @@ export class GrantPolicy {
   #isWorthGranting(directory: number): boolean {
     const { delegations, isAwaited } = this.#c;
     return this.pauseLeftMs(directory) === 0 && !isAwaited(directory) && delegations.isFree(directory);
+  }
+
+  /** The removal has probably caused a single recall itself. That is no contention. */
+  #isWorthRemoving(directory: number): boolean {
+    const { delegations, isAwaited } = this.#c;
+    const isFirstPause = this.#pauses.peek(directory)?.lengthMs === DELEGATION_PAUSE_MS_MIN;
+    if (!isFirstPause) return this.#isWorthGranting(directory);
+    return !isAwaited(directory) && delegations.isFree(directory);
   }
 
   /** Never rejects. */

@@ -1,7 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
-import { S_IFDIR } from '../../../base/posix.ts';
 import { isCreated, renamedDirectories } from '../../../core/namespace/change-set.ts';
 import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import { levelOf } from '../../../core/namespace/level.ts';
@@ -12,7 +10,7 @@ import {
   listOrphans,
   listSessions,
   readCluster,
-  readdir,
+  subdirectories,
 } from '../../../core/namespace/read.ts';
 import type { ApplyOutcome } from '../../../core/namespace/types.ts';
 import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
@@ -162,10 +160,8 @@ export class LeaderState {
       rootOf: (session) => this.sessions.get(session)?.link?.root,
       isInside: (directory, root) => this.parents.isInside(directory, root),
       isAwaited: (directory) => this.turns.isAwaited(directory),
-      listSubdirectories: async (ino) => {
-        const { entries } = await readdir(state, ino, EMPTY_BYTES, READDIR_ENTRIES_MAX, false);
-        return entries.filter(({ type }) => type === S_IFDIR).map((entry) => entry.ino);
-      },
+      listSubdirectories: (ino) => subdirectories(state, ino, READDIR_ENTRIES_MAX),
+      isBusy: (session, directory) => this.loans.isBusy(session, directory),
       readCovering: async (ino) => {
         const [attr] = await findAttrs(state, [ino]);
         return attr && (await findAttrs(state, [coveringDirectory(attr)]))[0];
@@ -302,11 +298,13 @@ export class LeaderState {
       const moved = outcome.changes && renamedDirectories(outcome.changes.edits);
       if (moved !== undefined && moved.length > 0) this.delegations.movedDirectory(outcome.session);
     }
-    // The directories of a batch are delegated already.
     for (const { outcome } of batch) {
-      if (outcome.changes === undefined || isBatch(outcome)) continue;
-      this.grants.committed(outcome.session, outcome.changes);
-      this.fileGrants.committed(outcome.session, outcome.changes);
+      if (outcome.changes === undefined) continue;
+      if (isBatch(outcome)) this.grants.batchApplied(outcome.session, outcome.changes);
+      else {
+        this.grants.committed(outcome.session, outcome.changes);
+        this.fileGrants.committed(outcome.session, outcome.changes);
+      }
     }
   }
 
