@@ -12,7 +12,7 @@ if [ -d "fuse-native/prebuilds/$platform" ]; then
   rm -f fuse-native/*.c fuse-native/*.h fuse-native/*.gyp
 fi
 rm -rf koffi/doc koffi/lib koffi/vendor @koromix/*/musl_*
-rm -rf rocksdb/docs rocksdb/bin rocksdb/dist/index.cjs
+rm -rf rocksdb/docs rocksdb/bin rocksdb/dist/index.mjs
 rm -rf fuse-shared-library-darwin fuse-shared-library-linux-arm fuse-shared-library-linux/example fuse-shared-library-linux/libfuse/include
 # Type declarations, source maps, documents, and TypeScript sources in packages.
 rm -rf .bin .package-lock.json .ringfs-lock

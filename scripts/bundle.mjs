@@ -1,27 +1,52 @@
-// Compiles the ringfs command, and joins it and its npm packages to a few files in dist/cli. Node.js
-// starts it in a third of the CPU time that one file for each module takes. Packages with native code
-// stay in node_modules. Types are not checked here; `tsc -b` does that.
-import { copyFileSync, rmSync } from 'node:fs';
+// Compiles the ringfs command, and joins it and its npm packages to one script in dist/cli, whose
+// bytecode can be cached (src/cli/launcher.ts). Packages with native code stay in node_modules. Types
+// are not checked here; `tsc -b` does that.
+import { hash } from 'node:crypto';
+import { appendFileSync, copyFileSync, readFileSync, rmSync } from 'node:fs';
 import { build } from 'esbuild';
 import { NATIVE_PACKAGES } from './native-packages.mjs';
 
-rmSync('dist/cli', { recursive: true, force: true });
-await build({
-  entryPoints: ['src/cli/main.ts', 'src/cli/health-check.ts', 'src/io/lua/lua-worker.ts'],
-  entryNames: '[name]',
-  outdir: 'dist/cli',
+const PROGRAM = 'dist/cli/program.cjs';
+const common = {
   bundle: true,
-  splitting: true,
   sourcemap: true,
-  format: 'esm',
   platform: 'node',
   target: 'node20.15',
   external: NATIVE_PACKAGES,
+  logLevel: 'warning',
+};
+
+rmSync('dist/cli', { recursive: true, force: true });
+await build({
+  ...common,
+  entryPoints: ['src/cli/main.ts'],
+  outfile: PROGRAM,
+  format: 'cjs',
+  // A script has no import() and no import.meta. Modules behind import() still start only then.
+  supported: { 'dynamic-import': false },
+  define: { 'import.meta.dirname': '__dirname', 'import.meta.url': '__fileUrl' },
+  banner: { js: '"use strict"; const __fileUrl = require("node:url").pathToFileURL(__filename).href;' },
+  logOverride: { 'empty-import-meta': 'error' },
+  // Each start reads the whole text. Names stay, for stack traces.
+  minifyWhitespace: true,
+  lineLimit: 120,
+  legalComments: 'linked',
+});
+appendFileSync(PROGRAM, `// ${hash('sha256', readFileSync(PROGRAM))}\n`);
+
+await build({
+  ...common,
+  entryPoints: {
+    main: 'src/cli/launcher.ts',
+    'health-check': 'src/cli/health-check.ts',
+    'lua-worker': 'src/io/lua/lua-worker.ts',
+  },
+  outdir: 'dist/cli',
+  format: 'esm',
   // Packages in the old module format call it for modules of Node.js.
   banner: {
-    js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);",
+    js: "import { createRequire as __createRequire } from 'node:module'; const require = __createRequire(import.meta.url);",
   },
-  logLevel: 'warning',
 });
 
 // The Lua engine looks for these files beside its code. Its package is no dependency of the installed

@@ -6,9 +6,9 @@ process.stdout.on('error', () => {});
 process.stderr.on('error', () => {});
 
 const release = keepAlive();
-const status = await main(process.argv.slice(2));
-release();
-// grpc-js cannot abort a connection attempt. To a dead machine, one would keep this process alive
-// for two minutes, hence exit(). The empty write waits until a full pipe has taken all output.
-await new Promise((resolve) => process.stdout.write('', resolve));
-process.exit(status);
+void main(process.argv.slice(2)).then((status) => {
+  release();
+  // grpc-js cannot abort a connection attempt. To a dead machine, one would keep this process alive
+  // for two minutes, hence exit(). The empty write waits until a full pipe has taken all output.
+  process.stdout.write('', () => process.exit(status));
+});

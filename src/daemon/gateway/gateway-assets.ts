@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import type { Asset } from '../../protocols/http/gateway.ts';
 import { packageFolder } from '../package-manifest.ts';
 
@@ -21,6 +21,6 @@ export const gatewayAssets = (): readonly Asset[] => [
   ...readdirSync(FOLDER)
     .filter((file) => /\.(css|js)$/.test(file))
     .map((file) => asset(`/${file}`, path.join(FOLDER, file))),
-  asset('/uplot.js', fileURLToPath(import.meta.resolve('uplot/dist/uPlot.iife.min.js'))),
-  asset('/uplot.css', fileURLToPath(import.meta.resolve('uplot/dist/uPlot.min.css'))),
+  asset('/uplot.js', createRequire(import.meta.url).resolve('uplot/dist/uPlot.iife.min.js')),
+  asset('/uplot.css', createRequire(import.meta.url).resolve('uplot/dist/uPlot.min.css')),
 ];

@@ -72,12 +72,15 @@ let running: HeapGrowth | undefined;
  */
 export function limitHeapGrowth(user: HeapUser): void {
   // The `ringfs` script sets the flag only if this V8 knows it.
-  if (!process.execArgv.some((flag) => flag.startsWith('--heap-growing-percent='))) return;
-  running ??= startLooking();
+  const flag = process.execArgv.find((each) => each.startsWith('--heap-growing-percent='));
+  if (flag === undefined) return;
+  running ??= startLooking(flag);
   if (user === 'client') running.user = user;
 }
 
-function startLooking(): HeapGrowth {
+function startLooking(flagAtStart: string): HeapGrowth {
+  // The cache of bytecode is saved at the exit, and is valid only for the flags of that moment.
+  process.prependOnceListener('exit', () => setFlagsFromString(flagAtStart));
   const growth = new HeapGrowth({
     setGrowthPercent: (percent) => setFlagsFromString(`--heap-growing-percent=${percent}`),
     collect: () => {

@@ -10,9 +10,9 @@ const PARSE = `
   const { readdirSync, readFileSync } = require('node:fs');
   const { SourceTextModule } = require('node:vm');
   process.chdir(process.argv[1]);
-  const files = readdirSync('.').filter((file) => file.endsWith('.js'));
+  const files = readdirSync('.').filter((file) => /[.]c?js$/.test(file));
   for (const identifier of files) new SourceTextModule(readFileSync(identifier, 'utf8'), { identifier });
-  console.log(files.length);`;
+  console.log(files.sort().join(' '));`;
 
 function help(command: string): string {
   const { status, stdout, stderr } = spawnSync(script, [command, '--help'], { encoding: 'utf8' });
@@ -33,7 +33,7 @@ describe('the ringfs script', () => {
       { encoding: 'utf8' },
     );
     assert.equal(status, 0, stderr);
-    assert.ok(Number(stdout) > 50, 'all commands are there');
+    assert.equal(stdout, 'health-check.js lua-worker.js main.js program.cjs\n');
   });
 
   it('prints examples that work in a shell', () => {

@@ -1,0 +1,38 @@
+/**
+ * Becomes dist/cli/main.js. It runs program.cjs, which is main.ts with all that it imports, from
+ * cached bytecode.
+ */
+import { isAscii } from 'node:buffer';
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import path from 'node:path';
+import { isPrivateFolder, ownUid } from '../../mount/user-folder.ts';
+import { CachedScript } from '../io/os/code-cache.ts';
+
+/** scripts/bundle.mjs ends the program with its SHA-256. */
+const HASH_LINE_CHARS = 65;
+
+function runCached(file: string, args: readonly string[]): void {
+  const bytes = readFileSync(file);
+  const source = bytes.toString(isAscii(bytes) ? 'latin1' : 'utf8');
+  // Each command has its own cache, because V8 loads all bytecode of a cache at once.
+  const command = /^[a-z]+$/.test(args[0] ?? '') ? args[0] : 'any';
+  // `ringfs mount` only starts a child with the same command, which does the work.
+  const role = process.send === undefined ? 'parent' : 'child';
+  const cached = new CachedScript(`(function (require, __filename, __dirname) {${source}})`, file, {
+    folder: `/tmp/ringfs-code-${ownUid()}`,
+    isTrusted: (folder) => isPrivateFolder(folder, ownUid()),
+    key: `${command} ${role} ${source.slice(-HASH_LINE_CHARS)}`,
+  });
+  process.once('exit', (status) => {
+    // A failure or a help text has run little of the command.
+    if (status === 0 && !args.includes('--help') && !args.includes('-h')) cached.save();
+  });
+  const run = cached.script.runInThisContext() as (...parameters: unknown[]) => void;
+  run(createRequire(file), file, path.dirname(file));
+}
+
+const program = path.join(import.meta.dirname, 'program.cjs');
+// Node.js finds source maps only for modules that it has loaded itself.
+if (process.sourceMapsEnabled || process.env.NODE_DISABLE_COMPILE_CACHE) createRequire(program)(program);
+else runCached(program, process.argv.slice(2));
