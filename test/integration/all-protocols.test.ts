@@ -7,7 +7,7 @@ import { TestCluster } from '../support/processes/test-cluster.ts';
 const SIZE = 90_000;
 
 it('a file written through each protocol is the same through every other', async (test) => {
-  const cluster = await TestCluster.start();
+  const cluster = await TestCluster.startSingle();
   test.after(() => cluster.remove());
   const { protocols, close } = await openProtocols(cluster);
   try {

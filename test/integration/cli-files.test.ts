@@ -22,7 +22,7 @@ describe('the commands for files', () => {
   let cluster: TestCluster;
   const local = mkdtempSync(path.join(tmpdir(), 'ringfs-files-'));
   before(async () => {
-    cluster = await TestCluster.start();
+    cluster = await TestCluster.startSingle();
   });
   after(async () => {
     await cluster.remove();

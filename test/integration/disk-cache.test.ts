@@ -25,7 +25,7 @@ describe('the cache on disk of a client with its own key', () => {
   const beside = (name: string): string => path.join(path.dirname(cluster.data), name);
 
   before(async () => {
-    cluster = await TestCluster.start();
+    cluster = await TestCluster.startSingle();
     metrics = `127.0.0.1:${await freePorts(1)}`;
     mkdirSync(cluster.path('team/tree'), { recursive: true });
     for (const { name, content } of FILES) writeFileSync(fileIn(cluster.path('team/tree'), name), content);

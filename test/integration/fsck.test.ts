@@ -33,26 +33,42 @@ describe('damage on one replica', () => {
   };
   const folderOf = (server: string): string => path.join(cluster.data, server, 'block');
 
-  before(async () => {
+  async function startWithFiles(): Promise<void> {
     cluster = await TestCluster.start();
-    // Nodes repair damage that they notice in their walk over all blocks. The last walk is just
-    // over, and the next one starts in a minute.
-    const log = (id: string): string => readFileSync(path.join(cluster.data, 'logs', `${id}.log`), 'utf8');
-    await until('every node has walked over its blocks', () =>
-      ['s1', 's2', 's3'].every((id) => log(id).includes('walked over all blocks')),
-    );
     mkdirSync(cluster.path('dir'));
     // Without fsync(2), close(2) does not wait for the blocks.
     for (let i = 0; i < BLOCKS; i++) {
       writeFileSync(cluster.path('dir', `f${i}`), randomBytes(BLOCK_BYTES), { flush: true });
     }
+    const log = (id: string): string => readFileSync(path.join(cluster.data, 'logs', `${id}.log`), 'utf8');
+    await until('every node has walked over its blocks', () =>
+      ['s1', 's2', 's3'].every((id) => log(id).includes('walked over all blocks')),
+    );
     await until('every block has its copies', () => fsck('--fast').status === 0);
-  });
+  }
+
+  /**
+   * fsck looks twice at a damaged block. A node's periodic walk may repair the block in between.
+   * Such a run shows nothing, so it is repeated on a new cluster.
+   */
+  async function damageAndCheck(): Promise<FsckJson> {
+    assert.equal(await corruptBlocks(folderOf('s1'), BLOCKS), BLOCKS);
+    const found = fsck();
+    if (found.blocks.good === 0) return found;
+    await until('the nodes have repaired the blocks that fsck calls good', async () => {
+      const counts = (await cluster.status()).servers.map(({ ring }) => ring?.repaired ?? 0);
+      return counts.reduce((a, b) => a + b) >= found.blocks.good;
+    });
+    await cluster.remove();
+    await startWithFiles();
+    return await damageAndCheck();
+  }
+
+  before(startWithFiles);
   after(() => cluster.remove());
 
   it('is found by fsck, with the affected files and ranges', async () => {
-    assert.equal(await corruptBlocks(folderOf('s1'), BLOCKS), BLOCKS);
-    const found = fsck();
+    const found = await damageAndCheck();
     assert.equal(found.status, 4);
     assert.deepEqual([found.findingCount, found.blocks.degraded, found.blocks.lost], [0, BLOCKS, 0]);
     assert.equal(found.nodes.find(({ id }) => id === 's1')?.corrupt, BLOCKS);

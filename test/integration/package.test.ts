@@ -47,7 +47,7 @@ describe('the package in a project of its own', () => {
   let cluster: TestCluster;
   let project: string;
   before(async () => {
-    cluster = await TestCluster.start();
+    cluster = await TestCluster.startSingle();
     project = mkdtempSync(path.join(tmpdir(), 'ringfs-project-'));
     writeFileSync(path.join(project, 'package.json'), '{ "type": "module" }');
     installPackage(project);

@@ -36,7 +36,7 @@ describe('a second mount with its own process, as on another machine', () => {
   let cluster: TestCluster;
   let other = '';
   before(async () => {
-    cluster = await TestCluster.start();
+    cluster = await TestCluster.startSingle();
     other = mkdtempSync(path.join(tmpdir(), 'ringfs-second-'));
     const mounted = ringfs('mount', cluster.addresses.join(','), other, '-o', 'nosharecache');
     assert.equal(mounted.status, 0, mounted.stderr);

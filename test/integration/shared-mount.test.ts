@@ -17,7 +17,7 @@ describe('several mounts of a cluster on one machine', () => {
   let cluster: TestCluster;
   let root = '';
   before(async () => {
-    cluster = await TestCluster.start();
+    cluster = await TestCluster.startSingle();
     root = mkdtempSync(path.join(tmpdir(), 'ringfs-shared-'));
     for (const name of ['a', 'b', 'c']) mkdirSync(path.join(root, name));
   });

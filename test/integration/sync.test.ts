@@ -29,7 +29,7 @@ describe('ringfs sync', () => {
   let cluster: TestCluster;
   const laptops = mkdtempSync(path.join(tmpdir(), 'ringfs-sync-'));
   before(async () => {
-    cluster = await TestCluster.start();
+    cluster = await TestCluster.startSingle();
   });
   after(async () => {
     rmSync(laptops, { recursive: true, force: true });

@@ -61,7 +61,6 @@ describe('ringfs up', () => {
     assert.equal(await cluster.stop(), 0);
     assert.deepEqual(pids.filter(isAlive), []);
     assert.ok(!existsSync(path.join(cluster.data, 'run.json')));
-    await cluster.up();
   });
 });
 

@@ -21,7 +21,7 @@ describe('access lists on two mounts', { skip: process.getuid?.() !== 0 && 'need
   let other = '';
   before(async () => {
     await requirePrograms(['setfacl']);
-    cluster = await TestCluster.start();
+    cluster = await TestCluster.startSingle();
     other = mkdtempSync(path.join(tmpdir(), 'ringfs-second-'));
     const mounted = ringfs('mount', cluster.addresses.join(','), other, '-o', 'nosharecache');
     assert.equal(mounted.status, 0, mounted.stderr);

@@ -20,7 +20,7 @@ export class MountedThrice {
   }
 
   static async start(driver: 'devfuse' | 'fuse-native' = 'devfuse'): Promise<MountedThrice> {
-    const cluster = await TestCluster.start('--driver', driver);
+    const cluster = await TestCluster.startWithDriver(driver);
     const others = ['second', 'third'].map((name) => mkdtempSync(path.join(tmpdir(), `ringfs-${name}-`)));
     const mounted = new MountedThrice(cluster, driver, others);
     try {

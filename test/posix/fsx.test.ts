@@ -105,7 +105,7 @@ for (const driver of ['devfuse', 'fuse-native'] as const) {
     let cluster: TestCluster;
     let other = '';
     before(async () => {
-      cluster = await TestCluster.start('--driver', driver);
+      cluster = await TestCluster.startWithDriver(driver);
       other = await mkdtemp(join(tmpdir(), 'ringfs-fsx-second-'));
       const log = join(scratch, `${driver}.log`);
       const mounted = ringfs(

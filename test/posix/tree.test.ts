@@ -257,11 +257,11 @@ async function compare(mount: string, driver: string): Promise<void> {
   );
 }
 
-for (const driver of ['devfuse', 'fuse-native']) {
+for (const driver of ['devfuse', 'fuse-native'] as const) {
   describe(`random system calls on a cluster mounted with ${driver}`, () => {
     let cluster: TestCluster;
     before(async () => {
-      cluster = await TestCluster.start('--driver', driver);
+      cluster = await TestCluster.startWithDriver(driver);
     });
     after(() => cluster.remove());
 

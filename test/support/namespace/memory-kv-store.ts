@@ -1,6 +1,9 @@
 import { fromBinary, toBinary } from '../../../src/base/bytes.ts';
 import type { KvRange, KvStore, KvWrite } from '../../../src/ports/kv-store.ts';
 
+/** Above this number of new keys, one sort is cheaper than their insertions. */
+const INSERTIONS_MAX = 64;
+
 /** Injected failures. Each hook is read once per call. */
 export interface MemoryKvHooks {
   /** Runs before a batch is applied. Throw to refuse the batch, or await to delay it. */
@@ -15,8 +18,9 @@ export interface MemoryKvHooks {
 export class MemoryKvStore implements KvStore {
   readonly hooks: MemoryKvHooks;
   readonly #values = new Map<string, Uint8Array>();
-  /** The keys of `#values` in order. */
-  readonly #keys: string[] = [];
+  /** The keys of `#values` in order, but for those in `#added`. */
+  readonly #sorted: string[] = [];
+  readonly #added: string[] = [];
   #closed = false;
   #writes = 0;
   #bytes = 0;
@@ -31,7 +35,7 @@ export class MemoryKvStore implements KvStore {
   }
 
   get size(): number {
-    return this.#keys.length;
+    return this.#values.size;
   }
 
   /** The length of all keys and values. */
@@ -112,13 +116,26 @@ export class MemoryKvStore implements KvStore {
     this.#closed = true;
   }
 
+  /** All keys in order. They are sorted on demand, because an insertion moves the later keys. */
+  get #keys(): string[] {
+    if (this.#added.length === 0) return this.#sorted;
+    const added = this.#added.splice(0);
+    if (added.length > INSERTIONS_MAX) {
+      for (const key of added) this.#sorted.push(key);
+      return this.#sorted.sort();
+    }
+    for (const key of added) this.#sorted.splice(this.#position(key), 0, key);
+    return this.#sorted;
+  }
+
   /** The first position whose key is not less than `key`. */
   #position(key: string): number {
+    const keys = this.#keys;
     let low = 0;
-    let high = this.#keys.length;
+    let high = keys.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (this.#keys[middle]! < key) low = middle + 1;
+      if (keys[middle]! < key) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -126,7 +143,7 @@ export class MemoryKvStore implements KvStore {
 
   #put(key: string, value: Uint8Array): void {
     const before = this.#values.get(key);
-    if (before === undefined) this.#keys.splice(this.#position(key), 0, key);
+    if (before === undefined) this.#added.push(key);
     this.#bytes += value.length - (before?.length ?? -key.length);
     this.#values.set(key, value);
   }

@@ -5,6 +5,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { ownKeyFile } from '../../../src/io/os/own-clusters.ts';
+import { type RingfsProcess, ringfsProcesses } from '../../../src/io/os/ringfs-processes.ts';
 import { KEY_VARIABLE } from '../../../src/text/settings.ts';
 import { clusterStatus, type ServerStatusJson, type StatusJson } from './cluster-status.ts';
 import { pollPause } from './poll-pause.ts';
@@ -97,7 +98,21 @@ export class TestCluster {
     return await TestCluster.#start(await freePorts(METRICS_PORT_OFFSET), args);
   }
 
-  /** The same with a gateway, and with metrics at `metrics`. */
+  /**
+   * A cluster of one server, for tests of what clients do. It takes about half of the CPU time of
+   * three servers.
+   */
+  static startSingle(...args: string[]): Promise<TestCluster> {
+    return TestCluster.start('--nodes', '1', ...args);
+  }
+
+  /** Three servers for the default driver, and one for the other: only the mount differs. */
+  static startWithDriver(driver: 'devfuse' | 'fuse-native'): Promise<TestCluster> {
+    const args = ['--driver', driver];
+    return driver === 'devfuse' ? TestCluster.start(...args) : TestCluster.startSingle(...args);
+  }
+
+  /** Three servers with a gateway, and with metrics at `metrics`. */
   static async startWithMetrics(): Promise<TestCluster> {
     const basePort = await freePorts(METRICS_PORT_OFFSET + 6);
     const first = basePort + METRICS_PORT_OFFSET;
@@ -121,7 +136,9 @@ export class TestCluster {
   }
 
   get addresses(): readonly string[] {
-    return [0, 1, 2].map((i) => `127.0.0.1:${this.basePort + i}`);
+    const flag = this.#args.indexOf('--nodes');
+    const length = flag < 0 ? 3 : Number(this.#args[flag + 1]);
+    return Array.from({ length }, (_, i) => `127.0.0.1:${this.basePort + i}`);
   }
 
   /** Metrics addresses of the three servers, the mount and the gateway. */
@@ -245,7 +262,8 @@ export class TestCluster {
   /** Stops all processes and removes all files. */
   async remove(): Promise<void> {
     await this.stop();
-    ringfs('down', '--data', this.data);
+    const isOurs = ({ args }: RingfsProcess): boolean => args.some((arg) => arg.includes(this.#root));
+    if (ringfsProcesses().some(isOurs)) ringfs('down', '--data', this.data);
     spawnSync('umount', ['-l', this.mount]);
     if (process.env[KEY_VARIABLE] === ownKeyFile(this.data)) delete process.env[KEY_VARIABLE];
     rmSync(this.#root, { recursive: true, force: true });

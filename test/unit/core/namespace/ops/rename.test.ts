@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DIRECTORY_WALK_MAX } from '../../../../../src/base/limits.ts';
+import { delegationKey } from '../../../../../src/core/namespace/keys.ts';
 import { LINK_COUNT_MAX } from '../../../../../src/core/namespace/limits.ts';
 import { NamespaceFixture } from '../../../../support/namespace/namespace-fixture.ts';
 import { link, mkdir, mkfile, rename, rmdir, unlink } from '../../../../support/namespace/namespace-ops.ts';
@@ -165,7 +166,13 @@ test('a rename checks all ancestors of the target, up to a limit', () => {
   assert.equal(fs.errno(rename(1, 'top', parent, 'x')), 'EINVAL');
   assert.equal(fs.errno(rename(1, 'other', parent, 'x')), 'ok');
   fs.ok(rename(parent, 'x', 1, 'other'));
+  const firstOfRest = parent;
   deepen(DIRECTORY_WALK_MAX);
+  // The command starts again for each row that is not loaded. The walks above have shown that.
+  const delegations = Array.from({ length: parent - firstOfRest + 1 }, (_, i) =>
+    delegationKey(firstOfRest + i),
+  );
+  for (const key of fs.machine.view.missing(delegations)) fs.machine.view.load(key, undefined);
   assert.equal(fs.errno(rename(1, 'other', parent, 'x')), 'ELOOP');
   fs.ok(rename(1, 'f', parent, 'f'), rename(other, 'inner', parent, 'leaf'));
   assert.equal(fs.entry(parent, 'f'), f);
