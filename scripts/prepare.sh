@@ -27,9 +27,9 @@ case "${npm_command:-}" in
   install | ci) if [ "${npm_config_global:-}" != true ] && is_here "${npm_config_local_prefix:-}"; then exit 0; fi ;;
 esac
 
-if [ ! -e node_modules/.bin/tsc ] || [ ! -e node_modules/.bin/esbuild ]; then
+if [ ! -e node_modules/@typescript/native/bin/tsc ] || [ ! -e node_modules/.bin/esbuild ]; then
   npm install --prefix "$here" --global=false --location=project --dry-run=false --include=dev --ignore-scripts \
     --no-save --no-audit --no-fund --loglevel=error >&2
 fi
-node_modules/.bin/tsc -p tsconfig.library.json >&2
+node_modules/@typescript/native/bin/tsc -p tsconfig.library.json >&2
 node scripts/bundle.mjs >&2

@@ -4,9 +4,7 @@ set -u
 cd "$(dirname "$0")/.."
 . scripts/stages.sh
 
-in_background lint_with_types
 linters
-join_background
 # The migration is the slowest unit test, and few changes reach it.
 export EXCEPT=/migrate/
 tests unit contract model integration/up.test.js

@@ -4,5 +4,5 @@
 set -eu
 cd "$(dirname "$0")/.."
 sh scripts/setup.sh
-node_modules/.bin/tsc -b
+node_modules/@typescript/native/bin/tsc -b
 exec node --enable-source-maps "$@"

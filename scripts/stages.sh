@@ -58,17 +58,24 @@ tests() {
   sh scripts/run-tests.sh "$@" || echo "FAILED: tests: $*"
 }
 
-linters() {
-  check 'compilation' node_modules/.bin/tsc -b
-  check 'format and lint' node_modules/.bin/biome ci --error-on-warnings .
-  check 'types of the web page' node_modules/.bin/tsc -p src/protocols/http/page
+# TypeScript 7. Other tools need the library of TypeScript 6, which also has a command tsc.
+tsc=node_modules/@typescript/native/bin/tsc
+
+linters_of_imports() {
   check 'import boundaries' node_modules/.bin/depcruise --config .dependency-cruiser.cjs src mount test
   check 'unused code' node_modules/.bin/knip
   check 'generated code is up to date' sh scripts/check-generated.sh
-  check 'lock file names no registry' sh -c '! grep -q "\"resolved\"" package-lock.json'
 }
 
-lint_with_types() { check 'lint with types' node_modules/.bin/eslint .; }
+linters() {
+  in_background linters_of_imports
+  check 'format and lint' node_modules/.bin/biome ci --error-on-warnings .
+  check 'compilation' $tsc -b
+  check 'lint with types' node_modules/.bin/oxlint src mount test
+  check 'types of the web page' $tsc -p src/protocols/http/page
+  check 'lock file names no registry' sh -c '! grep -q "\"resolved\"" package-lock.json'
+  join_background
+}
 
 finish() {
   stage 'end'

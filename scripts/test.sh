@@ -3,23 +3,22 @@
 set -u
 cd "$(dirname "$0")/.."
 . scripts/stages.sh
-unset EXCEPT JOBS
+unset EXCEPT ISOLATE JOBS
 
 # Building the images mostly waits for downloads. The stage that needs them reports a failure.
 sh docker/rig-image.sh >/dev/null 2>&1 &
 images=$!
 linters
 
-# These only compute. They use the time in which real processes wait for timers and disks.
-without_processes() {
-  tests unit contract model sim
-  lint_with_types
-}
-in_background without_processes
+# Tests without processes only compute. They use the time in which real processes wait for timers
+# and disks: one half beside the clusters, and the other beside the rigs.
+in_background tests unit contract model
 (
   export JOBS=3
   tests integration posix
 )
+join_background
+in_background tests sim
 stage 'tests: other versions of Node.js'
 sh scripts/test-node-versions.sh || echo 'FAILED: other versions of Node.js'
 wait "$images"

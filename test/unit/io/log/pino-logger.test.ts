@@ -109,10 +109,8 @@ describe('the log', () => {
     it(`loses only lines when the disk is full (${format})`, {
       skip: !existsSync('/dev/full'),
     }, () => {
-      const full = openSync('/dev/full', 'w');
-      const log = createLogger({ level: 'info', format, fd: full });
+      const log = createLogger({ level: 'info', format, file: '/dev/full' });
       for (let i = 0; i < 100; i++) log.info({ i, text: 'x'.repeat(100_000) }, 'lost');
-      closeSync(full);
     });
   }
 });
