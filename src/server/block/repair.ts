@@ -328,8 +328,9 @@ export class Repair {
     for (const member of missing) {
       this.#walkRepairs = true;
       const answered = presence.get(member.nodeId) !== undefined;
-      if (!answered || this.#abort.signal.aborted || !(await this.#copies.copyTo(member, id, length)))
+      if (!answered || this.#abort.signal.aborted || !(await this.#copies.copyTo(member, id, length))) {
         failed = true;
+      }
     }
     return { failed, everywhere: !failed && owners.length >= this.#ownersExpected };
   }
