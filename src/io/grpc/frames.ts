@@ -77,6 +77,25 @@ export class FrameReader {
     if (chunk.length > 0) this.#chunks.push(chunk);
   }
 
+  /** Whether a message that gets a buffer of its own has begun, and is not complete. */
+  get awaitsLargeMessage(): boolean {
+    return this.#partial !== undefined && this.#length > VIEW_BYTES_MAX;
+  }
+
+  /**
+   * Like `add`, for the first `length` bytes of a buffer that the caller uses again. False: they lie
+   * in the middle of a message, so `next` has nothing new.
+   */
+  addCopy(bytes: Buffer, length: number): boolean {
+    const partial = this.#chunks.length === 0 ? this.#partial : undefined;
+    if (partial === undefined || this.#partialBytes + length >= this.#length) {
+      this.add(Buffer.from(bytes.subarray(0, length)));
+      return true;
+    }
+    this.#partialBytes += bytes.copy(partial, this.#partialBytes, 0, length);
+    return false;
+  }
+
   /** The next message. Undefined: more bytes are needed. Throws FrameError. */
   next(): Buffer | undefined {
     for (let chunk = this.#chunks[0]; chunk !== undefined; chunk = this.#chunks[0]) {

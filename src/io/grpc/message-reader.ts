@@ -1,5 +1,6 @@
 import type { Readable } from 'node:stream';
 import { status } from '@grpc/grpc-js';
+import { borrowChunks } from './borrowed-chunks.ts';
 import type { MessageCodec } from './codec.ts';
 import { FrameError, FrameReader } from './frames.ts';
 
@@ -33,6 +34,9 @@ export class MessageReader<T> {
   #busy = false;
   #paused = false;
   #stopped = false;
+  /** The stream has carried a large message, and `borrowChunks` was tried. */
+  #borrows = false;
+  #readOn: (() => void) | undefined;
 
   constructor(
     stream: Readable,
@@ -49,6 +53,7 @@ export class MessageReader<T> {
       if (this.#stopped) return;
       this.#frames.add(chunk);
       this.#deliver();
+      if (!this.#borrows && this.#frames.awaitsLargeMessage && stream.readableLength === 0) this.#borrow();
     });
     stream.resume();
   }
@@ -64,20 +69,32 @@ export class MessageReader<T> {
     this.#paused = false;
     process.nextTick(() => {
       this.#deliver();
-      if (!this.#paused) this.#stream.resume();
+      if (!this.#paused) this.#resumeStream();
     });
   }
 
   /** Drops all further bytes. */
   stop(): void {
     this.#stopped = true;
-    this.#stream.resume();
+    this.#resumeStream();
   }
 
   /** Calls `then` when the messages that have arrived are delivered, unless reading stops first. */
   afterMessages(then: () => void): void {
     this.#onDelivered = then;
     this.#deliver();
+  }
+
+  #borrow(): void {
+    this.#borrows = true;
+    this.#readOn = borrowChunks(this.#stream, (bytes, length) => {
+      if (!this.#stopped && this.#frames.addCopy(bytes, length)) this.#deliver();
+    });
+  }
+
+  #resumeStream(): void {
+    this.#stream.resume();
+    this.#readOn?.();
   }
 
   #deliver(): void {

@@ -8,6 +8,7 @@ import { credentials, Server, ServerCredentials, type ServerDuplexStream } from 
 import { BlockReply, BlockRequest } from '../../../../src/gen/ringfs/v1/block.ts';
 import { BlockClient, BlockService } from '../../../../src/gen/ringfs/v1/service.ts';
 import { blockConnector } from '../../../../src/io/grpc/connectors.ts';
+import { FrameReader } from '../../../../src/io/grpc/frames.ts';
 import { GrpcServer, ListenError } from '../../../../src/io/grpc/server.ts';
 import { type StreamLimits, serveStream } from '../../../../src/io/grpc/stream-server.ts';
 import type { RpcError } from '../../../../src/ports/rpc.ts';
@@ -285,6 +286,39 @@ describe('flow control of a gRPC stream', () => {
       (await Promise.all(calls)).map(copiesOf),
       calls.map((_, n) => n),
     );
+  });
+
+  it('holds back a sender of large messages at the limit, and reads them all afterwards', async (t) => {
+    const borrowed = t.mock.method(FrameReader.prototype, 'addCopy');
+    const started = new Events<() => void>();
+    const contents = Array.from({ length: 40 }, (_, n) =>
+      Buffer.alloc(n % 4 === 3 ? n : 300_000 + n, `${n}.`),
+    );
+    const received: Uint8Array[] = [];
+    const port = await listenWith(
+      () => ({
+        onRequest: (body) => {
+          if (body.$case === 'put') received.push(body.value.data);
+          return new Promise((resolve) => started.add(() => resolve(reply(0))));
+        },
+        onClose: () => {},
+      }),
+      limits,
+      new RecordingLogger(),
+    );
+    const { stream, ended } = rawCall(port);
+    for (const [n, data] of contents.entries()) {
+      const value = { blockId: new Uint8Array(32), data, replicate: false };
+      stream.write(frame(BlockRequest.encode({ id: n + 1, body: { $case: 'put', value } }).finish()));
+    }
+    await started.atLeast(8);
+    for (let i = 0; i < 10; i++) await roundTrip(port);
+    const copied = borrowed.mock.calls.reduce((sum, call) => sum + call.arguments[1], 0);
+    assert.ok(copied > 1_000_000 && copied < 2_400_000, `${copied} bytes were read without a buffer`);
+    for (let n = 0; n < contents.length; n++) (await started.atLeast(n + 1))[n]?.();
+    stream.end();
+    assert.equal(await ended, '0');
+    assert.ok(contents.every((content, n) => content.equals(received[n]!)));
   });
 
   const bigReply = { $case: 'get', value: { data: new Uint8Array(64 << 10) } } as const;
