@@ -262,6 +262,7 @@ export class Dispatcher {
     } else {
       outcome = this.#channel.reply([finishReply(message, unique, bytesOf(data)), ...data]);
     }
+    reply.pins?.release();
     if (outcome === 'delivered') return;
     reply.undelivered?.();
     if (outcome === 'refused') this.#channel.reply([encodeError(unique, ERRNO.EIO)]);

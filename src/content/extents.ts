@@ -1,5 +1,6 @@
 import { EMPTY_BYTES, toHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
+import type { Pins } from '../base/pins.ts';
 import type { Extent } from '../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../ports/block-service.ts';
 
@@ -31,12 +32,13 @@ export async function fetchExtents(
   core: { readonly blocks: BlockService },
   extents: readonly Extent[],
   signal?: AbortSignal,
+  pins?: Pins,
 ): Promise<Piece[]> {
   const only = extents.length === 1 ? extents[0]! : undefined;
   const onlyBlock = only && blockOf(only);
   if (only !== undefined && onlyBlock !== undefined) {
     const range = { offset: only.blockOffset, length: only.length };
-    return [{ offset: only.offset, data: await core.blocks.read(onlyBlock, range, signal) }];
+    return [{ offset: only.offset, data: await core.blocks.read(onlyBlock, range, signal, pins) }];
   }
   // One read for each block, from the first needed byte to the last one.
   const blocks = extents.map(blockOf);
@@ -50,7 +52,7 @@ export async function fetchExtents(
   const content = new Map<BlockId, { readonly from: number; readonly data: Uint8Array }>();
   await Promise.all(
     [...needed].map(async ([id, { from, to }]) => {
-      const data = await core.blocks.read(id, { offset: from, length: to - from }, signal);
+      const data = await core.blocks.read(id, { offset: from, length: to - from }, signal, pins);
       content.set(id, { from, data });
     }),
   );

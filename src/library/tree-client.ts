@@ -8,6 +8,8 @@ import type { ClientCounts, Topology } from '../gen/ringfs/v1/meta.ts';
 import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
 import { DiskCache, type DiskCacheOptions } from '../io/disk-cache/disk-cache.ts';
 import { blockConnector, metaConnector } from '../io/grpc/connectors.ts';
+import { HASH_THREAD } from '../io/os/hash-thread.ts';
+import { freeBuffer } from '../io/os/own-buffer.ts';
 import { jitterRandom, systemRandom } from '../io/os/system-random.ts';
 import { openStoreFiles } from '../io/segments/open-store-files.ts';
 import { KeyError } from '../io/tls/key-error.ts';
@@ -149,6 +151,8 @@ export class TreeClient {
         leafCache,
         cipher,
         openStoreFiles,
+        hash: (data) => HASH_THREAD.hash(data),
+        free: freeBuffer,
       },
       { clientName, clusterId, replicas, cacheBytes, operationTimeoutMs: timeoutMs },
     );

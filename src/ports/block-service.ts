@@ -1,4 +1,5 @@
 import type { BlockId } from '../base/ids.ts';
+import type { Pins } from '../base/pins.ts';
 
 /** Bytes of a block. */
 export interface BlockRange {
@@ -20,9 +21,10 @@ export interface BlockService {
   put(data: Uint8Array, signal?: AbortSignal, onNamed?: (id: BlockId) => void): Promise<BlockId>;
   /**
    * Returns verified content. A cache may share it, so the caller must not change it. Throws
-   * FsError EIO if no replica has a good copy, and ETIMEDOUT.
+   * FsError EIO if no replica has a good copy, and ETIMEDOUT. With `pins`, the content is valid
+   * until they are released.
    */
-  read(id: BlockId, range: BlockRange, signal?: AbortSignal): Promise<Uint8Array>;
+  read(id: BlockId, range: BlockRange, signal?: AbortSignal, pins?: Pins): Promise<Uint8Array>;
   /** `read` without waiting. Undefined if the bytes are not in memory. */
   peek?(id: BlockId, range: BlockRange): Uint8Array | undefined;
   /** Fetches the whole block into the cache, unless too many are being fetched. Never rejects. */

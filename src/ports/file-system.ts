@@ -1,4 +1,5 @@
 import type { Ino } from '../base/ids.ts';
+import type { Pins } from '../base/pins.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { Instant } from './clock.ts';
 
@@ -205,7 +206,7 @@ export interface FileSystem {
   tmpfile(ctx: OpContext, parent: Ino, mode: number, flags: number): Promise<OpenResult & { attr: Attr }>;
   /**
    * Reads up to `length` bytes, as a list of pieces. There are fewer only at the end of the file.
-   * The caller must not change the pieces.
+   * The caller must not change the pieces. With `pins`, they are valid until it releases these.
    */
   read(
     ctx: OpContext,
@@ -213,6 +214,7 @@ export interface FileSystem {
     handle: FileHandle,
     offset: number,
     length: number,
+    pins?: Pins,
   ): Promise<readonly Uint8Array[]>;
   /**
    * The caller may reuse `data` once the promise resolves. Returns the number of bytes written,

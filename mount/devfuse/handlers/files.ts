@@ -1,6 +1,7 @@
 import { FsError } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
+import { Pins } from '../../../src/base/pins.ts';
 import { O_ACCMODE, O_APPEND, O_CREAT, O_EXCL, O_RDONLY } from '../../../src/base/posix.ts';
 import type { OpenResult } from '../../../src/ports/file-system.ts';
 import { MAX_WRITE_BYTES } from '../limits.ts';
@@ -76,7 +77,8 @@ export const read: Handler = async ({ ctx, ino, body }, { fileSystem }) => {
   // memory with zeros.
   if (size > MAX_WRITE_BYTES) throw new MalformedRequest(`a read of ${size} bytes`);
   if (offset >= FILE_SIZE_BYTES_MAX) return { message: encodeEmpty() };
-  return { message: encodeEmpty(), data: await fileSystem.read(ctx, ino, handle, offset, size) };
+  const pins = new Pins();
+  return { message: encodeEmpty(), data: await fileSystem.read(ctx, ino, handle, offset, size, pins), pins };
 };
 
 export const write: Handler = (request, context) => {

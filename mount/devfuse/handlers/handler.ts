@@ -1,5 +1,6 @@
 import type { ErrnoName } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
+import type { Pins } from '../../../src/base/pins.ts';
 import type { FileHandle, FileSystem, OpContext } from '../../../src/ports/file-system.ts';
 import type { KernelNames } from '../kernel-names.ts';
 import type { Validities } from '../protocol/attributes.ts';
@@ -19,6 +20,8 @@ export interface Reply {
   readonly message: Buffer;
   /** Data after the body. */
   readonly data?: readonly Uint8Array[];
+  /** Released once the kernel has copied `data`. */
+  readonly pins?: Pins;
   /**
    * Called if the reply could not be delivered. Releases references and handles that the reply has.
    */

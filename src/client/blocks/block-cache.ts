@@ -1,20 +1,28 @@
 import type { BlockId } from '../../base/ids.ts';
 import { LruMap } from '../../base/lru-map.ts';
+import type { Pins } from '../../base/pins.ts';
+import type { BlockMemory } from './block-memory.ts';
 import { PartialBlock } from './partial-block.ts';
+
+interface WholeBlock {
+  readonly data: Uint8Array;
+  readonly memory: BlockMemory | undefined;
+}
+
+type Entry = WholeBlock | PartialBlock;
+
+const bytesOf = (entry: Entry): number => (entry instanceof PartialBlock ? entry.bytes : entry.data.length);
 
 /**
  * LRU cache of blocks, and of parts of them, whose hashes were checked. It has a limit in bytes.
  */
 export class BlockCache {
-  readonly #blocks: LruMap<BlockId, Uint8Array | PartialBlock>;
+  readonly #blocks = new LruMap<BlockId, Entry>(Number.POSITIVE_INFINITY, bytesOf);
   readonly #bytesMax: number;
   hits = 0;
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
-    this.#blocks = new LruMap(bytesMax, (block) =>
-      block instanceof PartialBlock ? block.bytes : block.length,
-    );
   }
 
   get bytes(): number {
@@ -22,11 +30,12 @@ export class BlockCache {
   }
 
   /** The whole block. */
-  get(id: BlockId): Uint8Array | undefined {
+  get(id: BlockId, pins?: Pins): Uint8Array | undefined {
     const block = this.#blocks.get(id);
     if (block === undefined || block instanceof PartialBlock) return undefined;
     this.hits++;
-    return block;
+    block.memory?.use(pins);
+    return block.data;
   }
 
   has(id: BlockId): boolean {
@@ -34,8 +43,9 @@ export class BlockCache {
     return block !== undefined && !(block instanceof PartialBlock);
   }
 
-  put(id: BlockId, data: Uint8Array): void {
-    this.#blocks.set(id, data);
+  put(id: BlockId, data: Uint8Array, memory?: BlockMemory): void {
+    memory?.hold();
+    this.#set(id, { data, memory });
   }
 
   partial(id: BlockId): PartialBlock | undefined {
@@ -45,16 +55,32 @@ export class BlockCache {
 
   /** Call it again after leaves were added. A whole block is not replaced. */
   putPartial(id: BlockId, block: PartialBlock): void {
-    if (!this.has(id)) this.#blocks.set(id, block);
+    if (!this.has(id)) this.#set(id, block);
   }
 
   /** Drops the least recently used blocks until `bytes` are free, or half of the cache. */
   makeRoom(bytes: number): void {
-    const keptBytes = Math.max(this.#bytesMax - bytes, this.#bytesMax / 2);
-    while (this.#blocks.weight > keptBytes) this.#blocks.takeOldest();
+    this.#shrink(Math.max(this.#bytesMax - bytes, this.#bytesMax / 2));
   }
 
   clear(): void {
     this.#blocks.clear();
   }
+
+  /** An entry that is larger than the cache displaces no other. */
+  #set(id: BlockId, entry: Entry): void {
+    release(this.#blocks.peek(id));
+    this.#blocks.delete(id);
+    if (bytesOf(entry) > this.#bytesMax) release(entry);
+    else this.#blocks.set(id, entry);
+    this.#shrink(this.#bytesMax);
+  }
+
+  #shrink(bytes: number): void {
+    while (this.#blocks.weight > bytes) release(this.#blocks.takeOldest());
+  }
+}
+
+function release(entry: Entry | undefined): void {
+  if (!(entry instanceof PartialBlock)) entry?.memory?.release();
 }

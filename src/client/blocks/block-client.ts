@@ -7,12 +7,14 @@ import {
   CLIENT_OPERATION_TIMEOUT_MS_DEFAULT,
   REPLICAS_DEFAULT,
 } from '../../base/limits.ts';
+import type { Pins } from '../../base/pins.ts';
 import type { Random } from '../../base/random.ts';
 import { hashBlock } from '../../content/block-hash.ts';
-import { receivedBlock } from '../../content/compressed-block.ts';
+import { decompressed, receivedBlock } from '../../content/compressed-block.ts';
 import { BlockNodePool } from '../../content/ring/block-node-pool.ts';
-import type { BlockReply, BlockRequest } from '../../gen/ringfs/v1/block.ts';
+import type { BlockReply, BlockRequest, GetReply } from '../../gen/ringfs/v1/block.ts';
 import type { BlockRange, BlockService } from '../../ports/block-service.ts';
+import type { HashedBlock } from '../../ports/block-store.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { CachedLeaves, LeafCache } from '../../ports/leaf-cache.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -31,6 +33,7 @@ import type { Refusal } from '../refusal.ts';
 import { RunningTime } from '../running-time.ts';
 import { BlockCache } from './block-cache.ts';
 import { BlockGet, type Fetched } from './block-get.ts';
+import { BlockMemory } from './block-memory.ts';
 import { BlockPut } from './block-put.ts';
 import { ContentCipher } from './content-cipher.ts';
 import { CopyRepairs } from './copy-repairs.ts';
@@ -67,6 +70,10 @@ export interface BlockClientComponents {
   readonly leafCache?: LeafCache | undefined;
   /** Undefined: all blocks come through connections, even those of a node on this machine. */
   readonly openStoreFiles?: OpenStoreFiles | undefined;
+  /** Hashes a fetched block, and may empty all views of its buffer. Default: on the event loop. */
+  readonly hash?: ((data: Uint8Array) => Promise<HashedBlock>) | undefined;
+  /** Frees a fetched block that is not needed any more. Default: it becomes garbage. */
+  readonly free?: ((data: Uint8Array) => void) | undefined;
 }
 
 export interface BlockClientOptions {
@@ -94,8 +101,23 @@ const PREFETCHED_PART_MAX = 7 / 8;
 /** The fetch of a whole block. */
 interface Flight {
   readonly content: Promise<Uint8Array>;
+  readonly memory: BlockMemory;
   /** Readers of a part wait for it. Otherwise they fetch their part, which takes less time. */
   awaited: boolean;
+}
+
+function contentOf({ content, memory }: Flight, pins?: Pins): Promise<Uint8Array> {
+  memory.use(pins);
+  return content;
+}
+
+/** Undefined if the content is damaged. */
+async function hashedBy(
+  hash: (data: Uint8Array) => Promise<HashedBlock>,
+  { data, length = data.length }: GetReply,
+): Promise<HashedBlock | undefined> {
+  const content = decompressed({ bytes: data, length });
+  return content && (await hash(content));
 }
 
 /**
@@ -191,21 +213,21 @@ export class BlockClient implements BlockService {
   }
 
   /** The whole block. Throws as `read` does. */
-  async get(id: BlockId, signal?: AbortSignal): Promise<Uint8Array> {
+  async get(id: BlockId, signal?: AbortSignal, pins?: Pins): Promise<Uint8Array> {
     this.#counts.gets++;
-    const cached = this.#cache.get(id);
+    const cached = this.#cache.get(id, pins);
     if (cached !== undefined) return cached;
     const deadline = this.#deadline('reading a block', signal);
     deadline.check();
-    return await deadline.race(this.#fetchShared(id));
+    return await deadline.race(contentOf(this.#fetchShared(id), pins));
   }
 
-  async read(id: BlockId, range: BlockRange, signal?: AbortSignal): Promise<Uint8Array> {
+  async read(id: BlockId, range: BlockRange, signal?: AbortSignal, pins?: Pins): Promise<Uint8Array> {
     const { offset, length } = range;
-    const cached = this.peek(id, range);
+    const cached = this.peek(id, range, pins);
     if (cached !== undefined) return cached;
     if (this.#flights.get(id)?.awaited === true || length > PARTIAL_READ_BYTES_MAX) {
-      return (await this.get(id, signal)).subarray(offset, offset + length);
+      return (await this.get(id, signal, pins)).subarray(offset, offset + length);
     }
     this.#counts.gets++;
     const deadline = this.#deadline('reading a part of a block', signal);
@@ -213,9 +235,10 @@ export class BlockClient implements BlockService {
     return await deadline.race(this.#partial.read(id, range));
   }
 
-  peek(id: BlockId, range: BlockRange): Uint8Array | undefined {
+  peek(id: BlockId, range: BlockRange, pins?: Pins): Uint8Array | undefined {
     const { offset, length } = range;
-    const cached = this.#cache.get(id)?.subarray(offset, offset + length) ?? this.#partial.peek(id, range);
+    const cached =
+      this.#cache.get(id, pins)?.subarray(offset, offset + length) ?? this.#partial.peek(id, range);
     if (cached !== undefined) this.#counts.gets++;
     return cached;
   }
@@ -243,7 +266,7 @@ export class BlockClient implements BlockService {
     this.#prefetching++;
     this.#counts.prefetches++;
     try {
-      await this.#fetchShared(id, awaited);
+      await this.#fetchShared(id, awaited).content;
     } catch (error) {
       this.#c.logger.debug({ err: error, block: id }, 'prefetching a block failed');
     } finally {
@@ -289,29 +312,34 @@ export class BlockClient implements BlockService {
    * Concurrent reads of a block share one fetch. It goes on if a reader gives up, because the cache
    * keeps the result.
    */
-  #fetchShared(id: BlockId, awaited = true): Promise<Uint8Array> {
+  #fetchShared(id: BlockId, awaited = true): Flight {
     let flight = this.#flights.get(id);
     if (flight === undefined) {
-      const content = this.#fetchWhole(id).finally(() => {
+      const memory = new BlockMemory(this.#c.free);
+      const content = this.#fetchWhole(id, memory).finally(() => {
         this.#flights.delete(id);
+        memory.release();
       });
-      flight = { content, awaited };
+      flight = { content, memory, awaited };
       this.#flights.set(id, flight);
     }
-    return flight.content;
+    return flight;
   }
 
-  async #fetchWhole(id: BlockId): Promise<Uint8Array> {
+  async #fetchWhole(id: BlockId, memory: BlockMemory): Promise<Uint8Array> {
+    const { cipher, hash, leafCache } = this.#c;
+    const checked = (block: HashedBlock | undefined): CachedLeaves | undefined =>
+      block?.id === id ? { ...block, first: 0, length: block.data.length } : undefined;
     const { content, bad } = await this.#fetch({
       id,
       request: { blockId: fromHex(id), compressed: true },
-      check: (reply) => {
-        const block = receivedBlock(reply);
-        return block?.id === id ? { ...block, first: 0, length: block.data.length } : undefined;
-      },
+      check: (reply) => checked(receivedBlock(reply)),
+      checkOwn: hash && (async (reply) => checked(await hashedBy(hash, reply))),
     });
-    const data = this.#c.cipher?.decrypt(0, content.data) ?? content.data;
-    if (!this.#closed) this.#cache.put(id, data);
+    const data = cipher?.decrypt(0, content.data) ?? content.data;
+    // A repair and the cache on disk use the content for an unknown time.
+    if (bad.length === 0 && leafCache === undefined) memory.own(data);
+    if (!this.#closed) this.#cache.put(id, data, memory);
     if (bad.length > 0) void this.#repairs.replace(id, bad, content.data);
     return data;
   }
@@ -351,7 +379,7 @@ export class BlockClient implements BlockService {
   /** Replaces bad copies of which a reader wanted only a part. Never rejects. */
   async #repairWhole(id: BlockId, bad: readonly string[]): Promise<void> {
     try {
-      const data = this.#cache.get(id) ?? (await this.#fetchShared(id, false));
+      const data = this.#cache.get(id) ?? (await contentOf(this.#fetchShared(id, false)));
       // Encrypting the same content again gives the same block.
       await this.#repairs.replace(id, bad, this.#c.cipher?.encrypt(data) ?? data);
     } catch (error) {

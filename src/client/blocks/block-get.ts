@@ -218,7 +218,7 @@ export class BlockGet {
   }
 
   async #ask<T>(question: Question<T>, address: string, options: RpcCallOptions): Promise<Copy<T>> {
-    const { id, request, check } = question;
+    const { id, request, check, checkOwn = check } = question;
     const { local, pool } = this.#c;
     const ask = (value: GetBlock) => pool.call(address, { $case: 'get', value }, options);
     let reply = await ask(local.isLocal(address) ? { ...request, place: true } : request);
@@ -229,7 +229,7 @@ export class BlockGet {
       reply = await ask(request);
     }
     if (reply.$case === 'get') {
-      const content = check(reply.value);
+      const content = await checkOwn(reply.value);
       if (content !== undefined) return { type: 'good', address, content };
       this.corrupt++;
       this.#c.logger.error({ block: id, address }, 'a node sent a corrupt copy of a block');

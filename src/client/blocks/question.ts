@@ -7,4 +7,6 @@ export interface Question<T> {
   readonly request: GetBlock;
   /** Undefined if the answer does not have the hashes that `id` stands for. */
   readonly check: (reply: GetReply) => T | undefined;
+  /** `check` for a reply that no other code has seen. It may take the reply's buffer away. */
+  readonly checkOwn?: ((reply: GetReply) => Promise<T | undefined>) | undefined;
 }

@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { type Deferred, deferred } from '../../base/async.ts';
 import type { BlockId } from '../../base/ids.ts';
+import type { Pins } from '../../base/pins.ts';
 import type { BlockRange, BlockService } from '../../ports/block-service.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { AHEAD_BYTES_MAX, AHEAD_BYTES_START, AHEAD_PROMPT_MS } from './limits.ts';
@@ -11,8 +12,8 @@ import { AHEAD_BYTES_MAX, AHEAD_BYTES_START, AHEAD_PROMPT_MS } from './limits.ts
  */
 export class BlocksAhead implements BlockService {
   readonly #ring: BlockService;
-  /** Equal content has one identifier, so several changes can hold a block. */
-  readonly #held = new Map<BlockId, { readonly data: Uint8Array; holders: number }>();
+  /** Equal content has one identifier, so several changes can hold a block, each in its memory. */
+  readonly #held = new Map<BlockId, Uint8Array[]>();
   readonly #clock: Pick<Clock, 'nowMs'>;
   #bytes = 0;
   #promptBytes = AHEAD_BYTES_START;
@@ -39,9 +40,7 @@ export class BlocksAhead implements BlockService {
   /** Serves reads of these blocks until the returned function is called for the first time. */
   hold(blocks: ReadonlyMap<BlockId, Uint8Array>): () => void {
     for (const [id, data] of blocks) {
-      const held = this.#held.get(id) ?? { data, holders: 0 };
-      held.holders++;
-      this.#held.set(id, held);
+      this.#held.set(id, [...(this.#held.get(id) ?? []), data]);
       this.#bytes += data.length;
     }
     let left: typeof blocks | undefined = blocks;
@@ -53,7 +52,9 @@ export class BlocksAhead implements BlockService {
 
   #release(blocks: ReadonlyMap<BlockId, Uint8Array>): void {
     for (const [id, data] of blocks) {
-      if (--this.#held.get(id)!.holders === 0) this.#held.delete(id);
+      const held = this.#held.get(id)!;
+      held.splice(held.indexOf(data), 1);
+      if (held.length === 0) this.#held.delete(id);
       this.#bytes -= data.length;
     }
     assert(this.#held.size > 0 || this.#bytes === 0, 'only held blocks are counted');
@@ -67,15 +68,19 @@ export class BlocksAhead implements BlockService {
     return this.#released.promise;
   }
 
-  read(id: BlockId, range: BlockRange, signal?: AbortSignal): Promise<Uint8Array> {
-    const data = this.#held.get(id)?.data;
-    if (data === undefined) return this.#ring.read(id, range, signal);
-    return Promise.resolve(data.subarray(range.offset, range.offset + range.length));
+  read(id: BlockId, range: BlockRange, signal?: AbortSignal, pins?: Pins): Promise<Uint8Array> {
+    const held = this.#copyOfHeld(id, range);
+    return held === undefined ? this.#ring.read(id, range, signal, pins) : Promise.resolve(held);
   }
 
   peek(id: BlockId, range: BlockRange): Uint8Array | undefined {
-    const data = this.#held.get(id)?.data;
-    return data?.subarray(range.offset, range.offset + range.length) ?? this.#ring.peek?.(id, range);
+    return this.#copyOfHeld(id, range) ?? this.#ring.peek?.(id, range);
+  }
+
+  /** No view, because the writer uses its memory again. */
+  #copyOfHeld(id: BlockId, { offset, length }: BlockRange): Uint8Array | undefined {
+    const data = this.#held.get(id)?.[0];
+    return data && new Uint8Array(data.subarray(offset, offset + length));
   }
 
   prefetch(id: BlockId): Promise<void> {

@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import type { Piece } from '../../content/extents.ts';
+import type { WriteMemory } from './write-memory.ts';
 
 /**
  * A contiguous range of written bytes. `data` may be longer than `length`, so that an append needs
@@ -17,6 +18,13 @@ interface Window {
   bytes: number;
 }
 
+/** Where a run gets its bytes, and how many. */
+interface Room {
+  readonly memory: WriteMemory;
+  readonly capacityMin: number;
+  readonly windowEnd: number;
+}
+
 const FIRST_CAPACITY_BYTES = 4096;
 const GROWTH = 4;
 
@@ -28,13 +36,15 @@ const GROWTH = 4;
  */
 export class DirtyBuffer {
   readonly #windowBytes: number;
+  readonly #memory: WriteMemory;
   readonly #windows = new Map<number, Window>();
   #fullWindows = 0;
   #bytes = 0;
   #runCount = 0;
   #end = 0;
 
-  constructor(windowBytes: number) {
+  constructor(windowBytes: number, memory: WriteMemory) {
+    this.#memory = memory;
     this.#windowBytes = windowBytes;
   }
 
@@ -100,7 +110,8 @@ export class DirtyBuffer {
     const bytesBefore = window.bytes;
     const runsBefore = window.runs.length;
     const room = windowEnd - offset;
-    writeRun(window, offset, data, streaming ? room : Math.min(room, FIRST_CAPACITY_BYTES), windowEnd);
+    const capacityMin = streaming ? room : Math.min(room, FIRST_CAPACITY_BYTES);
+    writeRun(window, offset, data, { memory: this.#memory, capacityMin, windowEnd });
     this.#bytes += window.bytes - bytesBefore;
     this.#runCount += window.runs.length - runsBefore;
     if (!wasFull && window.bytes === this.#windowBytes) this.#fullWindows++;
@@ -126,7 +137,7 @@ export class DirtyBuffer {
 
   /** Moves the first `runsMax` ranges into a new buffer. This may divide a window. */
   takeFirst(runsMax: number): DirtyBuffer {
-    const taken = new DirtyBuffer(this.#windowBytes);
+    const taken = new DirtyBuffer(this.#windowBytes, this.#memory);
     for (const index of this.#indices()) {
       const left = runsMax - taken.#runCount;
       if (left <= 0) break;
@@ -147,7 +158,7 @@ export class DirtyBuffer {
   }
 
   #split(take: (window: Window) => boolean): DirtyBuffer {
-    const taken = new DirtyBuffer(this.#windowBytes);
+    const taken = new DirtyBuffer(this.#windowBytes, this.#memory);
     for (const index of this.#indices()) {
       const window = this.#windows.get(index)!;
       if (!take(window)) continue;
@@ -200,6 +211,7 @@ export class DirtyBuffer {
         const run = runs[i]!;
         const start = Math.max(from, run.offset);
         const end = Math.min(to, run.offset + run.length);
+        this.#memory.expose(run.data);
         out.push({ offset: start, data: run.data.subarray(start - run.offset, end - run.offset) });
       }
     }
@@ -226,13 +238,7 @@ function firstEndingAfter(runs: readonly Run[], offset: number): number {
   return low;
 }
 
-function writeRun(
-  window: Window,
-  offset: number,
-  data: Uint8Array,
-  capacityMin: number,
-  windowEnd: number,
-): void {
+function writeRun(window: Window, offset: number, data: Uint8Array, room: Room): void {
   const { runs } = window;
   const end = offset + data.length;
   // Most writes overwrite or extend the run that contains `offset` or ends there.
@@ -247,7 +253,7 @@ function writeRun(
     }
     const next = runs[holder === runs[at] ? at + 1 : at];
     if (!next || next.offset >= end) {
-      growRun(holder, end - holder.offset, capacityMin, windowEnd);
+      growRun(holder, end - holder.offset, room);
       holder.data.set(data, offset - holder.offset);
       window.bytes += end - holderEnd;
       return;
@@ -272,22 +278,23 @@ function writeRun(
     tail.data = tail.data.subarray(cut);
     window.bytes -= cut;
   }
-  const fresh: Run = { offset, length: 0, data: new Uint8Array(Math.max(data.length, capacityMin)) };
+  const fresh: Run = { offset, length: 0, data: room.memory.take(Math.max(data.length, room.capacityMin)) };
   fresh.data.set(data);
   fresh.length = data.length;
   runs.splice(at, stop - at, fresh);
   window.bytes += data.length;
 }
 
-function growRun(run: Run, length: number, capacityMin: number, windowEnd: number): void {
+function growRun(run: Run, length: number, { memory, capacityMin, windowEnd }: Room): void {
   assert(run.offset + length <= windowEnd, 'a run never crosses the end of its window');
   if (length > run.data.length) {
     const capacity = Math.min(
       windowEnd - run.offset,
       Math.max(length, run.data.length * GROWTH, Math.min(capacityMin, windowEnd - run.offset)),
     );
-    const bigger = new Uint8Array(capacity);
+    const bigger = memory.take(capacity);
     bigger.set(run.data.subarray(0, run.length));
+    memory.give(run.data);
     run.data = bigger;
   }
   run.length = length;

@@ -14,6 +14,7 @@ import {
   VFS_STREAM_LOOKS_MAX,
 } from './limits.ts';
 import { overlay, type Range, sizeWithLayers } from './overlay.ts';
+import type { WriteMemory } from './write-memory.ts';
 import type { OpenSlice, WriteSlice } from './write-slice.ts';
 
 /**
@@ -66,8 +67,10 @@ export class InodeState {
   #writeEnd = -1;
   #sequence = 0;
   readonly #blockSizeBytes: number;
+  readonly #memory: WriteMemory;
 
-  constructor(ino: Ino, attr: Attr, blockSizeBytes: number, putSlots: number) {
+  constructor(ino: Ino, attr: Attr, blockSizeBytes: number, putSlots: number, memory: WriteMemory) {
+    this.#memory = memory;
     this.ino = ino;
     this.attr = attr;
     this.#blockSizeBytes = blockSizeBytes;
@@ -209,7 +212,7 @@ export class InodeState {
     if (this.open && this.open.kind !== kind) this.freezeAll();
     this.open ??= {
       kind,
-      buffer: new DirtyBuffer(this.#blockSizeBytes),
+      buffer: new DirtyBuffer(this.#blockSizeBytes, this.#memory),
       mtime,
       writtenAt: mtime,
       clearSuidSgid,

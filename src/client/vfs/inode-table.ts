@@ -2,11 +2,14 @@ import type { Ino } from '../../base/ids.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import { InodeState } from './inode-state.ts';
 import type { VfsOptions } from './options.ts';
+import { WriteMemory } from './write-memory.ts';
 
 /** Inodes that are open on this mount or have unflushed data. */
 export class InodeTable {
   readonly #states = new Map<number, InodeState>();
   readonly #options: VfsOptions;
+  /** For the unflushed data of all inodes. */
+  readonly memory = new WriteMemory();
 
   constructor(options: VfsOptions) {
     this.#options = options;
@@ -36,7 +39,7 @@ export class InodeTable {
       state.adopt(attr);
     } else {
       const { blockSizeBytes, putsPerInodeMax } = this.#options;
-      state = new InodeState(ino, attr, blockSizeBytes, putsPerInodeMax);
+      state = new InodeState(ino, attr, blockSizeBytes, putsPerInodeMax, this.memory);
       this.#states.set(ino, state);
     }
     state.handles++;

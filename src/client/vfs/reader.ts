@@ -1,5 +1,6 @@
 import { asFsError, FsError } from '../../base/errno.ts';
 import type { BlockId } from '../../base/ids.ts';
+import type { Pins } from '../../base/pins.ts';
 import { blockOf, fetchExtents, type Piece } from '../../content/extents.ts';
 import { chunkOf, chunkStart } from '../../core/namespace/extents.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
@@ -31,6 +32,7 @@ export async function readFile(
   file: OpenFile,
   offset: number,
   length: number,
+  pins?: Pins,
 ): Promise<readonly Uint8Array[]> {
   const { core, signal } = ctx;
   const ahead = file.readAhead.observe(offset, length);
@@ -39,7 +41,7 @@ export async function readFile(
     if (plan.from >= plan.to) return NOTHING;
     if (attempt === 1) core.directoryReadAhead.observe(file.state.attr, offset, bytesInBlocks(plan.extents));
     try {
-      const pieces = await fetchExtents(core, plan.extents, signal);
+      const pieces = await fetchExtents(core, plan.extents, signal, pins);
       // The kernel keeps the pages. Nothing would tell it about the next change.
       if (!core.meta.watches(file.state.ino)) core.kernel.dropPages(file.state.ino);
       return assemble(plan, pieces);

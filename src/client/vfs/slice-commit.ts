@@ -1,11 +1,10 @@
 import { asFsError, FsError } from '../../base/errno.ts';
 import { CHUNKS_PER_REPLY_MAX } from '../../base/limits.ts';
-import { cutIntoBlocks } from '../../content/block-cutter.ts';
-import { keptBlocks } from '../../content/block-upload.ts';
 import { chunkOf } from '../../core/namespace/extents.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
 import { KeyRefused } from '../../ports/key-refused.ts';
-import { type CommitOptions, PreconditionFailed, type UnstoredBlocks } from '../../ports/meta-service.ts';
+import { PreconditionFailed, type UnstoredBlocks } from '../../ports/meta-service.ts';
+import { CommittedContent } from './committed-content.ts';
 import type { Committed, VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
 import { VFS_APPEND_ATTEMPTS_MAX } from './limits.ts';
@@ -43,10 +42,11 @@ export async function commitSlices(
     });
     state.appending = { dataVersion: state.attr.dataVersion, settled };
   }
+  const content = new CommittedContent(core, group);
   try {
-    return await core.commit(ops, {
+    const committed = await core.commit(ops, {
       sameSession: state.exclusiveLocks > 0,
-      ...uploads(core, commit),
+      ...content.options(commit.unstored),
       ...(commit.ifVersion === undefined
         ? {}
         : {
@@ -59,6 +59,8 @@ export async function commitSlices(
         applyAnswer(core, state, commit, ok);
       },
     });
+    content.unpin();
+    return committed;
   } catch (thrown) {
     commit.unstored?.release();
     if (thrown instanceof PreconditionFailed) throw thrown;
@@ -73,23 +75,6 @@ export async function commitSlices(
     state.appending = undefined;
     settle();
   }
-}
-
-function uploads(
-  core: VfsCore,
-  { group, unstored }: SliceCommit,
-): Pick<CommitOptions, 'uploadedAt' | 'blocks'> {
-  const starts = group.flatMap(({ storage }) =>
-    storage.state === 'blocks' ? [storage.upload.uploadedAt] : [],
-  );
-  if (starts.length === 0) return {};
-  const stored = group.filter(({ storage }) => storage.state === 'blocks');
-  const contents = (): Uint8Array[] =>
-    stored.flatMap(({ buffer }) =>
-      cutIntoBlocks(buffer.runs(), core.options.blockSizeBytes).map(({ data }) => data),
-    );
-  const bytes = stored.reduce((sum, slice) => sum + slice.bytes, 0);
-  return { uploadedAt: Math.min(...starts), blocks: { ...keptBlocks(core, bytes, contents), unstored } };
 }
 
 /**

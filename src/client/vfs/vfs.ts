@@ -2,6 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
 import { type Ino, ROOT_INO } from '../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX, CHUNK_SIZE_BYTES, READDIR_ENTRIES_MAX } from '../../base/limits.ts';
+import type { Pins } from '../../base/pins.ts';
 import { checkName, isDirectory, isSymlink, S_IFDIR } from '../../base/posix.ts';
 import type { RequestSnapshot } from '../../base/request-stats.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
@@ -261,9 +262,12 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     handle: FileHandle,
     offset: number,
     length: number,
+    pins?: Pins,
   ): Promise<readonly Uint8Array[]> {
     this.#core.kernel.used(ino, handle);
-    return this.#run(ctx, 'read', ino, (ctx) => readFile(ctx, ctx.core.handles.file(handle), offset, length));
+    return this.#run(ctx, 'read', ino, (ctx) =>
+      readFile(ctx, ctx.core.handles.file(handle), offset, length, pins),
+    );
   }
 
   write(

@@ -8,7 +8,7 @@ import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import { type BlockCopy, BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { blockConnector, metaConnector } from '../../io/grpc/connectors.ts';
-import { freeMessage } from '../../io/grpc/free-message.ts';
+import { freeBuffer } from '../../io/os/own-buffer.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { QUARANTINE_FOLDER } from '../../io/segments/files.ts';
 import { openBlockStore } from '../../io/segments/open-block-store.ts';
@@ -173,7 +173,7 @@ export class BlockRole {
       {
         store: this.#store,
         connector: blockConnector(),
-        free: freeMessage,
+        free: freeBuffer,
         reconcile,
         timers,
         random,

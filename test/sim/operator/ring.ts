@@ -37,7 +37,7 @@ export class Ring {
     const random = this.#world.random(`blocks ${this.#world.moment()}`);
     return {
       put: async (data) => {
-        const [block, uploadedAt] = [hashBlock(data), seenIndex()];
+        const [block, uploadedAt] = [hashBlock(new Uint8Array(data)), seenIndex()];
         await process.sleep(random.below(5));
         while (this.#running.length <= this.nodes.length / 2) await process.sleep(RETRY_MS);
         await Promise.all(this.#running.map(({ disk }) => disk.store.put(block, uploadedAt)));

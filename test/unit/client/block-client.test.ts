@@ -3,8 +3,13 @@ import { describe, it } from 'node:test';
 import { fromHex } from '../../../src/base/bytes.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
+import { Pins } from '../../../src/base/pins.ts';
 import { seededRandom } from '../../../src/base/random.ts';
-import { BlockClient, type BlockClientOptions } from '../../../src/client/blocks/block-client.ts';
+import {
+  BlockClient,
+  type BlockClientComponents,
+  type BlockClientOptions,
+} from '../../../src/client/blocks/block-client.ts';
 import {
   PREFETCHES_IN_FLIGHT_MAX,
   PUT_BYTES_IN_FLIGHT_MAX,
@@ -34,7 +39,11 @@ interface Rig {
   readonly logger: RecordingLogger;
 }
 
-function rig(options: Partial<BlockClientOptions> = {}, living: readonly string[] = NODES): Rig {
+function rig(
+  options: Partial<BlockClientOptions> = {},
+  living: readonly string[] = NODES,
+  more: Partial<BlockClientComponents> = {},
+): Rig {
   const timers = new VirtualTimers();
   const ring = new FakeRing(timers, NODES);
   const logger = new RecordingLogger();
@@ -47,6 +56,7 @@ function rig(options: Partial<BlockClientOptions> = {}, living: readonly string[
       nodes: async () => [...ring.nodes.keys()].filter((address) => living.includes(address)),
       everyNode: async () => [...ring.nodes.keys()],
       seenIndex: () => 7,
+      ...more,
     },
     { clientName: 'test', cacheBytes: 0, ...options },
   );
@@ -483,4 +493,34 @@ describe('prefetch', () => {
     await client.close();
     void client.prefetch(blockIdOf(text('closed')).id);
   });
+});
+
+describe('fetched blocks', () => {
+  for (const cacheBytes of [0, 3_000]) {
+    it(`are freed once, and never under a reader, with a cache of ${cacheBytes} bytes`, async () => {
+      const [random, freed] = [seededRandom(5), new Set<Uint8Array>()];
+      const free = (data: Uint8Array): void => {
+        assert.ok(!freed.has(data));
+        freed.add(data.fill(0));
+      };
+      const hash = async (data: Uint8Array) => hashBlock(new Uint8Array(data));
+      const { timers, client } = rig({ cacheBytes }, NODES, { free, hash });
+      const contents = Array.from({ length: 8 }, () => random.bytes(1_000));
+      const ids = await timers.resolve(Promise.all(contents.map((content) => client.put(content))));
+      const reader = async (): Promise<void> => {
+        for (let i = 0; i < 60; i++) {
+          const [n, pins] = [random.below(ids.length), random.below(10) === 0 ? undefined : new Pins()];
+          void client.prefetch(ids[n]!);
+          await timers.sleep(random.below(3));
+          const view = await client.read(ids[n]!, { offset: 10, length: 990 }, undefined, pins);
+          await timers.sleep(random.below(20));
+          assert.equal(Buffer.compare(view, contents[n]!.subarray(10)), 0);
+          pins?.release();
+        }
+      };
+      await timers.resolve(Promise.all([reader(), reader(), reader()]));
+      assert.ok(freed.size > client.stats().prefetches / 2, `${freed.size} were freed`);
+      await client.close();
+    });
+  }
 });

@@ -165,3 +165,51 @@ describe('close(2) under a delegation', () => {
     await timers.resolve(expect((await mount('other')).vfs, 'file'));
   });
 });
+
+describe('the memory of written blocks', () => {
+  it('serves the next file once the cluster has applied the change', async () => {
+    const { timers, mount, meta, blocks, save, expect } = await open();
+    const buffers = new Set<ArrayBufferLike>();
+    blocks.hooks.beforePut = (data) => void buffers.add(data.buffer);
+    const names = [...'abcdefgh'];
+    for (const name of names) {
+      await timers.resolve(save(name));
+      if (name === 'd' || name === 'f') await timers.resolve(meta.durable());
+    }
+    assert.equal(buffers.size, 4);
+    const other = await mount('other');
+    for (const name of names) await timers.resolve(expect(other.vfs, name));
+  });
+
+  it('keeps stored blocks of a pending change, which may have to be put again', async () => {
+    const { timers, node, meta, save } = await open();
+    node.usedBytes = node.capacityBytes - 1024 * MIB;
+    await timers.advance(3_000);
+    for (const name of ['a', 'b']) await timers.resolve(save(name));
+    const kept = meta.unsent()!.batches.flatMap(({ changes }) => changes.flatMap(({ blocks }) => blocks));
+    assert.deepEqual(
+      kept.map((data) => String.fromCharCode(data[0]!)),
+      ['a', 'b'],
+    );
+  });
+
+  it('does not change under a reader', async () => {
+    const { timers, meta, vfs, save, stopPuts } = await open();
+    const views: Uint8Array[] = [];
+    for (const isClosed of [false, true]) {
+      const goOn = stopPuts();
+      await timers.resolve(vfs.lookup(ROOT, ROOT_INO, bytes(`${isClosed}`)).catch(() => undefined));
+      const { attr, handle } = await vfs.create(ROOT, ROOT_INO, bytes(`${isClosed}`), 0o644, O_RDWR);
+      await vfs.write(ROOT, attr.ino as Ino, handle, 0, contentOf('read'));
+      if (isClosed) await timers.resolve(vfs.flush(ROOT, attr.ino as Ino, handle));
+      views.push(...(await timers.resolve(vfs.read(ROOT, attr.ino as Ino, handle, 0, MIB))));
+      goOn();
+      await timers.resolve(vfs.flush(ROOT, attr.ino as Ino, handle).then(() => meta.durable()));
+      await timers.resolve(save(`after ${isClosed}`).then(() => meta.durable()));
+    }
+    assert.deepEqual(
+      views.map((view) => Buffer.compare(view, contentOf('read'))),
+      [0, 0],
+    );
+  });
+});

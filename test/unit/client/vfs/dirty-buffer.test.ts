@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { DirtyBuffer } from '../../../../src/client/vfs/dirty-buffer.ts';
+import { WriteMemory } from '../../../../src/client/vfs/write-memory.ts';
 
 const WINDOW = 16;
 const SPACE = 80;
@@ -47,7 +48,7 @@ function apply(list: readonly { offset: number; length: number; streaming: boole
   buffer: DirtyBuffer;
   oracle: Oracle;
 } {
-  const buffer = new DirtyBuffer(WINDOW);
+  const buffer = new DirtyBuffer(WINDOW, new WriteMemory());
   const oracle = new Oracle();
   let value = 1;
   for (const { offset, length, streaming } of list) {
@@ -123,7 +124,7 @@ describe('DirtyBuffer', () => {
   });
 
   it('appends in place once the window is allocated', () => {
-    const buffer = new DirtyBuffer(1 << 22);
+    const buffer = new DirtyBuffer(1 << 22, new WriteMemory());
     const data = new Uint8Array(1 << 17);
     buffer.write(0, data, true);
     const [first] = [...buffer.runs()];

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { KIB, MIB } from '../../../../src/base/limits.ts';
-import { freeMessage } from '../../../../src/io/grpc/free-message.ts';
+import { freeBuffer } from '../../../../src/io/os/own-buffer.ts';
 
 describe('freeing a received message', () => {
   it('empties a large one, if this Node.js can', () => {
     const message = Buffer.allocUnsafe(MIB + 60);
-    freeMessage(message.subarray(60));
+    freeBuffer(message.subarray(60));
     assert.equal(message.length, 'transfer' in ArrayBuffer.prototype ? 0 : MIB + 60);
   });
 
@@ -16,7 +16,7 @@ describe('freeing a received message', () => {
       [MIB, MIB / 2],
     ] as const) {
       const chunk = Buffer.allocUnsafe(bytes);
-      freeMessage(chunk.subarray(0, length));
+      freeBuffer(chunk.subarray(0, length));
       assert.equal(chunk.length, bytes);
     }
   });

@@ -1,0 +1,8 @@
+/** The thread of `HashThread`. It hashes each block that it gets, and hands the bytes back. */
+import { parentPort } from 'node:worker_threads';
+import { hashBlock } from '../../content/block-hash.ts';
+
+parentPort?.on('message', (data: Uint8Array<ArrayBuffer>) => {
+  parentPort?.postMessage(hashBlock(data), [data.buffer]);
+});
+parentPort?.postMessage(undefined);
