@@ -40,6 +40,7 @@ await build({
     main: 'src/cli/launcher.ts',
     'health-check': 'src/cli/health-check.ts',
     'lua-worker': 'src/io/lua/lua-worker.ts',
+    'hash-worker': 'src/io/os/hash-worker.ts',
   },
   outdir: 'dist/cli',
   format: 'esm',
