@@ -1,5 +1,5 @@
 import { coveringDirectory } from '../../core/namespace/delegations.ts';
-import { findAttrs } from '../../core/namespace/read.ts';
+import { findAttrs, lookup } from '../../core/namespace/read.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from './context.ts';
 import type { Obstacle } from './leader/loans.ts';
@@ -94,6 +94,24 @@ export class Reach {
     }
     await lead.delegations.recall(lead.delegations.heldByOthers(session.id, covers));
     lead.check();
+  }
+
+  /**
+   * Recalls the delegations of these entries' directories and inodes together. The state machine
+   * would refuse a commit for one after the other. Undefined: no other session holds a directory.
+   */
+  recallEntries(entries: readonly { parent: number; name: Uint8Array }[]): Promise<void> | undefined {
+    const { lead, session, replica } = this.#ctx;
+    const { delegations } = lead;
+    const foreign = entries.filter(({ parent }) => delegations.heldByOthers(session.id, [parent]).length > 0);
+    if (foreign.length === 0) return undefined;
+    const found = foreign.map(async ({ parent, name }) => {
+      const answer = await lookup(replica.state, parent, name).catch(() => undefined);
+      return [parent, answer?.attr?.ino ?? parent];
+    });
+    return Promise.all(found).then((inos) =>
+      delegations.recall(delegations.heldByOthers(session.id, [...new Set(inos.flat())])),
+    );
   }
 }
 

@@ -189,3 +189,13 @@ test('a new leader shows what the writer changed after a reclaim', async () => {
   await scene.make(mkfile(directory!, 'h'));
   assert.equal(await scene.list(directory!), 'f,g,h');
 });
+
+test('a change in a directory of another client is proposed once, after the recall', async () => {
+  const scene = await Scene.start();
+  const { timers, reader, writer } = scene;
+  await scene.make(mkfile(ROOT_INO, 'f'));
+  await timers.resolve(writer.durable());
+  const before = writer.seenIndex();
+  const { index } = await timers.resolve(reader.commit([unlink(ROOT_INO, 'f')]));
+  assert.equal(index - before, 2, 'the batch that gives the directory back, and the commit');
+});

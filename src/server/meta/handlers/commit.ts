@@ -42,8 +42,10 @@ async function commitAdmitted(
     if (delegations.ready() !== undefined || delegations.mayAffect(session.id, delegations.ends)) {
       await new Reach(ctx).recallCovers([...inodesOf(ops, preconditions)]);
     }
-    const directories = new Set(ops.flatMap(entriesNamedBy).map(({ parent }) => parent));
-    const turn = lead.turns.beforeCommit(session.id, [...directories]);
+    const entries = ops.flatMap(entriesNamedBy);
+    const directories = new Set(entries.map(({ parent }) => parent));
+    const turn =
+      lead.turns.beforeCommit(session.id, [...directories]) ?? new Reach(ctx).recallEntries(entries);
     if (turn !== undefined) {
       await turn;
       lead.check();
