@@ -116,7 +116,7 @@ export class MetaReads {
   /** Brings the entries of a directory into the cache, with their attributes. */
   async #list(ino: Ino, signal: AbortSignal | undefined): Promise<void> {
     const listed = async (deadline: Deadline): Promise<void> => {
-      const loading = this.#ahead.listing(ino);
+      const loading = this.#ahead.listing(ino, 'lookup');
       if (loading !== undefined) await deadline.race(loading);
       let after: Uint8Array = EMPTY_BYTES;
       for (let end = false; !end; ) {
@@ -155,7 +155,7 @@ export class MetaReads {
     withAttrs: boolean,
     signal?: AbortSignal,
   ): Promise<DirectoryPage> {
-    const loading = after.length === 0 ? this.#ahead.listing(ino) : undefined;
+    const loading = after.length === 0 ? this.#ahead.listing(ino, 'listing') : undefined;
     if (loading !== undefined) await this.#c.deadline('readdir', signal).race(loading);
     return await this.#page({ ino, after, limit, withAttrs }, signal);
   }

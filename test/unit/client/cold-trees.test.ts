@@ -158,6 +158,23 @@ describe('a tree that a client has not seen', () => {
     assert.ok(tree.reader.stats().cachedAttrs < 200, `${tree.reader.stats().cachedAttrs} of 487 inodes`);
   });
 
+  it('is fetched for lookups that follow each other, and not for a path now and then', async () => {
+    const tree = await ColdTree.of([6, 4], 1);
+    const resolve = async (...path: string[]): Promise<void> => {
+      let at = tree.top;
+      for (const name of path) at = (await tree.run(tree.reader.lookup(at, bytes(name))))!.ino as Ino;
+    };
+    for (const name of ['d0', 'd1']) {
+      await tree.cluster.timers.advance(500);
+      await resolve(name, 'd0', 'f0');
+    }
+    await tree.cluster.timers.advance(50);
+    assert.equal(tree.reads(), 5);
+    await resolve('d1', 'd1', 'f0');
+    await tree.cluster.timers.advance(50);
+    assert.ok(tree.reads() > 10, `${tree.reads()} listings`);
+  });
+
   it('brings the layouts of a directory that is read in random order, and few for a few reads', async () => {
     const tree = await ColdTree.of([], 400);
     await tree.run(tree.list(tree.top));

@@ -56,10 +56,11 @@ export class ReadAhead {
    * A listing of the directory begins. If that is part of a walk, the following directories are
    * fetched meanwhile. Returns the request that brings this one, if there is one. It never rejects.
    */
-  listing(ino: number): Promise<unknown> | undefined {
+  listing(ino: number, cause: 'listing' | 'lookup'): Promise<unknown> | undefined {
     const directory = this.#c.cache.attr(ino);
     if (directory === undefined || !isDirectory(directory)) return undefined;
-    const top = this.#walks.visit(directory) ? this.#walks.topOf(ino) : undefined;
+    const isWalk = this.#walks.visit(directory) && (cause === 'listing' || this.#walks.isBranching);
+    const top = isWalk ? this.#walks.topOf(ino) : undefined;
     if (top !== undefined) {
       const isMiss = !this.#isListed(ino) && !this.#flights.has(ino);
       const earned = ENTRIES_PER_USE * (1 + directory.size) + (isMiss ? ENTRIES_PER_MISS : 0);

@@ -7,6 +7,10 @@ const VISITS_MAX = 4096;
 const DEPTH_MAX = 64;
 /** A directory belongs to no walk if nothing at or below it was visited for this long. */
 const WALK_PAUSE_MS = 10_000;
+/** Visits that are further apart belong to different paths, and not to one run of lookups. */
+const BRANCH_PAUSE_MS = 100;
+/** After such a run has left its path, lookups count as a walk for this long. */
+const BRANCHING_MS = 1_000;
 
 interface Visit {
   readonly ino: number;
@@ -24,6 +28,9 @@ export class Walks {
   readonly #nowMs: () => number;
   readonly #visits = new LruMap<number, Visit>(VISITS_MAX);
 
+  #last = { ino: 0, atMs: Number.NEGATIVE_INFINITY };
+  #branchedMs = Number.NEGATIVE_INFINITY;
+
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
   }
@@ -36,7 +43,15 @@ export class Walks {
     const path = this.#path(ino, nowMs);
     for (const visit of path) visit.lastMs = nowMs;
     if (isNew && path[1] !== undefined) path[1].children++;
+    const last = this.#last;
+    if (isNew && parent !== last.ino && nowMs - last.atMs < BRANCH_PAUSE_MS) this.#branchedMs = nowMs;
+    this.#last = { ino, atMs: nowMs };
     return isNew;
+  }
+
+  /** Whether visits have lately followed each other quickly, other than down one path. */
+  get isBranching(): boolean {
+    return this.#nowMs() - this.#branchedMs < BRANCHING_MS;
   }
 
   /** The highest directory of the walk that has reached `directory`. Undefined: there is none. */
