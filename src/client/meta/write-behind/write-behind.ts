@@ -126,7 +126,7 @@ export class WriteBehind {
     await race(this.#prepare(ops));
     if (lock === undefined && options.sameSession === true) await race(locks.confirmed(ops));
     // A batch is sent now anyway, so giving files back costs no further one.
-    void this.#giveBack('files', this.delegations.files.surplus());
+    void this.#giveBack(this.delegations.files.surplus());
     // The commit must come after every change that was answered, so nothing is awaited in between.
     log.seal();
     const result = await route.submit();
@@ -159,7 +159,7 @@ export class WriteBehind {
     const directories = editedDirectories(changes);
     log.append({ time, ops: local.ops, uploadedAt, blocks, inos, directories, footprint }, reliesOn);
     const crowded = delegations.crowded();
-    if (crowded.length > 0) void this.#giveBack('directories', crowded);
+    if (crowded.length > 0) void this.#giveBack(crowded);
     return footprint.ok;
   }
 
@@ -212,7 +212,7 @@ export class WriteBehind {
    */
   async #prepare(ops: readonly Op[]): Promise<void> {
     const directories = this.#moves.prepare(ops);
-    if (directories.length > 0) await this.#giveBack('directories', directories);
+    if (directories.length > 0) await this.#giveBack(directories);
     this.locks.asking(ops);
   }
 
@@ -220,7 +220,7 @@ export class WriteBehind {
     // A replay changes the local numbers of files.
     const isRefused = this.#givingAllBack > 0 || this.log.replaying;
     const unusable = isRefused ? files.map(({ ino }) => ino) : this.delegations.files.granted(files);
-    void this.#giveBack('files', unusable);
+    void this.#giveBack(unusable);
     this.#watchIdleFiles();
     // A batch under way that gives a directory back may end its new delegation too.
     const doubtful = delegations
@@ -229,9 +229,9 @@ export class WriteBehind {
     const usable = this.#givingAllBack > 0 ? [] : delegations.filter(({ ino }) => !doubtful.includes(ino));
     this.delegations.granted(usable, lastInos ?? inos);
     if (sharedMs !== undefined) for (const { ino } of usable) this.#turns.granted(ino, sharedMs);
-    void this.#giveBack('directories', doubtful);
+    void this.#giveBack(doubtful);
     if (this.delegations.size >= DELEGATIONS_HELD_MAX) {
-      void this.#giveBack('directories', this.delegations.leastUsed(DELEGATIONS_GIVEN_BACK));
+      void this.#giveBack(this.delegations.leastUsed(DELEGATIONS_GIVEN_BACK));
     }
   }
 
@@ -246,11 +246,7 @@ export class WriteBehind {
   async recalled({ inos, holdMs }: RecallDelegations): Promise<void> {
     this.recalls++;
     if (holdMs !== undefined) await this.#turns.hold(inos, holdMs);
-    const { files } = this.delegations;
-    const isFile = (ino: number): boolean => files.has(ino);
-    // A recall does not tell files from directories. An unknown inode counts as a directory.
-    const others = inos.filter((ino) => !isFile(ino));
-    await Promise.all([this.#giveBack('files', inos.filter(isFile)), this.#giveBack('directories', others)]);
+    await this.#giveBack(inos);
   }
 
   #watchIdleFiles(): void {
@@ -258,7 +254,7 @@ export class WriteBehind {
     if (files.size === 0) return;
     this.#idleFiles ??= this.#timers.after(FILE_IDLE_MS, () => {
       this.#idleFiles = undefined;
-      void this.#giveBack('files', files.idle());
+      void this.#giveBack(files.idle());
       this.#watchIdleFiles();
     });
   }
@@ -323,15 +319,11 @@ export class WriteBehind {
     if (dropped.size > 0) this.#hooks.onForgotten([...dropped]);
   }
 
-  /**
-   * Gives delegations back after all changes so far. Files go with the open batch, and directories
-   * in a batch of their own. Never rejects.
-   */
-  async #giveBack(kind: 'files' | 'directories', inos: readonly number[]): Promise<void> {
+  /** Gives delegations back with the open batch, after all changes so far. Never rejects. */
+  async #giveBack(inos: readonly number[]): Promise<void> {
     if (inos.length === 0) return;
     this.#keepFileNames();
     this.#end(inos);
-    if (kind === 'directories') this.log.seal();
     await this.delegations.files.returning(inos, () => this.log.giveBack(inos));
   }
 }
