@@ -2,8 +2,8 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSy
 import path from 'node:path';
 import { z } from 'zod';
 import { toHex } from '../../base/bytes.ts';
-import { crc32 } from '../../base/checksum.ts';
 import type { ReadableVersions } from '../../base/format-version.ts';
+import { crc32 } from '../../content/checksum.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import { syncDirectorySync } from '../../io/os/sync-directory.ts';
 import { systemRandom } from '../../io/os/system-random.ts';

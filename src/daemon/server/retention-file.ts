@@ -1,7 +1,7 @@
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { z } from 'zod';
-import { crc32 } from '../../base/checksum.ts';
+import { crc32 } from '../../content/checksum.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { StoredRetention } from '../../server/meta/retention.ts';
 

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
-import { crc32 } from '../../base/checksum.ts';
+import { crc32 } from '../../content/checksum.ts';
 import { Unsent } from '../../gen/ringfs/v1/unsent.ts';
 import { userStateFolder } from './state-folder.ts';
 import { syncDirectorySync } from './sync-directory.ts';

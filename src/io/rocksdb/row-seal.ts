@@ -1,4 +1,4 @@
-import { crc32 } from '../../base/checksum.ts';
+import { crc32 } from '../../content/checksum.ts';
 
 /**
  * Seals: a checksum in each value. It is the CRC-32 of key and content, little-endian, behind the

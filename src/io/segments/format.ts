@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { assert } from '../../base/assert.ts';
 import { equalBytes, fromHex, toHex } from '../../base/bytes.ts';
-import { crc32 } from '../../base/checksum.ts';
 import { type ReadableVersions, versionRefusal } from '../../base/format-version.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX } from '../../base/limits.ts';
 import { leafHashesBytes } from '../../content/block-hash.ts';
+import { crc32 } from '../../content/checksum.ts';
 
 /** The layout of segment files. Change FORMAT.md with it. Integers are little-endian. */
 

@@ -1,8 +1,8 @@
 import { chmod, mkdir, open, rename, rm, stat, symlink, utimes } from 'node:fs/promises';
-import { crc32 } from '../../../base/checksum.ts';
 import { utimesSeconds } from '../../../base/instant.ts';
 import type { CopyEnds } from '../../../client/files/copy-tree.ts';
 import type { Files } from '../../../client/files/files.ts';
+import { crc32 } from '../../../content/checksum.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { type TreeFile, treeFiles } from './cluster-files.ts';

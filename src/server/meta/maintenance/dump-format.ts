@@ -1,6 +1,6 @@
 import { equalBytes } from '../../../base/bytes.ts';
-import { crc32 } from '../../../base/checksum.ts';
 import { type ReadableVersions, versionRefusal } from '../../../base/format-version.ts';
+import { crc32 } from '../../../content/checksum.ts';
 import { SnapshotPart } from '../../../gen/ringfs/v1/raft.ts';
 import { DUMP_FRAME_BYTES_MAX } from '../limits.ts';
 import { damagedDump, MaintenanceError } from './errors.ts';

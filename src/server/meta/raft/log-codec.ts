@@ -1,5 +1,5 @@
-import { crc32 } from '../../../base/checksum.ts';
 import type { ServerId } from '../../../base/ids.ts';
+import { crc32 } from '../../../content/checksum.ts';
 import { putU32, putU64, readU32, readU64 } from '../../../core/namespace/keys.ts';
 import type { HardState } from '../../../core/raft/types.ts';
 import { RaftEntry, RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';

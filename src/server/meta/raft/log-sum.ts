@@ -1,4 +1,4 @@
-import { crc32 } from '../../../base/checksum.ts';
+import { crc32 } from '../../../content/checksum.ts';
 import type { RaftEntry } from '../../../gen/ringfs/v1/raft.ts';
 
 /** The head of a command has its kind, session and sequence. The rest may have megabytes. */

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { readFile, stat, truncate, unlink, writeFile } from 'node:fs/promises';
 import { describe, it } from 'node:test';
-import { crc32 } from '../../../../src/base/checksum.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
 import { hashBlock } from '../../../../src/content/block-hash.ts';
+import { crc32 } from '../../../../src/content/checksum.ts';
 import type { BlockStore } from '../../../../src/ports/block-store.ts';
 import { ioError, SegmentFixture } from '../../../support/blocks/segment-fixture.ts';
 import {

@@ -1,12 +1,17 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as zlib from 'node:zlib';
-import { crc32 } from '../../../src/base/checksum.ts';
 import { seededRandom } from '../../../src/base/random.ts';
+import { crc32 } from '../../../src/content/checksum.ts';
 
 describe('crc32', () => {
   it('has the check value of the CRC catalogue', () => {
     assert.equal(crc32(new TextEncoder().encode('123456789')), 0xcbf43926);
+  });
+
+  it('is not changed by an empty part', () => {
+    const data = Uint8Array.of(1, 2, 3);
+    assert.equal(crc32(data, new Uint8Array(new ArrayBuffer(0))), crc32(data));
   });
 
   it('is that of zlib for every length, wherever the bytes are divided', () => {
