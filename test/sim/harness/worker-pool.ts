@@ -3,14 +3,14 @@ import { fileURLToPath } from 'node:url';
 import type { TimerHandle, Timers } from '../../../src/ports/clock.ts';
 import type { SimReport, SimTask } from './worker.ts';
 
-/** A run takes about a second of processor time. The limit allows for a busy machine. */
-const ANSWER_SECONDS_MAX = 600;
+/** A worker that neither answers nor reports progress for so long hangs. */
+const SILENCE_SECONDS_MAX = 600;
 
 const WORKER = fileURLToPath(new URL('./worker.js', import.meta.url));
 
 /**
- * Runs leave much garbage, and V8 needs many runs to optimize their code. So it collects seldom, and
- * keeps the code of a process that has stood still. With --single-threaded-gc it would drop it too.
+ * Runs leave much garbage, and V8 needs many runs to optimize their code. So it collects seldom,
+ * and keeps the code of a process that stood still. With --single-threaded-gc it would drop it.
  */
 const WORKER_FLAGS = [
   '--enable-source-maps',
@@ -56,13 +56,18 @@ export class WorkerPool {
       };
       const onExit = (code: number | null): void => lost('crash', `the process ended with ${code}`);
       const onMessage = (message: unknown): void => {
+        if (message === 'progress') {
+          timer.cancel();
+          timer = watch();
+          return;
+        }
         finish();
         this.#idle.push(child);
         resolve(message as SimReport);
       };
-      const timer = afterSecondsAwake(this.#timers, ANSWER_SECONDS_MAX, () =>
-        lost('hang', `the run did not end within ${ANSWER_SECONDS_MAX} s`),
-      );
+      const watch = (): TimerHandle =>
+        afterSecondsAwake(this.#timers, SILENCE_SECONDS_MAX, () => lost('hang', 'the run does not end'));
+      let timer = watch();
       const finish = (): void => {
         timer.cancel();
         child.off('exit', onExit);
