@@ -50,8 +50,8 @@ export const REPLY_PIECES_MAX = 512;
  */
 export const NAME_VALIDITY_MS = 30;
 /**
- * The same for the names of a long listing, if its thread has got many names before. Such a program uses
- * the entries one after another. Both must end before a lease that lasts.
+ * The same for the names of a long listing, if its thread has got many names before. Such a program
+ * uses the entries one after another. Both must end before a lease that lasts.
  */
 export const WALK_NAME_VALIDITY_MS = 200;
 /** So many names are many. A program uses fewer within NAME_VALIDITY_MS. */

@@ -79,7 +79,8 @@ export function checkName(name: Uint8Array): void {
   if (name[0] === DOT && (name.length === 1 || (name.length === 2 && name[1] === DOT))) {
     throw new FsError('EINVAL', 'name is . or ..');
   }
-  for (const byte of name) {
+  for (let at = 0; at < name.length; at++) {
+    const byte = name[at];
     if (byte === 0 || byte === SLASH) throw new FsError('EINVAL', 'slash or zero byte in name');
   }
 }

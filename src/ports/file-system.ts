@@ -161,6 +161,8 @@ export interface FileSystem {
   lookupInode(ctx: OpContext, ino: Ino): Promise<Attr>;
   forget(ino: Ino, count: number): void;
   getattr(ctx: OpContext, ino: Ino, handle?: FileHandle): Promise<Attr>;
+  /** `getattr` without waiting. Undefined: call `getattr`. */
+  tryGetattr?(ino: Ino): Attr | undefined;
   setattr(ctx: OpContext, ino: Ino, request: SetAttrRequest, handle?: FileHandle): Promise<Attr>;
   readlink(ctx: OpContext, ino: Ino): Promise<Uint8Array>;
   /** `mode` has the type and the permission bits. */

@@ -14,17 +14,21 @@ import { isUmountCommand } from './sync.ts';
 import { attrValidities, changing, NOT_KEPT } from './validities.ts';
 
 /** The attributes of a directory are the gate to its names: see KernelNames. */
-async function attributes(
+function attributes(
   request: Request,
   context: HandlerContext,
   encode: typeof encodeAttr,
-): Promise<Reply> {
+): Reply | Promise<Reply> {
   const { ctx, ino, body } = request;
   const handle = decodeGetattr(body);
   const passage = context.names.passage(ino, ctx.caller.pid);
-  if (passage !== undefined) await raceAbort(passage, ctx.signal, () => new FsError('EINTR'));
-  const attr = await context.fileSystem.getattr(ctx, ino, handle);
-  return { message: encode(attr, attrValidities(ino, context)) };
+  const known = passage === undefined ? context.fileSystem.tryGetattr?.(ino) : undefined;
+  if (known !== undefined) return { message: encode(known, attrValidities(ino, context)) };
+  return (async () => {
+    if (passage !== undefined) await raceAbort(passage, ctx.signal, () => new FsError('EINTR'));
+    const attr = await context.fileSystem.getattr(ctx, ino, handle);
+    return { message: encode(attr, attrValidities(ino, context)) };
+  })();
 }
 
 export const getattr: Handler = (request, context) => attributes(request, context, encodeAttr);

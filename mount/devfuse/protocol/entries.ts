@@ -28,7 +28,9 @@ export function decodeName(body: RequestReader): Buffer {
 export function decodeLookup(body: RequestReader): Buffer | 'self' | 'parent' {
   const name = body.cstring();
   if (name.length > NAME_BYTES_MAX) throw new FsError('ENAMETOOLONG');
-  if (name.includes(SLASH)) throw new MalformedRequest('name with a slash');
+  for (let at = 0; at < name.length; at++) {
+    if (name[at] === SLASH) throw new MalformedRequest('name with a slash');
+  }
   if (name[0] !== DOT || name.length > 2) return name;
   if (name.length === 1) return 'self';
   return name[1] === DOT ? 'parent' : name;

@@ -157,6 +157,13 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     );
   }
 
+  tryGetattr(ino: Ino): Attr | undefined {
+    const cached = this.#closing === undefined ? this.#core.meta.cached?.attr(this.#real(ino)) : undefined;
+    const attr = cached && this.#core.tryView(cached);
+    if (attr !== undefined) this.#stats.note('getattr', 0, 'ok');
+    return attr;
+  }
+
   setattr(ctx: OpContext, ino: Ino, request: SetAttrRequest, _handle?: FileHandle): Promise<Attr> {
     return this.#run(ctx, 'setattr', ino, (ctx, ino) => setattr(ctx, ino, request));
   }

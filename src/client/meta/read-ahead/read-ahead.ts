@@ -15,6 +15,8 @@ const ENTRIES_PER_MISS = 64;
 const ENTRIES_PER_USE = 2;
 /** Listings lead the program by this many directories. */
 const DIRECTORIES_AHEAD_MAX = 16;
+/** Listings that are sent together are answered together, and the program waits for the first. */
+const LISTINGS_TOGETHER_MAX = 4;
 
 export interface ReadAheadComponents {
   readonly cache: MetaCache;
@@ -66,7 +68,7 @@ export class ReadAhead {
       const earned = ENTRIES_PER_USE * (1 + directory.size) + (isMiss ? ENTRIES_PER_MISS : 0);
       this.#earned = Math.min(this.#earned + earned, 2 * READDIR_ENTRIES_MAX);
       // The leader would answer the listing for which the program waits together with the others.
-      if (isMiss) this.#load(directory, directory, top);
+      if (isMiss) this.#load(directory, directory, top, true);
       else if (this.#coldVisits-- > 0) this.#lead(directory, top);
     }
     return this.#flights.get(ino);
@@ -78,7 +80,7 @@ export class ReadAhead {
 
   /** Fetches the directories that follow `from`, as far as they are paid for. */
   #lead(from: Attr, top: number): void {
-    let passed = 0;
+    let [passed, sent] = [0, 0];
     for (const attr of this.#directories.after(from, top)) {
       if (++passed > DIRECTORIES_AHEAD_MAX || this.#flights.size >= DIRECTORIES_AHEAD_MAX) return;
       if (this.#isListed(attr.ino) || this.#flights.has(attr.ino) || attr.size > READDIR_ENTRIES_MAX) {
@@ -86,16 +88,19 @@ export class ReadAhead {
       }
       if (attr.size >= this.#earned) return;
       this.#earned -= 1 + attr.size;
-      this.#load(attr, from, top);
+      const isLast = ++sent === LISTINGS_TOGETHER_MAX;
+      this.#load(attr, from, top, sent > LISTINGS_TOGETHER_MAX / 2);
+      if (isLast) return;
     }
   }
 
-  #load({ ino, nlink }: Attr, from: Attr, top: number): void {
+  /** `leadsOn`: more directories are known, and are fetched after this one. */
+  #load({ ino, nlink }: Attr, from: Attr, top: number, leadsOn: boolean): void {
     this.#coldVisits = 2 * DIRECTORIES_AHEAD_MAX;
     const loaded = Promise.allSettled([this.#c.loadPage(ino as Ino)]).then(() => {
       this.#flights.delete(ino);
       // With more than two links, the listing has told of subdirectories.
-      if ((nlink > 2 || ino === from.ino) && this.#isListed(ino)) this.#lead(from, top);
+      if ((nlink > 2 || leadsOn) && this.#isListed(ino)) this.#lead(from, top);
     });
     this.#flights.set(ino, loaded);
   }

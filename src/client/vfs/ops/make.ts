@@ -130,7 +130,7 @@ export async function commitExpected(
     if (version !== undefined) preconditions.push({ body: { $case: 'inode', value: { ino, version } } });
   }
   try {
-    return await core.commit(ops, { preconditions, ...uploads, signal });
+    return await core.commit(ops, { preconditions, signal, ...uploads });
   } catch (thrown) {
     throw thrown instanceof PreconditionFailed ? new FileChanged({ cause: thrown }) : thrown;
   }
