@@ -46,6 +46,7 @@ export class MetaCluster {
       readonly level?: number;
       readonly seed?: number;
       readonly latencyMs?: () => number;
+      readonly endsLate?: boolean;
       readonly relays?: boolean;
       readonly ring?: RingOfServer;
     } = {},
@@ -57,6 +58,7 @@ export class MetaCluster {
       { timers: this.timers },
       {
         latencyMs: options.latencyMs ?? (() => 1),
+        endsLate: options.endsLate,
         copyRequest: (m: MetaRequest) => MetaRequest.decode(MetaRequest.encode(m).finish()),
         copyReply: (m: MetaReply) => MetaReply.decode(MetaReply.encode(m).finish()),
       },

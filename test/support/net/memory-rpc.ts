@@ -9,7 +9,6 @@ import {
   type RpcConnector,
   RpcError,
   type RpcMessage,
-  type RpcPeer,
   type RpcStreamHandler,
 } from '../../../src/ports/rpc.ts';
 
@@ -23,6 +22,11 @@ export interface MemoryNetworkOptions {
    * can. Default: the network's timers, and immediately.
    */
   readonly process?: (name: string) => { readonly timers: Timers; run(action: () => void): void };
+  /**
+   * As with TCP, the end of a stream travels behind its messages, and a partition holds it back.
+   * Default: both sides notice it at once.
+   */
+  readonly endsLate?: boolean | undefined;
   /** Copies messages, for example through their wire form. Default: no copy. */
   readonly copyRequest?: (message: never) => unknown;
   readonly copyReply?: (message: never) => unknown;
@@ -42,7 +46,10 @@ export interface DeliveredMessage {
 interface Stream {
   readonly client: string;
   readonly server: string;
+  /** Both sides notice it at once. */
   break(reason: string): void;
+  /** The side at `address` ends the stream. */
+  endAt(address: string, reason: string): void;
 }
 
 /**
@@ -75,7 +82,9 @@ export class MemoryNetwork<Req extends RpcMessage, Res extends RpcMessage> {
    */
   kill(address: string): void {
     this.#listeners.delete(address);
-    this.breakStreams(address);
+    for (const stream of [...this.#streams]) {
+      if (stream.client === address || stream.server === address) stream.endAt(address, 'stream broken');
+    }
   }
 
   /** Breaks the streams of `address`, or only those with `peer`. New ones can be opened. */
@@ -156,6 +165,7 @@ export class MemoryNetwork<Req extends RpcMessage, Res extends RpcMessage> {
         client: from,
         server: address,
         connect: options,
+        endsLate: this.#options.endsLate === true,
         latencyMs: () => this.#latency(),
         copyRequest: (this.#options.copyRequest ?? ((m: unknown) => m)) as (m: Req) => Req,
         copyReply: (this.#options.copyReply ?? ((m: unknown) => m)) as (m: Res) => Res,
@@ -197,6 +207,7 @@ interface StreamOptions<Req extends RpcMessage, Res extends RpcMessage> {
   readonly client: string;
   readonly server: string;
   readonly connect: RpcConnectOptions<Res>;
+  readonly endsLate: boolean;
   readonly latencyMs: () => number;
   readonly copyRequest: (message: Req) => Req;
   readonly copyReply: (message: Res) => Res;
@@ -208,17 +219,18 @@ interface StreamOptions<Req extends RpcMessage, Res extends RpcMessage> {
 const NO_TRAFFIC = { sentBytes: 0, receivedBytes: 0 };
 
 class MemoryStream<Req extends RpcMessage, Res extends RpcMessage>
-  implements RpcConnection<Req, Res>, RpcPeer<Res>, Stream
+  implements RpcConnection<Req, Res>, Stream
 {
   readonly client: string;
   readonly server: string;
-  readonly remote: string;
   readonly #components: StreamComponents;
   readonly #options: StreamOptions<Req, Res>;
   readonly #calls: PendingCalls<NonNullable<BodyOf<Res>>>;
   #handler: RpcStreamHandler<Req, Res> | undefined;
   #nextId = 1;
+  /** As the client sees it. */
   #open = true;
+  #isServed = true;
   /** Messages under way. Rounded times alone would let one overtake another by a microsecond. */
   readonly #messagesUp: (() => void)[] = [];
   readonly #messagesDown: (() => void)[] = [];
@@ -231,11 +243,14 @@ class MemoryStream<Req extends RpcMessage, Res extends RpcMessage>
     this.#calls = new PendingCalls(components.timers, () => NO_TRAFFIC);
     this.client = options.client;
     this.server = options.server;
-    this.remote = options.client;
   }
 
   accept(acceptor: RpcAcceptor<Req, Res>): void {
-    this.#handler = acceptor(this);
+    this.#handler = acceptor({
+      remote: this.client,
+      push: (body) => this.#down(0, body),
+      close: () => this.endAt(this.server, 'closed'),
+    });
   }
 
   get open(): boolean {
@@ -255,30 +270,52 @@ class MemoryStream<Req extends RpcMessage, Res extends RpcMessage>
     if (this.#open) this.#up(0, body);
   }
 
-  push(body: NonNullable<BodyOf<Res>>): void {
-    this.#down(0, body);
-  }
-
   close(): void {
-    this.break('closed');
+    this.endAt(this.client, 'closed');
   }
 
   break(reason: string): void {
-    if (!this.#open) return;
-    this.#open = false;
-    this.#options.ended();
+    this.#end({ client: true, server: true }, reason);
+  }
+
+  endAt(address: string, reason: string): void {
+    const client = address === this.client;
+    if (!(client ? this.#open : this.#isServed)) return;
+    if (this.#options.endsLate) {
+      this.#end({ client, server: !client }, reason);
+      if (client) this.#carryUp(() => this.break(reason));
+      else this.#carryDown(() => this.break(reason));
+    } else this.break(reason);
+  }
+
+  #end(sides: { readonly client: boolean; readonly server: boolean }, reason: string): void {
+    const [client, server] = [sides.client && this.#open, sides.server && this.#isServed];
+    if (!client && !server) return;
+    this.#open &&= !client;
+    this.#isServed &&= !server;
+    if (!this.#open && !this.#isServed) this.#options.ended();
     const error = new RpcError('unavailable', `${this.server}: ${reason}`);
-    this.#calls.failAll(error);
-    this.#handler?.onClose();
-    this.#options.connect.onClose?.(error);
+    if (client) this.#calls.failAll(error);
+    if (server) this.#handler?.onClose();
+    if (client) this.#options.connect.onClose?.(error);
+  }
+
+  #carryUp(arrive: () => void): void {
+    this.#lastUp = Math.max(this.#lastUp, this.#components.nowMs() + this.#options.latencyMs());
+    this.#components.carry(this.client, this.server, this.#lastUp, () => this.#messagesUp.shift()?.());
+    this.#messagesUp.push(arrive);
+  }
+
+  #carryDown(arrive: () => void): void {
+    this.#lastDown = Math.max(this.#lastDown, this.#components.nowMs() + this.#options.latencyMs());
+    this.#components.carry(this.server, this.client, this.#lastDown, () => this.#messagesDown.shift()?.());
+    this.#messagesDown.push(arrive);
   }
 
   #up(id: number, body: NonNullable<BodyOf<Req>>): void {
     const message = this.#options.copyRequest({ id, body } as unknown as Req) as unknown as { body: Body };
-    this.#lastUp = Math.max(this.#lastUp, this.#components.nowMs() + this.#options.latencyMs());
-    this.#components.carry(this.client, this.server, this.#lastUp, () => this.#messagesUp.shift()?.());
-    this.#messagesUp.push(() => {
-      if (!this.#open) return;
+    this.#carryUp(() => {
+      if (!this.#isServed) return;
       const delivered = {
         from: this.client,
         to: this.server,
@@ -304,11 +341,9 @@ class MemoryStream<Req extends RpcMessage, Res extends RpcMessage>
   }
 
   #down(id: number, body: NonNullable<BodyOf<Res>>): void {
-    if (!this.#open) return;
+    if (!this.#isServed) return;
     const message = this.#options.copyReply({ id, body } as unknown as Res) as unknown as { body: Body };
-    this.#lastDown = Math.max(this.#lastDown, this.#components.nowMs() + this.#options.latencyMs());
-    this.#components.carry(this.server, this.client, this.#lastDown, () => this.#messagesDown.shift()?.());
-    this.#messagesDown.push(() => {
+    this.#carryDown(() => {
       if (!this.#open) return;
       const delivered = {
         from: this.server,
