@@ -9,6 +9,7 @@ import {
   RaftSnapshotMeta,
 } from '../../../src/gen/ringfs/v1/raft.ts';
 import type { KvWrite } from '../../../src/ports/kv-store.ts';
+import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
 import {
   decodeEntry,
   decodeHardState,
@@ -100,6 +101,7 @@ export class ClusterChecks {
   readonly #delegations: DelegationCheck;
   /** The highest version of each inode in the answers to commits. */
   readonly #versions = new Map<number, number>();
+  readonly #ahead = new Map<number, { readonly version: number; readonly untilMs: number }>();
 
   constructor(world: SimWorld) {
     this.#world = world;
@@ -240,10 +242,21 @@ export class ClusterChecks {
     }
   }
 
+  /** The same for an answer ahead of the cluster. It counts only while it cannot be lost yet. */
+  changedAhead(touched: readonly TouchedInode[]): void {
+    if (this.#world.options.lateEnds === 0) return;
+    const untilMs = this.#world.nowMs + DELEGATION_PATIENCE_MS / 2;
+    for (const { attr } of touched)
+      if (attr !== undefined) this.#ahead.set(attr.ino, { version: attr.version, untilMs });
+  }
+
   /** A cache must not be older than an answered commit, even if no operation reads it. */
   cached(client: string, attr: Attr | undefined): void {
-    const answered = (attr && this.#versions.get(attr.ino)) ?? 0;
-    if (attr === undefined || attr.version >= answered) return;
+    if (attr === undefined) return;
+    const ahead = this.#ahead.get(attr.ino);
+    const pending = ahead !== undefined && this.#world.nowMs < ahead.untilMs ? ahead.version : 0;
+    const answered = Math.max(this.#versions.get(attr.ino) ?? 0, pending);
+    if (attr.version >= answered) return;
     const message = `${client} caches version ${attr.version} of inode ${attr.ino}, which has ${answered}`;
     this.#world.fail(new Violation('stale-cache', message));
   }

@@ -74,6 +74,7 @@ export interface Playground {
 }
 
 const FILES_KNOWN = 6;
+const GLANCE_MS = 10;
 
 /** One life of a client machine: the production client, and callers that use it. */
 export class SimClient {
@@ -148,9 +149,11 @@ export class SimClient {
 
   /** Starts the callers. They end when the faults are repaired. */
   start(fibers: number): void {
-    for (let i = 0; i < fibers; i++) {
+    const callers = Array.from({ length: fibers }, (_, i) => this.#fiber(`${this.name}/${i}`));
+    if (this.#c.world.options.lateEnds > 0) callers.push(this.#glance());
+    for (const caller of callers) {
       this.#running += 1;
-      this.#fiber(`${this.name}/${i}`).then(
+      caller.then(
         () => {
           this.#running -= 1;
         },
@@ -195,6 +198,18 @@ export class SimClient {
           who,
         );
       }
+    }
+  }
+
+  /** Checks the cache again and again, also while the callers wait for a leader. */
+  async #glance(): Promise<void> {
+    const { world, checks } = this.#c;
+    const { files, directories } = this.#playground;
+    while (!world.healing && !this.#hasOwnNumbers) {
+      for (const ino of [...files.flat().map(Number), ...directories.values()]) {
+        checks.cached(this.name, this.client.cached.attr(ino as Ino));
+      }
+      await this.process.sleep(GLANCE_MS);
     }
   }
 
@@ -243,11 +258,11 @@ export class SimClient {
 
   #choose(group: number): FileCall {
     const random = this.#random;
-    const directory = (): string => `g${group}${random.below(2) === 0 ? 'a' : 'b'}`;
+    const { naming, directories } = this.#c.world.options;
+    const directory = (): string => `g${group}${random.below(directories) === 0 ? 'a' : 'b'}`;
     const path = (): string => `${directory()}/n${random.below(this.#c.world.options.names)}`;
     const files = this.#playground.files[group]!;
     const own = this.#keepsToOwn() ? this.#ownFile(group) : undefined;
-    const { naming } = this.#c.world.options;
     const kinds = naming > 0 && random.next() < naming ? 60 : 100;
     const dice = own === undefined ? random.below(files.length === 0 ? 30 : kinds) : 66 + random.below(34);
     const operation = `${this.name}.${++this.#operations}`;
@@ -268,13 +283,16 @@ export class SimClient {
     return { kind: 'read', file };
   }
 
-  /** With `naming`, the names are looked up first, as the kernel does. */
+  /** With `naming`, the names are looked up first. As in the kernel, a lookup may end the call. */
   async #performWithLookups(group: number, input: FileCall, who: string): Promise<void> {
     const paths = input.kind === 'rename' ? [input.from, input.to] : 'path' in input ? [input.path] : [];
+    const exists: boolean[] = [];
     for (const path of this.#c.world.options.naming > 0 ? paths : []) {
-      await this.perform(group, { kind: 'lookup', path }, who);
+      const found = await this.perform(group, { kind: 'lookup', path }, who);
+      exists.push(found?.ok === true && found.file !== undefined);
     }
-    await this.perform(group, input, who);
+    const fails = exists[0] === (input.kind === 'create' || input.kind === 'link');
+    if (!fails || this.#random.below(8) === 0) await this.perform(group, input, who);
   }
 
   /** Performs one operation and records it. Undefined: the outcome is unknown. */
@@ -309,16 +327,23 @@ export class SimClient {
   ): Promise<O | { readonly ok: false; readonly error: string } | undefined> {
     const { histories, world } = this.#c;
     const open = histories.begin(part, who, input);
+    const startMs = world.nowMs;
+    // A new leader shows changes that are not answered yet, and that a cache under an old lease
+    // lacks (docs/internals/leases.md). No order explains that, so `#glance` checks the caches.
+    const end = (output: Output, hint?: number): void => {
+      if (world.options.lateEnds > 0 && isRead(input) && world.nowMs === startMs) open.forget();
+      else this.#answered(part, open.end(output, hint));
+    };
     try {
       const { output, hint } = await execute();
-      this.#answered(part, open.end(output, hint));
+      end(output, hint);
       onAnswer?.(output);
       return output;
     } catch (error) {
       const { code } = asFsError(error);
       if (ANSWERS.has(code)) {
         const output = { ok: false, error: code } as const;
-        this.#answered(part, open.end(output));
+        end(output);
         return output;
       }
       world.trace(`${who} ${input.kind} fails: ${code}`);
@@ -415,7 +440,9 @@ export class SimClient {
     const { session, changesPending } = this.client.stats();
     this.#session = session;
     this.#c.checks.changes.answered(this.name, ops, ok.touched, calledAt);
-    if (changesPending === 0 && !this.#hasOwnNumbers) this.#c.checks.changed(ok.touched);
+    if (this.#hasOwnNumbers) return ok;
+    if (changesPending === 0) this.#c.checks.changed(ok.touched);
+    else this.#c.checks.changedAhead(ok.touched);
     return ok;
   }
 

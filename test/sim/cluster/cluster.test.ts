@@ -22,6 +22,8 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['looks', 1],
   ['walks', 1],
   ['turns', 1],
+  ['busy', 1],
+  ['failover', 1],
   ['calm', 1],
 ];
 
@@ -70,6 +72,7 @@ describe('the simulated metadata cluster', () => {
       t.diagnostic(JSON.stringify(total));
       assert.equal(total.undecided, 0);
       assert.ok(total.operations > 40 * seeds, `${total.operations} operations`);
+      if (profile === 'busy') assert.ok(total.changesAhead > 100, `${total.changesAhead} changes ahead`);
       if (profile !== 'mixed') return;
       // A simulation without faults proves nothing.
       const rare: readonly (keyof SimCounts)[] = [

@@ -163,10 +163,11 @@ const CASES: readonly Case[] = [
   {
     mistake: 'outstay-turn',
     checks: ['linearizability', 'order'],
-    profile: 'turns',
-    from: 3,
+    profile: 'busy',
+    from: 7,
     options: { seconds: 1 },
   },
+  { mistake: 'no-grace-period', checks: ['stale-cache'], profile: 'failover', from: 5 },
   { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 30 },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];

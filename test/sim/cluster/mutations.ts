@@ -17,6 +17,7 @@ import {
 import type { KvWrite } from '../../../src/ports/kv-store.ts';
 import type { RpcConnection } from '../../../src/ports/rpc.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
+import { GracePeriod } from '../../../src/server/meta/leader/grace-period.ts';
 import { LeaseTable } from '../../../src/server/meta/leader/leases.ts';
 import { Loans } from '../../../src/server/meta/leader/loans.ts';
 import {
@@ -373,6 +374,8 @@ export const MUTATIONS = {
   'handle-past-cover': {
     methods: (mock) => mock.method(DelegationTable.prototype, 'possibleCovers', () => []),
   },
+  /** A new leader answers changes while leases of the old one are in use. */
+  'no-grace-period': { methods: (mock) => mock.method(GracePeriod.prototype, 'wait', () => undefined) },
   /** The client acknowledges recalls but keeps its cache. */
   'ignore-recalls': {
     connector: (connector) => ({

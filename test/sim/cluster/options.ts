@@ -26,6 +26,8 @@ export const DEFAULTS = {
   trading: 0,
   /** Share of operations that are surely about names, and make no hard link. */
   naming: 0,
+  /** The directories of each pair that are used: 1 or 2. */
+  directories: 2,
   /** Names in each directory. */
   names: 3,
   /** Share of operations that lock or unlock. */
@@ -49,6 +51,11 @@ export const DEFAULTS = {
   /** Share of snapshot streams that break. */
   snapshotLoss: 0.1,
   streamBreaks: 0.3,
+  /**
+   * 1: the end of a client stream travels as its messages do, so a cut hides it. Caches are then
+   * checked by their versions, and their answers stay out of the histories.
+   */
+  lateEnds: 0,
   /** Cuts between a client and all servers. */
   clientCuts: 0.08,
   clientCutMs: 5_000,
@@ -118,6 +125,7 @@ export const FAULTS = [
   'straggling',
   'snapshotLoss',
   'streamBreaks',
+  'lateEnds',
   'clientCuts',
   'leaderCuts',
   'holderCuts',
@@ -145,6 +153,28 @@ export const FAULTS = [
 ] as const satisfies readonly OptionName[];
 
 const NO_FAULTS: Partial<SimOptions> = Object.fromEntries(FAULTS.map((name) => [name, 0]));
+
+const TURNS: Partial<SimOptions> = {
+  ...NO_FAULTS,
+  streamBreaks: 0.15,
+  holderCuts: 0.03,
+  clientCrashes: 0.03,
+  kills: 0.05,
+  transfers: 0.1,
+  pauses: 0.1,
+  drift: 0.015,
+  slowReads: 0.1,
+  groups: 1,
+  workingAhead: 1,
+  seconds: 3,
+  thinkMs: 1,
+  delayMs: 1,
+  diskMs: 0.5,
+  fibers: 1,
+  naming: 0.97,
+  names: 6,
+  locking: 0.01,
+};
 
 export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
   mixed: {},
@@ -339,26 +369,37 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     thinkMs: 10,
   },
   /** All clients are busy in the same directories, and take turns there. */
-  turns: {
+  turns: TURNS,
+  /** The same in one directory, and with quick reads. So each turn has many changes. */
+  busy: {
+    ...TURNS,
+    directories: 1,
+    slowReads: 0.003,
+    seconds: 1.5,
+    thinkMs: 0.4,
+    delayMs: 0.5,
+    transfers: 0.3,
+  },
+  /** Leaders change while clients are cut off, and these go on reading under their old leases. */
+  failover: {
     ...NO_FAULTS,
-    streamBreaks: 0.15,
-    holderCuts: 0.03,
-    clientCrashes: 0.03,
-    kills: 0.05,
-    transfers: 0.1,
-    pauses: 0.1,
+    lateEnds: 1,
+    transfers: 2,
+    kills: 0.1,
+    clientCuts: 2,
+    clientCutMs: 1_000,
+    leaderCuts: 0.2,
     drift: 0.015,
-    slowReads: 0.1,
-    groups: 1,
+    groups: 3,
+    straying: 0.6,
+    looking: 1,
+    owning: 0.4,
     workingAhead: 1,
-    seconds: 3,
-    thinkMs: 1,
+    fibers: 3,
+    locking: 0.02,
+    seconds: 4,
+    thinkMs: 30,
     delayMs: 1,
-    diskMs: 0.5,
-    fibers: 1,
-    naming: 0.97,
-    names: 6,
-    locking: 0.01,
   },
   calm: NO_FAULTS,
 };

@@ -136,6 +136,7 @@ class Simulation implements Breakable {
       {
         latencyMs: () => 0.1 + random.next() * world.options.delayMs,
         keepaliveMs: 1_500,
+        endsLate: world.options.lateEnds > 0,
         process: (name) => {
           const process = this.#processes.get(name) ?? dead;
           return { timers: process, run: (action) => process.run(action) };
