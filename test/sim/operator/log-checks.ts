@@ -34,6 +34,8 @@ export class LogChecks {
    * Blocks of the files that a recovery has lost. They must stay until the operator releases them.
    */
   #guarded: ReadonlySet<BlockId> = new Set();
+  /** Blocks that commits have named since the recovery. Set until `guard` is called. */
+  #named: Set<string> | undefined;
 
   constructor(world: OperatorWorld) {
     this.#world = world;
@@ -46,7 +48,7 @@ export class LogChecks {
       onInstalled: () => this.#world.trace(`${id} has installed a snapshot`),
       onStateOpened: () => undefined,
       onLogWrite: (batch) => {
-        if (!isOwn() || (!this.isAtBase && !this.isGuarding)) return;
+        if (!isOwn() || (!this.isAtBase && !this.isGuarding && this.#named === undefined)) return;
         for (const write of batch) {
           const { key } = write;
           if (write.type !== 'put' || key.length !== ENTRY_KEY.length || key[0] !== ENTRY_KEY[0]) continue;
@@ -68,9 +70,17 @@ export class LogChecks {
     };
   }
 
+  /** A recovery begins. The log shows its references before the stored rows do. */
+  recovering(): void {
+    this.#guarded = new Set();
+    this.#named = new Set();
+  }
+
   /** Fewer blocks do not set the brake. */
   guard(blocks: readonly BlockId[]): void {
-    this.#guarded = new Set(blocks.length >= OTHER_HISTORY_COPIES_MIN ? blocks : []);
+    const rowless = blocks.filter((id) => this.#named?.has(id) !== true);
+    this.#named = undefined;
+    this.#guarded = new Set(rowless.length >= OTHER_HISTORY_COPIES_MIN ? rowless : []);
   }
 
   get isGuarding(): boolean {
@@ -79,8 +89,9 @@ export class LogChecks {
 
   /** A mount that stood still may replay a lost file at any time. Its blocks then get rows. */
   #onOps(ops: readonly Op[]): void {
-    const named = new Set(ops.flatMap(extentsSentBy).map(({ blockId }) => toHex(blockId)));
-    this.guard([...this.#guarded].filter((id) => !named.has(id)));
+    const named = this.#named ?? new Set();
+    for (const { blockId } of ops.flatMap(extentsSentBy)) named.add(toHex(blockId));
+    if (this.isGuarding) this.guard([...this.#guarded].filter((id) => !named.has(id)));
   }
 
   #onCommand(id: string, disk: MetaDisk, { body }: Command): void {

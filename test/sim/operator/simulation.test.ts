@@ -10,7 +10,7 @@ const FOUND: readonly number[] = [
   17, // The log of an old image passed the index of the block nodes, and blocks were deleted.
   26, // Two recoveries soon after a third one gave the same inode numbers.
   28, // The blocks of a lost history were collected a few at a time, below the brake's threshold.
-  1369811412, // Blocks that a late replay had named again still counted as those of lost files.
+  1369811412, // Blocks of a late replay counted as lost, because their rows were not stored yet.
   2197151454, // A program appended to a file that it deleted at the same time.
   3096850479, // An old image was accepted once its log was compacted.
   3133906218, // The audit compared stores that had not written their last entry yet.

@@ -155,7 +155,7 @@ async function beginAnew(
   ledger.goBackTo(kept);
   site.wentBack = true;
   logs.isAtBase = false;
-  logs.guard([]);
+  logs.recovering();
   await site.sleep(site.between(0, 2_000));
   await start();
   const { disk } = await site.leader();
