@@ -10,7 +10,7 @@ import { Script } from 'node:vm';
 import { crc32 } from 'node:zlib';
 
 /** A file has about 3 MiB. This is room for all commands of one build. */
-const FOLDER_BYTES_MAX = 128 << 20;
+const FOLDER_BYTES_MAX = 256 << 20;
 /** V8 does not check the content of its cache, and may crash on a damaged one. */
 const CHECKSUM_BYTES = 4;
 
