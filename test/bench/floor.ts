@@ -5,12 +5,13 @@
  *
  *     node FLAGS dist/test/bench/floor.js [folder]
  *
- * FLAGS and the environment are those of the `ringfs` script.
+ * FLAGS and the environment are those of the `ringfs` script. Each result has a rate, and the CPU
+ * time of the whole machine for one unit. `content-cost.ts` measures the same for a file system.
  */
 import { execFileSync, fork } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, open, readdir, rm } from 'node:fs/promises';
+import { constants, mkdir, mkdtemp, open, readdir, rm } from 'node:fs/promises';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -26,11 +27,15 @@ import {
   type ServerDuplexStream,
 } from '@grpc/grpc-js';
 import { forEachLimited } from '../../src/base/async.ts';
+import { BLOCK_LEAF_BYTES } from '../../src/base/limits.ts';
 import { hashBlock } from '../../src/content/block-hash.ts';
 import { CLIENT_OPTIONS, SERVER_OPTIONS } from '../../src/io/grpc/channel-options.ts';
 import { raiseConnectionWindow, raiseStreamWindow } from '../../src/io/grpc/server-window.ts';
+import { freeBuffer } from '../../src/io/os/own-buffer.ts';
+import { DirectReads } from '../../src/io/segments/direct-reads.ts';
 import { localSegmentFiles, type SegmentFile } from '../../src/io/segments/files.ts';
 import { ClusterKey, formatClusterKey, SECRET_BYTES } from '../../src/io/tls/cluster-key.ts';
+import { type Cost, costOf } from './machine-cpu.ts';
 
 const MIB = 1024 * 1024;
 const DAY_MS = 86_400_000;
@@ -39,9 +44,12 @@ interface Load {
   readonly bytes: number;
   readonly count: number;
   readonly inFlight: number;
+  /** Units of the result in one message. */
+  readonly units: number;
 }
-const STREAM: Load = { bytes: 4 * MIB, count: 128, inFlight: 6 };
-const APPENDS: Load = { bytes: 512, count: 2000, inFlight: 1 };
+const STREAM: Load = { bytes: 4 * MIB, count: 128, inFlight: 6, units: 4 };
+const APPENDS: Load = { bytes: 512, count: 2000, inFlight: 1, units: 1 };
+const LEAVES: Load = { bytes: BLOCK_LEAF_BYTES, count: 2000, inFlight: 1, units: 1 };
 
 type Transport = 'tls' | 'grpc';
 
@@ -152,7 +160,7 @@ async function serve({ transport, folder, messageBytes, nextPort }: NodeTask): P
     hashBlock(message);
     const stored = file.write([message], offset).then(() => file.sync());
     offset += messageBytes;
-    return Promise.all([stored, forward?.(message)]);
+    return Promise.all([stored, forward?.(message)]).then(() => freeBuffer(message));
   };
   process.send?.(
     await (transport === 'tls' ? listenTls(identity, messageBytes, sink) : listenGrpc(identity, sink)),
@@ -160,16 +168,13 @@ async function serve({ transport, folder, messageBytes, nextPort }: NodeTask): P
   process.on('disconnect', () => process.exit());
 }
 
-async function perSecond(
-  { count, inFlight }: Load,
-  work: (index: number) => Promise<unknown>,
-): Promise<number> {
-  const startMs = performance.now();
-  await forEachLimited([...new Array(count).keys()], inFlight, async (index) => void (await work(index)));
-  return (count * 1000) / (performance.now() - startMs);
+function run({ count, inFlight, units }: Load, work: (index: number) => Promise<unknown>): Promise<Cost> {
+  return costOf(count * units, () =>
+    forEachLimited([...new Array(count).keys()], inFlight, async (index) => void (await work(index))),
+  );
 }
 
-async function throughChain(transport: Transport, folders: readonly string[], load: Load): Promise<number> {
+async function throughChain(transport: Transport, folders: readonly string[], load: Load): Promise<Cost> {
   let nextPort: number | undefined;
   const nodes = [];
   for (const folder of folders) {
@@ -180,60 +185,78 @@ async function throughChain(transport: Transport, folders: readonly string[], lo
   }
   const send = senderTo(transport, nextPort!);
   const data = randomBytes(load.bytes);
-  const write = (): Promise<number> =>
-    perSecond(load, () => {
+  const write = (): Promise<Cost> =>
+    run(load, () => {
       hashBlock(data);
       return send(data);
     });
   // The first pass pays for the compiler and for new memory.
   await write();
-  const rate = await write();
+  const cost = await write();
   for (const node of nodes) node.disconnect();
-  return rate;
+  return cost;
 }
 
 /** Only the writes and syncs, in this process. */
-async function toDisk(folders: readonly string[], load: Load): Promise<number> {
+async function toDisk(folders: readonly string[], load: Load): Promise<Cost> {
   const files = await Promise.all(folders.map(newFile));
   const data = randomBytes(load.bytes);
-  const rate = await perSecond(load, (index) =>
+  const cost = await run(load, (index) =>
     Promise.all(files.map((file) => file.write([data], index * data.length).then(() => file.sync()))),
   );
   for (const file of files) await file.close();
-  return rate;
+  return cost;
 }
 
-async function coldRead(folder: string, check: (data: Uint8Array) => unknown): Promise<number> {
+async function coldRead(folder: string, check: (data: Uint8Array) => unknown): Promise<Cost> {
   const file = join(folder, (await readdir(folder))[0]!);
   execFileSync('dd', [`if=${file}`, 'iflag=nocache', 'count=0', 'status=none']);
   const handle = await open(file);
   const { bytes } = STREAM;
-  const rate = await perSecond(STREAM, async (index) =>
+  const cost = await run(STREAM, async (index) =>
     check((await handle.read(Buffer.allocUnsafe(bytes), 0, bytes, index * bytes)).buffer),
   );
   await handle.close();
-  return rate;
+  return cost;
+}
+
+/** One leaf at a time, at random, past the page cache. */
+async function leafReads(folder: string, check: (data: Uint8Array) => unknown): Promise<Cost> {
+  const handle = await open(
+    join(folder, (await readdir(folder))[0]!),
+    constants.O_RDONLY | constants.O_DIRECT,
+  );
+  const [reads, leaf] = [DirectReads.make()!, Buffer.alloc(LEAVES.bytes)];
+  const cost = await run(LEAVES, async () => {
+    await reads.read(handle, leaf, randomInt(STREAM.bytes * STREAM.count - leaf.length));
+    check(leaf);
+  });
+  await handle.close();
+  return cost;
 }
 
 async function measure(parent: string): Promise<void> {
   const directory = await mkdtemp(join(parent, 'bench-floor-'));
   const copies = (name: string) => [join(directory, `${name}1`), join(directory, `${name}2`)] as const;
-  const mib = (blocks: number): number => Math.round((blocks * STREAM.bytes) / MIB);
   try {
     const results = {
-      writeMiBPerS: {
-        disk: mib(await toDisk(copies('a'), STREAM)),
-        tls: mib(await throughChain('tls', copies('b'), STREAM)),
-        grpc: mib(await throughChain('grpc', copies('c'), STREAM)),
+      writeMiB: {
+        disk: await toDisk(copies('a'), STREAM),
+        tls: await throughChain('tls', copies('b'), STREAM),
+        grpc: await throughChain('grpc', copies('c'), STREAM),
       },
-      readMiBPerS: {
-        disk: mib(await coldRead(copies('b')[0], () => {})),
-        hashed: mib(await coldRead(copies('b')[1], hashBlock)),
+      readMiB: {
+        disk: await coldRead(copies('b')[0], () => {}),
+        hashed: await coldRead(copies('b')[1], hashBlock),
       },
-      appendsPerS: {
-        disk: Math.round(await toDisk(copies('d'), APPENDS)),
-        tls: Math.round(await throughChain('tls', copies('e'), APPENDS)),
-        grpc: Math.round(await throughChain('grpc', copies('f'), APPENDS)),
+      leaves: {
+        disk: await leafReads(copies('c')[0], () => {}),
+        hashed: await leafReads(copies('c')[1], hashBlock),
+      },
+      appends: {
+        disk: await toDisk(copies('d'), APPENDS),
+        tls: await throughChain('tls', copies('e'), APPENDS),
+        grpc: await throughChain('grpc', copies('f'), APPENDS),
       },
     };
     process.stdout.write(`${JSON.stringify(results)}\n`);
