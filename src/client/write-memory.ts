@@ -1,4 +1,4 @@
-import { KIB } from '../../base/limits.ts';
+import { KIB } from '../base/limits.ts';
 
 /** Smaller buffers are cheap as garbage. */
 const REUSED_BYTES_MIN = 128 * KIB;
@@ -17,6 +17,8 @@ export class WriteMemory {
   /** Buffers in use of which no view has left the write path. */
   readonly #owned = new WeakSet<ArrayBufferLike>();
   readonly #idle: { readonly bytes: number; readonly buffer: WeakRef<ArrayBufferLike> }[] = [];
+  /** Committed content that the cluster does not have yet. It is not unflushed data any more. */
+  pinnedBytes = 0;
 
   /** The result may have old content. */
   take(bytes: number): Uint8Array {

@@ -27,12 +27,17 @@ export class CommittedContent {
     if (starts.length === 0) return {};
     const bytes = this.#slices.reduce((sum, slice) => sum + slice.bytes, 0);
     const kept = keptBlocks(this.#core, bytes, () => this.#contents());
-    return { uploadedAt: Math.min(...starts), blocks: { ...kept, unstored, pin: () => this.pin() } };
+    return { uploadedAt: Math.min(...starts), blocks: { ...kept, unstored, pin: () => this.#pin(bytes) } };
   }
 
-  pin(): () => void {
+  #pin(bytes: number): () => void {
+    const { memory } = this.#core.inodes;
     this.#pins++;
-    return () => this.unpin();
+    memory.pinnedBytes += bytes;
+    return () => {
+      memory.pinnedBytes -= bytes;
+      this.unpin();
+    };
   }
 
   unpin(): void {

@@ -6,6 +6,7 @@ import { withoutSuidSgid } from '../../base/posix.ts';
 import type { Piece } from '../../content/extents.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Instant } from '../../ports/clock.ts';
+import type { WriteMemory } from '../write-memory.ts';
 import { DirtyBuffer } from './dirty-buffer.ts';
 import {
   VFS_DIRTY_RUNS_MAX,
@@ -14,7 +15,6 @@ import {
   VFS_STREAM_LOOKS_MAX,
 } from './limits.ts';
 import { overlay, type Range, sizeWithLayers } from './overlay.ts';
-import type { WriteMemory } from './write-memory.ts';
 import type { OpenSlice, WriteSlice } from './write-slice.ts';
 
 /**

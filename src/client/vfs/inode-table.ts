@@ -1,8 +1,8 @@
 import type { Ino } from '../../base/ids.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import { WriteMemory } from '../write-memory.ts';
 import { InodeState } from './inode-state.ts';
 import type { VfsOptions } from './options.ts';
-import { WriteMemory } from './write-memory.ts';
 
 /** Inodes that are open on this mount or have unflushed data. */
 export class InodeTable {

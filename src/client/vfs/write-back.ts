@@ -58,8 +58,8 @@ export class WriteBack {
    * within the write-back delay.
    */
   wrote(state: InodeState): void {
-    const { blocks, budget } = this.#core;
-    blocks.makeRoom(budget.usedBytes + blocks.bytes);
+    const { blocks, budget, inodes } = this.#core;
+    blocks.makeRoom(budget.usedBytes + inodes.memory.pinnedBytes);
     this.#flusher.upload(state, state.lastSequence);
     if (state.slices.length > VFS_SLICES_MAX) this.#flushInBackground(state, state.lastSequence);
     this.#armTimer();

@@ -21,8 +21,8 @@ const memberOf = (object: object, name: string): symbol | undefined =>
 let socketMembers: readonly (symbol | undefined)[] | undefined;
 
 /**
- * From now on, `stream` emits no `data`. `onChunk` gets its bytes, also while it is paused, and must
- * copy them before it returns. The stream must have no buffered bytes.
+ * From now on, `stream` emits no `data`. `onChunk` gets its bytes, also while it is paused, and
+ * must copy them before it returns. The stream must have no buffered bytes.
  *
  * Returns the function that has to follow each `resume`. Undefined if nothing has changed, because
  * Node.js lacks a member.

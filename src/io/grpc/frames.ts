@@ -83,8 +83,8 @@ export class FrameReader {
   }
 
   /**
-   * Like `add`, for the first `length` bytes of a buffer that the caller uses again. False: they lie
-   * in the middle of a message, so `next` has nothing new.
+   * Like `add`, for the first `length` bytes of a buffer that the caller uses again. False: they
+   * lie in the middle of a message, so `next` has nothing new.
    */
   addCopy(bytes: Buffer, length: number): boolean {
     const partial = this.#chunks.length === 0 ? this.#partial : undefined;

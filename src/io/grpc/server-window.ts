@@ -14,7 +14,7 @@ interface ServerInternals {
  * `grpc-node.flow_control_window` for clients only. With the default of 64 KiB, an upload waits for
  * a window update after every 64 KiB and has less than half of the throughput (measured).
  *
- * A frame may fill the window. That helps other gRPC clients: Node.js sends frames of 16 KiB anyway.
+ * A frame may fill the window. That helps other gRPC clients: Node.js always sends 16 KiB.
  *
  * Returns false if grpc-js has changed inside. Then the default windows stay, and uploads are
  * slower.

@@ -8,7 +8,7 @@ import { hasOwnBuffer } from './own-buffer.ts';
 
 /** A smaller block is hashed in less time than its two messages take. */
 const BLOCK_BYTES_MIN = 512 * KIB;
-/** The thread starts after so many bytes of large blocks. Its start costs as much as hashing them. */
+/** The thread starts after so many bytes of large blocks. Hashing them costs as much. */
 const START_BYTES = 32 * MIB;
 /** It ends after this time without blocks, and gives its memory back. */
 const IDLE_MS = 60_000;

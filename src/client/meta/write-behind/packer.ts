@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import { raceAbort } from '../../../base/async.ts';
-import { concatBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { INLINE_BYTES_MAX } from '../../../base/limits.ts';
 import { storePack } from '../../../content/block-upload.ts';
 import { extentsSentBy } from '../../../core/namespace/operations.ts';
@@ -15,6 +15,7 @@ import {
   PACK_PROMPT_MS,
   PACK_WAIT_MS,
 } from '../../limits.ts';
+import { WriteMemory } from '../../write-memory.ts';
 import type { BatchBody } from '../commits/commit-entry.ts';
 
 export interface PackerComponents {
@@ -31,6 +32,7 @@ export interface PackerComponents {
  */
 export class Packer {
   readonly #c: PackerComponents;
+  readonly #memory = new WriteMemory();
   #pausedUntilMs = 0;
   #bytesMax = BATCH_BYTES_MAX;
 
@@ -54,14 +56,24 @@ export class Packer {
     const extents = changes.flatMap(({ ops }) => ops.flatMap(packableExtents));
     const bytes = extents.reduce((sum, { length }) => sum + length, 0);
     if (bytes <= INLINE_BYTES_MAX || !this.ready) return undefined;
-    return this.#pack(changes, extents).then((packed) =>
+    return this.#pack(changes, this.#join(extents, bytes)).then((packed) =>
       batches.map((batch) => ({ ...batch, changes: packed.splice(0, batch.changes.length) })),
     );
   }
 
-  async #pack(changes: Change[], extents: readonly Extent[]): Promise<Change[]> {
+  #join(extents: readonly Extent[], bytes: number): Uint8Array {
+    const data = this.#memory.take(bytes);
+    let end = 0;
+    for (const { inline } of extents) {
+      data.set(inline, end);
+      end += inline.length;
+    }
+    assert(end === bytes, 'no old content stays in a pack');
+    return data;
+  }
+
+  async #pack(changes: Change[], data: Uint8Array): Promise<Change[]> {
     const { blocks, timers, logger, seenIndex } = this.#c;
-    const data = concatBytes(extents.map(({ inline }) => inline));
     const late = new AbortController();
     const timer = timers.after(PACK_WAIT_MS, () =>
       late.abort(new Error(`not stored within ${PACK_WAIT_MS} ms`)),
@@ -70,6 +82,7 @@ export class Packer {
     try {
       const stored = storePack({ meta: { seenIndex }, blocks }, data, late.signal);
       const pack = await raceAbort(stored, late.signal);
+      this.#memory.give(data);
       const next = timers.nowMs() - startMs <= PACK_PROMPT_MS ? Math.max(this.#bytesMax, 3 * data.length) : 0;
       this.#bytesMax = Math.min(PACK_BYTES_MAX, Math.max(BATCH_BYTES_MAX, next));
       return referringTo(changes, pack);
