@@ -3,7 +3,7 @@ import { FsError } from '../../base/errno.ts';
 import type { BlockId, Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { countsByBlock } from '../../core/namespace/read-reclaim.ts';
-import type { MetaRequest, ReadDirRequest, StatFsReply } from '../../gen/ringfs/v1/meta.ts';
+import type { MetaRequest, StatFsReply } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr, Chunk } from '../../gen/ringfs/v1/namespace.ts';
 import type { CachedTree } from '../../ports/meta-service.ts';
 import type { ValuesOf } from '../../ports/rpc.ts';
@@ -15,6 +15,7 @@ import type { DirectoryPage, Layout, MetaCache } from './cache/meta-cache.ts';
 import { Xattrs } from './cache/xattr-cache.ts';
 import type { MetaAnswer, MetaQuestion, MetaRequests } from './connection/meta-requests.ts';
 import { NameWalk } from './read-ahead/name-walk.ts';
+import { NextPages, type PageRequest } from './read-ahead/next-pages.ts';
 import { ReadAhead } from './read-ahead/read-ahead.ts';
 import type { WriteBehind } from './write-behind/write-behind.ts';
 
@@ -41,6 +42,7 @@ export class MetaReads {
   readonly #listing = new ListingChoice();
   readonly #walk: NameWalk;
   readonly #ahead: ReadAhead;
+  readonly #pages: NextPages;
   /** Reads that the cache could answer, and those that it could not. */
   protected hits = 0;
   protected misses = 0;
@@ -53,6 +55,7 @@ export class MetaReads {
   constructor(components: MetaReadsComponents) {
     this.#c = components;
     this.#walk = new NameWalk(components.cache);
+    this.#pages = new NextPages(components.cache, (request) => this.#page(request, undefined));
     this.#ahead = new ReadAhead({
       cache: components.cache,
       nowMs: () => components.runningTime.nowMs(),
@@ -155,15 +158,15 @@ export class MetaReads {
     withAttrs: boolean,
     signal?: AbortSignal,
   ): Promise<DirectoryPage> {
-    const loading = after.length === 0 ? this.#ahead.listing(ino, 'listing') : undefined;
+    const loading = after.length === 0 ? this.#ahead.listing(ino, 'listing') : this.#pages.underway(ino);
     if (loading !== undefined) await this.#c.deadline('readdir', signal).race(loading);
-    return await this.#page({ ino, after, limit, withAttrs }, signal);
+    const request = { ino, after, limit, withAttrs };
+    const page = await this.#page(request, signal);
+    this.#pages.read(request, page);
+    return page;
   }
 
-  async #page(
-    request: ReadDirRequest & { ino: Ino },
-    signal: AbortSignal | undefined,
-  ): Promise<DirectoryPage> {
+  async #page(request: PageRequest, signal: AbortSignal | undefined): Promise<DirectoryPage> {
     const { ino, after, limit, withAttrs } = request;
     const isRecalled = this.#c.cache.entriesSince(ino) !== undefined;
     if (isRecalled) await this.#askAttr(ino, this.#c.deadline('readdir', signal));

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { EMPTY_BYTES } from '../../../src/base/bytes.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
+import { READDIR_ENTRIES_MAX } from '../../../src/base/limits.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
@@ -186,6 +187,30 @@ describe('a tree that a client has not seen', () => {
     );
     for (const { ino } of files) await tree.run(tree.read(ino));
     assert.ok(tree.reads() <= 20, `${tree.reads()} requests for 400 files`);
+  });
+
+  it('has the next page of a large directory ready, and asks for none twice', async () => {
+    const tree = await ColdTree.of([], 0);
+    const count = 3 * READDIR_ENTRIES_MAX + 1;
+    for (let first = 0; first < count; first += 250) {
+      const numbers = Array.from({ length: Math.min(250, count - first) }, (_, i) => first + i);
+      await tree.run(tree.writer.commit(numbers.map((i) => mkfile(tree.top, `f${i}`))));
+    }
+    // A look that brings changes would recall the first page.
+    await tree.run(tree.writer.durable());
+    await tree.cluster.timers.advance(100);
+    const waits: boolean[] = [];
+    const names = new Set<string>();
+    for (let [after, end] = [EMPTY_BYTES, false]; !end; ) {
+      const reading = tree.reader.readdir(tree.top, after, READDIR_ENTRIES_MAX, true);
+      waits.push((await tree.roundTrips(reading)) > 0);
+      const page = await reading;
+      for (const { name } of page.entries) names.add(text(name));
+      [after, end] = [page.entries.at(-1)!.name, page.end];
+      await tree.cluster.timers.advance(10);
+    }
+    assert.deepEqual(waits, [true, true, false, false]);
+    assert.deepEqual([names.size, tree.reads()], [count, 4]);
   });
 
   it('is delegated to a client that removes it, before the client gets there', async () => {
