@@ -150,8 +150,8 @@ export class GrantPolicy {
   #endPause(directory: number): void {
     const pause = this.#pauses.peek(directory);
     const nowMs = this.#c.timers.nowMs();
-    if (pause !== undefined && pause.untilMs > nowMs)
-      this.#pauses.set(directory, { ...pause, untilMs: nowMs });
+    if (pause === undefined || pause.untilMs <= nowMs) return;
+    this.#pauses.set(directory, { ...pause, untilMs: nowMs });
   }
 
   pauseLeftMs(directory: number): number {
@@ -203,8 +203,9 @@ export class GrantPolicy {
       if (directory === undefined) return;
       // The home of a file with several names may be outside.
       const root = this.#c.rootOf(session);
-      if (root === undefined || (await this.#c.isInside(directory, root)))
+      if (root === undefined || (await this.#c.isInside(directory, root))) {
         this.proposeGrant(session, directory);
+      }
     } catch (error) {
       this.#c.logger.debug({ err: error, ino }, 'a directory could not be read, and is not delegated');
     }
