@@ -246,8 +246,9 @@ export class ClusterChecks {
   changedAhead(touched: readonly TouchedInode[]): void {
     if (this.#world.options.lateEnds === 0) return;
     const untilMs = this.#world.nowMs + DELEGATION_PATIENCE_MS / 2;
-    for (const { attr } of touched)
+    for (const { attr } of touched) {
       if (attr !== undefined) this.#ahead.set(attr.ino, { version: attr.version, untilMs });
+    }
   }
 
   /** A cache must not be older than an answered commit, even if no operation reads it. */

@@ -164,7 +164,7 @@ const CASES: readonly Case[] = [
     mistake: 'outstay-turn',
     checks: ['linearizability', 'order'],
     profile: 'busy',
-    from: 7,
+    from: 11,
     options: { seconds: 1 },
   },
   { mistake: 'no-grace-period', checks: ['stale-cache'], profile: 'failover', from: 5 },
