@@ -7,6 +7,9 @@ import { removeClient, setClient } from './clients.ts';
 import { beginEpoch, initCluster, raiseLevel, setGarbageHold } from './cluster.ts';
 import { applyCommit } from './commit.ts';
 import { delegate, revokeDelegations } from './delegations.ts';
+import { forget } from './history/forget.ts';
+import { keepingPast } from './history/keeping-rows.ts';
+import { createSnapshot, deleteSnapshot, removeSchedule, setSchedule } from './history/snapshots.ts';
 import { CLUSTER_KEY } from './keys.ts';
 import { COMMAND_LEVEL, LEVEL, levelOf } from './level.ts';
 import { reapOrphans } from './orphans.ts';
@@ -55,9 +58,9 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
   }
   switch (body?.$case) {
     case 'commit':
-      return applyCommit(rows, index, body.value);
+      return applyCommit(keepingPast(rows, index), index, body.value);
     case 'batch':
-      return applyBatch(rows, index, body.value);
+      return applyBatch(keepingPast(rows, index), index, body.value);
     case 'delegate':
       return delegate(rows, index, body.value);
     case 'revokeDelegations':
@@ -67,7 +70,7 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
     case 'expireSessions':
       return expireSessions(rows, index, body.value);
     case 'reapOrphans':
-      return reapOrphans(rows, index, body.value);
+      return reapOrphans(keepingPast(rows, index), index, body.value);
     case 'registerBlockNode':
       return registerBlockNode(rows, index, body.value);
     case 'initCluster':
@@ -85,7 +88,7 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
     case 'dropBlocks':
       return dropBlocks(rows, index, body.value);
     case 'repack':
-      return repack(rows, index, body.value);
+      return repack(keepingPast(rows, index), index, body.value);
     case 'checkState':
     case 'stateVerdict':
       // The driver handles these. It hashes or compares the rows as of this entry.
@@ -96,6 +99,16 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
       return setClient(rows, index, body.value);
     case 'removeClient':
       return removeClient(rows, index, body.value);
+    case 'createSnapshot':
+      return createSnapshot(rows, index, body.value);
+    case 'deleteSnapshot':
+      return deleteSnapshot(rows, index, body.value);
+    case 'setSchedule':
+      return setSchedule(rows, index, body.value);
+    case 'removeSchedule':
+      return removeSchedule(rows, index, body.value);
+    case 'forget':
+      return forget(rows, index, body.value);
     case undefined:
       return refused(index, 'EINVAL', 'not a command');
     default:

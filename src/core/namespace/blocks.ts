@@ -1,9 +1,12 @@
-import { assert } from '../../base/assert.ts';
+import { assert, defined } from '../../base/assert.ts';
 import { toBinary } from '../../base/bytes.ts';
 import { BLOCK_ID_BYTES } from '../../base/limits.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
+import type { BlockRow, PackUse } from '../../gen/ringfs/v1/rows.ts';
 import { fail } from './context.ts';
 import type { ExtentDelta } from './extents.ts';
+import { holdKey } from './history/keys.ts';
+import { addToHistory } from './history/totals.ts';
 import { blockKey, condemnedKey, RECLAIM_KEY } from './keys.ts';
 import { changePackUse } from './packs.ts';
 import { BLOCK, CONDEMNED, RECLAIM } from './rows.ts';
@@ -27,27 +30,60 @@ export function applyBlockDelta(rows: Rows, index: number, ino: number, delta: E
     (block) => block.refs !== 0 || block.packedBytes !== 0 || block.packedFar,
   );
   rows.require(blocks.map((block) => blockKey(block.id)));
+  if (rows.past !== undefined) {
+    rows.require(blocks.flatMap(({ id, refs }) => (refs < 0 ? [holdKey(ino, id)] : [])));
+  }
   for (const block of blocks) {
-    const { id, length, refs: change } = block;
-    const key = blockKey(id);
-    const row = rows.read(key, BLOCK);
-    const before = row?.refs ?? 0;
-    const refs = before + change;
-    assert(refs >= 0, 'a block is not released more often than referenced');
+    const { id, length, refs } = block;
+    const row = rows.read(blockKey(id), BLOCK);
     if (row !== undefined && row.length !== length) fail('EINVAL', 'wrong length of the block');
-    if (row !== undefined && row.condemnedAt !== 0) rows.del(condemnedKey(row.condemnedAt, id));
-    const condemnedAt = refs === 0 ? index : 0;
-    if (refs === 0) {
-      // Only this command writes keys with its index, so the store has no such row.
-      rows.knownAbsent(condemnedKey(index, id));
-      rows.write(condemnedKey(index, id), CONDEMNED, { length });
-    }
+    const holds = Number(refs < 0 && rows.past?.hold(ino, id, row?.born ?? 0) === true);
     const pack = changePackUse(rows, index, ino, row?.pack, block);
-    rows.write(key, BLOCK, { refs, length, condemnedAt, version: index, pack });
-    bytes += (Number(refs > 0) - Number(before > 0)) * length;
+    bytes += changeReferences(rows, index, { id, length, refs, holds, pack });
   }
   return bytes;
 }
+
+/** Ends a hold on a block. Returns what `applyBlockDelta` returns. */
+export function releaseHold(rows: Rows, index: number, id: Uint8Array): number {
+  const { length, pack } = defined(rows.read(blockKey(id), BLOCK), 'the row of a held block');
+  return changeReferences(rows, index, { id, length, refs: 0, holds: -1, pack });
+}
+
+interface ReferenceChange {
+  readonly id: Uint8Array;
+  readonly length: number;
+  /** Added to the number of extents. */
+  readonly refs: number;
+  readonly holds: number;
+  readonly pack: PackUse | undefined;
+}
+
+function changeReferences(rows: Rows, index: number, change: ReferenceChange): number {
+  const { id, length, pack } = change;
+  const key = blockKey(id);
+  const row = rows.read(key, BLOCK);
+  const before = row?.refs ?? 0;
+  const refs = before + change.refs + change.holds;
+  const holds = (row?.holds ?? 0) + change.holds;
+  assert(refs >= holds && holds >= 0, 'a block is not released more often than referenced');
+  if (row !== undefined && row.condemnedAt !== 0) rows.del(condemnedKey(row.condemnedAt, id));
+  const condemnedAt = refs === 0 ? index : 0;
+  if (refs === 0) {
+    // Only this command writes keys with its index, so the store has no such row.
+    rows.knownAbsent(condemnedKey(index, id));
+    rows.write(condemnedKey(index, id), CONDEMNED, { length });
+  }
+  const born = before > 0 ? row?.born : rows.past && index;
+  const next = { refs, length, condemnedAt, version: index, pack, born, holds: holds || undefined };
+  rows.write(key, BLOCK, next);
+  const held = Number(isOnlyHeld(next)) - Number(isOnlyHeld(row));
+  if (held !== 0) addToHistory(rows, { heldBytes: held * length });
+  return (Number(refs > 0) - Number(before > 0)) * length;
+}
+
+/** Whether only snapshots keep the block. */
+export const isOnlyHeld = (row: BlockRow | undefined): boolean => row !== undefined && row.refs === row.holds;
 
 /**
  * The blocks of `extents` that must be uploaded again, because copies with the upload index

@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import { toBinary } from '../../base/bytes.ts';
+import { fromBinary, toBinary } from '../../base/bytes.ts';
 
 /**
  * Keys of the state machine's rows (FORMAT.md, "Namespace rows"). A key is a table byte, then
@@ -11,6 +11,7 @@ export const TABLE = {
   driver: 0x00,
   cluster: 0x01,
   counters: 0x02,
+  history: 0x03,
   inode: 0x10,
   dentry: 0x11,
   xattrNames: 0x12,
@@ -29,15 +30,22 @@ export const TABLE = {
   blockNode: 0x50,
   clients: 0x51,
   lock: 0x60,
-  /** Reserved for later tables: quota, snapshot, keyValue, history. */
+  /** Reserved for later tables: quota, keyValue. */
   quota: 0x61,
   snapshot: 0x62,
   lockedInodes: 0x63,
   lockWaiter: 0x64,
   delegation: 0x65,
   sessionGrants: 0x66,
+  schedule: 0x69,
   keyValue: 0x70,
-  history: 0x80,
+  /** The past. history/keys.ts has its keys. */
+  pastInode: 0x80,
+  pastDentry: 0x81,
+  pastChunk: 0x82,
+  pastXattr: 0x83,
+  hold: 0x84,
+  guard: 0x88,
   /** One past the last table of the state machine. */
   end: 0xff,
 } as const;
@@ -65,14 +73,14 @@ export function readU32(bytes: Uint8Array, at: number): number {
   return ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0;
 }
 
-function numberKey(table: number, value: number): Uint8Array {
+export function numberKey(table: number, value: number): Uint8Array {
   const key = new Uint8Array(9);
   key[0] = table;
   putU64(key, 1, value);
   return key;
 }
 
-function numberNameKey(table: number, value: number, name: Uint8Array): Uint8Array {
+export function numberNameKey(table: number, value: number, name: Uint8Array): Uint8Array {
   const key = new Uint8Array(9 + name.length);
   key[0] = table;
   putU64(key, 1, value);
@@ -97,6 +105,7 @@ function bytesKey(table: number, bytes: Uint8Array): Uint8Array {
 
 export const CLUSTER_KEY: Uint8Array = Uint8Array.of(TABLE.cluster);
 export const COUNTERS_KEY: Uint8Array = Uint8Array.of(TABLE.counters);
+export const HISTORY_KEY: Uint8Array = Uint8Array.of(TABLE.history);
 export const RECLAIM_KEY: Uint8Array = Uint8Array.of(TABLE.reclaim);
 export const CLIENTS_KEY: Uint8Array = Uint8Array.of(TABLE.clients);
 
@@ -145,13 +154,10 @@ export function lockWaiterKey(session: number, owner: number): Uint8Array {
   return key;
 }
 
-/** `id` must be printable ASCII. The command that registers a node checks this. */
-export function blockNodeKey(id: string): Uint8Array {
-  const key = new Uint8Array(1 + id.length);
-  key[0] = TABLE.blockNode;
-  for (let i = 0; i < id.length; i++) key[1 + i] = id.charCodeAt(i);
-  return key;
-}
+/** These names must be printable ASCII. The commands that write the rows check this. */
+export const blockNodeKey = (id: string): Uint8Array => bytesKey(TABLE.blockNode, fromBinary(id));
+export const snapshotKey = (name: string): Uint8Array => bytesKey(TABLE.snapshot, fromBinary(name));
+export const scheduleKey = (name: string): Uint8Array => bytesKey(TABLE.schedule, fromBinary(name));
 
 export interface KeyRange {
   readonly gte: Uint8Array;

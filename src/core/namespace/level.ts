@@ -10,7 +10,7 @@ import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
 export const LEVEL = {
   /** RingFS 0.1.0. */
   base: 1,
-  /** RingFS 0.2.0: a random identity, epochs, and the brake of garbage collection. */
+  /** RingFS 0.2.0: a random identity, epochs, the brake of garbage collection, and snapshots. */
   epochs: 2,
 } as const;
 
@@ -57,6 +57,11 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   raiseLevel: LEVEL.base,
   beginEpoch: LEVEL.base,
   setGarbageHold: LEVEL.epochs,
+  createSnapshot: LEVEL.epochs,
+  deleteSnapshot: LEVEL.epochs,
+  setSchedule: LEVEL.epochs,
+  removeSchedule: LEVEL.epochs,
+  forget: LEVEL.epochs,
 };
 
 /**

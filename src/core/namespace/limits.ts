@@ -25,6 +25,22 @@ export const LOCK_DEADLOCK_WALK_MAX = 256;
 /** Inodes for whose locks one owner waits, each with a thread of its own. Beyond it: ENOLCK. */
 export const LOCK_LINES_PER_OWNER_MAX = 1024;
 
+// Snapshots ---------------------------------------------------------------------------------------
+/** The leader keeps the list in memory. */
+export const SNAPSHOTS_MAX = 10_000;
+export const SCHEDULES_MAX = 256;
+export const SNAPSHOT_NAME_LENGTH_MAX = 128;
+/** The names of its snapshots are longer by their time. */
+export const SCHEDULE_NAME_LENGTH_MAX = 64;
+/**
+ * The period of a schedule: from a minute to a year. Each snapshot makes all mounts send their
+ * changes.
+ */
+export const SCHEDULE_SECONDS_MIN = 60;
+export const SCHEDULE_SECONDS_MAX = 366 * 86_400;
+/** Random bytes that name a request for a snapshot. */
+export const SNAPSHOT_REQUEST_BYTES = 16;
+
 // Namespace rows ----------------------------------------------------------------------------------
 /**
  * Extents in one chunk row. A commit that would exceed it fails with E2BIG. Then the client

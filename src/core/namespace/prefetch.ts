@@ -1,5 +1,6 @@
 import type { Batch, Command, Commit, Op } from '../../gen/ringfs/v1/namespace.ts';
 import { grantKeys } from './delegations.ts';
+import { forgetKeys } from './history/forget.ts';
 import {
   blockKey,
   blockNodeKey,
@@ -8,13 +9,16 @@ import {
   COUNTERS_KEY,
   chunkKey,
   delegationKey,
+  HISTORY_KEY,
   inodeKey,
   nonceKey,
   numberOfKey,
   orphanKey,
   RECLAIM_KEY,
+  scheduleKey,
   sessionGrantsKey,
   sessionKey,
+  snapshotKey,
   TABLE,
   xattrNamesKey,
 } from './keys.ts';
@@ -45,7 +49,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
     case 'expireSessions':
       return body.value.sessions.map(sessionKey);
     case 'reapOrphans':
-      return [COUNTERS_KEY, ...body.value.inos.flatMap(orphanKeys)];
+      return [COUNTERS_KEY, HISTORY_KEY, ...body.value.inos.flatMap(orphanKeys)];
     case 'registerBlockNode':
       return body.value.node === undefined ? [] : [blockNodeKey(body.value.node.id)];
     case 'initCluster':
@@ -67,6 +71,14 @@ export function prefetchKeys(command: Command): Uint8Array[] {
     case 'setClient':
     case 'removeClient':
       return [CLIENTS_KEY];
+    case 'createSnapshot':
+    case 'deleteSnapshot':
+      return [CLUSTER_KEY, HISTORY_KEY, snapshotKey(body.value.name)];
+    case 'setSchedule':
+    case 'removeSchedule':
+      return [CLUSTER_KEY, HISTORY_KEY, scheduleKey(body.value.name)];
+    case 'forget':
+      return [CLUSTER_KEY, HISTORY_KEY, COUNTERS_KEY, ...forgetKeys(body.value)];
     case 'checkState':
     case 'stateVerdict':
     case undefined:
@@ -75,7 +87,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
 }
 
 function commitKeys(commit: Commit): Uint8Array[] {
-  const keys = [sessionKey(commit.session), COUNTERS_KEY];
+  const keys = [sessionKey(commit.session), COUNTERS_KEY, HISTORY_KEY];
   for (const precondition of commit.preconditions) keys.push(...preconditionKeys(precondition));
   for (const op of commit.ops) keys.push(...opKeys(op, commit.session));
   for (const key of [...keys]) if (key[0] === TABLE.inode) keys.push(delegationKey(numberOfKey(key)));
@@ -85,7 +97,7 @@ function commitKeys(commit: Commit): Uint8Array[] {
 
 function batchKeys(batch: Batch): Uint8Array[] {
   const { session, reliesOn, changes } = batch;
-  const keys = [sessionKey(session), sessionGrantsKey(session), COUNTERS_KEY];
+  const keys = [sessionKey(session), sessionGrantsKey(session), COUNTERS_KEY, HISTORY_KEY];
   for (const { ino } of reliesOn) keys.push(delegationKey(ino));
   // The store has no rows of the files that the batch makes.
   const made = new Set<number | undefined>();

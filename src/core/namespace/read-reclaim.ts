@@ -134,10 +134,14 @@ export interface PackedFile {
   readonly extents: readonly Extent[];
 }
 
-/** The files that use a pack, in the order in which they were written. */
+/**
+ * The files that use a pack, in the order in which they were written. None if a snapshot holds the
+ * pack, because moving them would free nothing.
+ */
 export async function filesOfPack(source: RowSource, blockId: Uint8Array): Promise<PackedFile[]> {
   const row = await source.get(blockKey(blockId));
-  const inos = (row && BLOCK.decode(row).pack?.inos) ?? [];
+  const { pack, holds } = row === undefined ? {} : BLOCK.decode(row);
+  const inos = holds === undefined ? (pack?.inos ?? []) : [];
   const chunks = await source.getMany(inos.map((ino) => chunkKey(ino, 0)));
   return chunks.flatMap((bytes) => {
     if (bytes === undefined) return [];

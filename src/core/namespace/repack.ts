@@ -4,7 +4,8 @@ import type { Extent, MovedFile, MovedRange, Repack } from '../../gen/ringfs/v1/
 import { applyBlockDelta, staleBlocks } from './blocks.ts';
 import { addToCounters } from './counters.ts';
 import { ExtentDelta, isPacked } from './extents.ts';
-import { blockKey, COUNTERS_KEY, chunkKey, RECLAIM_KEY } from './keys.ts';
+import { holdKey } from './history/keys.ts';
+import { blockKey, COUNTERS_KEY, chunkKey, HISTORY_KEY, inodeKey, RECLAIM_KEY } from './keys.ts';
 import { done, refused } from './outcome.ts';
 import { BLOCK, CHUNK } from './rows.ts';
 import type { ApplyOutcome, Rows } from './types.ts';
@@ -40,9 +41,10 @@ export function repack(rows: Rows, index: number, command: Repack): ApplyOutcome
 export function repackKeys({ blockId, files }: Repack): Uint8Array[] {
   const ofFiles = files.flatMap(({ ino, ranges }) => [
     chunkKey(ino, 0),
-    ...ranges.map((range) => blockKey(range.blockId)),
+    inodeKey(ino),
+    ...ranges.flatMap((range) => [blockKey(range.blockId), holdKey(ino, range.blockId)]),
   ]);
-  return [COUNTERS_KEY, RECLAIM_KEY, blockKey(blockId), ...ofFiles];
+  return [COUNTERS_KEY, HISTORY_KEY, RECLAIM_KEY, blockKey(blockId), ...ofFiles];
 }
 
 /** Returns false if the file has no extent in the ranges any more. */

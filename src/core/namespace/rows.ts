@@ -6,6 +6,8 @@ import {
   CommitResult,
   Dentry,
   type MessageFns,
+  Schedule,
+  Snapshot,
 } from '../../gen/ringfs/v1/namespace.ts';
 import {
   BitmapRow,
@@ -15,6 +17,9 @@ import {
   CondemnedRow,
   CountersRow,
   DelegationRow,
+  GuardRow,
+  HistoryRow,
+  HoldRow,
   LockedInodesRow,
   LockRow,
   LockWaiterRow,
@@ -24,6 +29,7 @@ import {
   SessionGrantsRow,
   SessionRow,
   SparsePackRow,
+  Stamp,
   XattrNamesRow,
   XattrRow,
 } from '../../gen/ringfs/v1/rows.ts';
@@ -64,9 +70,34 @@ function codec<T>(message: MessageFns<T>): RowCodec<T> {
   };
 }
 
-export const ATTR: RowCodec<Attr> = codec(Attr);
-export const DENTRY: RowCodec<Dentry> = codec(Dentry);
-export const CHUNK: RowCodec<Chunk> = codec(Chunk);
+/** A row with its stamp, if it has one. The stamp is in no message, so clients never get it. */
+export type Stamped<T> = T & Partial<Stamp>;
+
+/** The first byte of the tag of `Stamp.born`. No field of a stamped message has it. */
+const STAMP_BYTE = 0xa0;
+
+function stampedCodec<T>(message: MessageFns<T>): RowCodec<Stamped<T>> {
+  return {
+    encode(value) {
+      const writer = new RowWriter();
+      if (value.born !== undefined) Stamp.encode({ born: value.born, kept: value.kept ?? 0 }, writer);
+      return message.encode(value, writer).finish();
+    },
+    decode(bytes) {
+      const value = decodeRow(message, bytes) as Stamped<T>;
+      return bytes[0] === STAMP_BYTE ? Object.assign(value, Stamp.decode(bytes)) : value;
+    },
+  };
+}
+
+export const ATTR: RowCodec<Stamped<Attr>> = stampedCodec(Attr);
+export const DENTRY: RowCodec<Stamped<Dentry>> = stampedCodec(Dentry);
+export const CHUNK: RowCodec<Stamped<Chunk>> = stampedCodec(Chunk);
+export const HISTORY: RowCodec<HistoryRow> = codec(HistoryRow);
+export const SNAPSHOT: RowCodec<Snapshot> = codec(Snapshot);
+export const SCHEDULE: RowCodec<Schedule> = codec(Schedule);
+export const HOLD: RowCodec<HoldRow> = codec(HoldRow);
+export const GUARD: RowCodec<GuardRow> = codec(GuardRow);
 export const ANSWER: RowCodec<CommitResult> = codec(CommitResult);
 export const CLUSTER: RowCodec<ClusterRow> = codec(ClusterRow);
 export const COUNTERS: RowCodec<CountersRow> = codec(CountersRow);

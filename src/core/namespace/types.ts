@@ -61,12 +61,22 @@ export interface Rows {
   knownAbsent(key: Uint8Array): void;
   /** False for the cached rows of a client, which have no reference counts of blocks. */
   readonly countsReferences?: boolean;
+  /** Present while snapshots exist. */
+  readonly past?: BlockHolds;
   /** Opens a savepoint. They nest. */
   begin(): void;
   /** Keeps the writes since the last `begin`. */
   commit(): void;
   /** Undoes the writes since the last `begin`. */
   rollback(): void;
+}
+
+export interface BlockHolds {
+  /**
+   * The file gives up a reference to a block, which has had references since `born`. Returns true
+   * if that makes a new hold, which the caller must count.
+   */
+  hold(ino: number, id: Uint8Array, born: number): boolean;
 }
 
 /** One write of a batch, as ports/kv-store.ts has it. */

@@ -9,6 +9,7 @@ import type {
 } from '../../gen/ringfs/v1/admin.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { address, nodeId, nothing, serverId } from './fields.ts';
+import { PATH_LENGTH_MAX } from './limits.ts';
 import { enumOf, free, judgedLater, message, oneOf, optional, type Rule, textUpTo } from './rule.ts';
 
 /**
@@ -17,8 +18,6 @@ import { enumOf, free, judgedLater, message, oneOf, optional, type Rule, textUpT
  */
 
 const INSTANCE_ID_LENGTH_MAX = 256;
-/** As PATH_MAX of Linux. */
-const PATH_LENGTH_MAX = 4096;
 
 export const statusRequest = nothing;
 export const upgradeRequest: Rule<UpgradeRequest> = message({ dryRun: free, force: free });

@@ -28,3 +28,5 @@ export const RAFT_MESSAGES_PER_ENVELOPE_MAX = 4096;
 export const RAFT_MEMBERS_MAX = 1024;
 /** The URI in the certificate of a client: its role, its name and the id of its key. */
 export const PRINCIPAL_LENGTH_MAX = 128;
+/** As PATH_MAX of Linux. */
+export const PATH_LENGTH_MAX = 4096;

@@ -10,10 +10,17 @@ import {
   SESSION_NONCE_BYTES,
   XATTR_NAME_BYTES_MAX,
 } from '../../base/limits.ts';
-import type { Hello, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
+import type { ChangeSnapshots, Hello, MetaRequest, ReadAt } from '../../gen/ringfs/v1/meta.ts';
 import type { KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
 import { FORMER_EPOCHS_MAX } from '../namespace/identity.ts';
 import { BUSY_DIRECTORIES_MAX } from '../namespace/lending.ts';
+import {
+  SCHEDULE_SECONDS_MAX,
+  SCHEDULE_SECONDS_MIN,
+  SNAPSHOT_NAME_LENGTH_MAX,
+  SNAPSHOT_REQUEST_BYTES,
+  SNAPSHOTS_MAX,
+} from '../namespace/limits.ts';
 import { setLock } from './commit.ts';
 import {
   blockCopy,
@@ -25,9 +32,12 @@ import {
   logIndex,
   nothing,
 } from './fields.ts';
-import { CLIENT_NAME_BYTES_MAX, PRINCIPAL_LENGTH_MAX } from './limits.ts';
+import { CLIENT_NAME_BYTES_MAX, PATH_LENGTH_MAX, PRINCIPAL_LENGTH_MAX } from './limits.ts';
 import {
+  between,
+  bytesOf,
   bytesUpTo,
+  type CaseRules,
   free,
   judgedLater,
   listOf,
@@ -76,24 +86,10 @@ const hello: Rule<Hello> = message({
   principal: optional(textUpTo(PRINCIPAL_LENGTH_MAX)),
 });
 
-export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
-  hello,
-  ping: message({
-    counts: optional(
-      message({
-        changesLost: free,
-        bytesLost: free,
-        blockReads: free,
-        memoryHits: free,
-        diskHits: free,
-        conflicts: free,
-        version: optional(textUpTo(VERSION_LENGTH_MAX)),
-        openFiles: free,
-        unsentBytes: free,
-      }),
-    ),
-  }),
-  commit: message({ command: bytesUpTo(COMMAND_BYTES_MAX), answered: free }),
+type Read = NonNullable<ReadAt['read']>;
+
+/** Of the present, and of a snapshot. */
+const reads: CaseRules<Read> = {
   lookup: message({ parent: judgedLater, name, entriesSince: free }),
   getAttr: message({ ino: judgedLater, entriesSince: free }),
   // The handler cuts `limit` to its own maximum.
@@ -112,6 +108,51 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     name: bytesUpTo(XATTR_NAME_BYTES_MAX),
   }),
   listXattr: message({ ino: judgedLater }),
+};
+
+/** The state machine checks the characters. */
+const snapshotName = textUpTo(SNAPSHOT_NAME_LENGTH_MAX);
+const path = textUpTo(PATH_LENGTH_MAX);
+
+export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
+  hello,
+  ping: message({
+    counts: optional(
+      message({
+        changesLost: free,
+        bytesLost: free,
+        blockReads: free,
+        memoryHits: free,
+        diskHits: free,
+        conflicts: free,
+        version: optional(textUpTo(VERSION_LENGTH_MAX)),
+        openFiles: free,
+        unsentBytes: free,
+      }),
+    ),
+  }),
+  commit: message({ command: bytesUpTo(COMMAND_BYTES_MAX), answered: free }),
+  ...reads,
+  readAt: message({ name: snapshotName, moment: logIndex, read: required(oneOf<Read>(reads)) }),
+  listSnapshots: message({ after: snapshotName, name: optional(snapshotName), ino: judgedLater }),
+  getGuard: message({ moment: logIndex, ino: judgedLater, withAncestors: free }),
+  changeSnapshots: message({
+    change: required(
+      oneOf<NonNullable<ChangeSnapshots['change']>>({
+        take: message({ name: snapshotName, path, request: bytesOf(SNAPSHOT_REQUEST_BYTES), strict: free }),
+        delete: message({ name: snapshotName, moment: logIndex }),
+        setSchedule: message({
+          name: snapshotName,
+          // The leader finds the inode.
+          root: free,
+          path,
+          everySeconds: between(SCHEDULE_SECONDS_MIN, SCHEDULE_SECONDS_MAX),
+          keep: between(1, SNAPSHOTS_MAX),
+        }),
+        removeSchedule: message({ name: snapshotName }),
+      }),
+    ),
+  }),
   statFs: nothing,
   topology: nothing,
   blockNodeReport: message({

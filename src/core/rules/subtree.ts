@@ -59,7 +59,12 @@ const READ: Table<RequestBody, readonly number[]> = {
   reclaim: none,
   recallAck: none,
   openInodesReply: none,
-  // Only servers may send these.
+  // Their handlers judge the place of an inode at the moment of the snapshot.
+  readAt: none,
+  listSnapshots: none,
+  getGuard: none,
+  // Only servers or administrators may send these.
+  changeSnapshots: none,
   blockNodeReport: none,
   reconcileBlocks: none,
   readPoint: none,

@@ -344,6 +344,7 @@ export class ServerProcess implements MetricsSource {
     const detail =
       problem ??
       this.#meta?.server.doubt() ??
+      this.#meta?.server.scheduleAlarm() ??
       this.#meta?.withoutLeader(block !== undefined) ??
       keyProblem(this.#options.keys, this.#timers);
     return detail === undefined ? { status: 'ok', detail: '' } : { status: 'degraded', detail };

@@ -83,6 +83,8 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     leader: () => this.#leader(),
     session: () => this.#session(),
   };
+  readonly #noteDone = (deed: Deed): void =>
+    this.#c.audit?.note({ ...deed, ...this.#auditPeer, outcome: 'done' });
   #observer = false;
   /** The client whose stream a follower carries to this server. */
   #carried: Principal | undefined;
@@ -388,9 +390,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
   /** The context of a request that only the leader answers. An observer needs no session for it. */
   #leader(): LeaderContext {
     if (!this.#observer) return this.#session();
-    const noteDone = (deed: Deed): void =>
-      this.#c.audit?.note({ ...deed, ...this.#auditPeer, outcome: 'done' });
-    return { ...this.#c.server, lead: this.#lead(), noteDone };
+    return { ...this.#c.server, lead: this.#lead(), noteDone: this.#noteDone };
   }
 
   /**
@@ -408,7 +408,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     if (attached.lead !== lead || session.link !== this) throw new NotLeaderError(undefined);
     lead.sessions.touch(session);
     const noteRefused = (reason: string): void => this.#noteRefusal('commit', reason);
-    return { ...this.#c.server, lead, session, rights: this.#rights, noteRefused };
+    return { ...this.#c.server, lead, session, rights: this.#rights, noteRefused, noteDone: this.#noteDone };
   }
 
   #detach(): void {

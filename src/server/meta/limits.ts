@@ -236,3 +236,28 @@ export const REPACK_PAUSE_MS = 30_000;
 export const REPACK_BYTES_MAX = MIB;
 /** Packs that the leader keeps in memory, for clients with a path. */
 export const PACK_CACHE_BYTES = 16 * MIB;
+
+// Snapshots ---------------------------------------------------------------------------------------
+/** A snapshot waits so long for the pending changes of a mount. */
+export const SNAPSHOT_FLUSH_MS_MAX = 10_000;
+/** Pause before a mount without a connection is asked again. */
+export const SNAPSHOT_FLUSH_RETRY_MS = 100;
+/** Names of silent mounts in the row of a snapshot. */
+export const SNAPSHOT_SILENT_CLIENTS_MAX = 8;
+/** Snapshots in one reply. Each can have a path of 4 KiB. */
+export const SNAPSHOTS_PER_REPLY_MAX = 256;
+/** Interval at which the leader looks for schedules that are due. */
+export const SCHEDULE_CHECK_MS = 5_000;
+/** A schedule that has failed is tried again after this time. */
+export const SCHEDULE_RETRY_MS = 60_000;
+/**
+ * Interval at which the sweeper looks for new rows of the past. A deleted snapshot starts it at
+ * once.
+ */
+export const SWEEP_CHECK_MS = 60_000;
+/** Rows that the sweeper judges in one step, and their bytes. One Forget deletes at most these. */
+export const SWEEP_PAGE_ROWS = 256;
+export const SWEEP_PAGE_BYTES = MIB;
+/** After a step, the sweeper pauses for so many times its duration. After a deletion it hurries. */
+export const SWEEP_PAUSE_FACTOR = 20;
+export const SWEEP_HURRIED_PAUSE_FACTOR = 2;

@@ -1,13 +1,12 @@
 import { errnoName, FsError } from '../../base/errno.ts';
-import { ROOT_INO } from '../../base/ids.ts';
-import { isDirectory } from '../../base/posix.ts';
-import { findAttrs, lookup, readClients } from '../../core/namespace/read.ts';
+import { findAttrs, readClients } from '../../core/namespace/read.ts';
 import type { RowSource } from '../../core/namespace/types.ts';
 import type { ClientsReply, ClientsRequest } from '../../gen/ringfs/v1/admin.ts';
 import type { ClientRights, Command, Subtree } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { ClientRegistry } from './client-registry.ts';
 import { clusterTime } from './context.ts';
+import { directoryAt } from './directory-at.ts';
 import { proposeCommand } from './propose.ts';
 import { isTransient, type Replica } from './replica.ts';
 
@@ -75,7 +74,7 @@ async function commandOf(
     const { state } = replica;
     client.subtree =
       subtree.ino === 0
-        ? { ...subtree, ino: await directoryAt(state, subtree.path) }
+        ? { ...subtree, ino: await directoryAt(state, subtree.path, 'be the path of a client') }
         : await keptSubtree(state, rights.name, subtree);
   }
   return { $case: 'setClient', value: { client } };
@@ -89,20 +88,6 @@ async function keptSubtree(state: RowSource, name: string, { ino, path }: Subtre
   const kept = (await readClients(state)).clients.find((client) => client.name === name)?.subtree;
   if (kept?.ino === ino && (await findAttrs(state, [ino])).some(({ nlink }) => nlink > 0)) return kept;
   throw new FsError('ENOENT', `${name} has its directory no longer; name one with --path`, { path });
-}
-
-/** Follows no symbolic links. */
-async function directoryAt(state: RowSource, path: string): Promise<number> {
-  let ino: number = ROOT_INO;
-  for (const name of path.split('/').filter((part) => part !== '')) {
-    const { attr } = await lookup(state, ino, new TextEncoder().encode(name));
-    if (attr === undefined) throw new FsError('ENOENT', 'there is no such directory', { path });
-    if (!isDirectory(attr)) {
-      throw new FsError('ENOTDIR', 'only a directory can be the path of a client', { path });
-    }
-    ino = attr.ino;
-  }
-  return ino;
 }
 
 /** Returns the reason if the state machine refuses the command. */

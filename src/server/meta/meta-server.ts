@@ -194,6 +194,8 @@ export class MetaServer {
   async garbage(collect: boolean): Promise<GarbageOfCluster | undefined> {
     const garbage = this.#leadership?.garbage;
     if (garbage === undefined) return undefined;
+    // Blocks of deleted snapshots become garbage first.
+    if (collect) await this.#leadership?.snapshots.sweeper.wake();
     if (collect) await garbage.pass();
     return garbage.summary();
   }
@@ -244,6 +246,11 @@ export class MetaServer {
   /** A doubt of the leader that its metadata belongs to the blocks. Undefined if it has none. */
   doubt(): string | undefined {
     return this.#leadership?.nodeGate.alarm() ?? this.#leadership?.garbage?.brake.alarm();
+  }
+
+  /** Why a schedule takes no snapshots. Undefined if all work, or if this server does not lead. */
+  scheduleAlarm(): string | undefined {
+    return this.#leadership?.snapshots.scheduler.alarm();
   }
 
   /** Changes the clients if the request has a change, and lists them. */

@@ -8,6 +8,7 @@ import type { RowSource } from '../types.ts';
 import { checkBlocks, checkChunkIndex } from './content.ts';
 import type { OnFinding } from './finding.ts';
 import { checkGrants } from './grants.ts';
+import { checkPast, checkSnapshots } from './history.ts';
 import { type Scratch, ScratchWriter } from './scratch.ts';
 import { checkSessions } from './sessions.ts';
 import { rowsOf } from './streams.ts';
@@ -37,7 +38,9 @@ export async function checkNamespace(
   const sums = await checkInodes(source, scratch, writer, onFinding);
   await checkReachable(scratch, writer, onFinding);
   await checkChunkIndex(source, scratch, onFinding);
-  const { blocks, blockBytes } = await checkBlocks(source, scratch, writer, onFinding);
+  const pastRows = await checkPast(source, writer, onFinding);
+  const { blocks, blockBytes, heldBytes } = await checkBlocks(source, scratch, writer, onFinding);
+  await checkSnapshots(source, { pastRows, heldBytes }, onFinding);
   const sessions = await checkSessions(source, scratch, writer, onFinding);
   await checkGrants(source, onFinding);
   // These rows only have to be decodable.
@@ -82,7 +85,7 @@ async function checkCluster(
 
 async function unknownTables(source: RowSource): Promise<number[]> {
   const known = new Set<number>(Object.values(TABLE));
-  const reserved = new Set<number>([TABLE.quota, TABLE.snapshot, TABLE.keyValue, TABLE.history]);
+  const reserved = new Set<number>([TABLE.quota, TABLE.keyValue]);
   const found: number[] = [];
   for (let table = 1; table < TABLE.end; table++) {
     if (known.has(table) && !reserved.has(table)) continue;

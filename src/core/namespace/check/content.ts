@@ -59,7 +59,7 @@ export async function* contentByInode(
   );
 }
 
-function checkChunk(ino: number, index: number, chunk: Chunk, onFinding: OnFinding): void {
+export function checkChunk(ino: number, index: number, chunk: Chunk, onFinding: OnFinding): void {
   const report = (detail: string): void =>
     onFinding({ check: 'bad-chunk', ino, detail: `chunk ${index} ${detail}` });
   if (chunk.ino !== ino || chunk.index !== index) report(`claims to be chunk ${chunk.index} of ${chunk.ino}`);
@@ -205,14 +205,15 @@ interface BlockUse {
 
 /**
  * Checks reference counts and condemned blocks. Call it after contentByInode has streamed to its
- * end. Returns the number of blocks with references, and the sum of their lengths.
+ * end. Returns the number of blocks with references, the sum of their lengths, and that of the
+ * blocks that have only holds.
  */
 export async function checkBlocks(
   source: RowSource,
   scratch: Scratch,
   writer: ScratchWriter,
   onFinding: OnFinding,
-): Promise<{ readonly blocks: number; readonly blockBytes: number }> {
+): Promise<{ readonly blocks: number; readonly blockBytes: number; readonly heldBytes: number }> {
   const uses = fold(
     taggedRows(scratch, tagRange(TAG.blockUse)),
     BLOCK_ID_BYTES,
@@ -226,42 +227,73 @@ export async function checkBlocks(
   );
   let blocks = 0;
   let blockBytes = 0;
-  for await (const { key, row, use, sparse } of join({
+  let heldBytes = 0;
+  for await (const { key, row, use, held, sparse } of join({
     row: rowsOf(source, TABLE.block, BLOCK, onFinding),
     use: uses,
+    held: holdsByBlock(scratch),
     sparse: rowsOf(source, TABLE.sparsePack, SPARSE_PACK, onFinding),
   })) {
     const report = (check: string, detail: string): void => onFinding({ check, block: toHex(key), detail });
-    const refs = use?.refs ?? 0;
-    if (use !== undefined) {
+    const holds = held?.count ?? 0;
+    if (use !== undefined || holds > 0) {
       blocks++;
-      blockBytes += use.longest;
+      blockBytes += use?.longest ?? row?.length ?? 0;
+      if (use === undefined) heldBytes += row?.length ?? 0;
     }
     if (row === undefined) {
-      report('block-unknown', `${refs} extents refer to the block, which has no row`);
+      report('block-unknown', `${(use?.refs ?? 0) + holds} extents refer to the block, which has no row`);
       continue;
     }
-    if (row.refs !== refs) {
-      report('block-references', `${refs} extents refer to the block, but its row counts ${row.refs}`);
-    }
-    if (use !== undefined && (use.shortest !== row.length || use.longest !== row.length)) {
-      report(
-        'block-length',
-        `its length is ${use.shortest} to ${use.longest} in extents, but ${row.length} in its row`,
-      );
-    }
+    checkBlockRow(row, use, holds, report);
     const problem = packProblem(row, use?.packedBytes ?? 0, sparse !== undefined);
     if (problem !== undefined) report('pack-use', problem);
-    if ((row.refs === 0) !== (row.condemnedAt !== 0)) {
-      report('block-condemned', `${row.refs} references, condemned at ${row.condemnedAt}`);
-    }
     if (row.condemnedAt !== 0) {
       await writer.put(scratchKey(TAG.condemned, [row.condemnedAt], key), u32s(row.length));
     }
   }
   await writer.flush();
   await checkCondemned(source, scratch, onFinding);
-  return { blocks, blockBytes };
+  return { blocks, blockBytes, heldBytes };
+}
+
+/** The blocks that snapshots hold. `scratch` has the output of checkPast(). */
+export const holdsByBlock = (scratch: Scratch): AsyncIterable<Keyed<{ count: number; length: number }>> =>
+  fold(
+    taggedRows(scratch, tagRange(TAG.hold)),
+    BLOCK_ID_BYTES,
+    () => ({ count: 0, length: 0 }),
+    (sum, { value }) => {
+      sum.count++;
+      sum.length = readU32(value, 0);
+    },
+  );
+
+function checkBlockRow(
+  row: BlockRow,
+  use: BlockUse | undefined,
+  holds: number,
+  report: (check: string, detail: string) => void,
+): void {
+  const [refs, counted] = [use?.refs ?? 0, row.refs - (row.holds ?? 0)];
+  if (counted !== refs) {
+    report('block-references', `${refs} extents refer to the block, but its row counts ${counted}`);
+  }
+  if ((row.holds ?? 0) !== holds) {
+    report(
+      'block-holds',
+      `${holds} files hold the block for snapshots, but its row counts ${row.holds ?? 0}`,
+    );
+  }
+  if (use !== undefined && (use.shortest !== row.length || use.longest !== row.length)) {
+    report(
+      'block-length',
+      `its length is ${use.shortest} to ${use.longest} in extents, but ${row.length} in its row`,
+    );
+  }
+  if ((row.refs === 0) !== (row.condemnedAt !== 0)) {
+    report('block-condemned', `${row.refs} references, condemned at ${row.condemnedAt}`);
+  }
 }
 
 function packProblem({ pack, length }: BlockRow, packedBytes: number, isListed: boolean): string | undefined {

@@ -37,6 +37,8 @@ export const TAG = {
    */
   waiter: 13,
   waiterRow: 14,
+  /** block id, ino: a hold, with the length of its block. */
+  hold: 15,
 } as const;
 
 const BATCH_ROWS = 1_000;

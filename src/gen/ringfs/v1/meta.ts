@@ -17,11 +17,15 @@ import {
   ClusterStamp,
   CommitResult,
   Delegation,
+  DeleteSnapshot,
   DrainProgress,
   EntryEdit,
   InoRange,
   KnownCluster,
+  RemoveSchedule,
+  Schedule,
   SetLock,
+  Snapshot,
   Time,
 } from "./namespace.ts";
 
@@ -56,6 +60,10 @@ export interface MetaRequest {
     | { $case: "wantDelegation"; value: WantDelegation }
     | { $case: "looked"; value: Looked }
     | { $case: "reclaim"; value: Reclaim }
+    | { $case: "readAt"; value: ReadAt }
+    | { $case: "listSnapshots"; value: ListSnapshots }
+    | { $case: "changeSnapshots"; value: ChangeSnapshots }
+    | { $case: "getGuard"; value: GetGuard }
     | undefined;
 }
 
@@ -112,6 +120,10 @@ export interface MetaReply {
     | //
     /** push */
     { $case: "reclaimed"; value: Reclaimed }
+    | { $case: "readAt"; value: ReadAtReply }
+    | { $case: "listSnapshots"; value: SnapshotList }
+    | { $case: "changeSnapshots"; value: ChangeSnapshotsReply }
+    | { $case: "getGuard"; value: GuardReply }
     | undefined;
 }
 
@@ -686,6 +698,96 @@ export interface LockGranted {
   ticket: number;
 }
 
+/**
+ * A read of a snapshot. The answer never changes, so it needs no lease. ESTALE: the snapshot was
+ * deleted, or does not have the inode.
+ */
+export interface ReadAt {
+  name: string;
+  moment: number;
+  read:
+    | { $case: "lookup"; value: LookupRequest }
+    | { $case: "getAttr"; value: GetAttrRequest }
+    | { $case: "readDir"; value: ReadDirRequest }
+    | { $case: "getChunks"; value: GetChunksRequest }
+    | { $case: "getXattr"; value: GetXattrRequest }
+    | { $case: "listXattr"; value: ListXattrRequest }
+    | { $case: "getXattrs"; value: GetXattrsRequest }
+    | undefined;
+}
+
+export interface ReadAtReply {
+  read:
+    | { $case: "lookup"; value: LookupReply }
+    | { $case: "getAttr"; value: GetAttrReply }
+    | { $case: "readDir"; value: ReadDirReply }
+    | { $case: "getChunks"; value: GetChunksReply }
+    | { $case: "getXattr"; value: GetXattrReply }
+    | { $case: "listXattr"; value: ListXattrReply }
+    | { $case: "getXattrs"; value: GetXattrsReply }
+    | undefined;
+}
+
+/** The snapshots that the client may read, by name. */
+export interface ListSnapshots {
+  /** empty: from the first one */
+  after: string;
+  /** only this one */
+  name?:
+    | string
+    | undefined;
+  /** only those that have this inode */
+  ino?: number | undefined;
+}
+
+export interface SnapshotList {
+  snapshots: Snapshot[];
+  end: boolean;
+  /** The rest is only in the first page, and not for clients with a path. */
+  schedules: Schedule[];
+  /** as in HistoryRow */
+  pastRows: number;
+  heldBytes: number;
+}
+
+export interface ChangeSnapshots {
+  change:
+    | { $case: "take"; value: TakeSnapshot }
+    | { $case: "delete"; value: DeleteSnapshot }
+    | //
+    /** the leader finds `root` */
+    { $case: "setSchedule"; value: Schedule }
+    | { $case: "removeSchedule"; value: RemoveSchedule }
+    | undefined;
+}
+
+export interface TakeSnapshot {
+  name: string;
+  path: string;
+  /** as in Snapshot */
+  request: Uint8Array;
+  /** fail if a client with pending changes does not answer */
+  strict: boolean;
+}
+
+export interface ChangeSnapshotsReply {
+  /** the one that was taken */
+  snapshot: Snapshot | undefined;
+}
+
+/** Asks whether the rights of an inode were changed after a moment. */
+export interface GetGuard {
+  moment: number;
+  ino: number;
+  /** or those of a directory that is above it now */
+  withAncestors: boolean;
+}
+
+export interface GuardReply {
+  /** the only user beside root that may still enter; absent: no such change */
+  uid?: number | undefined;
+}
+
 export interface NotLeader {
   /** empty if the leader is unknown */
   leaderId: string;
@@ -780,6 +882,18 @@ export const MetaRequest: MessageFns<MetaRequest> = {
         break;
       case "reclaim":
         Reclaim.encode(message.body.value, writer.uint32(490).fork()).join();
+        break;
+      case "readAt":
+        ReadAt.encode(message.body.value, writer.uint32(642).fork()).join();
+        break;
+      case "listSnapshots":
+        ListSnapshots.encode(message.body.value, writer.uint32(650).fork()).join();
+        break;
+      case "changeSnapshots":
+        ChangeSnapshots.encode(message.body.value, writer.uint32(658).fork()).join();
+        break;
+      case "getGuard":
+        GetGuard.encode(message.body.value, writer.uint32(666).fork()).join();
         break;
     }
     return writer;
@@ -998,6 +1112,38 @@ export const MetaRequest: MessageFns<MetaRequest> = {
             message.body = { $case: "reclaim", value: Reclaim.decode(reader, reader.uint32()) };
             continue;
           }
+          case 80: {
+            if (tag !== 642) {
+              break;
+            }
+
+            message.body = { $case: "readAt", value: ReadAt.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 81: {
+            if (tag !== 650) {
+              break;
+            }
+
+            message.body = { $case: "listSnapshots", value: ListSnapshots.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 82: {
+            if (tag !== 658) {
+              break;
+            }
+
+            message.body = { $case: "changeSnapshots", value: ChangeSnapshots.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 83: {
+            if (tag !== 666) {
+              break;
+            }
+
+            message.body = { $case: "getGuard", value: GetGuard.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1116,6 +1262,18 @@ export const MetaReply: MessageFns<MetaReply> = {
         break;
       case "reclaimed":
         Reclaimed.encode(message.body.value, writer.uint32(506).fork()).join();
+        break;
+      case "readAt":
+        ReadAtReply.encode(message.body.value, writer.uint32(642).fork()).join();
+        break;
+      case "listSnapshots":
+        SnapshotList.encode(message.body.value, writer.uint32(650).fork()).join();
+        break;
+      case "changeSnapshots":
+        ChangeSnapshotsReply.encode(message.body.value, writer.uint32(658).fork()).join();
+        break;
+      case "getGuard":
+        GuardReply.encode(message.body.value, writer.uint32(666).fork()).join();
         break;
     }
     return writer;
@@ -1396,6 +1554,38 @@ export const MetaReply: MessageFns<MetaReply> = {
             }
 
             message.body = { $case: "reclaimed", value: Reclaimed.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 80: {
+            if (tag !== 642) {
+              break;
+            }
+
+            message.body = { $case: "readAt", value: ReadAtReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 81: {
+            if (tag !== 650) {
+              break;
+            }
+
+            message.body = { $case: "listSnapshots", value: SnapshotList.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 82: {
+            if (tag !== 658) {
+              break;
+            }
+
+            message.body = { $case: "changeSnapshots", value: ChangeSnapshotsReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 83: {
+            if (tag !== 666) {
+              break;
+            }
+
+            message.body = { $case: "getGuard", value: GuardReply.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -5741,6 +5931,734 @@ export const LockGranted: MessageFns<LockGranted> = {
             }
 
             message.ticket = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReadAt(): ReadAt {
+  return { name: "", moment: 0, read: undefined };
+}
+
+export const ReadAt: MessageFns<ReadAt> = {
+  encode(message: ReadAt, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.moment !== 0) {
+      writer.uint32(16).uint64(message.moment);
+    }
+    switch (message.read?.$case) {
+      case "lookup":
+        LookupRequest.encode(message.read.value, writer.uint32(42).fork()).join();
+        break;
+      case "getAttr":
+        GetAttrRequest.encode(message.read.value, writer.uint32(50).fork()).join();
+        break;
+      case "readDir":
+        ReadDirRequest.encode(message.read.value, writer.uint32(58).fork()).join();
+        break;
+      case "getChunks":
+        GetChunksRequest.encode(message.read.value, writer.uint32(66).fork()).join();
+        break;
+      case "getXattr":
+        GetXattrRequest.encode(message.read.value, writer.uint32(74).fork()).join();
+        break;
+      case "listXattr":
+        ListXattrRequest.encode(message.read.value, writer.uint32(82).fork()).join();
+        break;
+      case "getXattrs":
+        GetXattrsRequest.encode(message.read.value, writer.uint32(90).fork()).join();
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadAt {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadAt();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.moment = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.read = { $case: "lookup", value: LookupRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.read = { $case: "getAttr", value: GetAttrRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.read = { $case: "readDir", value: ReadDirRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.read = { $case: "getChunks", value: GetChunksRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.read = { $case: "getXattr", value: GetXattrRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.read = { $case: "listXattr", value: ListXattrRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.read = { $case: "getXattrs", value: GetXattrsRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReadAtReply(): ReadAtReply {
+  return { read: undefined };
+}
+
+export const ReadAtReply: MessageFns<ReadAtReply> = {
+  encode(message: ReadAtReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.read?.$case) {
+      case "lookup":
+        LookupReply.encode(message.read.value, writer.uint32(42).fork()).join();
+        break;
+      case "getAttr":
+        GetAttrReply.encode(message.read.value, writer.uint32(50).fork()).join();
+        break;
+      case "readDir":
+        ReadDirReply.encode(message.read.value, writer.uint32(58).fork()).join();
+        break;
+      case "getChunks":
+        GetChunksReply.encode(message.read.value, writer.uint32(66).fork()).join();
+        break;
+      case "getXattr":
+        GetXattrReply.encode(message.read.value, writer.uint32(74).fork()).join();
+        break;
+      case "listXattr":
+        ListXattrReply.encode(message.read.value, writer.uint32(82).fork()).join();
+        break;
+      case "getXattrs":
+        GetXattrsReply.encode(message.read.value, writer.uint32(90).fork()).join();
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadAtReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadAtReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.read = { $case: "lookup", value: LookupReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.read = { $case: "getAttr", value: GetAttrReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.read = { $case: "readDir", value: ReadDirReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.read = { $case: "getChunks", value: GetChunksReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.read = { $case: "getXattr", value: GetXattrReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.read = { $case: "listXattr", value: ListXattrReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.read = { $case: "getXattrs", value: GetXattrsReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListSnapshots(): ListSnapshots {
+  return { after: "", name: undefined, ino: undefined };
+}
+
+export const ListSnapshots: MessageFns<ListSnapshots> = {
+  encode(message: ListSnapshots, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.after !== "") {
+      writer.uint32(10).string(message.after);
+    }
+    if (message.name !== undefined) {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.ino !== undefined) {
+      writer.uint32(24).uint64(message.ino);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListSnapshots {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListSnapshots();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.after = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.ino = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSnapshotList(): SnapshotList {
+  return { snapshots: [], end: false, schedules: [], pastRows: 0, heldBytes: 0 };
+}
+
+export const SnapshotList: MessageFns<SnapshotList> = {
+  encode(message: SnapshotList, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.snapshots) {
+      Snapshot.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.end !== false) {
+      writer.uint32(16).bool(message.end);
+    }
+    for (const v of message.schedules) {
+      Schedule.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.pastRows !== 0) {
+      writer.uint32(32).uint64(message.pastRows);
+    }
+    if (message.heldBytes !== 0) {
+      writer.uint32(40).uint64(message.heldBytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotList {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSnapshotList();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.snapshots.push(Snapshot.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.end = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.schedules.push(Schedule.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.pastRows = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.heldBytes = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseChangeSnapshots(): ChangeSnapshots {
+  return { change: undefined };
+}
+
+export const ChangeSnapshots: MessageFns<ChangeSnapshots> = {
+  encode(message: ChangeSnapshots, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.change?.$case) {
+      case "take":
+        TakeSnapshot.encode(message.change.value, writer.uint32(10).fork()).join();
+        break;
+      case "delete":
+        DeleteSnapshot.encode(message.change.value, writer.uint32(18).fork()).join();
+        break;
+      case "setSchedule":
+        Schedule.encode(message.change.value, writer.uint32(26).fork()).join();
+        break;
+      case "removeSchedule":
+        RemoveSchedule.encode(message.change.value, writer.uint32(34).fork()).join();
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeSnapshots {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangeSnapshots();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.change = { $case: "take", value: TakeSnapshot.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.change = { $case: "delete", value: DeleteSnapshot.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.change = { $case: "setSchedule", value: Schedule.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.change = { $case: "removeSchedule", value: RemoveSchedule.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseTakeSnapshot(): TakeSnapshot {
+  return { name: "", path: "", request: new Uint8Array(0), strict: false };
+}
+
+export const TakeSnapshot: MessageFns<TakeSnapshot> = {
+  encode(message: TakeSnapshot, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.path !== "") {
+      writer.uint32(18).string(message.path);
+    }
+    if (message.request.length !== 0) {
+      writer.uint32(26).bytes(message.request);
+    }
+    if (message.strict !== false) {
+      writer.uint32(32).bool(message.strict);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TakeSnapshot {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTakeSnapshot();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.path = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.request = reader.bytes();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.strict = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseChangeSnapshotsReply(): ChangeSnapshotsReply {
+  return { snapshot: undefined };
+}
+
+export const ChangeSnapshotsReply: MessageFns<ChangeSnapshotsReply> = {
+  encode(message: ChangeSnapshotsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.snapshot !== undefined) {
+      Snapshot.encode(message.snapshot, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeSnapshotsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangeSnapshotsReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.snapshot = Snapshot.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGetGuard(): GetGuard {
+  return { moment: 0, ino: 0, withAncestors: false };
+}
+
+export const GetGuard: MessageFns<GetGuard> = {
+  encode(message: GetGuard, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.moment !== 0) {
+      writer.uint32(8).uint64(message.moment);
+    }
+    if (message.ino !== 0) {
+      writer.uint32(16).uint64(message.ino);
+    }
+    if (message.withAncestors !== false) {
+      writer.uint32(24).bool(message.withAncestors);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetGuard {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetGuard();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.moment = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.ino = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.withAncestors = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGuardReply(): GuardReply {
+  return { uid: undefined };
+}
+
+export const GuardReply: MessageFns<GuardReply> = {
+  encode(message: GuardReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.uid !== undefined) {
+      writer.uint32(8).uint32(message.uid);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GuardReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGuardReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.uid = reader.uint32();
             continue;
           }
         }

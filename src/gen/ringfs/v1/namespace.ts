@@ -623,7 +623,65 @@ export interface Command {
     | { $case: "raiseLevel"; value: RaiseLevel }
     | { $case: "beginEpoch"; value: BeginEpoch }
     | { $case: "setGarbageHold"; value: SetGarbageHold }
+    | { $case: "createSnapshot"; value: Snapshot }
+    | { $case: "deleteSnapshot"; value: DeleteSnapshot }
+    | { $case: "setSchedule"; value: Schedule }
+    | { $case: "removeSchedule"; value: RemoveSchedule }
+    | { $case: "forget"; value: Forget }
     | undefined;
+}
+
+/** A directory as it was at one moment (docs/internals/snapshots.md). Also the snapshot row. */
+export interface Snapshot {
+  name: string;
+  /** inode of the directory */
+  root: number;
+  /** of the directory at that moment, for people */
+  path: string;
+  /** log index of the command that made the snapshot; the state machine sets it */
+  moment: number;
+  time:
+    | Time
+    | undefined;
+  /** random; a request that is sent again finds its snapshot by it */
+  request: Uint8Array;
+  /** that has made it; empty if none has */
+  schedule: string;
+  /** some whose pending changes may be missing, because they did not answer */
+  silentClients: string[];
+}
+
+export interface DeleteSnapshot {
+  name: string;
+  /** a later snapshot of the same name stays */
+  moment: number;
+}
+
+/** Makes the leader take snapshots of a directory, and delete the older ones. Also the schedule row. */
+export interface Schedule {
+  name: string;
+  /** inode of the directory */
+  root: number;
+  /** of the directory when the schedule was set, for people */
+  path: string;
+  everySeconds: number;
+  /** snapshots */
+  keep: number;
+}
+
+export interface RemoveSchedule {
+  name: string;
+}
+
+/** Deletes rows of the past that no snapshot needs. */
+export interface Forget {
+  rows: ForgottenRow[];
+}
+
+export interface ForgottenRow {
+  key: Uint8Array;
+  /** the row stays if it has another value by now */
+  died: number;
 }
 
 /** Raises the cluster level (docs/internals/identity.md). A level is never lowered. */
@@ -5195,6 +5253,21 @@ export const Command: MessageFns<Command> = {
       case "setGarbageHold":
         SetGarbageHold.encode(message.body.value, writer.uint32(234).fork()).join();
         break;
+      case "createSnapshot":
+        Snapshot.encode(message.body.value, writer.uint32(322).fork()).join();
+        break;
+      case "deleteSnapshot":
+        DeleteSnapshot.encode(message.body.value, writer.uint32(330).fork()).join();
+        break;
+      case "setSchedule":
+        Schedule.encode(message.body.value, writer.uint32(338).fork()).join();
+        break;
+      case "removeSchedule":
+        RemoveSchedule.encode(message.body.value, writer.uint32(346).fork()).join();
+        break;
+      case "forget":
+        Forget.encode(message.body.value, writer.uint32(354).fork()).join();
+        break;
     }
     return writer;
   },
@@ -5378,6 +5451,474 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "setGarbageHold", value: SetGarbageHold.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 40: {
+            if (tag !== 322) {
+              break;
+            }
+
+            message.body = { $case: "createSnapshot", value: Snapshot.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 41: {
+            if (tag !== 330) {
+              break;
+            }
+
+            message.body = { $case: "deleteSnapshot", value: DeleteSnapshot.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 42: {
+            if (tag !== 338) {
+              break;
+            }
+
+            message.body = { $case: "setSchedule", value: Schedule.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 43: {
+            if (tag !== 346) {
+              break;
+            }
+
+            message.body = { $case: "removeSchedule", value: RemoveSchedule.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 44: {
+            if (tag !== 354) {
+              break;
+            }
+
+            message.body = { $case: "forget", value: Forget.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSnapshot(): Snapshot {
+  return {
+    name: "",
+    root: 0,
+    path: "",
+    moment: 0,
+    time: undefined,
+    request: new Uint8Array(0),
+    schedule: "",
+    silentClients: [],
+  };
+}
+
+export const Snapshot: MessageFns<Snapshot> = {
+  encode(message: Snapshot, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.root !== 0) {
+      writer.uint32(16).uint64(message.root);
+    }
+    if (message.path !== "") {
+      writer.uint32(26).string(message.path);
+    }
+    if (message.moment !== 0) {
+      writer.uint32(32).uint64(message.moment);
+    }
+    if (message.time !== undefined) {
+      Time.encode(message.time, writer.uint32(42).fork()).join();
+    }
+    if (message.request.length !== 0) {
+      writer.uint32(50).bytes(message.request);
+    }
+    if (message.schedule !== "") {
+      writer.uint32(58).string(message.schedule);
+    }
+    for (const v of message.silentClients) {
+      writer.uint32(66).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Snapshot {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSnapshot();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.root = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.path = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.moment = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.time = Time.decode(reader, reader.uint32());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.request = reader.bytes();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.schedule = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.silentClients.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDeleteSnapshot(): DeleteSnapshot {
+  return { name: "", moment: 0 };
+}
+
+export const DeleteSnapshot: MessageFns<DeleteSnapshot> = {
+  encode(message: DeleteSnapshot, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.moment !== 0) {
+      writer.uint32(16).uint64(message.moment);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteSnapshot {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteSnapshot();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.moment = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSchedule(): Schedule {
+  return { name: "", root: 0, path: "", everySeconds: 0, keep: 0 };
+}
+
+export const Schedule: MessageFns<Schedule> = {
+  encode(message: Schedule, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.root !== 0) {
+      writer.uint32(16).uint64(message.root);
+    }
+    if (message.path !== "") {
+      writer.uint32(26).string(message.path);
+    }
+    if (message.everySeconds !== 0) {
+      writer.uint32(32).uint32(message.everySeconds);
+    }
+    if (message.keep !== 0) {
+      writer.uint32(40).uint32(message.keep);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Schedule {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSchedule();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.root = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.path = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.everySeconds = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.keep = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRemoveSchedule(): RemoveSchedule {
+  return { name: "" };
+}
+
+export const RemoveSchedule: MessageFns<RemoveSchedule> = {
+  encode(message: RemoveSchedule, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RemoveSchedule {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRemoveSchedule();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseForget(): Forget {
+  return { rows: [] };
+}
+
+export const Forget: MessageFns<Forget> = {
+  encode(message: Forget, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.rows) {
+      ForgottenRow.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Forget {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseForget();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.rows.push(ForgottenRow.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseForgottenRow(): ForgottenRow {
+  return { key: new Uint8Array(0), died: 0 };
+}
+
+export const ForgottenRow: MessageFns<ForgottenRow> = {
+  encode(message: ForgottenRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key.length !== 0) {
+      writer.uint32(10).bytes(message.key);
+    }
+    if (message.died !== 0) {
+      writer.uint32(16).uint64(message.died);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ForgottenRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseForgottenRow();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.died = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -75,7 +75,7 @@ export interface BitmapRow {
   version: number;
 }
 
-/** The number of extents, in all files, that refer to a block. */
+/** The number of extents, in all files, and of holds that refer to a block. */
 export interface BlockRow {
   refs: number;
   /** bytes of the whole block */
@@ -88,7 +88,15 @@ export interface BlockRow {
     | number
     | undefined;
   /** present while packable extents refer to the block */
-  pack?: PackUse | undefined;
+  pack?:
+    | PackUse
+    | undefined;
+  /** commit index at which refs rose from 0; absent: before all snapshots */
+  born?:
+    | number
+    | undefined;
+  /** so many of `refs` are holds */
+  holds?: number | undefined;
 }
 
 export interface PackUse {
@@ -214,6 +222,45 @@ export interface SessionGrantsRow {
   delegated: number[];
   /** numbers for inodes that it makes, in the order in which it uses them */
   inos: InoRange[];
+}
+
+/** Totals of the snapshots, and of the past that they keep. */
+export interface HistoryRow {
+  /** of the newest snapshot that was made; 0 while there is none */
+  lastMoment: number;
+  snapshots: number;
+  schedules: number;
+  /** copies, holds and guards */
+  pastRows: number;
+  /** sum of the lengths of the blocks that have holds and no other references */
+  heldBytes: number;
+  /** commit index of the last change of a snapshot or a schedule */
+  version: number;
+}
+
+/** Stands before the fields of an inode, dentry or chunk row that was written while snapshots existed. */
+export interface Stamp {
+  /** commit index that wrote the row */
+  born: number;
+  /** inodes only: the moment for which the inode was copied last */
+  kept: number;
+}
+
+/** A reference of the past of one file to a block. */
+export interface HoldRow {
+  /** as in BlockRow */
+  born: number;
+  /** commit index at which the file last gave up a reference to the block */
+  died: number;
+}
+
+/** The last change of an inode that may have locked a user out. */
+export interface GuardRow {
+  /** its commit index */
+  died: number;
+  /** the owner after it */
+  uid: number;
+  directory: boolean;
 }
 
 function createBaseClusterRow(): ClusterRow {
@@ -679,7 +726,16 @@ export const BitmapRow: MessageFns<BitmapRow> = {
 };
 
 function createBaseBlockRow(): BlockRow {
-  return { refs: 0, length: 0, condemnedAt: 0, version: 0, fence: undefined, pack: undefined };
+  return {
+    refs: 0,
+    length: 0,
+    condemnedAt: 0,
+    version: 0,
+    fence: undefined,
+    pack: undefined,
+    born: undefined,
+    holds: undefined,
+  };
 }
 
 export const BlockRow: MessageFns<BlockRow> = {
@@ -701,6 +757,12 @@ export const BlockRow: MessageFns<BlockRow> = {
     }
     if (message.pack !== undefined) {
       PackUse.encode(message.pack, writer.uint32(50).fork()).join();
+    }
+    if (message.born !== undefined) {
+      writer.uint32(56).uint64(message.born);
+    }
+    if (message.holds !== undefined) {
+      writer.uint32(64).uint64(message.holds);
     }
     return writer;
   },
@@ -764,6 +826,22 @@ export const BlockRow: MessageFns<BlockRow> = {
             }
 
             message.pack = PackUse.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.born = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.holds = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1769,6 +1847,289 @@ export const SessionGrantsRow: MessageFns<SessionGrantsRow> = {
             }
 
             message.inos.push(InoRange.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHistoryRow(): HistoryRow {
+  return { lastMoment: 0, snapshots: 0, schedules: 0, pastRows: 0, heldBytes: 0, version: 0 };
+}
+
+export const HistoryRow: MessageFns<HistoryRow> = {
+  encode(message: HistoryRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.lastMoment !== 0) {
+      writer.uint32(8).uint64(message.lastMoment);
+    }
+    if (message.snapshots !== 0) {
+      writer.uint32(16).uint32(message.snapshots);
+    }
+    if (message.schedules !== 0) {
+      writer.uint32(24).uint32(message.schedules);
+    }
+    if (message.pastRows !== 0) {
+      writer.uint32(32).uint64(message.pastRows);
+    }
+    if (message.heldBytes !== 0) {
+      writer.uint32(40).uint64(message.heldBytes);
+    }
+    if (message.version !== 0) {
+      writer.uint32(48).uint64(message.version);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HistoryRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHistoryRow();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.lastMoment = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.snapshots = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.schedules = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.pastRows = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.heldBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.version = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseStamp(): Stamp {
+  return { born: 0, kept: 0 };
+}
+
+export const Stamp: MessageFns<Stamp> = {
+  encode(message: Stamp, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.born !== 0) {
+      writer.uint32(800).uint64(message.born);
+    }
+    if (message.kept !== 0) {
+      writer.uint32(808).uint64(message.kept);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Stamp {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStamp();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 100: {
+            if (tag !== 800) {
+              break;
+            }
+
+            message.born = longToNumber(reader.uint64());
+            continue;
+          }
+          case 101: {
+            if (tag !== 808) {
+              break;
+            }
+
+            message.kept = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHoldRow(): HoldRow {
+  return { born: 0, died: 0 };
+}
+
+export const HoldRow: MessageFns<HoldRow> = {
+  encode(message: HoldRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.born !== 0) {
+      writer.uint32(8).uint64(message.born);
+    }
+    if (message.died !== 0) {
+      writer.uint32(16).uint64(message.died);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HoldRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHoldRow();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.born = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.died = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGuardRow(): GuardRow {
+  return { died: 0, uid: 0, directory: false };
+}
+
+export const GuardRow: MessageFns<GuardRow> = {
+  encode(message: GuardRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.died !== 0) {
+      writer.uint32(8).uint64(message.died);
+    }
+    if (message.uid !== 0) {
+      writer.uint32(16).uint32(message.uid);
+    }
+    if (message.directory !== false) {
+      writer.uint32(24).bool(message.directory);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GuardRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGuardRow();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.died = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.uid = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.directory = reader.bool();
             continue;
           }
         }

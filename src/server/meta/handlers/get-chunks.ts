@@ -7,6 +7,7 @@ import {
 } from '../../../base/limits.ts';
 import { getFileStarts, nextChunks, getChunks as readChunks } from '../../../core/namespace/read.ts';
 import { referenceCounts } from '../../../core/namespace/read-reclaim.ts';
+import type { RowSource } from '../../../core/namespace/types.ts';
 import type { GetChunksReply, GetChunksRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { SessionContext } from '../context.ts';
 import { leasedRead } from '../leased-read.ts';
@@ -16,30 +17,43 @@ const CHUNKS_PER_FILE_MAX = FILE_SIZE_BYTES_MAX / CHUNK_SIZE_BYTES;
 
 /** Leases the inode, and the next files. Throws FsError ESTALE, and EINVAL for too many chunks. */
 export async function getChunks(ctx: SessionContext, request: GetChunksRequest): Promise<GetChunksReply> {
-  const { ino, first, count, skipAbsent = false, nextFiles } = request;
-  const end = skipAbsent ? first : first + count;
-  if (count > CHUNKS_PER_REPLY_MAX || end > CHUNKS_PER_FILE_MAX) {
-    throw new FsError('EINVAL', `${count} chunks from ${first}; at most ${CHUNKS_PER_REPLY_MAX} at a time`);
-  }
+  const { ino, nextFiles } = request;
+  checkChunkRange(request);
   return leasedRead(ctx, [ino, ...nextFiles], async () => {
     const { state } = ctx.replica;
-    const read = skipAbsent ? nextChunks : readChunks;
-    const [{ chunks, attr }, starts] = await Promise.all([
-      read(state, ino, first, count),
-      getFileStarts(state, nextFiles),
-    ]);
-    const attrs = [attr, ...starts.map((start) => start.attr!)];
-    const reply: GetChunksReply = { chunks, attr, leased: false, nextFiles: starts };
+    const reply = await layoutsIn(state, request);
+    const attrs = [reply.attr!, ...reply.nextFiles.map((start) => start.attr!)];
     // The counts would tell such a client of equal content outside its path.
     if (ctx.rights?.subtree !== undefined) return { reply: await hidePacks(ctx, reply), attrs };
     if (request.withReferences !== true) return { reply, attrs };
-    const counts = await referenceCounts(state, chunks[0]?.extents ?? []);
+    const counts = await referenceCounts(state, reply.chunks[0]?.extents ?? []);
     return { reply: { ...reply, references: { counts } }, attrs };
   });
 }
 
+/** Throws FsError EINVAL. */
+export function checkChunkRange({ first, count, skipAbsent = false }: GetChunksRequest): void {
+  const end = skipAbsent ? first : first + count;
+  if (count > CHUNKS_PER_REPLY_MAX || end > CHUNKS_PER_FILE_MAX) {
+    throw new FsError('EINVAL', `${count} chunks from ${first}; at most ${CHUNKS_PER_REPLY_MAX} at a time`);
+  }
+}
+
+/** Throws FsError ESTALE. */
+export async function layoutsIn(rows: RowSource, request: GetChunksRequest): Promise<GetChunksReply> {
+  const read = request.skipAbsent === true ? nextChunks : readChunks;
+  const [{ chunks, attr }, nextFiles] = await Promise.all([
+    read(rows, request.ino, request.first, request.count),
+    getFileStarts(rows, request.nextFiles),
+  ]);
+  return { chunks, attr, leased: false, nextFiles };
+}
+
 /** Throws FsError EIO. Next files that cannot be read, or do not fit, are left out. */
-async function hidePacks({ blocks, lead }: SessionContext, reply: GetChunksReply): Promise<GetChunksReply> {
+export async function hidePacks(
+  { blocks, lead }: SessionContext,
+  reply: GetChunksReply,
+): Promise<GetChunksReply> {
   const chunks = await Promise.all(reply.chunks.map((chunk) => withoutPacks(blocks, chunk, lead.signal)));
   const nextFiles: GetChunksReply['nextFiles'] = [];
   let bytes = 0;

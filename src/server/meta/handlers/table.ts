@@ -3,18 +3,22 @@ import type { MetaReply, MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { LeaderContext, ReplyBody, RequestBody, ServerContext, SessionContext } from '../context.ts';
 import { checkInside } from '../permission.ts';
 import { blockNodeReport } from './block-node-report.ts';
+import { changeSnapshots } from './change-snapshots.ts';
 import { commit } from './commit.ts';
 import { getAttr } from './get-attr.ts';
 import { getChunks } from './get-chunks.ts';
+import { getGuard } from './get-guard.ts';
 import { getLock } from './get-lock.ts';
 import { getXattr } from './get-xattr.ts';
 import { getXattrs } from './get-xattrs.ts';
 import { goodbye } from './goodbye.ts';
 import { knownBlocks } from './known-blocks.ts';
 import { looked, reclaim } from './lending.ts';
+import { listSnapshots } from './list-snapshots.ts';
 import { listXattr } from './list-xattr.ts';
 import { lockWait } from './lock-wait.ts';
 import { lookup } from './lookup.ts';
+import { readAt } from './read-at.ts';
 import { readDir } from './read-dir.ts';
 import { readPoint } from './read-point.ts';
 import { reconcileBlocks } from './reconcile-blocks.ts';
@@ -68,6 +72,10 @@ const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: 
   looked: { needs: 'session', run: looked },
   reclaim: { needs: 'session', run: reclaim },
   wantDelegation: { needs: 'session', run: wantDelegation },
+  readAt: { needs: 'session', run: readAt },
+  listSnapshots: { needs: 'session', run: listSnapshots },
+  getGuard: { needs: 'session', run: getGuard },
+  changeSnapshots: { needs: 'session', run: changeSnapshots },
   goodbye: { needs: 'session', run: goodbye },
 };
 

@@ -146,6 +146,13 @@ export class DelegationTable {
     return this.#holders.get(directory);
   }
 
+  /** The delegated directories and files of each session. */
+  bySession(): SetMap<number, number> {
+    const held = new SetMap<number, number>();
+    for (const [ino, session] of this.#holders) held.add(session, ino);
+    return held;
+  }
+
   /** The elements of `directories` that are delegated to another session. */
   heldByOthers(session: number, directories: readonly number[]): number[] {
     return directories.filter((directory) => (this.#holders.get(directory) ?? session) !== session);

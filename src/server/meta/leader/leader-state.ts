@@ -20,6 +20,7 @@ import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { DELEGATION_CHECK_MS } from '../limits.ts';
 import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
+import { Snapshots } from '../snapshots/snapshots.ts';
 import { BlockNodeGate } from './block-node-gate.ts';
 import { BlockNodeRegistry } from './block-node-registry.ts';
 import { DelegationTable } from './delegation-table.ts';
@@ -78,6 +79,7 @@ export class LeaderState {
   readonly nodeGate: BlockNodeGate;
   readonly space: SpaceAdmission;
   readonly garbage: GarbageCollector | undefined;
+  readonly snapshots: Snapshots;
   readonly #c: LeaderStateComponents;
   readonly #sharing: Sharing;
   readonly #abort = new AbortController();
@@ -181,6 +183,7 @@ export class LeaderState {
       listBlockNodes: () => listBlockNodes(state),
     });
     this.nodeGate = new BlockNodeGate({ replica, timers, logger, nodes: () => this.registry.states() });
+    this.snapshots = new Snapshots({ ...components, lead: this });
     this.garbage = components.garbage && this.#garbageCollector(components.garbage);
   }
 
@@ -228,6 +231,7 @@ export class LeaderState {
   start(): void {
     this.garbage?.start();
     this.space.start();
+    this.snapshots.start();
     this.#loadDelegations();
     this.fileGrants.checkLevel();
     this.sessions.load().then(

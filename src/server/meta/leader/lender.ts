@@ -94,7 +94,11 @@ export class Lender {
    * Has the holder lend these directories. Resolves with false if it does not answer. A reclaim
    * waits until the functions that are added to `releases` were called.
    */
-  async look(inos: readonly number[], releases: (() => void)[]): Promise<boolean> {
+  async look(
+    inos: readonly number[],
+    releases: (() => void)[],
+    patienceMs = LOOK_PATIENCE_MS,
+  ): Promise<boolean> {
     if (this.#loans.size + inos.length > LOANS_MAX) await this.#takeBack([...this.#loans.keys()]);
     await this.#returning;
     await this.#pace.holdersTurn();
@@ -109,7 +113,7 @@ export class Lender {
     const id = ++this.#lastLook;
     const answered = deferred<boolean>();
     this.#looks.set(id, { inos, reclaims: this.#reclaims, answered });
-    const timer = this.#c.timers.after(LOOK_PATIENCE_MS, () => answered.resolve(false));
+    const timer = this.#c.timers.after(patienceMs, () => answered.resolve(false));
     const sentMs = this.#c.timers.nowMs();
     this.#c.link.look({ id, inos: [...inos] });
     const isAnswered = await answered.promise;

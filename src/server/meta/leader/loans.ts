@@ -1,3 +1,4 @@
+import { deferred } from '../../../base/async.ts';
 import { SetMap } from '../../../base/set-map.ts';
 import type { Looked } from '../../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../../ports/clock.ts';
@@ -92,6 +93,20 @@ export class Loans {
       await delegations.recall(roots.filter((root) => delegations.holderOf(root) === holder));
     };
     await Promise.all([...new Set(roots.map((root) => delegations.holderOf(root)))].map(ask));
+  }
+
+  /**
+   * Like `catchUp` for one holder, but it recalls nothing from a holder that is silent. Resolves
+   * with false if the holder has not sent its changes within `patienceMs`, or is not connected.
+   */
+  async flush(holder: number, roots: readonly number[], patienceMs: number): Promise<boolean> {
+    const { sessions, delegations, timers } = this.#c;
+    if (sessions.get(holder)?.link === undefined) return false;
+    const lender = this.#lenderOf(holder);
+    const sent = deferred<boolean>();
+    const timer = timers.after(patienceMs, () => sent.resolve(false));
+    void (lender?.look([], [], patienceMs) ?? delegations.recall(roots).then(() => true)).then(sent.resolve);
+    return await sent.promise.finally(() => timer.cancel());
   }
 
   looked(holder: number, looked: Looked): void {

@@ -1,0 +1,91 @@
+import { equalBytes } from '../../../base/bytes.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import type { DeleteSnapshot, RemoveSchedule, Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type { HistoryRow } from '../../../gen/ringfs/v1/rows.ts';
+import { HISTORY_KEY, inodeKey, scheduleKey, snapshotKey } from '../keys.ts';
+import {
+  SCHEDULE_NAME_LENGTH_MAX,
+  SCHEDULES_MAX,
+  SNAPSHOT_NAME_LENGTH_MAX,
+  SNAPSHOTS_MAX,
+} from '../limits.ts';
+import { done, refused } from '../outcome.ts';
+import { ATTR, HISTORY, SCHEDULE, SNAPSHOT } from '../rows.ts';
+import type { ApplyOutcome, Rows } from '../types.ts';
+import { historyOf } from './totals.ts';
+
+/** The rows of snapshots and schedules. A command that is sent again changes nothing. */
+
+const NAME = /^[A-Za-z0-9][A-Za-z0-9._+-]*$/;
+
+/** Why a snapshot or a schedule cannot have this name. Undefined: it can. */
+export function nameProblem(name: string, lengthMax = SNAPSHOT_NAME_LENGTH_MAX): string | undefined {
+  if (name.length > lengthMax) return `a name has at most ${lengthMax} characters`;
+  return NAME.test(name)
+    ? undefined
+    : 'a name has letters, digits and . _ + -, and begins with a letter or a digit';
+}
+
+/** The value is the moment of the snapshot. */
+export function createSnapshot(rows: Rows, index: number, snapshot: Snapshot): ApplyOutcome {
+  const { name, root, request } = snapshot;
+  const problem = nameProblem(name);
+  if (problem !== undefined) return refused(index, 'EINVAL', problem);
+  const known = rows.read(snapshotKey(name), SNAPSHOT);
+  if (known !== undefined) {
+    const isSame = equalBytes(known.request, request);
+    return isSame
+      ? done(index, known.moment, true)
+      : refused(index, 'EEXIST', `there is a snapshot ${name} already`);
+  }
+  if (!isNamedDirectory(rows, root)) return refused(index, 'ENOENT', 'the directory was removed');
+  const { snapshots } = historyOf(rows);
+  if (snapshots >= SNAPSHOTS_MAX) return refused(index, 'ENOSPC', `there are ${SNAPSHOTS_MAX} snapshots`);
+  rows.write(snapshotKey(name), SNAPSHOT, { ...snapshot, request: request.slice(), moment: index });
+  changeHistory(rows, index, { snapshots: snapshots + 1, lastMoment: index });
+  return done(index, index);
+}
+
+/** The rows of its past stay until the leader proposes Forget. */
+export function deleteSnapshot(rows: Rows, index: number, { name, moment }: DeleteSnapshot): ApplyOutcome {
+  if (rows.read(snapshotKey(name), SNAPSHOT)?.moment !== moment) return done(index, 0, true);
+  rows.del(snapshotKey(name));
+  const { snapshots, lastMoment } = historyOf(rows);
+  changeHistory(rows, index, { snapshots: snapshots - 1, lastMoment: snapshots === 1 ? 0 : lastMoment });
+  return done(index);
+}
+
+/** Adds a schedule, or replaces it. */
+export function setSchedule(rows: Rows, index: number, schedule: Schedule): ApplyOutcome {
+  const { name, root, everySeconds, keep } = schedule;
+  const problem = nameProblem(name, SCHEDULE_NAME_LENGTH_MAX);
+  if (problem !== undefined) return refused(index, 'EINVAL', problem);
+  if (everySeconds === 0 || keep === 0) return refused(index, 'EINVAL', 'a schedule keeps something');
+  if (!isNamedDirectory(rows, root)) return refused(index, 'ENOENT', 'the directory was removed');
+  const known = rows.read(scheduleKey(name), SCHEDULE);
+  if (known !== undefined && known.root !== root) {
+    return refused(index, 'EEXIST', `the schedule ${name} is for another directory, which was ${known.path}`);
+  }
+  const schedules = historyOf(rows).schedules + Number(known === undefined);
+  if (schedules > SCHEDULES_MAX) return refused(index, 'ENOSPC', `there are ${SCHEDULES_MAX} schedules`);
+  rows.write(scheduleKey(name), SCHEDULE, schedule);
+  changeHistory(rows, index, { schedules });
+  return done(index);
+}
+
+/** Its snapshots stay. */
+export function removeSchedule(rows: Rows, index: number, { name }: RemoveSchedule): ApplyOutcome {
+  if (rows.read(scheduleKey(name), SCHEDULE) === undefined) return done(index, 0, true);
+  rows.del(scheduleKey(name));
+  changeHistory(rows, index, { schedules: historyOf(rows).schedules - 1 });
+  return done(index);
+}
+
+function isNamedDirectory(rows: Rows, ino: number): boolean {
+  const attr = rows.read(inodeKey(ino), ATTR);
+  return attr !== undefined && attr.nlink > 0 && isDirectory(attr);
+}
+
+function changeHistory(rows: Rows, index: number, changes: Partial<HistoryRow>): void {
+  rows.write(HISTORY_KEY, HISTORY, { ...historyOf(rows), ...changes, version: index });
+}

@@ -1,0 +1,25 @@
+import type { HistoryRow } from '../../../gen/ringfs/v1/rows.ts';
+import { HISTORY_KEY } from '../keys.ts';
+import { HISTORY } from '../rows.ts';
+import type { Rows } from '../types.ts';
+
+/** The totals of a cluster that has never had a snapshot or a schedule. It has no row. */
+export const NO_HISTORY: HistoryRow = {
+  lastMoment: 0,
+  snapshots: 0,
+  schedules: 0,
+  pastRows: 0,
+  heldBytes: 0,
+  version: 0,
+};
+
+export const historyOf = (rows: Rows): HistoryRow => rows.read(HISTORY_KEY, HISTORY) ?? NO_HISTORY;
+
+export function addToHistory(
+  rows: Rows,
+  { pastRows = 0, heldBytes = 0 }: Partial<Pick<HistoryRow, 'pastRows' | 'heldBytes'>>,
+): void {
+  const before = historyOf(rows);
+  const totals = { pastRows: before.pastRows + pastRows, heldBytes: before.heldBytes + heldBytes };
+  rows.write(HISTORY_KEY, HISTORY, { ...before, ...totals });
+}

@@ -1,0 +1,94 @@
+import { assert } from '../../../base/assert.ts';
+import { compareBytes, concatBytes } from '../../../base/bytes.ts';
+import type { RowSource } from '../types.ts';
+import { copyKey, diedOfCopyKey, liveKeyOf, pastBound } from './keys.ts';
+import { bornOfBytes } from './lifetime.ts';
+
+type Row = readonly [key: Uint8Array, value: Uint8Array];
+type Range = Parameters<RowSource['scan']>[0];
+
+/** Live rows that a scan reads before it looks for their copies. */
+const PAGE_ROWS = 256;
+
+/**
+ * The inodes, entries, chunks and extended attributes as they were at a moment. So read.ts reads
+ * the past like the present. Only inodes that a snapshot of this moment has are certain to be
+ * whole.
+ *
+ * The live row is always read before the copies. One command writes both, so a row that changes
+ * between the two reads is found in one of them.
+ */
+export class View implements RowSource {
+  readonly #source: RowSource;
+  readonly #moment: number;
+
+  constructor(source: RowSource, moment: number) {
+    this.#source = source;
+    this.#moment = moment;
+  }
+
+  async get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    return await this.#rowAt(key, await this.#source.get(key));
+  }
+
+  async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
+    const values = await this.#source.getMany(keys);
+    for (const [at, key] of keys.entries()) values[at] = await this.#rowAt(key, values[at]);
+    return values;
+  }
+
+  /** For the entries of one directory, or the chunks of one file. */
+  async *scan({ gte, lt, limit = Number.POSITIVE_INFINITY, reverse }: Range): AsyncIterableIterator<Row> {
+    assert(reverse !== true, 'the past is scanned forwards');
+    let left = limit;
+    for (let from = gte; left > 0 && from !== lt; ) {
+      const live: Row[] = [];
+      for await (const row of this.#source.scan({ gte: from, lt, limit: PAGE_ROWS })) live.push(row);
+      const last = live[PAGE_ROWS - 1];
+      const to = last === undefined ? lt : concatBytes([last[0], Uint8Array.of(0)]);
+      const old = live.filter(([key, value]) => this.#isOld(key, value));
+      for await (const row of merged(old, this.#copiesIn(from, to, lt))) {
+        yield row;
+        if (--left === 0) return;
+      }
+      from = to;
+    }
+  }
+
+  #isOld(liveKey: Uint8Array, value: Uint8Array): boolean {
+    return bornOfBytes(liveKey, value) < this.#moment;
+  }
+
+  async #rowAt(key: Uint8Array, live: Uint8Array | undefined): Promise<Uint8Array | undefined> {
+    if (live !== undefined && this.#isOld(key, live)) return live;
+    const range = { gte: copyKey(key, this.#moment), lt: copyKey(key, Number.MAX_SAFE_INTEGER), limit: 1 };
+    for await (const [, value] of this.#source.scan(range)) if (this.#isOld(key, value)) return value;
+    return undefined;
+  }
+
+  /**
+   * The copies that cover the moment, under their live keys in [from, to). `to` is at most `lt`.
+   */
+  async *#copiesIn(from: Uint8Array, to: Uint8Array, lt: Uint8Array): AsyncIterableIterator<Row> {
+    for await (const [copy, value] of this.#source.scan({ gte: pastBound(from), lt: pastBound(lt) })) {
+      const key = liveKeyOf(copy);
+      if (compareBytes(key, to) >= 0) return;
+      if (compareBytes(key, from) < 0 || diedOfCopyKey(copy) < this.#moment) continue;
+      if (this.#isOld(key, value)) yield [key, value];
+    }
+  }
+}
+
+/** Both lists in the order of their keys. A key that both have comes once. */
+async function* merged(live: readonly Row[], copies: AsyncIterable<Row>): AsyncIterableIterator<Row> {
+  let at = 0;
+  for await (const copy of copies) {
+    for (; at < live.length; at++) {
+      const order = compareBytes(live[at]![0], copy[0]);
+      if (order > 0) break;
+      if (order < 0) yield live[at]!;
+    }
+    yield copy;
+  }
+  yield* live.slice(at);
+}

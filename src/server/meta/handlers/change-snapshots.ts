@@ -1,0 +1,32 @@
+import type { ChangeSnapshots, ChangeSnapshotsReply } from '../../../gen/ringfs/v1/meta.ts';
+import type { SessionContext } from '../context.ts';
+
+/** Only for administrators. Throws what the methods of Snapshots throw. */
+export async function changeSnapshots(
+  { lead: { snapshots }, noteDone }: SessionContext,
+  { change }: ChangeSnapshots,
+): Promise<ChangeSnapshotsReply> {
+  const { $case, value } = change!;
+  const target = value.name;
+  switch ($case) {
+    case 'take': {
+      const snapshot = await snapshots.take(value);
+      noteDone?.({ action: 'snapshot.create', target, details: { path: value.path } });
+      return { snapshot };
+    }
+    case 'delete':
+      await snapshots.delete(value);
+      noteDone?.({ action: 'snapshot.delete', target });
+      break;
+    case 'setSchedule': {
+      const { path, everySeconds, keep } = value;
+      await snapshots.setSchedule(value);
+      noteDone?.({ action: 'schedule.set', target, details: { path, everySeconds, keep } });
+      break;
+    }
+    case 'removeSchedule':
+      await snapshots.removeSchedule(target);
+      noteDone?.({ action: 'schedule.remove', target });
+  }
+  return { snapshot: undefined };
+}

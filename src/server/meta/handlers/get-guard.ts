@@ -1,0 +1,23 @@
+import { FsError } from '../../../base/errno.ts';
+import { guardedFor } from '../../../core/namespace/history/read.ts';
+import type { GetGuard, GuardReply } from '../../../gen/ringfs/v1/meta.ts';
+import type { SessionContext } from '../context.ts';
+import { scopeOf } from '../snapshots/scope-of.ts';
+
+/** Throws FsError ESTALE if the client may not read the inode at this moment. */
+export async function getGuard(
+  ctx: SessionContext,
+  { moment, ino, withAncestors }: GetGuard,
+): Promise<GuardReply> {
+  const { replica, lead, rights } = ctx;
+  await replica.readBarrier();
+  const uid = await guardedFor(replica.state, moment, ino, withAncestors);
+  // After the guard, which goes with the last snapshot that needs it.
+  const snapshot = (await lead.snapshots.catalog.read()).snapshots.find((s) => s.moment === moment);
+  const scope = snapshot && (await scopeOf(ctx, snapshot));
+  if (scope === undefined || !(await lead.snapshots.scopes.has(scope, ino, rights?.subtree === undefined))) {
+    throw new FsError('ESTALE', 'no snapshot has this inode');
+  }
+  lead.check();
+  return { uid };
+}

@@ -1,0 +1,48 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import type { ListSnapshots, SnapshotList } from '../../../gen/ringfs/v1/meta.ts';
+import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type { SessionContext } from '../context.ts';
+import { SNAPSHOTS_PER_REPLY_MAX } from '../limits.ts';
+import { scopeOf } from '../snapshots/scope-of.ts';
+
+/** One page of the snapshots that the client may read. */
+export async function listSnapshots(ctx: SessionContext, request: ListSnapshots): Promise<SnapshotList> {
+  const { replica, lead, rights } = ctx;
+  await replica.readBarrier();
+  const { snapshots: all, schedules, totals } = await lead.snapshots.catalog.read();
+  const snapshots: Snapshot[] = [];
+  let end = true;
+  for (const snapshot of all) {
+    if (snapshot.name <= request.after || snapshot.name !== (request.name ?? snapshot.name)) continue;
+    end = snapshots.length < SNAPSHOTS_PER_REPLY_MAX;
+    if (!end) break;
+    const shown = await asShown(ctx, snapshot, request.ino);
+    if (shown !== undefined) snapshots.push(shown);
+  }
+  lead.check();
+  const isPlain = request.after === '' && request.name === undefined && request.ino === undefined;
+  if (!isPlain || rights?.subtree !== undefined) {
+    return { snapshots, end, schedules: [], pastRows: 0, heldBytes: 0 };
+  }
+  return {
+    snapshots,
+    end,
+    schedules: [...schedules],
+    pastRows: totals.pastRows,
+    heldBytes: totals.heldBytes,
+  };
+}
+
+/** A client with a path learns nothing of what is outside. */
+async function asShown(
+  ctx: SessionContext,
+  snapshot: Snapshot,
+  ino: number | undefined,
+): Promise<Snapshot | undefined> {
+  const scope = await scopeOf(ctx, snapshot);
+  const hasPath = ctx.rights?.subtree !== undefined;
+  if (scope === undefined) return undefined;
+  if (ino !== undefined && !(await ctx.lead.snapshots.scopes.has(scope, ino, !hasPath))) return undefined;
+  const shown = { ...snapshot, request: EMPTY_BYTES };
+  return hasPath ? { ...shown, root: scope.root, path: '/', silentClients: [] } : shown;
+}

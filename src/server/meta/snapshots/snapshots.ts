@@ -1,0 +1,179 @@
+import { EMPTY_BYTES, equalBytes, toHex } from '../../../base/bytes.ts';
+import { errnoName, FsError } from '../../../base/errno.ts';
+import { readSnapshot } from '../../../core/namespace/history/read.ts';
+import { Scopes } from '../../../core/namespace/history/scopes.ts';
+import { nameProblem } from '../../../core/namespace/history/snapshots.ts';
+import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
+import { readCluster } from '../../../core/namespace/read.ts';
+import type { TakeSnapshot } from '../../../gen/ringfs/v1/meta.ts';
+import type { Command, DeleteSnapshot, Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import type { Logger } from '../../../ports/logger.ts';
+import { directoryAt } from '../directory-at.ts';
+import type { DelegationTable } from '../leader/delegation-table.ts';
+import type { LeaseTable } from '../leader/leases.ts';
+import type { Loans } from '../leader/loans.ts';
+import type { SessionTable } from '../leader/sessions.ts';
+import type { SpaceAdmission } from '../leader/space-admission.ts';
+import { SNAPSHOT_FLUSH_MS_MAX, SNAPSHOT_FLUSH_RETRY_MS, SNAPSHOT_SILENT_CLIENTS_MAX } from '../limits.ts';
+import { proposeCommand } from '../propose.ts';
+import type { Replica } from '../replica.ts';
+import { Catalog } from './catalog.ts';
+import { Scheduler } from './scheduler.ts';
+import { Sweeper } from './sweeper.ts';
+
+export interface SnapshotsComponents {
+  readonly replica: Replica;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly lead: {
+    readonly delegations: DelegationTable;
+    readonly loans: Loans;
+    readonly leases: LeaseTable;
+    readonly sessions: SessionTable;
+    readonly space: SpaceAdmission;
+    readonly signal: AbortSignal;
+    check(): void;
+  };
+}
+
+/** A snapshot that is not taken yet. Without `root`, its path leads to the directory. */
+type Wanted = TakeSnapshot & Partial<Pick<Snapshot, 'root' | 'schedule'>>;
+
+const PURPOSE = 'have snapshots';
+
+/**
+ * Takes and deletes snapshots, for one term of the leader. The methods throw FsError, and what
+ * Replica.propose throws. See docs/internals/snapshots.md.
+ */
+export class Snapshots {
+  readonly catalog: Catalog;
+  readonly scopes: Scopes;
+  readonly sweeper: Sweeper;
+  readonly scheduler: Scheduler;
+  readonly #c: SnapshotsComponents;
+  /** A request that is sent again joins the first one, which may wait for a silent mount. */
+  readonly #taking = new Map<string, Promise<Snapshot>>();
+
+  constructor(components: SnapshotsComponents) {
+    this.#c = components;
+    this.catalog = new Catalog(components.replica.state);
+    this.scopes = new Scopes(components.replica.state);
+    const shared = { ...components, signal: components.lead.signal, catalog: this.catalog };
+    this.sweeper = new Sweeper({ ...shared, scopes: this.scopes });
+    this.scheduler = new Scheduler({
+      ...shared,
+      take: ({ name: schedule, root, path }, name) =>
+        this.take({ name, path, root, schedule, request: EMPTY_BYTES, strict: false }),
+      remove: (snapshot) => this.delete(snapshot),
+    });
+  }
+
+  start(): void {
+    void this.sweeper.wake();
+    void this.scheduler.wake();
+  }
+
+  /**
+   * The snapshot has all changes that any mount has answered before the call, unless it names the
+   * mount.
+   */
+  take(wanted: Wanted): Promise<Snapshot> {
+    const key = `${wanted.name}/${toHex(wanted.request)}`;
+    const taking = this.#taking.get(key) ?? this.#take(wanted).finally(() => this.#taking.delete(key));
+    this.#taking.set(key, taking);
+    return taking;
+  }
+
+  async delete({ name, moment }: DeleteSnapshot): Promise<void> {
+    await this.#checkLevel();
+    await this.#propose({ $case: 'deleteSnapshot', value: { name, moment } });
+    this.sweeper.deleted();
+  }
+
+  async setSchedule(schedule: Schedule): Promise<void> {
+    await this.#checkLevel();
+    // A mount may have made the directory ahead of the cluster.
+    await this.#flushAll();
+    const root = await directoryAt(this.#c.replica.state, schedule.path, PURPOSE);
+    await this.#propose({ $case: 'setSchedule', value: { ...schedule, root } });
+    void this.scheduler.wake();
+  }
+
+  async removeSchedule(name: string): Promise<void> {
+    await this.#checkLevel();
+    await this.#propose({ $case: 'removeSchedule', value: { name } });
+    void this.scheduler.wake();
+  }
+
+  async #take({ name, path, request, strict, root: known, schedule = '' }: Wanted): Promise<Snapshot> {
+    const { replica, timers, logger, lead } = this.#c;
+    const problem = nameProblem(name);
+    if (problem !== undefined) throw new FsError('EINVAL', problem);
+    await this.#checkLevel();
+    const earlier = await readSnapshot(replica.state, name);
+    if (earlier !== undefined && equalBytes(earlier.request, request)) return earlier;
+    if (earlier !== undefined) throw new FsError('EEXIST', `there is a snapshot ${name} already`);
+    if (lead.space.roomBytes === 0) throw new FsError('ENOSPC', 'the disks of the metadata are full');
+    const silentClients = (await this.#flushAll()).slice(0, SNAPSHOT_SILENT_CLIENTS_MAX);
+    if (strict && silentClients.length > 0) {
+      throw new FsError('EBUSY', `these clients have not sent their changes: ${silentClients.join(', ')}`);
+    }
+    const root = known ?? (await directoryAt(replica.state, path, PURPOSE));
+    const { sec, nsec } = timers.wallTime();
+    const value = { name, root, path, moment: 0, time: { sec, nsec }, request, schedule, silentClients };
+    const moment = await this.#propose({ $case: 'createSnapshot', value });
+    logger.info({ name, path, moment, silentClients }, 'took a snapshot');
+    void this.sweeper.wake();
+    // The snapshot may have a change that a third client does not show yet.
+    await lead.leases.allSettled(0);
+    lead.check();
+    return { ...value, moment };
+  }
+
+  /**
+   * Has all holders of delegations send their changes. Returns the names of those that have not.
+   */
+  async #flushAll(): Promise<string[]> {
+    const { timers, lead, replica } = this.#c;
+    const { delegations, loans, sessions } = lead;
+    await delegations.ready();
+    const endMs = timers.nowMs() + SNAPSHOT_FLUSH_MS_MAX;
+    const silent: string[] = [];
+    const flush = async (holder: number, roots: readonly number[]): Promise<void> => {
+      const name = sessions.get(holder)?.name ?? `session ${holder}`;
+      const wasConnected = sessions.get(holder)?.link !== undefined;
+      while (timers.nowMs() < endMs) {
+        const held = roots.filter((root) => delegations.holderOf(root) === holder);
+        const session = sessions.get(holder);
+        // The delegations of a silent client may have been revoked before its changes were sent.
+        const hasGivenBack = session === undefined ? wasConnected : session.link !== undefined;
+        if (held.length === 0 ? hasGivenBack : await loans.flush(holder, held, endMs - timers.nowMs())) {
+          return;
+        }
+        await timers.sleep(SNAPSHOT_FLUSH_RETRY_MS, lead.signal);
+      }
+      silent.push(name);
+    };
+    await Promise.all([...delegations.bySession()].map(([holder, roots]) => flush(holder, [...roots])));
+    await replica.readBarrier();
+    lead.check();
+    return silent;
+  }
+
+  /** A server of an earlier release stops at a command that it does not know. */
+  async #checkLevel(): Promise<void> {
+    const { replica } = this.#c;
+    await replica.readBarrier();
+    if (levelOf(await readCluster(replica.state)) >= LEVEL.epochs) return;
+    throw new FsError('EOPNOTSUPP', 'snapshots need cluster level 2; run: ringfs cluster upgrade');
+  }
+
+  /** Returns the value of the outcome. */
+  async #propose(command: NonNullable<Command['body']>): Promise<number> {
+    this.#c.lead.check();
+    const { result, value } = (await proposeCommand(this.#c.replica, command)).outcome;
+    if (result.body?.$case !== 'rejected') return value;
+    throw new FsError(errnoName(result.body.value.errno), result.body.value.detail);
+  }
+}
