@@ -7,6 +7,7 @@ import { keepAlive } from '../io/os/keep-alive.ts';
 import { ownClusterAt } from '../io/os/own-clusters.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { KeyRing } from '../io/tls/key-ring.ts';
+import { Snapshots } from './snapshots.ts';
 import { NoServersError, TreeClient } from './tree-client.ts';
 
 export type { ErrnoName } from '../base/errno.ts';
@@ -33,6 +34,7 @@ export type { Xattrs } from '../client/files/xattrs.ts';
 export { KeyError } from '../io/tls/key-error.ts';
 export type { Instant } from '../ports/clock.ts';
 export type { SetAttrRequest } from '../ports/file-system.ts';
+export type { RestoreOptions, RestoreSums, SnapshotInfo, Snapshots } from './snapshots.ts';
 export type { LogLevel };
 export { NoServersError };
 
@@ -50,6 +52,11 @@ export interface ConnectOptions {
    * can be reached.
    */
   readonly keyFile?: string | undefined;
+  /**
+   * The name of a snapshot to read in place of the present. Paths begin at its directory, and
+   * changes throw EROFS.
+   */
+  readonly at?: string | undefined;
   /** Owner of new files. Default: the user and the group of this process. */
   readonly uid?: number;
   readonly gid?: number;
@@ -67,6 +74,7 @@ export interface ConnectOptions {
 
 /** The files of a cluster, and the connection to it. Made by `connect`. */
 export class RingFs extends Files {
+  readonly snapshots: Snapshots;
   readonly #client: TreeClient;
   readonly #release: () => void;
   #closed: Promise<void> | undefined;
@@ -77,7 +85,8 @@ export class RingFs extends Files {
     owner: { readonly uid: number; readonly gid: number },
     release: () => void,
   ) {
-    super({ meta: client.meta, files: client.files }, owner);
+    super({ meta: client.tree, files: client.files }, owner);
+    this.snapshots = new Snapshots(client, owner);
     this.#client = client;
     this.#release = release;
   }
@@ -108,7 +117,7 @@ export class RingFs extends Files {
 
 /**
  * Connects to a cluster. Throws NoServersError if no server answers in time, and TypeError for an
- * address that is none, and KeyError.
+ * address that is none, and KeyError. Throws FsError ENOENT if there is no snapshot `at`.
  */
 export async function connect(options: ConnectOptions): Promise<RingFs> {
   const { cacheBytes = 64 * MIB, timeoutMs = 60_000, logLevel = 'warn', signal } = options;
@@ -138,6 +147,7 @@ export async function connect(options: ConnectOptions): Promise<RingFs> {
         timeoutMs,
         followers: true,
         worksAhead: false,
+        at: options.at,
       },
       signal === undefined ? timeout : AbortSignal.any([timeout, signal]),
     );

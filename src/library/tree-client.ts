@@ -17,6 +17,7 @@ import { processKeys } from '../io/tls/process-keys.ts';
 import type { Timers } from '../ports/clock.ts';
 import type { LeafCache } from '../ports/leaf-cache.ts';
 import type { Logger } from '../ports/logger.ts';
+import type { MetaService } from '../ports/meta-service.ts';
 import type { ContentKey, TransportKeys } from '../ports/transport-keys.ts';
 import { FirstContact } from './first-contact.ts';
 
@@ -35,6 +36,8 @@ export interface TreeClientOptions {
   readonly staleMsMax?: number | undefined;
   /** Keep what was read in this folder too. */
   readonly diskCache?: DiskCacheOptions | undefined;
+  /** The name of a snapshot, which `tree` and `files` show in place of the present. */
+  readonly at?: string | undefined;
 }
 
 /** Limit of the first search for a server, even if operations may wait longer. */
@@ -64,10 +67,22 @@ function cipherFor(
   return new KeyError(`the files of this cluster are encrypted, and the key file ${problem}`);
 }
 
+/** Closes the client and throws FsError if there is no such snapshot. */
+async function treeAt(meta: MetaClient, at: string | undefined): Promise<MetaService> {
+  try {
+    return at === undefined ? meta : meta.snapshots.open(await meta.snapshots.find(at));
+  } catch (error) {
+    await meta.close();
+    throw error;
+  }
+}
+
 /** The clients of a cluster and the VFS over them, for mounts and gateways. */
 export class TreeClient {
   readonly meta: MetaClient;
   readonly blocks: BlockClient;
+  /** The metadata under `files`: `meta`, or a snapshot. */
+  readonly tree: MetaService;
   readonly files: Vfs;
   /** Of a client with a key of its own. */
   readonly rights: ClientRights | undefined;
@@ -77,13 +92,20 @@ export class TreeClient {
 
   private constructor(
     { clusterId, rights }: Topology,
-    { meta, blocks, files, leafCache }: Pick<TreeClient, 'meta' | 'blocks' | 'files' | 'leafCache'>,
+    {
+      meta,
+      tree,
+      blocks,
+      files,
+      leafCache,
+    }: Pick<TreeClient, 'meta' | 'tree' | 'blocks' | 'files' | 'leafCache'>,
   ) {
     this.leafCache = leafCache;
     this.clusterId = clusterId;
     this.files = files;
     this.rights = rights;
     this.meta = meta;
+    this.tree = tree;
     this.blocks = blocks;
     meta.counts = () => this.#counts();
   }
@@ -107,7 +129,8 @@ export class TreeClient {
 
   /**
    * Without `keys`, connections have the keys of this process. `signal` ends the search for
-   * servers. Throws NoServersError, and KeyError without the content key of the cluster.
+   * servers. Throws NoServersError, KeyError without the content key of the cluster, and FsError
+   * ENOENT without the snapshot.
    */
   static async connect(
     {
@@ -137,6 +160,7 @@ export class TreeClient {
       await meta.close();
       throw cipher;
     }
+    const tree = await treeAt(meta, options.at);
     const leafCache = options.diskCache && new DiskCache({ timers, logger }, options.diskCache);
     const blocks = new BlockClient(
       {
@@ -156,8 +180,8 @@ export class TreeClient {
       },
       { clientName, clusterId, replicas, cacheBytes, operationTimeoutMs: timeoutMs },
     );
-    const files = new Vfs({ meta, blocks, timers, logger }, { owner: topology.rights?.squash });
-    return new TreeClient(topology, { meta, blocks, files, leafCache });
+    const files = new Vfs({ meta: tree, blocks, timers, logger }, { owner: topology.rights?.squash });
+    return new TreeClient(topology, { meta, tree, blocks, files, leafCache });
   }
 
   /** Flushes written data, and closes. */

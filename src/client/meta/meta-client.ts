@@ -29,6 +29,7 @@ import { ClientState } from './client-state.ts';
 import type { KnownServers } from './connection/known-servers.ts';
 import { MetaReads } from './meta-reads.ts';
 import type { MetaClientComponents, MetaClientOptions } from './options.ts';
+import { SnapshotClient } from './past/snapshot-client.ts';
 import type { ReplayReport } from './replay/replay.ts';
 import type { Adoption, UnsentChanges } from './replay/unsent.ts';
 import { Packer } from './write-behind/packer.ts';
@@ -50,6 +51,7 @@ export class MetaClient extends MetaReads implements MetaService {
   readonly #state: ClientState;
   /** The leader gets them with each ping, for `ringfs status`. */
   counts: (() => ClientCounts) | undefined;
+  readonly snapshots: SnapshotClient;
   #commitCount = 0;
   #closed: Promise<void> | undefined;
 
@@ -58,6 +60,7 @@ export class MetaClient extends MetaReads implements MetaService {
     super(state);
     this.#c = components;
     this.#state = state;
+    this.snapshots = new SnapshotClient(state, components.random);
     state.leader.start();
   }
 

@@ -21,7 +21,7 @@ import type { WriteBehind } from './write-behind/write-behind.ts';
 
 export interface MetaReadsComponents {
   readonly cache: MetaCache;
-  readonly requests: MetaRequests;
+  readonly requests: Pick<MetaRequests, 'ask'>;
   readonly runningTime: { nowMs(): number };
   /** Undefined if this client waits for the cluster with each change. */
   readonly writeBehind: WriteBehind | undefined;

@@ -28,6 +28,7 @@ import type { DriverChoice } from '../../text/values.ts';
 import { DataKeeper } from './data-keeper.ts';
 import { describer, problemOf } from './mount-description.ts';
 import { chooseDriver, type Driver } from './mount-driver.ts';
+import { fileSystemOf } from './mount-file-system.ts';
 import { limitsOfMount, type MountOutcome } from './mount-limits.ts';
 import { linkToMount, type MountLink } from './mount-link.ts';
 import { mountMetrics } from './mount-metrics.ts';
@@ -63,6 +64,10 @@ export interface MountOptions extends MountFlags {
   /** always: every call waits for the cluster. fsync: only those that promise durability. */
   readonly durable: 'always' | 'fsync';
   readonly fuseblk: FuseblkChoice;
+  /** The snapshot to show in place of the present. */
+  readonly at?: string | undefined;
+  /** The name of the hidden directory with the snapshots. Undefined: there is none. */
+  readonly snapshotDirectory?: string | undefined;
 }
 
 export interface RunningMount extends MetricsSource {
@@ -150,7 +155,9 @@ async function serveMount(
   const readOnly = options.readOnly === true || client.rights?.readOnly === true;
   const profiler = new Profiler(timers);
   const describe = describer(client, driver, options);
-  const components = { fileSystem: client.files, logger, timers, profiler };
+  // fuse-native does not tell who calls, so it cannot guard the past.
+  const fileSystem = driver === 'devfuse' ? fileSystemOf(client, options, { timers, logger }) : vfs;
+  const components = { fileSystem, logger, timers, profiler };
   const frontEnd = makeFrontEnd(driver, components, { ...options, readOnly });
   await frontEnd.start();
   raisePriority(logger);
@@ -248,7 +255,8 @@ async function connect(
     diskCache: cacheOf(mount),
     cacheBytes,
     followers: followers === 'on',
-    worksAhead: durable === 'fsync',
+    worksAhead: durable === 'fsync' && mount.at === undefined,
+    at: mount.at,
   };
   return await TreeClient.connect(components, options, signal);
 }

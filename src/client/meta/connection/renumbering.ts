@@ -11,6 +11,9 @@ const INO_FIELDS: ReadonlySet<string> = new Set([
   'open',
 ]);
 
+/** Messages about snapshots, which have the numbers of the cluster. */
+const OF_THE_PAST: ReadonlySet<unknown> = new Set(['readAt', 'getGuard', 'listSnapshots']);
+
 /**
  * The inodes that have one number in this client and another one in the cluster.
  *
@@ -46,6 +49,7 @@ function translated(value: unknown, numbers: ReadonlyMap<number, number>, isIno:
   if (typeof value === 'number') return isIno ? (numbers.get(value) ?? value) : value;
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value;
   if (Array.isArray(value)) return value.map((element) => translated(element, numbers, isIno));
+  if ('$case' in value && OF_THE_PAST.has(value.$case)) return value;
   const copy: Record<string, unknown> = { ...value };
   for (const field in copy) copy[field] = translated(copy[field], numbers, INO_FIELDS.has(field));
   return copy;

@@ -1,0 +1,108 @@
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import type { Random } from '../../../base/random.ts';
+import { SNAPSHOT_NAME_LENGTH_MAX, SNAPSHOT_REQUEST_BYTES } from '../../../core/namespace/limits.ts';
+import type { ChangeSnapshots, SnapshotList } from '../../../gen/ringfs/v1/meta.ts';
+import type { Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type { PastService, SnapshotFilter, SnapshotService } from '../../../ports/snapshots.ts';
+import type { ClientState } from '../client-state.ts';
+import { PastTree } from './past-tree.ts';
+
+export type SnapshotOverview = Omit<SnapshotList, 'end'>;
+
+const NONE: SnapshotOverview = { snapshots: [], schedules: [], pastRows: 0, heldBytes: 0 };
+
+/** The answer of a server whose release lacks a request. */
+const isUnknownRequest = (error: unknown): boolean =>
+  error instanceof FsError && error.code === 'EINVAL' && error.reason.includes('unknown request');
+
+/** The message of a server begins with the name of its error. */
+function withoutRepeatedCode(error: unknown): unknown {
+  if (!(error instanceof FsError) || !error.reason.startsWith(`${error.code}: `)) return error;
+  return new FsError(error.code, error.reason.slice(error.code.length + 2));
+}
+
+/** The snapshots of a cluster. Changes need the key of the cluster. Every method throws FsError. */
+export class SnapshotClient implements SnapshotService {
+  readonly #state: ClientState;
+  readonly #random: Random;
+
+  constructor(state: ClientState, random: Random) {
+    this.#state = state;
+    this.#random = random;
+  }
+
+  async list(filter: SnapshotFilter = {}, signal?: AbortSignal): Promise<readonly Snapshot[]> {
+    return (await this.overview(filter, signal)).snapshots;
+  }
+
+  /** With a filter, and for a client with a path, it has only snapshots. */
+  async overview({ name, ino }: SnapshotFilter = {}, signal?: AbortSignal): Promise<SnapshotOverview> {
+    if (name !== undefined && Buffer.byteLength(name) > SNAPSHOT_NAME_LENGTH_MAX) return NONE;
+    const page = async (after: string): Promise<SnapshotList> => {
+      const request = { after, name, ino: ino && this.numberOf(ino) };
+      return (
+        await this.#state.requests.ask('listSnapshots', request, this.#state.deadline('snapshots', signal))
+      ).value;
+    };
+    try {
+      const first = await page('');
+      const snapshots = [...first.snapshots];
+      for (let last = first; !last.end; snapshots.push(...last.snapshots)) {
+        last = await page(snapshots.at(-1)!.name);
+      }
+      return { ...first, snapshots };
+    } catch (error) {
+      if (isUnknownRequest(error)) return NONE;
+      throw error;
+    }
+  }
+
+  /** Throws ENOENT. */
+  async find(name: string, signal?: AbortSignal): Promise<Snapshot> {
+    const [snapshot] = await this.list({ name }, signal);
+    if (snapshot === undefined) throw new FsError('ENOENT', `there is no snapshot ${name}`);
+    return snapshot;
+  }
+
+  open(snapshot: Snapshot): PastService {
+    return new PastTree(this.#state, snapshot);
+  }
+
+  numberOf(ino: Ino): Ino {
+    return this.#state.numbers.toCluster({ ino }).ino;
+  }
+
+  /** `path` begins at the root of the cluster. Throws EEXIST, and with `strict` EBUSY. */
+  async take(name: string, path: string, strict: boolean, signal?: AbortSignal): Promise<Snapshot> {
+    const value = { name, path, strict, request: this.#random.bytes(SNAPSHOT_REQUEST_BYTES) };
+    const snapshot = await this.#change({ $case: 'take', value }, signal);
+    if (snapshot === undefined) throw new FsError('EIO', 'a reply has no snapshot');
+    return snapshot;
+  }
+
+  async delete({ name, moment }: Snapshot, signal?: AbortSignal): Promise<void> {
+    await this.#change({ $case: 'delete', value: { name, moment } }, signal);
+  }
+
+  async setSchedule(schedule: Omit<Schedule, 'root'>): Promise<void> {
+    await this.#change({ $case: 'setSchedule', value: { ...schedule, root: 0 } });
+  }
+
+  async removeSchedule(name: string): Promise<void> {
+    await this.#change({ $case: 'removeSchedule', value: { name } });
+  }
+
+  async #change(change: ChangeSnapshots['change'], signal?: AbortSignal): Promise<Snapshot | undefined> {
+    const deadline = this.#state.deadline('snapshots', signal);
+    try {
+      return (await this.#state.requests.ask('changeSnapshots', { change }, deadline)).value.snapshot;
+    } catch (error) {
+      if (!isUnknownRequest(error)) throw withoutRepeatedCode(error);
+      throw new FsError(
+        'EOPNOTSUPP',
+        'the leader is of RingFS 0.1, which has no snapshots; upgrade the servers',
+      );
+    }
+  }
+}

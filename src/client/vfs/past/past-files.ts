@@ -1,0 +1,277 @@
+import { fromBinary, toBinary } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import {
+  fileType,
+  isDirectory,
+  O_ACCMODE,
+  O_RDONLY,
+  O_TRUNC,
+  S_IFBLK,
+  S_IFCHR,
+  S_IFDIR,
+  S_ISGID,
+  S_ISUID,
+} from '../../../base/posix.ts';
+import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type {
+  DirectoryEntry,
+  FileHandle,
+  FileSystem,
+  OpContext,
+  OpenResult,
+} from '../../../ports/file-system.ts';
+import type { PastService, SnapshotService } from '../../../ports/snapshots.ts';
+import { type OpenSnapshot, OpenSnapshots } from './open-snapshots.ts';
+import { PAST_BASE, PastNumbers } from './past-numbers.ts';
+
+export interface PastFilesComponents {
+  readonly present: FileSystem;
+  readonly snapshots: SnapshotService;
+  /** Makes the file system of a snapshot. */
+  readonly serve: (meta: PastService) => FileSystem;
+}
+
+export interface PastFilesOptions {
+  /** See PastNumbers. */
+  readonly firstSlot: number;
+  /** The mount honours setuid bits or devices. Those of the past must not work. */
+  readonly hidesPrivileges: boolean;
+}
+
+/** The `.snapshots` of a directory of the present. With `snapshot`: one of its entries. */
+interface Place {
+  readonly key: string;
+  readonly directory: Ino;
+  readonly snapshot?: OpenSnapshot;
+}
+
+type Opened =
+  | { readonly files: FileSystem; readonly ino: Ino; readonly handle: FileHandle }
+  | { readonly names: readonly string[] };
+
+/** The number of an entry that was not looked up, as libfuse has it. */
+const UNKNOWN_INO = 0xffff_ffff as Ino;
+/** Open `.snapshots` directories, each with its list. */
+const OPEN_LISTS_MAX = 1_024;
+
+/** The inodes below all `.snapshots` directories. Every method throws FsError. */
+export class PastFiles {
+  readonly #c: PastFilesComponents;
+  readonly #options: PastFilesOptions;
+  readonly #open: OpenSnapshots;
+  readonly #numbers: PastNumbers<Place>;
+  readonly #places = new Map<string, Place>();
+  readonly #handles = new Map<FileHandle, Opened>();
+  #lastHandle = PAST_BASE;
+  #openLists = 0;
+
+  constructor(components: PastFilesComponents, options: PastFilesOptions) {
+    this.#c = components;
+    this.#options = options;
+    this.#open = new OpenSnapshots(components.snapshots, components.serve);
+    this.#numbers = new PastNumbers(options.firstSlot, ({ key, snapshot }) => {
+      this.#places.delete(key);
+      if (snapshot !== undefined) this.#open.release(snapshot);
+    });
+  }
+
+  get openSnapshots(): number {
+    return this.#open.size;
+  }
+
+  /** Looks up the `.snapshots` of a directory. Throws ENOENT if no snapshot has the directory. */
+  async enter(ctx: OpContext, parent: Ino): Promise<Attr> {
+    const attr = await this.#c.present.getattr(ctx, parent);
+    const directory = attr.ino as Ino;
+    if ((await this.#c.snapshots.list({ ino: directory }, ctx.signal)).length === 0) {
+      throw new FsError('ENOENT');
+    }
+    const key = `${directory}`;
+    const place = this.#places.get(key) ?? { key, directory };
+    return this.#referred(place, this.#listAttr(place, attr));
+  }
+
+  async lookup(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<Attr> {
+    const { owner: place, ino } = this.#find(parent);
+    if (place.snapshot === undefined) return await this.#lookupSnapshot(ctx, place.directory, toBinary(name));
+    const { files } = await this.#admit(ctx, place, ino);
+    return this.#referred(place, this.#shown(place, await files.lookup(ctx, ino, name)));
+  }
+
+  forget(number: Ino, count: number): void {
+    const found = this.#numbers.find(number);
+    found?.owner.snapshot?.files.forget(found.ino, count);
+    if (found !== undefined) this.#numbers.refer(found.owner, -count);
+  }
+
+  async getattr(ctx: OpContext, number: Ino): Promise<Attr> {
+    const { owner: place, ino } = this.#find(number);
+    const { snapshot, directory } = place;
+    if (snapshot === undefined) return this.#listAttr(place, await this.#c.present.getattr(ctx, directory));
+    return this.#shown(place, await snapshot.files.getattr(ctx, ino));
+  }
+
+  /** Runs a read of an inode for a caller who may use it. `ofList` answers for a `.snapshots`. */
+  async read<T>(
+    ctx: OpContext,
+    number: Ino,
+    run: (files: FileSystem, ino: Ino) => Promise<T>,
+    ofList: () => T,
+  ): Promise<T> {
+    const { owner: place, ino } = this.#find(number);
+    return place.snapshot === undefined
+      ? ofList()
+      : await run((await this.#admit(ctx, place, ino)).files, ino);
+  }
+
+  /** File capabilities are privileges too. */
+  async xattr(ctx: OpContext, number: Ino, name: Uint8Array): Promise<Uint8Array> {
+    const absent = (): never => {
+      throw new FsError('ENODATA');
+    };
+    if (this.#options.hidesPrivileges && toBinary(name) === 'security.capability') absent();
+    return await this.read(ctx, number, (files, ino) => files.getxattr(ctx, ino, name), absent);
+  }
+
+  async open(ctx: OpContext, number: Ino, flags: number): Promise<OpenResult> {
+    if ((flags & (O_ACCMODE | O_TRUNC)) !== O_RDONLY) throw readOnly();
+    const { owner: place, ino } = this.#find(number);
+    const { files } = await this.#admit(ctx, place, ino);
+    const opened = await files.open(ctx, ino, flags);
+    return { ...opened, handle: this.#add({ files, ino, handle: opened.handle }), keepCache: true };
+  }
+
+  async opendir(ctx: OpContext, number: Ino): Promise<FileHandle> {
+    const { owner: place, ino } = this.#find(number);
+    if (place.snapshot !== undefined) {
+      const { files } = await this.#admit(ctx, place, ino);
+      return this.#add({ files, ino, handle: await files.opendir(ctx, ino) });
+    }
+    const snapshots = await this.#c.snapshots.list({ ino: place.directory }, ctx.signal);
+    if (this.#openLists >= OPEN_LISTS_MAX) {
+      throw new FsError('ENFILE', 'too many lists of snapshots are open');
+    }
+    this.#openLists++;
+    return this.#add({ names: ['.', '..', ...snapshots.map(({ name }) => name)] });
+  }
+
+  /** The file system of an open file or directory, and its inode and handle there. */
+  opened(handle: FileHandle): Exclude<Opened, { readonly names: unknown }> {
+    const opened = this.#handles.get(handle);
+    if (opened === undefined || 'names' in opened) throw new FsError('EBADF');
+    return opened;
+  }
+
+  async readdir(
+    ctx: OpContext,
+    number: Ino,
+    handle: FileHandle,
+    [cookie, limit, withAttrs]: readonly [number, number, boolean],
+  ): Promise<readonly DirectoryEntry[]> {
+    const list = this.#handles.get(handle);
+    if (list !== undefined && 'names' in list) {
+      const names = list.names.slice(cookie, cookie + limit);
+      return names.map((name, at) => ({
+        name: fromBinary(name),
+        ino: UNKNOWN_INO,
+        type: S_IFDIR,
+        cookie: cookie + at + 1,
+      }));
+    }
+    const { owner: place } = this.#find(number);
+    const { files, ino, handle: own } = this.opened(handle);
+    this.#open.used(place.snapshot!);
+    return (await files.readdir(ctx, ino, own, cookie, limit, withAttrs)).map(({ attr, ...entry }) => ({
+      ...entry,
+      ino: this.#numbers.numberOf(place, entry.ino),
+      ...(attr && { attr: this.#referred(place, this.#shown(place, attr)) }),
+    }));
+  }
+
+  async release(handle: FileHandle, isList: boolean): Promise<void> {
+    const opened = this.#handles.get(handle);
+    this.#handles.delete(handle);
+    if (opened === undefined) throw new FsError('EBADF');
+    if ('names' in opened) this.#openLists--;
+    else await opened.files[isList ? 'releasedir' : 'release'](opened.ino, opened.handle);
+  }
+
+  async #lookupSnapshot(ctx: OpContext, directory: Ino, name: string): Promise<Attr> {
+    const { snapshots } = this.#c;
+    const [snapshot] = await snapshots.list({ name, ino: directory }, ctx.signal);
+    if (snapshot === undefined) throw new FsError('ENOENT');
+    const open = this.#open.acquire(snapshot);
+    try {
+      const attr = await open.files.lookupInode(ctx, snapshots.numberOf(directory));
+      const place = this.#placeIn(snapshot, directory);
+      return this.#referred(place, this.#shown(place, attr));
+    } finally {
+      this.#open.release(open);
+    }
+  }
+
+  #placeIn(snapshot: Snapshot, directory: Ino): Place {
+    const key = `${directory}@${snapshot.moment}`;
+    return this.#places.get(key) ?? { key, directory, snapshot: this.#open.acquire(snapshot) };
+  }
+
+  /**
+   * The kernel has checked the old rights. They must not show what later ones have closed, so an
+   * inode whose rights have changed admits only root and its newest owner.
+   */
+  async #admit(
+    { caller, signal }: OpContext,
+    { snapshot, directory }: Place,
+    ino: Ino,
+  ): Promise<OpenSnapshot> {
+    if (snapshot === undefined) throw new FsError('EISDIR');
+    this.#open.used(snapshot);
+    if (caller.uid === 0) return snapshot;
+    const owner = await snapshot.meta.guardedFor(ino, ino === this.#c.snapshots.numberOf(directory), signal);
+    if (owner === undefined || owner === caller.uid) return snapshot;
+    throw new FsError('EACCES', 'its rights were changed after the snapshot');
+  }
+
+  #find(number: Ino): { readonly owner: Place; readonly ino: Ino } {
+    const found = this.#numbers.find(number);
+    if (found === undefined) throw new FsError('ESTALE');
+    return found;
+  }
+
+  #referred(place: Place, attr: Attr): Attr {
+    this.#places.set(place.key, place);
+    this.#numbers.refer(place, 1);
+    return attr;
+  }
+
+  #shown(place: Place, attr: Attr): Attr {
+    const isDevice = fileType(attr) === S_IFCHR || fileType(attr) === S_IFBLK;
+    const hidden = isDevice ? 0o777 : isDirectory(attr) ? 0 : S_ISUID | S_ISGID;
+    const mode = this.#options.hidesPrivileges ? attr.mode & ~hidden : attr.mode;
+    return { ...attr, mode, ino: this.#numbers.numberOf(place, attr.ino) };
+  }
+
+  /**
+   * Whoever may search a directory may list its snapshots. One link tells find(1) that it has no
+   * count.
+   */
+  #listAttr(place: Place, directory: Attr): Attr {
+    const plain = { hasXattrs: false, hasAccessAcl: false, hasDefaultAcl: false };
+    return {
+      ...directory,
+      ...plain,
+      ino: this.#numbers.numberOf(place, 0),
+      mode: S_IFDIR | 0o555,
+      nlink: 1,
+      size: 0,
+    };
+  }
+
+  #add(opened: Opened): FileHandle {
+    this.#handles.set(++this.#lastHandle, opened);
+    return this.#lastHandle;
+  }
+}
+
+export const readOnly = (): FsError => new FsError('EROFS', 'a snapshot cannot be changed');

@@ -1,0 +1,169 @@
+import { equalBytes } from '../../../base/bytes.ts';
+import { type ErrnoName, FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { FileSystem, OpContext } from '../../../ports/file-system.ts';
+import { type PastFiles, readOnly } from './past-files.ts';
+import { isPast } from './past-numbers.ts';
+
+const refuse = (): Promise<never> => Promise.reject(readOnly());
+const done = (): Promise<undefined> => Promise.resolve(undefined);
+const failing = (code: ErrnoName) => (): never => {
+  throw new FsError(code);
+};
+
+/**
+ * The file system of a mount: the present, and a hidden directory `listName` in each directory that
+ * a snapshot has. An entry of that name goes before it. Requests go by their inode numbers.
+ */
+export const withPast = (present: FileSystem, past: PastFiles, listName: Uint8Array): FileSystem => ({
+  ...names(present, past, listName),
+  ...reads(present, past),
+  ...changes(present),
+  ...locks(present),
+  syncfs: (ctx) => present.syncfs(ctx),
+  statfs: (ctx) => present.statfs(ctx),
+  onInvalidate: (listener, told) => present.onInvalidate(listener, told),
+  close: () => present.close(),
+});
+
+type Names = 'lookup' | 'tryLookup' | 'lookupInode' | 'forget' | 'mayKeepNames' | 'isLeased';
+
+function names(present: FileSystem, past: PastFiles, listName: Uint8Array): Pick<FileSystem, Names> {
+  const isList = (name: Uint8Array): boolean => equalBytes(name, listName);
+  const lookupList = (ctx: OpContext, parent: Ino): Promise<Attr> =>
+    present.lookup(ctx, parent, listName).catch((error: unknown) => {
+      if (!(error instanceof FsError) || error.code !== 'ENOENT') throw error;
+      return past.enter(ctx, parent);
+    });
+  return {
+    lookup(ctx, parent, name) {
+      if (isPast(parent)) return past.lookup(ctx, parent, name);
+      return isList(name) ? lookupList(ctx, parent) : present.lookup(ctx, parent, name);
+    },
+    tryLookup: (parent, name) =>
+      isPast(parent) || isList(name) ? undefined : present.tryLookup(parent, name),
+    // The numbers of the past last only while the kernel has them.
+    lookupInode: (ctx, ino) =>
+      isPast(ino) ? Promise.reject(new FsError('ESTALE')) : present.lookupInode(ctx, ino),
+    forget: (ino, count) => (isPast(ino) ? past : present).forget(ino, count),
+    mayKeepNames: (directory) => !isPast(directory) && present.mayKeepNames(directory),
+    // Each lookup in the past checks the rights of its caller.
+    isLeased: (entry, attr) => !isPast(entry.parent) && !isList(entry.name) && present.isLeased(entry, attr),
+  };
+}
+
+type Reads =
+  | 'getattr'
+  | 'readlink'
+  | 'open'
+  | 'read'
+  | 'seek'
+  | 'release'
+  | 'opendir'
+  | 'readdir'
+  | 'releasedir';
+type XattrReads = 'getxattr' | 'lacksXattr' | 'listxattr';
+
+function reads(present: FileSystem, past: PastFiles): Pick<FileSystem, Reads | XattrReads | 'firstPages'> {
+  const inOpen = async <T>(
+    handle: number,
+    run: (opened: ReturnType<PastFiles['opened']>) => Promise<T>,
+  ): Promise<T> => await run(past.opened(handle));
+  return {
+    getattr: (ctx, ino, handle) => (isPast(ino) ? past.getattr(ctx, ino) : present.getattr(ctx, ino, handle)),
+    readlink: (ctx, ino) =>
+      isPast(ino)
+        ? past.read(ctx, ino, (files, old) => files.readlink(ctx, old), failing('EINVAL'))
+        : present.readlink(ctx, ino),
+    open: (ctx, ino, flags) => (isPast(ino) ? past : present).open(ctx, ino, flags),
+    firstPages: (handle) => (isPast(handle) ? undefined : present.firstPages?.(handle)),
+    read: (ctx, ino, handle, offset, length) =>
+      isPast(ino)
+        ? inOpen(handle, (o) => o.files.read(ctx, o.ino, o.handle, offset, length))
+        : present.read(ctx, ino, handle, offset, length),
+    seek: (ctx, ino, handle, offset, whence) =>
+      isPast(ino)
+        ? inOpen(handle, (o) => o.files.seek(ctx, o.ino, o.handle, offset, whence))
+        : present.seek(ctx, ino, handle, offset, whence),
+    release: (ino, handle) => (isPast(ino) ? past.release(handle, false) : present.release(ino, handle)),
+    opendir: (ctx, ino) => (isPast(ino) ? past : present).opendir(ctx, ino),
+    readdir: (ctx, ino, handle, ...page) =>
+      isPast(ino) ? past.readdir(ctx, ino, handle, page) : present.readdir(ctx, ino, handle, ...page),
+    releasedir: (ino, handle) => (isPast(ino) ? past.release(handle, true) : present.releasedir(ino, handle)),
+    getxattr: (ctx, ino, name) =>
+      isPast(ino) ? past.xattr(ctx, ino, name) : present.getxattr(ctx, ino, name),
+    lacksXattr: (ino, name) => !isPast(ino) && present.lacksXattr(ino, name),
+    listxattr: (ctx, ino) =>
+      isPast(ino)
+        ? past.read(
+            ctx,
+            ino,
+            (files, old) => files.listxattr(ctx, old),
+            () => [],
+          )
+        : present.listxattr(ctx, ino),
+  };
+}
+
+type Changes =
+  | 'setattr'
+  | 'mknod'
+  | 'mkdir'
+  | 'symlink'
+  | 'link'
+  | 'unlink'
+  | 'rmdir'
+  | 'rename'
+  | 'create'
+  | 'tmpfile';
+type Writes = 'write' | 'tryWrite' | 'fallocate' | 'copyFileRange' | 'setxattr' | 'removexattr';
+
+function changes(present: FileSystem): Pick<FileSystem, Changes | Writes> {
+  return {
+    setattr: (ctx, ino, request, handle) =>
+      isPast(ino) ? refuse() : present.setattr(ctx, ino, request, handle),
+    mknod: (ctx, parent, name, mode, rdev) =>
+      isPast(parent) ? refuse() : present.mknod(ctx, parent, name, mode, rdev),
+    mkdir: (ctx, parent, name, mode) => (isPast(parent) ? refuse() : present.mkdir(ctx, parent, name, mode)),
+    symlink: (ctx, parent, name, target) =>
+      isPast(parent) ? refuse() : present.symlink(ctx, parent, name, target),
+    link: (ctx, ino, parent, name) =>
+      isPast(ino) || isPast(parent) ? refuse() : present.link(ctx, ino, parent, name),
+    unlink: (ctx, parent, name) => (isPast(parent) ? refuse() : present.unlink(ctx, parent, name)),
+    rmdir: (ctx, parent, name) => (isPast(parent) ? refuse() : present.rmdir(ctx, parent, name)),
+    rename: (ctx, parent, name, newParent, newName, flags) =>
+      isPast(parent) || isPast(newParent)
+        ? refuse()
+        : present.rename(ctx, parent, name, newParent, newName, flags),
+    create: (ctx, parent, name, mode, flags) =>
+      isPast(parent) ? refuse() : present.create(ctx, parent, name, mode, flags),
+    tmpfile: (ctx, parent, mode, flags) =>
+      isPast(parent) ? refuse() : present.tmpfile(ctx, parent, mode, flags),
+    write: (ctx, ino, handle, offset, data, options) =>
+      isPast(ino) ? refuse() : present.write(ctx, ino, handle, offset, data, options),
+    tryWrite: (handle, offset, data, options) => present.tryWrite?.(handle, offset, data, options) === true,
+    fallocate: (ctx, ino, handle, mode, offset, length) =>
+      isPast(ino) ? refuse() : present.fallocate(ctx, ino, handle, mode, offset, length),
+    // The kernel copies the bytes then.
+    copyFileRange: (ctx, from, to, length) =>
+      isPast(from.ino) || isPast(to.ino)
+        ? Promise.reject(new FsError('EOPNOTSUPP'))
+        : present.copyFileRange(ctx, from, to, length),
+    setxattr: (ctx, ino, name, value, options) =>
+      isPast(ino) ? refuse() : present.setxattr(ctx, ino, name, value, options),
+    removexattr: (ctx, ino, name) => (isPast(ino) ? refuse() : present.removexattr(ctx, ino, name)),
+  };
+}
+
+/** Every lock of the past is granted, because its holder cannot change anything. */
+function locks(present: FileSystem): Pick<FileSystem, 'flush' | 'fsync' | 'fsyncdir' | 'getlk' | 'setlk'> {
+  return {
+    flush: (ctx, ino, handle, owner) => (isPast(ino) ? done() : present.flush(ctx, ino, handle, owner)),
+    fsync: (ctx, ino, handle, dataOnly) => (isPast(ino) ? done() : present.fsync(ctx, ino, handle, dataOnly)),
+    fsyncdir: (ctx, ino, handle) => (isPast(ino) ? done() : present.fsyncdir(ctx, ino, handle)),
+    getlk: (ctx, ino, handle, request) => (isPast(ino) ? done() : present.getlk(ctx, ino, handle, request)),
+    setlk: (ctx, ino, handle, request, wait) =>
+      isPast(ino) ? done() : present.setlk(ctx, ino, handle, request, wait),
+  };
+}

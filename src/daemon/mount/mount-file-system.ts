@@ -1,0 +1,28 @@
+import type { MountFlags } from '../../../mount/front-end.ts';
+import { PastFiles } from '../../client/vfs/past/past-files.ts';
+import { SLOTS } from '../../client/vfs/past/past-numbers.ts';
+import { withPast } from '../../client/vfs/past/with-past.ts';
+import { Vfs } from '../../client/vfs/vfs.ts';
+import { jitterRandom } from '../../io/os/system-random.ts';
+import type { TreeClient } from '../../library/tree-client.ts';
+import type { Timers } from '../../ports/clock.ts';
+import type { FileSystem } from '../../ports/file-system.ts';
+import type { Logger } from '../../ports/logger.ts';
+
+/** What a mount shows: the files of the client, and its snapshots in a hidden directory. */
+export function fileSystemOf(
+  { files, meta, blocks }: TreeClient,
+  { snapshotDirectory, noSuid, noDev }: MountFlags & { readonly snapshotDirectory?: string | undefined },
+  components: { readonly timers: Timers; readonly logger: Logger },
+): FileSystem {
+  if (snapshotDirectory === undefined) return files;
+  const past = new PastFiles(
+    {
+      present: files,
+      snapshots: meta.snapshots,
+      serve: (tree) => new Vfs({ ...components, blocks, meta: tree }),
+    },
+    { firstSlot: jitterRandom().below(SLOTS), hidesPrivileges: noSuid !== true || noDev !== true },
+  );
+  return withPast(files, past, new TextEncoder().encode(snapshotDirectory));
+}

@@ -1,0 +1,138 @@
+import { randomBytes } from 'node:crypto';
+import { posix } from 'node:path';
+import { FsError } from '../base/errno.ts';
+import type { Ino } from '../base/ids.ts';
+import { msOfInstant } from '../base/instant.ts';
+import type { CallOptions } from '../client/files/call-options.ts';
+import { failedAt } from '../client/files/failed-at.ts';
+import { removeTree } from '../client/files/remove-tree.ts';
+import { attrAt, resolve } from '../client/files/resolve.ts';
+import { type FilePath, pathText, rootedPath, treePath } from '../client/files/tree-path.ts';
+import { type RestoreSums, restore } from '../client/vfs/past/restore.ts';
+import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
+import type { Entry } from '../ports/file-system.ts';
+import type { TreeClient } from './tree-client.ts';
+
+export type { RestoreSums };
+
+/** A directory as it was at one moment. */
+export interface SnapshotInfo {
+  readonly name: string;
+  /** Of the directory at that moment. */
+  readonly path: string;
+  readonly taken: Date;
+  /** The schedule that has taken it. */
+  readonly schedule: string | undefined;
+  /** Mounts that did not answer in time. The snapshot may lack their last changes. */
+  readonly silentClients: readonly string[];
+}
+
+export interface RestoreOptions extends CallOptions {
+  /** What to restore. It begins at the directory of the snapshot. Default: all of it. */
+  readonly path?: FilePath | undefined;
+  /** The path of the copy, which must not exist. Default: the path that the source had. */
+  readonly to?: FilePath | undefined;
+  readonly onProgress?: (sums: RestoreSums) => void;
+}
+
+export const snapshotInfo = ({ name, path, time, schedule, silentClients }: Snapshot): SnapshotInfo => ({
+  name,
+  path,
+  taken: new Date(time === undefined ? 0 : msOfInstant(time)),
+  schedule: schedule === '' ? undefined : schedule,
+  silentClients,
+});
+
+export const oldestFirst = (snapshots: readonly Snapshot[]): SnapshotInfo[] =>
+  snapshots.toSorted((a, b) => a.moment - b.moment).map(snapshotInfo);
+
+/**
+ * The snapshots of a cluster. `connect` with the option `at` reads one. `create` and `delete` need
+ * the key of the cluster. Every method throws FsError.
+ */
+export class Snapshots {
+  readonly #client: TreeClient;
+  readonly #owner: { readonly uid: number; readonly gid: number };
+
+  /** @internal */
+  constructor(client: TreeClient, owner: { readonly uid: number; readonly gid: number }) {
+    this.#client = client;
+    this.#owner = client.rights?.squash ?? owner;
+  }
+
+  /**
+   * Takes a snapshot of a directory. It has every file that any mount has closed before. It waits
+   * 10 s for a silent mount, and then names it; with `strict` it throws EBUSY. Throws EEXIST.
+   */
+  async create(
+    name: string,
+    directory: string,
+    { strict = false, signal }: CallOptions & { readonly strict?: boolean } = {},
+  ): Promise<SnapshotInfo> {
+    return snapshotInfo(
+      await this.#client.meta.snapshots.take(name, posix.resolve('/', directory), strict, signal),
+    );
+  }
+
+  /** Oldest first. */
+  async list({ signal }: CallOptions = {}): Promise<SnapshotInfo[]> {
+    return oldestFirst(await this.#client.meta.snapshots.list({}, signal));
+  }
+
+  /** Throws ENOENT. */
+  async delete(name: string, { signal }: CallOptions = {}): Promise<void> {
+    const { snapshots } = this.#client.meta;
+    await snapshots.delete(await snapshots.find(name, signal), signal);
+  }
+
+  /**
+   * Brings back a file or a tree, with owners, modes, times, extended attributes and hard links.
+   * The copy appears at once when it is complete, and no content is sent. It replaces nothing: an
+   * existing target gives EEXIST.
+   */
+  async restore(name: string, options: RestoreOptions = {}): Promise<RestoreSums & { readonly to: string }> {
+    const { meta: present, tree } = this.#client;
+    const { path = '/', signal, onProgress } = options;
+    if (tree !== present) throw new FsError('EROFS', 'this connection shows a snapshot');
+    const snapshot = await present.snapshots.find(name, signal);
+    const past = present.snapshots.open(snapshot);
+    const source = await attrAt({ meta: past }, path, false, signal);
+    const to = options.to ?? Buffer.concat([rootedPath(snapshot.path), rootedPath(path)]);
+    const target = await this.#freeEntry(to, signal).catch(failedAt(to, signal));
+    const staging = {
+      ...this.#owner,
+      name: Buffer.from(`.ringfs-restore-${randomBytes(6).toString('hex')}`),
+    };
+    try {
+      return {
+        ...(await restore({ past, present, signal, onProgress }, source, target, staging)),
+        to: pathText(to),
+      };
+    } catch (thrown) {
+      // The first error says more than that of the clean-up.
+      await this.#remove({ parent: target.parent, name: staging.name }).catch(() => undefined);
+      return failedAt(to, signal)(thrown);
+    }
+  }
+
+  async #freeEntry(path: FilePath, signal: AbortSignal | undefined): Promise<Entry> {
+    const { entry, attr } = await resolve(
+      { meta: this.#client.meta },
+      treePath(path),
+      { followLast: false },
+      signal,
+    );
+    if (entry === undefined || attr !== undefined) {
+      throw new FsError('EEXIST', 'it exists, and a restore replaces nothing');
+    }
+    return entry;
+  }
+
+  async #remove(entry: Entry): Promise<void> {
+    const { meta, files } = this.#client;
+    const directory = await meta.lookup(entry.parent, entry.name);
+    if (directory === undefined) return;
+    const ctx = { caller: { ...this.#owner, pid: 0 } };
+    await removeTree(ctx, { meta, files }, { ...entry, ino: directory.ino as Ino }, Number.POSITIVE_INFINITY);
+  }
+}

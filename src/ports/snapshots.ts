@@ -1,0 +1,33 @@
+import type { Ino } from '../base/ids.ts';
+import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
+import type { MetaService } from './meta-service.ts';
+
+/**
+ * A snapshot as a tree. Commits throw EROFS, and reads throw ESTALE once the snapshot is deleted.
+ * Its inode numbers are those that the cluster had.
+ */
+export interface PastService extends MetaService {
+  /**
+   * The only user beside root that may use an inode, because its rights were changed since.
+   * Undefined: the old rights decide. `withAncestors`: changes of the directories above it count
+   * too.
+   */
+  guardedFor(ino: Ino, withAncestors: boolean, signal?: AbortSignal): Promise<number | undefined>;
+  /** Frees the memory of its cache. */
+  dropCache(): void;
+}
+
+export interface SnapshotFilter {
+  readonly name?: string | undefined;
+  /** Only snapshots that have this inode of the present. */
+  readonly ino?: Ino | undefined;
+}
+
+/** The snapshots that a client may read. Every method throws FsError. */
+export interface SnapshotService {
+  /** By name. Empty if the servers are of a release without snapshots. */
+  list(filter?: SnapshotFilter, signal?: AbortSignal): Promise<readonly Snapshot[]>;
+  open(snapshot: Snapshot): PastService;
+  /** The number that an inode of the present has in snapshots. */
+  numberOf(ino: Ino): Ino;
+}
