@@ -19,6 +19,7 @@ import { addMeta } from './usage/meta.ts';
 import { addMigrate } from './usage/migrate.ts';
 import { addMount } from './usage/mount.ts';
 import { addServer } from './usage/server.ts';
+import { addSnapshot } from './usage/snapshot.ts';
 import { addSync } from './usage/sync.ts';
 import { addUp } from './usage/up.ts';
 import { addVersion } from './usage/version.ts';
@@ -52,6 +53,7 @@ export function program(): Command {
   addServer(root, version);
   addMount(root);
   addFiles(root);
+  addSnapshot(root);
   addSync(root);
   addStatus(root);
   addDiagnosis(root);

@@ -87,12 +87,15 @@ export class DamageBook {
 
   /**
    * Finds the files and ranges that refer to the damaged blocks, once all of these are known.
-   * `sorted` has the output of checkNamespace().
+   * `sorted` has the output of checkNamespace(). Returns the number of blocks without a file.
    */
-  async findRanges(rows: RowSource, sorted: Scratch): Promise<void> {
+  async findRanges(rows: RowSource, sorted: Scratch): Promise<number> {
+    let withoutFile = 0;
     for await (const { id } of this.blocks()) {
       const hex = toHex(id);
+      let hasFile = false;
       for await (const { ino, chunk } of usesOf(sorted, id)) {
+        hasFile = true;
         const row = await rows.get(chunkKey(ino, chunk));
         if (row === undefined) continue;
         for (const extent of CHUNK.decode(row).extents) {
@@ -101,8 +104,10 @@ export class DamageBook {
           await this.#writer.put(scratchKey(RANGE, [ino, extent.offset]), encode(record));
         }
       }
+      if (!hasFile) withoutFile++;
     }
     await this.#writer.flush();
+    return withoutFile;
   }
 
   /**

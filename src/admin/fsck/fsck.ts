@@ -1,8 +1,9 @@
 import { FINDINGS_TOLD_MAX, KNOWN_BLOCKS_PER_REQUEST_MAX } from '../../base/limits.ts';
 import { checkNamespace, type NamespaceSums } from '../../core/namespace/check/check-namespace.ts';
+import { holdsByBlock } from '../../core/namespace/check/content.ts';
 import type { Finding } from '../../core/namespace/check/finding.ts';
 import { type Scratch, TAG, tagRange } from '../../core/namespace/check/scratch.ts';
-import { fold, taggedRows } from '../../core/namespace/check/streams.ts';
+import { fold, join, taggedRows } from '../../core/namespace/check/streams.ts';
 import { readU32 } from '../../core/namespace/keys.ts';
 import type { RowSource } from '../../core/namespace/types.ts';
 import type { BlockFinding, Census, Question, ReferencedBlock } from './census.ts';
@@ -66,6 +67,8 @@ export interface FsckResult {
   /** Highest number of owners of a block. Less than R if the ring is too small. */
   readonly ownersMax: number;
   readonly book: DamageBook;
+  /** Damaged blocks that only snapshots have. `book` lists no file for them. */
+  readonly damagedInSnapshots: number;
 }
 
 const ID_BYTES = 32;
@@ -119,8 +122,9 @@ export class Fsck {
       onProgress({ phase: 'repair', done, total: this.#damaged, bytes: 0 });
     }
     onProgress({ phase: 'files', done: 0, total: 0, bytes: 0 });
-    await this.#book.findRanges(rows, sorted);
+    const damagedInSnapshots = await this.#book.findRanges(rows, sorted);
     return {
+      damagedInSnapshots,
       namespace,
       findingCount,
       findings,
@@ -226,7 +230,7 @@ function goodCopies(finding: BlockFinding): number {
   return finding.copies.filter((copy) => copy.state === 'good').length;
 }
 
-/** All blocks that chunk rows refer to, in order. `sorted` has the output of checkNamespace(). */
+/** All blocks of files and snapshots, in order. `sorted` has the output of checkNamespace(). */
 async function* referenced(sorted: Scratch): AsyncIterableIterator<ReferencedBlock> {
   const uses = fold(
     taggedRows(sorted, tagRange(TAG.blockUse)),
@@ -236,7 +240,9 @@ async function* referenced(sorted: Scratch): AsyncIterableIterator<ReferencedBlo
       sum.length = Math.max(sum.length, readU32(value, 8));
     },
   );
-  for await (const { key, value } of uses) yield { id: key.slice(), length: value.length };
+  for await (const { key, used, held } of join({ used: uses, held: holdsByBlock(sorted) })) {
+    yield { id: key.slice(), length: used?.length ?? held?.length ?? 0 };
+  }
 }
 
 async function* pages<T extends ReferencedBlock>(

@@ -87,6 +87,7 @@ async function reportJson(report: FsckReport, files: AsyncIterable<DamagedFile>)
     ringTooSmall: tooSmall(report),
     status: outcomeOf(report)?.status ?? 0,
     blocks: result.sums,
+    damagedInSnapshots: result.damagedInSnapshots,
     nodes,
     namespace: result.namespace,
     findingCount: result.findingCount,
@@ -106,6 +107,9 @@ async function reportText(report: FsckReport, files: AsyncIterable<DamagedFile>)
     for (const range of ranges) {
       await out(`${shown(path ?? `<unlinked inode ${ino}>`)}: ${rangeText(range, names)}\n`);
     }
+  }
+  if (result.damagedInSnapshots > 0) {
+    await out(`only snapshots have ${result.damagedInSnapshots} of the damaged blocks\n`);
   }
   if (tooSmall(report)) {
     await out(

@@ -1,6 +1,8 @@
 import path from 'node:path';
+import { InvalidArgumentError } from 'commander';
 import type { FuseblkChoice } from '../../../mount/front-end.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
+import { NAME_BYTES_MAX } from '../../base/limits.ts';
 import type { LogFormat, LogLevel } from '../../io/log/pino-logger.ts';
 import { usageError } from '../../text/cli-error.ts';
 import { duration } from '../../text/duration.ts';
@@ -37,6 +39,10 @@ export interface ParsedOptions {
   followers: 'on' | 'off';
   durable: 'always' | 'fsync';
   fuseblk: FuseblkChoice;
+  /** The name of the snapshot to mount. */
+  at: string | undefined;
+  /** The name of the hidden directory with the snapshots. Undefined: there is none. */
+  snapshotDirectory: string | undefined;
   /** Key file of the client, or of the cluster. */
   key: string | undefined;
   log: string | undefined;
@@ -93,6 +99,7 @@ const SWITCHES: ReadonlyMap<string, Partial<ParsedOptions>> = new Map<string, Pa
   ['noallow_other', { allowOther: false }],
   ['sharecache', { shareCache: true }],
   ['nosharecache', { shareCache: false }],
+  ['nosnapdir', { snapshotDirectory: undefined }],
   ['ro', { readOnly: true }],
   ['rw', { readOnly: false }],
   ['suid', { noSuid: false }],
@@ -128,6 +135,8 @@ const VALUES: ReadonlyMap<string, (text: string) => Partial<ParsedOptions>> = ne
   ['followers', (text) => ({ followers: oneOf(['on', 'off'])(text) })],
   ['durable', (text) => ({ durable: oneOf(['fsync', 'always'])(text) })],
   ['fuseblk', (text) => ({ fuseblk: oneOf(['on', 'off', 'auto'])(text) })],
+  ['at', (text) => ({ at: text })],
+  ['snapdir', (text) => ({ snapshotDirectory: parseEntryName(text) })],
   ['key', (text) => ({ key: path.resolve(parseLocalPath(text)) })],
   ['log', (text) => ({ log: path.resolve(parseLocalPath(text)) })],
   ['log_level', (text) => ({ logLevel: parseLogLevel(text) })],
@@ -152,6 +161,8 @@ const DEFAULTS: ParsedOptions = {
   followers: 'on',
   durable: 'fsync',
   fuseblk: 'auto',
+  at: undefined,
+  snapshotDirectory: '.snapshots',
   key: undefined,
   log: undefined,
   logLevel: 'info',
@@ -167,7 +178,25 @@ export function parseMountOptions(text: string): ParsedOptions {
   // shows.
   const ignoresUnknown = options.includes('sloppy') || options.includes('remount');
   const known = options.filter((option) => !ignoresUnknown || isKnown(option));
-  return Object.assign({ ...DEFAULTS }, ...known.map(parseOption)) as ParsedOptions;
+  const given = Object.assign({}, ...known.map(parseOption)) as Partial<ParsedOptions>;
+  if (given.at === undefined) return { ...DEFAULTS, ...given };
+  // Such a mount has only the old rights, so other users need the operator's word.
+  return { ...DEFAULTS, allowOther: false, ...given, ...OF_A_SNAPSHOT };
+}
+
+/** mount(8) passes `rw` unless it is told otherwise, so that is no error. */
+const OF_A_SNAPSHOT = {
+  readOnly: true,
+  shareCache: false,
+  locks: 'local',
+  snapshotDirectory: undefined,
+} as const;
+
+function parseEntryName(text: string): string {
+  if (text === '.' || text === '..' || text.includes('/') || Buffer.byteLength(text) > NAME_BYTES_MAX) {
+    throw new InvalidArgumentError('Write the name of a directory, without a slash.');
+  }
+  return text;
 }
 
 const nameOf = (option: string): string => option.split('=', 1)[0] ?? '';

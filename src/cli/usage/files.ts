@@ -22,6 +22,9 @@ Tests have the words of find(1) and may begin with one dash, as in: ringfs find 
 /** Words of find(1), which begin with one dash. */
 const FIND_WORDS = /^-(name|iname|type|size|newer|mtime|mmin|empty|maxdepth|print0)$/;
 
+/** The commands that change nothing in the cluster. */
+const READERS = ['ls', 'cat', 'stat', 'info', 'get', 'du', 'find'];
+
 export function addFiles(root: Command): void {
   const add = (usage: string, description: string, help = PATHS_HELP): Command =>
     askingLeader(root.command(usage), 'give up when no server answers for this time')
@@ -31,6 +34,9 @@ export function addFiles(root: Command): void {
   addCopying(add);
   addChanging(add);
   addSearching(add);
+  for (const command of root.commands.filter((each) => READERS.includes(each.name()))) {
+    command.option('--at <snapshot>', 'read this snapshot; paths begin at its directory');
+  }
 }
 
 /** Commander separates the first source from the other paths, because there must be one. */

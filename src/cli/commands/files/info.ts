@@ -75,7 +75,7 @@ async function extentsOf(client: TreeClient, { ino, size }: FileInfo): Promise<r
   const extents: Extent[] = [];
   const count = Math.ceil(size / CHUNK_SIZE_BYTES);
   for (let first = 0; first < count; first += CHUNKS_AT_ONCE) {
-    const { chunks } = await client.meta.getChunks(ino as Ino, first, CHUNKS_AT_ONCE);
+    const { chunks } = await client.tree.getChunks(ino as Ino, first, CHUNKS_AT_ONCE);
     extents.push(...chunks.flatMap((chunk) => chunk.extents));
   }
   return extents;

@@ -20,6 +20,8 @@ export interface FileFlags extends ClusterChoice {
   /** Seconds. */
   readonly timeout: number;
   readonly json?: boolean;
+  /** The name of a snapshot. */
+  readonly at?: string;
 }
 
 const CACHE_BYTES = 64 * 1024 * 1024;
@@ -27,16 +29,18 @@ const CACHE_BYTES = 64 * 1024 * 1024;
 export interface Session {
   readonly files: Files;
   readonly client: TreeClient;
+  /** Of new files. */
+  readonly owner: { readonly uid: number; readonly gid: number };
 }
 
 /** Connects to the user's cluster for the duration of `work`. Throws CliError. */
 export async function withFiles(flags: FileFlags, work: (session: Session) => Promise<void>): Promise<void> {
   const addresses = findServers(flags).map(({ address }) => address);
   const timeoutMs = flags.timeout * 1000;
-  const client = await connect(addresses, timeoutMs);
+  const client = await connect(addresses, timeoutMs, flags.at);
   const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   try {
-    await work({ files: new Files({ meta: client.meta, files: client.files }, owner), client });
+    await work({ files: new Files({ meta: client.tree, files: client.files }, owner), client, owner });
   } catch (error) {
     throw await explained(error, addresses);
   } finally {
@@ -45,7 +49,11 @@ export async function withFiles(flags: FileFlags, work: (session: Session) => Pr
 }
 
 /** Fails at once if no server answers, instead of waiting for the timeout. */
-async function connect(addresses: readonly string[], timeoutMs: number): Promise<TreeClient> {
+async function connect(
+  addresses: readonly string[],
+  timeoutMs: number,
+  at: string | undefined,
+): Promise<TreeClient> {
   const { statuses, failures } = await askServers(addresses);
   if (statuses.length === 0) throw noServersError(addresses, failures);
   const components = {
@@ -62,6 +70,7 @@ async function connect(addresses: readonly string[], timeoutMs: number): Promise
     cacheBytes: CACHE_BYTES,
     followers: true,
     worksAhead: false,
+    at,
   };
   try {
     return await TreeClient.connect(components, {
@@ -69,6 +78,9 @@ async function connect(addresses: readonly string[], timeoutMs: number): Promise
       clientName: `${hostname()}:${process.pid}:cli`,
     });
   } catch (error) {
+    if (error instanceof FsError && error.code === 'ENOENT') {
+      throw new CliError(printable(error.reason), 'see: ringfs snapshot list');
+    }
     if (!(error instanceof NoServersError)) throw error;
     throw error.refused
       ? new CliError(error.message, contactAdvice(error))

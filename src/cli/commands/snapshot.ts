@@ -1,0 +1,168 @@
+import { posix } from 'node:path';
+import { type ErrnoName, FsError } from '../../base/errno.ts';
+import { nameProblem } from '../../core/namespace/history/snapshots.ts';
+import { SCHEDULE_NAME_LENGTH_MAX } from '../../core/namespace/limits.ts';
+import { oldestFirst, type SnapshotInfo, Snapshots } from '../../library/snapshots.ts';
+import type { TreeClient } from '../../library/tree-client.ts';
+import { CliError, usageError } from '../../text/cli-error.ts';
+import { formatDuration } from '../../text/duration.ts';
+import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
+import { printable, warn } from '../../text/terminal-text.ts';
+import { type FileFlags, withFiles } from './files/session.ts';
+
+const SEE_LIST = 'see: ringfs snapshot list';
+const PATHS = 'paths begin at the root of the RingFS tree; see: ringfs ls /';
+const NEEDS_KEY = 'this needs the key of the cluster; name its file with --key';
+
+type Hints = Partial<Record<ErrnoName, string>>;
+
+/** Runs `work` with the snapshots of the user's cluster. Throws CliError. */
+function withSnapshots(
+  flags: FileFlags,
+  hints: Hints,
+  work: (snapshots: Snapshots, client: TreeClient) => Promise<void>,
+): Promise<void> {
+  return withFiles(flags, async ({ client, owner }) => {
+    try {
+      await work(new Snapshots(client, owner), client);
+    } catch (error) {
+      if (!(error instanceof FsError) || hints[error.code] === undefined) throw error;
+      const place = error.path === undefined ? '' : `${error.path}: `;
+      throw new CliError(printable(`${place}${error.reason}`), hints[error.code]);
+    }
+  });
+}
+
+function checkName(name: string, lengthMax?: number): void {
+  const problem = nameProblem(name, lengthMax);
+  if (problem !== undefined) throw usageError(`'${printable(name)}' is no name: ${problem}`);
+}
+
+function report(flags: FileFlags, json: object, line: string): void {
+  if (flags.json === true) printJson(json);
+  else process.stdout.write(`${printable(line)}\n`);
+}
+
+const timeText = (time: Date): string => `${time.toISOString().slice(0, 19)}Z`;
+
+export async function runCreate(
+  path: string,
+  given: string | undefined,
+  flags: FileFlags & { readonly strict?: boolean },
+): Promise<void> {
+  const name = given ?? timeText(new Date()).replaceAll(':', '.');
+  checkName(name);
+  const hints = {
+    ENOENT: PATHS,
+    EEXIST: `choose another name; ${SEE_LIST}`,
+    EBUSY: 'see: ringfs sessions',
+    EACCES: NEEDS_KEY,
+  };
+  await withSnapshots(flags, hints, async (snapshots) => {
+    const snapshot = await snapshots.create(name, path, { strict: flags.strict === true });
+    for (const client of snapshot.silentClients) {
+      warn(`${client} did not answer, so the snapshot may lack its last changes`);
+    }
+    report(flags, { snapshot }, `took the snapshot ${name} of ${snapshot.path}`);
+  });
+}
+
+export async function runList(flags: FileFlags): Promise<void> {
+  await withSnapshots(flags, {}, async (_, { meta }) => {
+    const { pastRows, heldBytes, ...lists } = await meta.snapshots.overview();
+    const snapshots = oldestFirst(lists.snapshots);
+    const schedules = lists.schedules.map(({ name, path, everySeconds, keep }) => ({
+      name,
+      path,
+      everySeconds,
+      keep,
+    }));
+    if (flags.json === true) {
+      printJson({ snapshots, schedules, pastRows, heldBytes });
+      return;
+    }
+    const periods = schedules.map((s) => [
+      s.name,
+      printable(s.path),
+      formatDuration(s.everySeconds * 1000),
+      s.keep,
+    ]);
+    const parts = [
+      ...(snapshots.length > 0
+        ? [table(['snapshot', 'directory', 'taken', 'note'], snapshots.map(cellsOf))]
+        : []),
+      ...(periods.length > 0 ? [table(['schedule', 'directory', 'every', 'keeps'], periods)] : []),
+      `${numbered(snapshots.length, 'snapshot')}${pastRows > 0 ? `; the past takes ${formatBytes(heldBytes)} of blocks, before copies, and ${numbered(pastRows, 'row')} of metadata` : ''}`,
+    ];
+    process.stdout.write(`${parts.join('\n')}\n`);
+  });
+}
+
+const cellsOf = ({ name, path, taken, silentClients }: SnapshotInfo): string[] => [
+  name,
+  printable(path),
+  timeText(taken),
+  silentClients.length > 0 ? printable(`may lack changes of ${silentClients.join(', ')}`) : '',
+];
+
+export async function runRestore(
+  name: string,
+  path: string | undefined,
+  flags: FileFlags & { readonly to?: string },
+): Promise<void> {
+  const hints = {
+    EEXIST: 'move it aside, or name another place with --to',
+    ENOENT: `the source is below the directory of the snapshot, and the directory of the copy must exist; ${SEE_LIST}`,
+  };
+  await withSnapshots(flags, hints, async (snapshots) => {
+    const restored = await snapshots.restore(name, { path, to: flags.to });
+    const { files, directories, bytes, to } = restored;
+    const sums = `${numbered(files, 'file')}, ${numbered(directories, 'directory', 'directories')}, ${formatBytes(bytes)}`;
+    report(flags, restored, `restored ${to}: ${sums}`);
+  });
+}
+
+/** Deletes none if one of the names is wrong. */
+export async function runDelete(names: readonly string[], flags: FileFlags): Promise<void> {
+  await withSnapshots(flags, { ENOENT: SEE_LIST, EACCES: NEEDS_KEY }, async (_, { meta: { snapshots } }) => {
+    const found = [];
+    for (const name of new Set(names)) found.push(await snapshots.find(name));
+    for (const snapshot of found) await snapshots.delete(snapshot);
+    const deleted = found.map(({ name }) => name);
+    report(flags, { deleted }, `deleted: ${deleted.join(', ')}`);
+  });
+}
+
+export async function runSchedule(
+  directory: string,
+  name: string,
+  flags: FileFlags & { readonly every: number; readonly keep: number },
+): Promise<void> {
+  checkName(name, SCHEDULE_NAME_LENGTH_MAX);
+  const schedule = { name, path: posix.resolve('/', directory), everySeconds: flags.every, keep: flags.keep };
+  const hints = {
+    ENOENT: PATHS,
+    EEXIST: `choose another name, or run: ringfs snapshot unschedule ${name}`,
+    EACCES: NEEDS_KEY,
+  };
+  await withSnapshots(flags, hints, async (_, { meta }) => {
+    await meta.snapshots.setSchedule(schedule);
+    const period = formatDuration(flags.every * 1000);
+    report(
+      flags,
+      { schedule },
+      `${name} takes a snapshot of ${schedule.path} every ${period}, and keeps ${flags.keep}`,
+    );
+  });
+}
+
+export async function runUnschedule(name: string, flags: FileFlags): Promise<void> {
+  await withSnapshots(flags, { EACCES: NEEDS_KEY }, async (_, { meta }) => {
+    const { schedules } = await meta.snapshots.overview();
+    if (!schedules.some((schedule) => schedule.name === name)) {
+      throw new CliError(`there is no schedule ${printable(name)}`, SEE_LIST);
+    }
+    await meta.snapshots.removeSchedule(name);
+    report(flags, { removed: name }, `ended the schedule ${name}; its snapshots stay`);
+  });
+}
