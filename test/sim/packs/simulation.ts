@@ -5,12 +5,16 @@ import type { Random } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { Vfs } from '../../../src/client/vfs/vfs.ts';
 import { isPacked } from '../../../src/core/namespace/extents.ts';
+import { readHistory } from '../../../src/core/namespace/history/read.ts';
 import { getChunks } from '../../../src/core/namespace/read.ts';
+import type { BlockService } from '../../../src/ports/block-service.ts';
+import { SWEEP_CHECK_MS } from '../../../src/server/meta/limits.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
 import type { RunResult, Simulator } from '../harness/simulator.ts';
 import { Violation, World } from '../harness/world.ts';
 import { SimRing } from './ring.ts';
+import { Operator } from './snapshots.ts';
 import { type ModelFile, User } from './user.ts';
 
 const DEFAULTS = {
@@ -21,6 +25,8 @@ const DEFAULTS = {
   putDelays: 0.15,
   /** Probability of a new leader after each event. */
   elections: 0.03,
+  /** Probability of a step of the operator with snapshots after each event. */
+  snapshots: 0,
 };
 type PacksOptions = Readonly<typeof DEFAULTS>;
 
@@ -43,6 +49,7 @@ class PacksRun {
   readonly #users: User[] = [];
   readonly #clients: MetaClient[] = [];
   #files: ModelFile[] = [];
+  operator: Operator | undefined;
   readonly counts = { files: 0, reads: 0, elections: 0 };
 
   constructor(world: World, options: PacksOptions) {
@@ -59,13 +66,18 @@ class PacksRun {
   }
 
   async run(): Promise<void> {
-    const { mounts, events, putFailures, putDelays, elections } = this.#options;
+    const { mounts, events, putFailures, putDelays, elections, snapshots } = this.#options;
     // The leader deletes copies only on nodes that report to it.
     this.cluster.addBlockNode();
     for (let i = 0; i < mounts; i++) this.#mount(`m${i}`);
+    const blocksOf = (meta: MetaClient): BlockService => this.#ring.client(() => meta.seenIndex());
+    if (snapshots > 0) this.operator = new Operator(this.cluster, blocksOf, this.#world.random('operator'));
     this.#ring.faults = { failures: putFailures, delays: putDelays };
     for (let i = 0; i < events; i++) {
       await this.#event(this.#pick(this.#users));
+      if (this.operator && this.#random.next() < snapshots) {
+        this.#files.push(...(await this.operator.act(this.#files)));
+      }
       if (this.#random.next() >= elections) continue;
       this.counts.elections++;
       this.cluster.elect(this.#random.below(this.cluster.members.length));
@@ -119,7 +131,13 @@ class PacksRun {
   async #finish(): Promise<void> {
     const { timers, machine } = this.cluster;
     for (const meta of this.#clients) await meta.durable();
+    if (this.operator !== undefined) await timers.sleep(SWEEP_CHECK_MS + 3 * GRACE_MS);
+    await this.operator?.finish();
     const endMs = timers.nowMs() + SETTLE_MS;
+    while ((await readHistory(machine.store)).pastRows > 0) {
+      if (timers.nowMs() > endMs) throw new Violation('space', 'rows outlive the last snapshot');
+      await timers.sleep(GRACE_MS);
+    }
     while (await this.#hasSparsePack()) {
       if (timers.nowMs() > endMs) throw new Violation('space', 'a sparse pack is never rewritten');
       await timers.sleep(GRACE_MS);
@@ -162,6 +180,7 @@ async function runPacks(world: World, options: PacksOptions): Promise<RunResult>
   const count = (kind: string): number => commands.filter((each) => each === kind).length;
   const counts = {
     ...run.counts,
+    ...run.operator?.counts,
     repacks: count('repack'),
     deletions: count('dropBlocks'),
     simulatedMs: timers.nowMs(),
@@ -170,9 +189,9 @@ async function runPacks(world: World, options: PacksOptions): Promise<RunResult>
 }
 
 export const PACKS: Simulator = {
-  description: 'small files in packs, which the leader rewrites',
+  description: 'small files in packs, which the leader rewrites, and their snapshots',
   defaults: DEFAULTS,
-  profiles: { packs: {} },
+  profiles: { packs: {}, snapshots: { snapshots: 0.5, events: 24 } },
   faults: ['putFailures', 'putDelays', 'elections'],
   sizes: [
     ['mounts', [1]],
@@ -184,6 +203,9 @@ export const PACKS: Simulator = {
     ['elections', 'elections'],
     ['packs written by the leader', 'repacks'],
     ['rounds of deletion', 'deletions'],
+    ['snapshots', 'snapshots'],
+    ['reads of snapshots', 'pastReads'],
+    ['restores', 'restores'],
   ],
   run: (seed, options, more) => runPacks(new World(seed, more), options as PacksOptions),
 };

@@ -17,6 +17,8 @@ const NOISE = seededRandom(1).bytes(4 * PACKED_FILE_BYTES_MAX);
 export interface ModelFile {
   readonly ino: Ino;
   readonly parent: Ino;
+  /** The name of `parent`. Undefined for the root. */
+  readonly directory: string | undefined;
   readonly name: Uint8Array;
   readonly node: OracleNode;
 }
@@ -25,6 +27,7 @@ export interface ModelFile {
 export class User {
   readonly #vfs: Vfs;
   #directory = ROOT_INO;
+  #directoryName: string | undefined;
   readonly #random: Random;
   /** Handles that stay open, so that the mount keeps the layouts. */
   readonly #kept = new Map<Ino, FileHandle>();
@@ -38,13 +41,20 @@ export class User {
   /** The next files go into a new directory. No other mount has used it, so it gets delegated. */
   async enter(name: string): Promise<void> {
     this.#directory = (await this.#vfs.mkdir(ROOT, ROOT_INO, bytes(name), 0o755)).ino as Ino;
+    this.#directoryName = name;
   }
 
   /** A few `large` files fill a batch. */
   async make(large = false): Promise<ModelFile> {
     const [parent, name] = [this.#directory, bytes(`f${++this.#made}`)];
     const { attr, handle } = await this.#vfs.create(ROOT, parent, name, 0o644, O_RDWR);
-    const file = { ino: attr.ino as Ino, parent, name, node: newNode('file', 0o644) };
+    const file = {
+      ino: attr.ino as Ino,
+      parent,
+      directory: this.#directoryName,
+      name,
+      node: newNode('file', 0o644),
+    };
     await this.#write(file, handle, 0, large);
     await this.#close(file, handle);
     return file;

@@ -1,0 +1,126 @@
+import assert from 'node:assert/strict';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { connect, type RingFs } from '../../src/library/index.ts';
+import { ringfs, sh, shAsync, TestCluster } from '../support/processes/test-cluster.ts';
+
+const NOBODY = 65_534;
+
+describe('snapshots of a real cluster', () => {
+  let cluster: TestCluster;
+  let library: RingFs;
+  const local = mkdtempSync(path.join(tmpdir(), 'ringfs-snapshots-'));
+  const original = path.join(local, 'original');
+  const command = (...args: string[]) => ringfs(...args, '--data', cluster.data);
+  const ok = (...args: string[]): string => {
+    const { status, stdout, stderr } = command(...args);
+    assert.equal(status, 0, stderr);
+    return stdout;
+  };
+  /** What rsync would have to change to make `copy` equal to the original. */
+  const differences = (copy: string): string => sh(`rsync -aHAXnci --delete ${original}/ ${copy}/`);
+
+  before(async () => {
+    cluster = await TestCluster.startSingle();
+    library = await connect({ servers: cluster.addresses });
+    mkdirSync(cluster.path('p/sub'), { recursive: true });
+    sh(
+      `head -c 5000000 /dev/urandom >big; head -c 3000 /dev/urandom >sub/small; echo secret >secret
+       ln sub/small hard; ln -s sub/small link; mkfifo pipe; truncate -s 1M sparse; chown 7:8 hard
+       setfacl -m u:5:r big; setfacl -d -m u:6:rx sub; cp -a . ${original}`,
+      cluster.path('p'),
+    );
+    assert.equal(ok('snapshot', 'create', '/p', 'first'), 'took the snapshot first of /p\n');
+    sh('chmod 600 secret; rm big link; echo more >>hard; mv sub moved', cluster.path('p'));
+    ok('gc', '--now');
+  });
+  after(async () => {
+    await library.close();
+    await cluster.remove();
+    rmSync(local, { recursive: true });
+  });
+
+  it('show the old tree in .snapshots, to ordinary programs', () => {
+    assert.equal(differences(cluster.path('p/.snapshots/first')), '');
+    assert.deepEqual(readdirSync(cluster.path('p/moved/.snapshots')), ['first']);
+    assert.ok(!readdirSync(cluster.path('p')).includes('.snapshots'));
+    assert.equal(sh('tar -c .snapshots | tar -tv | grep -c " link to "', cluster.path('p')), '1\n');
+    sh('cp .snapshots/first/hard hard', cluster.path('p'));
+    assert.deepEqual(readFileSync(cluster.path('p/hard')), readFileSync(path.join(original, 'hard')));
+    assert.throws(() => writeFileSync(cluster.path('p/.snapshots/first/big'), ''), { code: 'EROFS' });
+  });
+
+  it('show another user nothing that a later chmod has closed', () => {
+    chmodSync(path.dirname(cluster.mount), 0o755);
+    const cat = (name: string) =>
+      spawnSync('cat', [cluster.path('p/.snapshots/first', name)], {
+        uid: NOBODY,
+        gid: NOBODY,
+        cwd: '/',
+        stdio: ['ignore', 'ignore', 'pipe'],
+      });
+    assert.equal(cat('sparse').status, 0);
+    assert.match(String(cat('secret').stderr), /Permission denied/);
+  });
+
+  it('can be mounted, and read by commands and programs', async () => {
+    const at = path.join(local, 'at');
+    mkdirSync(at);
+    assert.match(command('mount', at, '-o', 'at=none').stderr, /there is no snapshot none/);
+    ok('mount', at, '-o', 'at=first');
+    try {
+      assert.equal(differences(at), '');
+      assert.throws(() => writeFileSync(path.join(at, 'new'), ''), { code: 'EROFS' });
+    } finally {
+      assert.equal(ringfs('umount', at).status, 0);
+    }
+    assert.equal(ok('cat', '--at', 'first', '/secret'), 'secret\n');
+    await using past = await connect({ servers: cluster.addresses, at: 'first' });
+    assert.equal((await past.stat('/big')).size, 5_000_000);
+    await assert.rejects(past.write('/big', 'x'), { code: 'EROFS' });
+  });
+
+  it('are restored, but never over anything', () => {
+    const refused = command('snapshot', 'restore', 'first');
+    assert.deepEqual([refused.status, /\/p: it exists.*--to/s.test(refused.stderr)], [1, true]);
+    ok('snapshot', 'restore', 'first', '--to', '/again');
+    assert.equal(differences(cluster.path('again')), '');
+    assert.deepEqual(readdirSync(cluster.mount), ['again', 'p']);
+    rmSync(cluster.path('again'), { recursive: true });
+  });
+
+  it('have a database that opens, although it was being written', async () => {
+    mkdirSync(cluster.path('db'));
+    const writer = spawn('sqlite3', [cluster.path('db/t.db')], { stdio: ['pipe', 'pipe', 'inherit'] });
+    const insert = 'begin; insert into a values(randomblob(3000)); insert into b values(1); commit;\n';
+    writer.stdin.write('create table a(x); create table b(x); select 1;\n');
+    writer.stdout.on(
+      'data',
+      () => writer.stdin.writableEnded || writer.stdin.write(`${insert.repeat(5)}select 1;\n`),
+    );
+    await once(writer.stdout, 'data');
+    for (const name of ['db1', 'db2', 'db3']) {
+      await library.snapshots.create(name, '/db');
+      await library.snapshots.restore(name, { to: `/${name}` });
+      const query = 'pragma integrity_check; select (select count(*) from a) = count(*) from b';
+      assert.equal(await shAsync(`sqlite3 ${cluster.path(name, 't.db')} '${query}'`), 'ok\n1\n');
+    }
+    writer.stdin.end();
+    await once(writer, 'exit');
+  });
+
+  it('pass fsck, and give their space back', () => {
+    const list = () => JSON.parse(ok('snapshot', 'list', '--json'));
+    const { blocks, namespace } = JSON.parse(ok('fsck', '--json'));
+    assert.ok(list().heldBytes >= 5_000_000 && blocks.bytes >= 5_000_000);
+    assert.equal(blocks.good, namespace.blocks);
+    assert.equal(command('snapshot', 'delete', 'first', 'none').status, 1);
+    ok('snapshot', 'delete', 'first', 'db1', 'db2', 'db3');
+    ok('gc', '--now');
+    assert.deepEqual(list(), { snapshots: [], schedules: [], pastRows: 0, heldBytes: 0 });
+  });
+});

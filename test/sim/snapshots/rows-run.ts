@@ -1,0 +1,204 @@
+import { EMPTY_BYTES } from '../../../src/base/bytes.ts';
+import { isDirectory } from '../../../src/base/posix.ts';
+import type { Random } from '../../../src/base/random.ts';
+import { PAST_TABLES } from '../../../src/core/namespace/history/keys.ts';
+import { lifetimeOf } from '../../../src/core/namespace/history/lifetime.ts';
+import { listSnapshots, readHistory } from '../../../src/core/namespace/history/read.ts';
+import { Scopes } from '../../../src/core/namespace/history/scopes.ts';
+import { View } from '../../../src/core/namespace/history/view.ts';
+import { TABLE, tableRange } from '../../../src/core/namespace/keys.ts';
+import { extentsSentBy } from '../../../src/core/namespace/operations.ts';
+import { knownBlocks } from '../../../src/core/namespace/read.ts';
+import { ATTR } from '../../../src/core/namespace/rows.ts';
+import type { RowSource } from '../../../src/core/namespace/types.ts';
+import type { Attr, Command, ForgottenRow, Op, Snapshot } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
+import { NamespaceFixture } from '../../support/namespace/namespace-fixture.ts';
+import * as op from '../../support/namespace/namespace-ops.ts';
+import { randomCommit } from '../../support/namespace/random-commits.ts';
+import { type TreePicture, treePicture } from '../../support/namespace/tree-picture.ts';
+import { Violation, type World } from '../harness/world.ts';
+
+export interface RowsOptions {
+  readonly events: number;
+  /** Probability of a commit between two reads of one view, or of the sweeper. */
+  readonly races: number;
+}
+
+interface Kept {
+  readonly snapshot: Snapshot;
+  readonly picture: TreePicture;
+}
+
+/**
+ * The state machine alone, with every kind of operation on few names. The model keeps the whole
+ * tree of each snapshot. Views must equal it, also while commits change the rows between their
+ * reads, and the verdicts of the sweeper take effect late.
+ */
+export class RowsRun {
+  readonly counts = { snapshots: 0, comparisons: 0, forgotten: 0 };
+  readonly #world: World;
+  readonly #options: RowsOptions;
+  readonly #random: Random;
+  readonly #fixture: NamespaceFixture;
+  /** The rows, with commits between the reads. */
+  readonly #racing: RowSource;
+  readonly #scopes: Scopes;
+  readonly #verdicts: ForgottenRow[][] = [];
+  #kept: Kept[] = [];
+
+  constructor(world: World, options: RowsOptions) {
+    this.#world = world;
+    this.#options = options;
+    this.#random = world.random('events');
+    this.#fixture = new NamespaceFixture({ cacheBytesMax: 4_000, prefetch: this.#random.below(2) === 0 });
+    const { store } = this.#fixture.machine;
+    const late = <T>(read: () => T): T => {
+      if (this.#random.next() < options.races) this.#commit();
+      return read();
+    };
+    this.#racing = {
+      get: (key) => late(() => store.get(key)),
+      getMany: (keys) => late(() => store.getMany(keys)),
+      scan: (range) => late(() => store.scan(range)),
+    };
+    this.#scopes = new Scopes(this.#racing);
+  }
+
+  async run(): Promise<void> {
+    const steps: (() => unknown)[] = [
+      ...Array.from({ length: 12 }, () => () => this.#commit()),
+      () => this.#reap(),
+      () => this.#take(),
+      () => this.#random.below(2) === 0 && this.#delete(this.#pick(this.#kept)),
+      () => this.#judge(),
+      () => this.#forget(),
+      () => this.#compare(this.#pick(this.#kept)),
+    ];
+    for (let i = 0; i < this.#options.events; i++) await this.#pick(steps)!();
+    await this.#settle();
+    for (const kept of this.#kept) await this.#compare(kept);
+    await this.#checkRows();
+    for (const kept of this.#kept) this.#delete(kept);
+    await this.#settle();
+    await this.#checkRows();
+    const { pastRows, heldBytes } = await readHistory(this.#fixture.machine.store);
+    if (pastRows + heldBytes > 0) throw new Violation('space', `${pastRows} rows outlive the last snapshot`);
+  }
+
+  #inodes(): Attr[] {
+    return [...this.#fixture.machine.store.scanSync(tableRange(TABLE.inode))].map(([, value]) =>
+      ATTR.decode(value),
+    );
+  }
+
+  #commit(): void {
+    const inodes = this.#inodes();
+    // randomCommit takes the first directories and the last files.
+    const turn = this.#random.below(4) === 0 ? this.#random.below(inodes.length) : 0;
+    const ops: Op[] = randomCommit(this.#random, [...inodes.slice(turn), ...inodes.slice(0, turn)]);
+    if (this.#random.below(8) === 0) {
+      ops.splice(0, ops.length, op.setAttr(this.#pick(inodes)!.ino, { uid: this.#random.below(2) }));
+    }
+    // The few blocks of randomCommit nearly always have references.
+    for (const extent of ops.flatMap(extentsSentBy)) {
+      if (extent.blockId.length > 0 && this.#random.below(4) > 0) {
+        extent.blockId = op.blockId(this.#fixture.sequence >> 2);
+      }
+    }
+    const { result } = this.#fixture.commit(ops);
+    this.#world.trace(
+      `${result.index}: ${ops.map(({ body }) => body?.$case).join(', ')}: ${result.body?.$case}`,
+    );
+  }
+
+  #apply(body: Command['body']): number {
+    const { result, value } = this.#fixture.machine.apply({ body });
+    this.#world.trace(`${result.index}: ${body?.$case}`);
+    if (result.body?.$case !== 'ok') throw new Violation('error', `${body?.$case} was refused`);
+    return value;
+  }
+
+  #reap(): void {
+    const inos = this.#inodes().flatMap(({ ino, nlink }) => (nlink === 0 ? [ino] : []));
+    this.#apply({ $case: 'reapOrphans', value: { inos, chunksMax: 1 + this.#random.below(3) } });
+  }
+
+  async #take(): Promise<void> {
+    const root = this.#pick(
+      this.#inodes()
+        .filter((attr) => isDirectory(attr) && attr.nlink > 0)
+        .slice(0, 4),
+    )!.ino;
+    const name = `s${this.counts.snapshots++}`;
+    const value = {
+      name,
+      root,
+      path: '',
+      moment: 0,
+      time: undefined,
+      request: EMPTY_BYTES,
+      schedule: '',
+      silentClients: [],
+    };
+    const snapshot = { ...value, moment: this.#apply({ $case: 'createSnapshot', value }) };
+    this.#kept.push({ snapshot, picture: await treePicture(this.#fixture.machine.store, root) });
+  }
+
+  #delete(kept: Kept | undefined): void {
+    if (kept === undefined) return;
+    this.#apply({ $case: 'deleteSnapshot', value: kept.snapshot });
+    this.#kept = this.#kept.filter((other) => other !== kept);
+  }
+
+  async #judge(source = this.#racing, scopes = this.#scopes): Promise<void> {
+    const { store } = this.#fixture.machine;
+    const rows = PAST_TABLES.flatMap((table) => [...store.scanSync(tableRange(table))]);
+    const snapshots = await listSnapshots(source);
+    const verdict: ForgottenRow[] = [];
+    for (const [key, value] of rows) {
+      if (!(await scopes.need(snapshots, key, value))) {
+        verdict.push({ key, died: lifetimeOf(key, value).died });
+      }
+    }
+    // A pass may end at any point, and in any order.
+    this.#verdicts.push(source === this.#racing ? verdict.filter(() => this.#random.below(4) > 0) : verdict);
+  }
+
+  #forget(): void {
+    const rows = this.#verdicts.shift();
+    if (rows !== undefined) this.counts.forgotten += this.#apply({ $case: 'forget', value: { rows } });
+  }
+
+  async #settle(): Promise<void> {
+    const { store } = this.#fixture.machine;
+    await this.#judge(store, new Scopes(store));
+    while (this.#verdicts.length > 0) this.#forget();
+  }
+
+  async #compare(kept: Kept | undefined): Promise<void> {
+    if (kept === undefined) return;
+    const { name, moment, root } = kept.snapshot;
+    this.counts.comparisons++;
+    const found = await treePicture(new View(this.#racing, moment), root, 1 + this.#random.below(3)).catch(
+      (cause: unknown) => {
+        throw new Violation('view', `${name} cannot be read: ${String(cause)}`, { cause });
+      },
+    );
+    const { lines, blocks } = kept.picture;
+    const wrong = [...lines, 'the end'].find((line, at) => line !== (found.lines[at] ?? 'the end'));
+    if (wrong !== undefined) throw new Violation('view', `${name} differs at "${wrong.split(' ')[0]}"`);
+    if ((await knownBlocks(this.#fixture.machine.store, blocks)).includes(false)) {
+      throw new Violation('blocks', `a block of ${name} is condemned`);
+    }
+  }
+
+  async #checkRows(): Promise<void> {
+    const [finding] = (await namespaceFindings(this.#fixture.machine.store)).findings;
+    if (finding !== undefined) throw new Violation('rows', `${finding.check}: ${finding.detail}`);
+  }
+
+  #pick<T>(items: readonly T[]): T | undefined {
+    return items.length === 0 ? undefined : items[this.#random.below(items.length)];
+  }
+}

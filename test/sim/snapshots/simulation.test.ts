@@ -1,0 +1,125 @@
+import assert from 'node:assert/strict';
+import { describe, it, type TestContext } from 'node:test';
+import { keepingPast } from '../../../src/core/namespace/history/keeping-rows.ts';
+import { Scopes } from '../../../src/core/namespace/history/scopes.ts';
+import { NO_HISTORY } from '../../../src/core/namespace/history/totals.ts';
+import { View } from '../../../src/core/namespace/history/view.ts';
+import { HISTORY_KEY, TABLE } from '../../../src/core/namespace/keys.ts';
+import { RowView } from '../../../src/core/namespace/row-view.ts';
+import { HISTORY } from '../../../src/core/namespace/rows.ts';
+import type { Rows } from '../../../src/core/namespace/types.ts';
+import { Loans } from '../../../src/server/meta/leader/loans.ts';
+import { Sweeper } from '../../../src/server/meta/snapshots/sweeper.ts';
+import { findProfile } from '../harness/profiles.ts';
+import { addCounts, type Counts } from '../harness/simulator.ts';
+
+const SEARCHED_SEEDS = 40;
+
+function run(profile: string, seed: number) {
+  const { simulator, options } = findProfile(profile);
+  return simulator.run(seed, options, {});
+}
+
+/** The prototype of the rows that keep the past. */
+function keeper(): Rows & Required<Rows>['past'] {
+  const rows = new RowView({ cacheBytesMax: 1_000 });
+  rows.write(HISTORY_KEY, HISTORY, { ...NO_HISTORY, lastMoment: 1 });
+  return Object.getPrototypeOf(keepingPast(rows, 2));
+}
+
+/** Copies of one table get lost on their way to the rows. */
+const dropCopies = (table: number) => (t: TestContext) => {
+  const { write } = RowView.prototype;
+  t.mock.method(RowView.prototype, 'write', function (this: RowView, ...all: Parameters<typeof write>) {
+    if (all[0][0] !== table) write.apply(this, all);
+  });
+};
+
+const MISTAKES: readonly (readonly [
+  name: string,
+  profile: string,
+  check: string,
+  plant: (t: TestContext) => void,
+])[] = [
+  ['an entry is not copied', 'past-rows', 'view', dropCopies(TABLE.pastDentry)],
+  ['an extended attribute is not copied', 'past-rows', 'view', dropCopies(TABLE.pastXattr)],
+  ['no block is held', 'past-rows', 'blocks', (t) => t.mock.method(keeper(), 'hold', () => false)],
+  [
+    'a hold is counted twice',
+    'past-rows',
+    'rows',
+    (t) => {
+      const { hold } = keeper();
+      t.mock.method(keeper(), 'hold', function (this: Rows, ...all: Parameters<typeof hold>) {
+        return hold.apply(this, all) || true;
+      });
+    },
+  ],
+  [
+    'a view finds no chunk by its number',
+    'past-rows',
+    'view',
+    (t) =>
+      t.mock.method(View.prototype, 'getMany', function (this: View, keys: Uint8Array[]) {
+        return Promise.all(
+          keys.map(async (key) => (key[0] === TABLE.chunk ? undefined : await this.get(key))),
+        );
+      }),
+  ],
+  [
+    'the sweeper asks for the place of an inode in the present',
+    'past-rows',
+    'view',
+    (t) => {
+      const { has } = Scopes.prototype;
+      t.mock.method(
+        Scopes.prototype,
+        'has',
+        function (this: Scopes, ...[scope, ...rest]: Parameters<typeof has>) {
+          return has.call(this, { ...scope, moment: Number.MAX_SAFE_INTEGER }, ...rest);
+        },
+      );
+    },
+  ],
+  [
+    'mounts are not asked for their changes',
+    'snapshots',
+    'past',
+    (t) => t.mock.method(Loans.prototype, 'flush', async () => true),
+  ],
+  ['no block is held', 'snapshots', 'past', (t) => t.mock.method(keeper(), 'hold', () => false)],
+  [
+    'a deletion does not start the sweeper',
+    'snapshots',
+    'space',
+    (t) => t.mock.method(Sweeper.prototype, 'deleted', () => undefined),
+  ],
+];
+
+describe('snapshots in a simulation', () => {
+  for (const [profile, seeds, counted] of [
+    ['past-rows', 4, ['snapshots', 'comparisons', 'forgotten']],
+    ['snapshots', 6, ['snapshots', 'pastReads', 'restores', 'deletions']],
+  ] as const) {
+    it(`equal the trees of the model (${profile})`, async () => {
+      const total: Counts = {};
+      for (let seed = 1; seed <= seeds; seed++) {
+        const { violation, counts } = await run(profile, seed);
+        assert.equal(violation, undefined, `seed ${seed}: ${violation?.message}`);
+        addCounts(total, counts);
+      }
+      for (const name of counted) assert.ok((total[name] ?? 0) >= seeds, `${name}: ${total[name]}`);
+    });
+  }
+
+  for (const [name, profile, check, plant] of MISTAKES) {
+    it(`are checked so that it is noticed if ${name} (${profile})`, async (t) => {
+      plant(t);
+      for (let seed = 1; seed <= SEARCHED_SEEDS; seed++) {
+        const { violation } = await run(profile, seed);
+        if (violation?.check === check) return;
+      }
+      assert.fail('unnoticed');
+    });
+  }
+});

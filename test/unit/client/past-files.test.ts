@@ -1,0 +1,235 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { concatBytes } from '../../../src/base/bytes.ts';
+import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
+import { CHUNK_SIZE_BYTES } from '../../../src/base/limits.ts';
+import { O_RDWR, O_TRUNC } from '../../../src/base/posix.ts';
+import { PastFiles } from '../../../src/client/vfs/past/past-files.ts';
+import { PastNumbers, SLOTS } from '../../../src/client/vfs/past/past-numbers.ts';
+import { restore } from '../../../src/client/vfs/past/restore.ts';
+import { withPast } from '../../../src/client/vfs/past/with-past.ts';
+import { Vfs } from '../../../src/client/vfs/vfs.ts';
+import { ACL_ACCESS_NAME, ACL_DEFAULT_NAME, formatAcl } from '../../../src/core/namespace/posix-acl.ts';
+import type { Attr, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { OpContext } from '../../../src/ports/file-system.ts';
+import type { MetaService } from '../../../src/ports/meta-service.ts';
+import { SWEEP_CHECK_MS } from '../../../src/server/meta/limits.ts';
+import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
+import { MetaCluster } from '../../support/meta/meta-cluster.ts';
+import { bytes, ROOT, text, USER } from '../../support/mount/vfs-fixture.ts';
+import { acl } from '../../support/namespace/acls.ts';
+import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
+import * as op from '../../support/namespace/namespace-ops.ts';
+
+/** A mount of a tree with /a/d/f, of which the snapshot `s` has /a/d. */
+class Mount {
+  readonly cluster = new MetaCluster();
+  readonly meta = this.cluster.client('mount');
+  readonly past: PastFiles;
+  readonly fs;
+  /** The numbers that lookups have given, as the kernel counts them. */
+  readonly looked: Ino[] = [];
+  inos = { a: 0, d: 0, f: 0 };
+
+  constructor() {
+    const { timers, logger } = this.cluster;
+    const serve = (meta: MetaService) => new Vfs({ meta, blocks: new MemoryBlockService(), timers, logger });
+    const present = serve(this.meta);
+    this.past = new PastFiles(
+      { present, snapshots: this.meta.snapshots, serve },
+      { firstSlot: 7, hidesPrivileges: true },
+    );
+    this.fs = withPast(present, this.past, bytes('.snapshots'));
+  }
+
+  static async run(
+    test: (mount: Mount) => Promise<void>,
+    before: (mount: Mount) => Op[] = () => [],
+  ): Promise<void> {
+    const mount = new Mount();
+    await mount.cluster.timers.resolve(mount.#fill(before).then(() => test(mount)));
+  }
+
+  async #fill(before: (mount: Mount) => Op[]): Promise<void> {
+    const a = await this.made(op.mkdir(ROOT_INO, 'a'));
+    const d = await this.made(op.mkdir(a, 'd'));
+    this.inos = { a, d, f: await this.made(op.mkfile(d, 'f')) };
+    await this.meta.commit([op.write(this.inos.f, [op.inline(0, 'old')]), ...before(this)]);
+    await this.meta.snapshots.take('s', '/a/d', false);
+  }
+
+  async made(...ops: Op[]): Promise<number> {
+    return (await this.meta.commit(ops)).results.at(-1)!.ino;
+  }
+
+  async stat(path: string, ctx = ROOT, from = ROOT_INO): Promise<Attr> {
+    let attr = await this.fs.getattr(ctx, from);
+    for (const name of path.split('/')) {
+      attr = await this.fs.lookup(ctx, attr.ino as Ino, bytes(name));
+      this.looked.push(attr.ino as Ino);
+    }
+    return attr;
+  }
+
+  async read(path: string, ctx: OpContext, from = ROOT_INO): Promise<string> {
+    const ino = (await this.stat(path, ctx, from)).ino as Ino;
+    const { handle } = await this.fs.open(ctx, ino, 0);
+    const content = concatBytes(await this.fs.read(ctx, ino, handle, 0, 100));
+    await this.fs.release(ino, handle);
+    return text(content);
+  }
+}
+
+const OLD = 'a/d/.snapshots/s/f';
+
+describe('.snapshots', () => {
+  it('has the old file under a number of its own, and refuses changes', () =>
+    Mount.run(async (mount) => {
+      const { fs, inos } = mount;
+      await mount.made(op.write(inos.f, [op.inline(0, 'new')]));
+      assert.deepEqual([await mount.read(OLD, USER), await mount.read('a/d/f', USER)], ['old', 'new']);
+      const [file, directory] = [
+        (await mount.stat(OLD)).ino as Ino,
+        (await mount.stat('a/d/.snapshots/s')).ino as Ino,
+      ];
+      assert.notEqual(file, inos.f);
+      const name = bytes('f');
+      for (const change of [
+        () => fs.open(ROOT, file, O_RDWR),
+        () => fs.open(ROOT, file, O_TRUNC),
+        () => fs.setattr(ROOT, file, { size: 0 }),
+        () => fs.unlink(ROOT, directory, name),
+        () => fs.rename(ROOT, directory, name, ROOT_INO, name, 0),
+        () => fs.rename(ROOT, inos.d as Ino, name, directory, name, 0),
+        () => fs.link(ROOT, file, ROOT_INO, name),
+        () => fs.create(ROOT, directory, bytes('g'), 0o644, O_RDWR),
+      ]) {
+        await assert.rejects(change, { code: 'EROFS' });
+      }
+    }));
+
+  it('is absent where no snapshot is, and gives way to a real entry', () =>
+    Mount.run(async (mount) => {
+      await assert.rejects(mount.stat('a/.snapshots'), { code: 'ENOENT' });
+      await assert.rejects(mount.stat('a/d/.snapshots/none'), { code: 'ENOENT' });
+      const real = await mount.made(op.mkdir(mount.inos.d, '.snapshots'));
+      assert.equal((await mount.stat('a/d/.snapshots')).ino, real);
+    }));
+
+  it('frees a snapshot when the kernel has forgotten its inodes', () =>
+    Mount.run(async (mount) => {
+      const { ino } = await mount.stat(OLD);
+      assert.equal((await mount.stat(OLD)).ino, ino);
+      assert.equal(mount.past.openSnapshots, 1);
+      for (const looked of mount.looked) mount.fs.forget(looked, 1);
+      assert.equal(mount.past.openSnapshots, 0);
+      await assert.rejects(mount.fs.getattr(ROOT, ino as Ino), { code: 'ESTALE' });
+    }));
+
+  it('shows no setuid bit where the mount would honour it', () =>
+    Mount.run(
+      async (mount) => assert.equal((await mount.stat(OLD)).mode & 0o7777, 0o755),
+      ({ inos }) => [op.setAttr(inos.f, { mode: 0o6755 })],
+    ));
+
+  const list = formatAcl(acl('u::rw-,u:1000:---,g::r--,m::r--,o::r--'));
+  const changes: readonly (readonly [string, boolean, (inos: Mount['inos']) => Op[]])[] = [
+    ['chmod 600', true, ({ f }) => [op.setAttr(f, { mode: 0o600 })]],
+    ['chmod 600 and rm', true, ({ d, f }) => [op.setAttr(f, { mode: 0o600 }), op.unlink(d, 'f')]],
+    ['chgrp', true, ({ f }) => [op.setAttr(f, { gid: 5 })]],
+    ['setfacl', true, ({ f }) => [op.setXattr(f, text(ACL_ACCESS_NAME), list)]],
+    ['a move to another directory', true, ({ a, d }) => [op.rename(d, 'f', a, 'f')]],
+    ['chmod of its directory', true, ({ d }) => [op.setAttr(d, { mode: 0o700 })]],
+    ['chmod of a directory above the snapshot', true, ({ a }) => [op.setAttr(a, { mode: 0o711 })]],
+    ['rm', false, ({ d }) => [op.unlink(d, 'f')]],
+    ['chmod +x', false, ({ f }) => [op.setAttr(f, { mode: 0o755 })]],
+    ['a new name in its directory', false, ({ d }) => [op.rename(d, 'f', d, 'g')]],
+    ['one more name', false, ({ a, f }) => [op.link(f, a, 'g')]],
+    ['chown to that user', false, ({ f }) => [op.setAttr(f, { uid: USER.caller.uid })]],
+  ];
+  for (const [what, closes, change] of changes) {
+    it(`${closes ? 'refuses' : 'admits'} another user after ${what}, and always admits root`, () =>
+      Mount.run(async (mount) => {
+        assert.equal(await mount.read(OLD, USER), 'old');
+        await mount.made(...change(mount.inos));
+        // Past the reaper and the sweeper.
+        await mount.cluster.timers.sleep(SWEEP_CHECK_MS + 1_000);
+        if (closes) await assert.rejects(mount.read(OLD, USER), { code: 'EACCES' });
+        else assert.equal(await mount.read(OLD, USER), 'old');
+        assert.equal(await mount.read(OLD, ROOT), 'old');
+      }));
+  }
+});
+
+describe('numbers of the past', () => {
+  it('are safe integers for the largest inodes, and not used again after the last slot', () => {
+    const numbers = new PastNumbers<string>(SLOTS - 3, () => undefined);
+    const pairs = ['x', 'y'].flatMap((owner) => [1, 2 ** 51 + 5].map((ino) => ({ owner, ino })));
+    const given = pairs.map(({ owner, ino }) => numbers.numberOf(owner, ino));
+    assert.ok(given.every((number) => number < Number.MAX_SAFE_INTEGER - 1024));
+    assert.deepEqual(
+      given.map((number) => numbers.find(number)),
+      pairs,
+    );
+  });
+});
+
+describe('a restore', () => {
+  const staging = { name: bytes('staging'), uid: 0, gid: 0 };
+  const inherited = formatAcl(acl('u::rwx,u:7:r--,g::r-x,m::r-x,o::---'));
+
+  it('makes the old tree in few commits, and inherits nothing from its new place', () =>
+    Mount.run(
+      async ({ cluster, meta, inos }) => {
+        await meta.commit([
+          op.setAttr(inos.a, { mode: 0o2755, gid: 9 }),
+          op.setXattr(inos.a, text(ACL_DEFAULT_NAME), inherited),
+        ]);
+        const past = meta.snapshots.open(await meta.snapshots.find('s'));
+        const commits = cluster.count('commit');
+        const target = { parent: inos.a as Ino, name: bytes('copy') };
+        const sums = await restore({ past, present: meta }, await past.getattr(past.root!), target, staging);
+        assert.deepEqual([sums.files, sums.directories], [302, 1]);
+        assert.ok(commits() <= 4, `${commits()} commits`);
+        const copy = (await meta.lookup(target.parent, target.name))!.ino as Ino;
+        const entries = async (tree: MetaService, ino: Ino) =>
+          (await tree.readdir(ino, new Uint8Array(), 1000, true)).entries.map(({ name, attr }) => {
+            const { mode, nlink, uid, gid, size, allocatedBytes, mtimeNsec, hasXattrs, hasAccessAcl } = attr!;
+            return [
+              text(name),
+              mode,
+              nlink,
+              uid,
+              gid,
+              size,
+              allocatedBytes,
+              mtimeNsec,
+              hasXattrs,
+              hasAccessAcl,
+            ];
+          });
+        assert.deepEqual(await entries(meta, copy), await entries(past, past.root!));
+        assert.equal(await meta.lookup(target.parent, staging.name), undefined);
+        assert.deepEqual((await namespaceFindings(cluster.machine.store)).findings, []);
+      },
+      ({ inos: { d, f } }) => [
+        ...Array.from({ length: 300 }, (_, i) => op.mkfile(d, `n${i}`)),
+        op.write(f, [op.block(3 * CHUNK_SIZE_BYTES, 10, 1, 0, 10)]),
+        op.truncate(f, 5 * CHUNK_SIZE_BYTES),
+        op.setAttr(f, { uid: 3, mode: 0o4750, mtime: { sec: 5, nsec: 6 } }),
+        op.setXattr(f, 'user.x', bytes('y')),
+        op.link(f, d, 'z'),
+      ],
+    ));
+
+  it('does not replace a target that appears meanwhile', () =>
+    Mount.run(async ({ meta, inos }) => {
+      const past = meta.snapshots.open(await meta.snapshots.find('s'));
+      const target = { parent: inos.d as Ino, name: bytes('f') };
+      await assert.rejects(
+        restore({ past, present: meta }, await past.getattr(inos.f as Ino), target, staging),
+        { code: 'EEXIST' },
+      );
+      assert.equal((await meta.lookup(target.parent, target.name))?.ino, inos.f);
+    }));
+});
