@@ -195,7 +195,7 @@ export class MetaServer {
     const garbage = this.#leadership?.garbage;
     if (garbage === undefined) return undefined;
     // Blocks of deleted snapshots become garbage first.
-    if (collect) await this.#leadership?.snapshots.sweeper.wake();
+    if (collect) await this.#leadership?.snapshots.sweeper.sweepNow();
     if (collect) await garbage.pass();
     return garbage.summary();
   }

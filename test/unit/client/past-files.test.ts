@@ -11,7 +11,7 @@ import { withPast } from '../../../src/client/vfs/past/with-past.ts';
 import { Vfs } from '../../../src/client/vfs/vfs.ts';
 import { ACL_ACCESS_NAME, ACL_DEFAULT_NAME, formatAcl } from '../../../src/core/namespace/posix-acl.ts';
 import type { Attr, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { OpContext } from '../../../src/ports/file-system.ts';
+import type { FileSystem, OpContext } from '../../../src/ports/file-system.ts';
 import type { MetaService } from '../../../src/ports/meta-service.ts';
 import { SWEEP_CHECK_MS } from '../../../src/server/meta/limits.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
@@ -158,6 +158,23 @@ describe('.snapshots', () => {
         else assert.equal(await mount.read(OLD, USER), 'old');
         assert.equal(await mount.read(OLD, ROOT), 'old');
       }));
+  }
+});
+
+it('the layer of the past passes every argument on to the present', () => {
+  const calls: unknown[][] = [];
+  const record =
+    (name: string | symbol) =>
+    (...all: unknown[]) =>
+      void calls.push([name, ...all]);
+  const present = new Proxy({} as FileSystem, { get: (_, name) => record(name) });
+  const layer = withPast(present, {} as PastFiles, bytes('.snapshots'));
+  for (const [name, method] of Object.entries(layer)) {
+    const { length } = Vfs.prototype[name as keyof FileSystem];
+    // Each argument must do as a number, a name and an entry.
+    const all = Array.from({ length }, (_, at) => Object.assign(Uint8Array.of(at), { name: bytes('x') }));
+    (method as (...each: unknown[]) => unknown)(...all);
+    assert.deepEqual(calls.pop()?.slice(0, 1 + length), [name, ...all]);
   }
 });
 

@@ -6,6 +6,9 @@ import type { FileSystem, OpContext } from '../../../ports/file-system.ts';
 import { type PastFiles, readOnly } from './past-files.ts';
 import { isPast } from './past-numbers.ts';
 
+/** An optional method must be passed on too. */
+type Whole = Required<FileSystem>;
+
 const refuse = (): Promise<never> => Promise.reject(readOnly());
 const done = (): Promise<undefined> => Promise.resolve(undefined);
 const failing = (code: ErrnoName) => (): never => {
@@ -16,7 +19,7 @@ const failing = (code: ErrnoName) => (): never => {
  * The file system of a mount: the present, and a hidden directory `listName` in each directory that
  * a snapshot has. An entry of that name goes before it. Requests go by their inode numbers.
  */
-export const withPast = (present: FileSystem, past: PastFiles, listName: Uint8Array): FileSystem => ({
+export const withPast = (present: FileSystem, past: PastFiles, listName: Uint8Array): Whole => ({
   ...names(present, past, listName),
   ...reads(present, past),
   ...changes(present),
@@ -29,7 +32,7 @@ export const withPast = (present: FileSystem, past: PastFiles, listName: Uint8Ar
 
 type Names = 'lookup' | 'tryLookup' | 'lookupInode' | 'forget' | 'mayKeepNames' | 'isLeased';
 
-function names(present: FileSystem, past: PastFiles, listName: Uint8Array): Pick<FileSystem, Names> {
+function names(present: FileSystem, past: PastFiles, listName: Uint8Array): Pick<Whole, Names> {
   const isList = (name: Uint8Array): boolean => equalBytes(name, listName);
   const lookupList = (ctx: OpContext, parent: Ino): Promise<Attr> =>
     present.lookup(ctx, parent, listName).catch((error: unknown) => {
@@ -55,6 +58,7 @@ function names(present: FileSystem, past: PastFiles, listName: Uint8Array): Pick
 
 type Reads =
   | 'getattr'
+  | 'tryGetattr'
   | 'readlink'
   | 'open'
   | 'read'
@@ -65,23 +69,24 @@ type Reads =
   | 'releasedir';
 type XattrReads = 'getxattr' | 'lacksXattr' | 'listxattr';
 
-function reads(present: FileSystem, past: PastFiles): Pick<FileSystem, Reads | XattrReads | 'firstPages'> {
+function reads(present: FileSystem, past: PastFiles): Pick<Whole, Reads | XattrReads | 'firstPages'> {
   const inOpen = async <T>(
     handle: number,
     run: (opened: ReturnType<PastFiles['opened']>) => Promise<T>,
   ): Promise<T> => await run(past.opened(handle));
   return {
     getattr: (ctx, ino, handle) => (isPast(ino) ? past.getattr(ctx, ino) : present.getattr(ctx, ino, handle)),
+    tryGetattr: (ino) => (isPast(ino) ? undefined : present.tryGetattr?.(ino)),
     readlink: (ctx, ino) =>
       isPast(ino)
         ? past.read(ctx, ino, (files, old) => files.readlink(ctx, old), failing('EINVAL'))
         : present.readlink(ctx, ino),
     open: (ctx, ino, flags) => (isPast(ino) ? past : present).open(ctx, ino, flags),
     firstPages: (handle) => (isPast(handle) ? undefined : present.firstPages?.(handle)),
-    read: (ctx, ino, handle, offset, length) =>
+    read: (ctx, ino, handle, offset, length, pins) =>
       isPast(ino)
-        ? inOpen(handle, (o) => o.files.read(ctx, o.ino, o.handle, offset, length))
-        : present.read(ctx, ino, handle, offset, length),
+        ? inOpen(handle, (o) => o.files.read(ctx, o.ino, o.handle, offset, length, pins))
+        : present.read(ctx, ino, handle, offset, length, pins),
     seek: (ctx, ino, handle, offset, whence) =>
       isPast(ino)
         ? inOpen(handle, (o) => o.files.seek(ctx, o.ino, o.handle, offset, whence))
@@ -119,7 +124,7 @@ type Changes =
   | 'tmpfile';
 type Writes = 'write' | 'tryWrite' | 'fallocate' | 'copyFileRange' | 'setxattr' | 'removexattr';
 
-function changes(present: FileSystem): Pick<FileSystem, Changes | Writes> {
+function changes(present: FileSystem): Pick<Whole, Changes | Writes> {
   return {
     setattr: (ctx, ino, request, handle) =>
       isPast(ino) ? refuse() : present.setattr(ctx, ino, request, handle),
@@ -157,7 +162,7 @@ function changes(present: FileSystem): Pick<FileSystem, Changes | Writes> {
 }
 
 /** Every lock of the past is granted, because its holder cannot change anything. */
-function locks(present: FileSystem): Pick<FileSystem, 'flush' | 'fsync' | 'fsyncdir' | 'getlk' | 'setlk'> {
+function locks(present: FileSystem): Pick<Whole, 'flush' | 'fsync' | 'fsyncdir' | 'getlk' | 'setlk'> {
   return {
     flush: (ctx, ino, handle, owner) => (isPast(ino) ? done() : present.flush(ctx, ino, handle, owner)),
     fsync: (ctx, ino, handle, dataOnly) => (isPast(ino) ? done() : present.fsync(ctx, ino, handle, dataOnly)),

@@ -70,7 +70,7 @@ export class Snapshots {
   }
 
   start(): void {
-    void this.sweeper.wake();
+    this.sweeper.wake();
     void this.scheduler.wake();
   }
 
@@ -124,7 +124,7 @@ export class Snapshots {
     const value = { name, root, path, moment: 0, time: { sec, nsec }, request, schedule, silentClients };
     const moment = await this.#propose({ $case: 'createSnapshot', value });
     logger.info({ name, path, moment, silentClients }, 'took a snapshot');
-    void this.sweeper.wake();
+    this.sweeper.wake();
     // The snapshot may have a change that a third client does not show yet.
     await lead.leases.allSettled(0);
     lead.check();

@@ -38,6 +38,8 @@ export class Sweeper {
   #rowsLeft = 0;
   #deletions = 0;
   #deletionsSwept = 0;
+  /** Callers of `sweepNow` that wait. */
+  #waiting = 0;
 
   constructor(components: SweeperComponents) {
     this.#c = components;
@@ -48,15 +50,22 @@ export class Sweeper {
     });
   }
 
-  /** Resolves after a pass, if one is needed. Never rejects. */
-  wake(): Promise<void> {
-    return this.#chore.wake();
+  /** Begins a pass, if one is needed. */
+  wake(): void {
+    void this.#chore.wake();
+  }
+
+  /** Resolves after a hurried pass, if one is needed. Never rejects. */
+  async sweepNow(): Promise<void> {
+    this.#waiting++;
+    await this.#chore.wake();
+    this.#waiting--;
   }
 
   /** A snapshot was deleted, so all rows must be judged again. */
   deleted(): void {
     this.#deletions++;
-    void this.wake();
+    this.wake();
   }
 
   async #consider(): Promise<boolean> {
@@ -86,8 +95,8 @@ export class Sweeper {
       if (last === undefined) return forgotten;
       forgotten += await this.#forgetAmong(page);
       from = concatBytes([last[0], Uint8Array.of(0)]);
-      const factor =
-        this.#deletions === this.#deletionsSwept ? SWEEP_PAUSE_FACTOR : SWEEP_HURRIED_PAUSE_FACTOR;
+      const isHurried = this.#waiting > 0 || this.#deletions !== this.#deletionsSwept;
+      const factor = isHurried ? SWEEP_HURRIED_PAUSE_FACTOR : SWEEP_PAUSE_FACTOR;
       await timers.sleep(Math.min(factor * (timers.nowMs() - startMs), SWEEP_CHECK_MS), signal);
     }
   }
