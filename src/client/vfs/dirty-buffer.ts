@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import type { Piece } from '../../content/extents.ts';
-import type { WriteMemory } from '../write-memory.ts';
+import type { WriteMemory } from '../../content/write-memory.ts';
 
 /**
  * A contiguous range of written bytes. `data` may be longer than `length`, so that an append needs

@@ -4,9 +4,9 @@ import type { Ino } from '../../base/ids.ts';
 import { isBefore } from '../../base/instant.ts';
 import { withoutSuidSgid } from '../../base/posix.ts';
 import type { Piece } from '../../content/extents.ts';
+import type { WriteMemory } from '../../content/write-memory.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Instant } from '../../ports/clock.ts';
-import type { WriteMemory } from '../write-memory.ts';
 import { DirtyBuffer } from './dirty-buffer.ts';
 import {
   VFS_DIRTY_RUNS_MAX,

@@ -1,6 +1,6 @@
 import type { Ino } from '../../base/ids.ts';
+import { WriteMemory } from '../../content/write-memory.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
-import { WriteMemory } from '../write-memory.ts';
 import { InodeState } from './inode-state.ts';
 import type { VfsOptions } from './options.ts';
 

@@ -3,6 +3,7 @@ import { raceAbort } from '../../../base/async.ts';
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { INLINE_BYTES_MAX } from '../../../base/limits.ts';
 import { storePack } from '../../../content/block-upload.ts';
+import { WriteMemory } from '../../../content/write-memory.ts';
 import { extentsSentBy } from '../../../core/namespace/operations.ts';
 import type { Change, Extent, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../../../ports/block-service.ts';
@@ -15,7 +16,6 @@ import {
   PACK_PROMPT_MS,
   PACK_WAIT_MS,
 } from '../../limits.ts';
-import { WriteMemory } from '../../write-memory.ts';
 import type { BatchBody } from '../commits/commit-entry.ts';
 
 export interface PackerComponents {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { DirtyBuffer } from '../../../../src/client/vfs/dirty-buffer.ts';
-import { WriteMemory } from '../../../../src/client/write-memory.ts';
+import { WriteMemory } from '../../../../src/content/write-memory.ts';
 
 const WINDOW = 16;
 const SPACE = 80;
