@@ -17,6 +17,8 @@ const READY_TIMEOUT_MS = 120_000;
 /** The metrics ports follow three server ports and two ports for tests. */
 const METRICS_PORT_OFFSET = 5;
 const PORTS_PER_PROCESS = 200;
+/** Within the range of this process. Two processes can have the same range. */
+let nextPort = Math.floor(Math.random() * PORTS_PER_PROCESS);
 
 export interface Finished {
   readonly status: number | null;
@@ -45,7 +47,10 @@ export async function freePorts(count: number): Promise<number> {
   // Test processes that run at the same time have ranges of their own.
   const first = 12_000 + (process.pid % 100) * PORTS_PER_PROCESS;
   for (;;) {
-    const base = first + Math.floor(Math.random() * (PORTS_PER_PROCESS - count));
+    // Ports that an earlier call has returned may not be bound yet, so they are passed over.
+    if (nextPort + count > PORTS_PER_PROCESS) nextPort = 0;
+    const base = first + nextPort;
+    nextPort += count;
     const free = await Promise.all(Array.from({ length: count }, (_, i) => portIsFree(base + i)));
     if (free.every(Boolean)) return base;
   }
