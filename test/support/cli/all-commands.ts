@@ -18,7 +18,12 @@ export function requiredWords(command: Command, word = 'x'): string[] {
     id: 'x',
     name: 'x',
   };
-  const ofOptions: Readonly<Record<string, string>> = { '--peers': 'x=127.0.0.1:1', '--id': 'x' };
+  const ofOptions: Readonly<Record<string, string>> = {
+    '--peers': 'x=127.0.0.1:1',
+    '--id': 'x',
+    '--every': '1h',
+    '--keep': '1',
+  };
   return [
     ...command.registeredArguments
       .filter(({ required }) => required)

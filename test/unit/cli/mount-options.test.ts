@@ -22,6 +22,8 @@ const DEFAULTS = {
   followers: 'on',
   durable: 'fsync',
   fuseblk: 'auto',
+  at: undefined,
+  snapshotDirectory: '.snapshots',
   key: undefined,
   log: undefined,
   logLevel: 'info',
@@ -32,9 +34,17 @@ const DEFAULTS = {
 describe('mount options', () => {
   it('have defaults', () => assert.deepEqual(parseMountOptions(''), DEFAULTS));
 
+  it('make the mount of a snapshot read-only, separate, and private unless they say otherwise', () => {
+    const { at, readOnly, shareCache, allowOther } = parseMountOptions('at=daily,rw,sharecache');
+    assert.deepEqual([at, readOnly, shareCache, allowOther], ['daily', true, false, false]);
+    assert.equal(parseMountOptions('allow_other,at=daily').allowOther, true);
+    assert.equal(parseMountOptions('nosnapdir').snapshotDirectory, undefined);
+    assert.throws(() => parseMountOptions('snapdir=a/b'), /without a slash/);
+  });
+
   it('are all read', () => {
     const text =
-      'driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,timeout=5,noallow_other,ro,suid,dev,noexec,nosharecache,remount,locks=local,followers=off,durable=always,fuseblk=off,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
+      'driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,timeout=5,noallow_other,ro,suid,dev,noexec,nosharecache,remount,locks=local,followers=off,durable=always,fuseblk=off,snapdir=old,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
     assert.deepEqual(parseMountOptions(text), {
       driver: 'devfuse',
       cacheBytes: 1 << 30,
@@ -52,6 +62,8 @@ describe('mount options', () => {
       followers: 'off',
       durable: 'always',
       fuseblk: 'off',
+      at: undefined,
+      snapshotDirectory: 'old',
       key: path.resolve('a/b.key'),
       log: path.resolve('a/b.log'),
       logLevel: 'debug',
