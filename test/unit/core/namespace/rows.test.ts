@@ -25,6 +25,10 @@ function filled(codec: RowCodec<object>, value: number): object {
     'replicas',
     'formatVersion',
     'lockBuckets',
+    'snapshots',
+    'schedules',
+    'everySeconds',
+    'keep',
   ]);
   const signed = /Sec$|Nsec$/;
   return Object.fromEntries(
