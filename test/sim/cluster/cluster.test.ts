@@ -6,7 +6,7 @@ import { runSimulation } from './simulation.ts';
 
 /** Fixed seeds, so that every change is judged by the same runs. `npm run sim` takes new ones. */
 const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
-  ['mixed', 16],
+  ['mixed', 17],
   ['crash', 3],
   ['partition', 3],
   ['clock', 3],
