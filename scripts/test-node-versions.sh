@@ -14,6 +14,7 @@ for major in 20 22 26; do
   fi
   echo "Node.js $("$node" --version)"
   PATH="$(dirname "$node"):$PATH" \
+    EXCEPT='contract/(block-store|meta-service)|dispatcher-fuzz' \
     sh scripts/run-tests.sh contract unit/io unit/mount/devfuse unit/cli/ringfs-script.test.js integration/up.test.js || status=1
 done
 exit $status

@@ -23,8 +23,8 @@ stage 'tests: other versions of Node.js'
 sh scripts/test-node-versions.sh || echo 'FAILED: other versions of Node.js'
 wait "$images"
 check 'rig: a mount is cut off from the leader' node dist/test/rig/main.js partition-mount
-check 'rig in containers: the leader, then a mount is killed' node dist/test/rig/main.js --docker kill-leader kill-mount
-check 'docker rig' sh docker/smoke.sh
+check 'rig in containers: a mount is killed' node dist/test/rig/main.js --docker kill-mount
+check 'compose files: the leader is killed' sh docker/smoke.sh
 join_background
 
 finish

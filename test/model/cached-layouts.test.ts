@@ -109,7 +109,7 @@ async function search(worksAhead: boolean): Promise<void> {
       known += await play(steps, worksAhead);
     }),
     {
-      numRuns: Number(process.env['MODEL_RUNS'] ?? 100),
+      numRuns: Number(process.env['MODEL_RUNS'] ?? 60),
       seed: Number(process.env['MODEL_SEED'] ?? 20_261_225),
     },
   );

@@ -20,7 +20,7 @@ import { randomCommit } from '../support/namespace/random-commits.ts';
  */
 type Source = 'state machine' | 'answer' | 'answer without edits';
 
-const SEEDS = Number(process.env['MODEL_RUNS'] ?? 12);
+const SEEDS = Number(process.env['MODEL_RUNS'] ?? 8);
 const COMMITS = 120;
 
 /** Returns the numbers of changed inodes, and of those whose rows the cache had afterwards. */

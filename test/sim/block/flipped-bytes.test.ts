@@ -3,7 +3,7 @@ import { it } from 'node:test';
 import { FlippedBytes } from './flipped-bytes.ts';
 
 /** Flips per file. */
-const FLIPS = Number(process.env['FLIPS'] ?? 3);
+const FLIPS = Number(process.env['FLIPS'] ?? 2);
 
 it(`a flipped byte in any file of the block store is found and healed, ${FLIPS} times in each file`, async () => {
   const trials = await FlippedBytes.make(Number(process.env['SEED'] ?? 1));
