@@ -29,7 +29,7 @@ import {
 
 const STEPS = 120;
 // For a long search: MODEL_RUNS=10000 and another MODEL_SEED.
-const RUNS = Number(process.env['MODEL_RUNS'] ?? 40);
+const RUNS = Number(process.env['MODEL_RUNS'] ?? 60);
 const FIRST_SEED = Number(process.env['MODEL_SEED'] ?? 1);
 
 interface Inode {

@@ -170,7 +170,8 @@ it('the layer of the past passes every argument on to the present', () => {
   const present = new Proxy({} as FileSystem, { get: (_, name) => record(name) });
   const layer = withPast(present, {} as PastFiles, bytes('.snapshots'));
   for (const [name, method] of Object.entries(layer)) {
-    const { length } = Vfs.prototype[name as keyof FileSystem];
+    // The condition of unlink is only for the gateway.
+    const length = Vfs.prototype[name as keyof FileSystem].length - (name === 'unlink' ? 1 : 0);
     // Each argument must do as a number, a name and an entry.
     const all = Array.from({ length }, (_, at) => Object.assign(Uint8Array.of(at), { name: bytes('x') }));
     (method as (...each: unknown[]) => unknown)(...all);
