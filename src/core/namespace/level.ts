@@ -12,10 +12,12 @@ export const LEVEL = {
   base: 1,
   /** RingFS 0.2.0: a random identity, epochs, the brake of garbage collection, and snapshots. */
   epochs: 2,
+  /** RingFS 0.2.0 too: history, its journal, usage and quotas. */
+  history: 3,
 } as const;
 
 /** The highest level that this program knows. */
-export const LEVEL_MAX: number = LEVEL.epochs;
+export const LEVEL_MAX: number = LEVEL.history;
 
 /**
  * The level is stored as the format version of the rows. So a release that knows nothing of levels

@@ -36,8 +36,8 @@ export const upgradeFromRelease: Scenario = {
     await lead(stage, 's1');
     for (const server of ['s2', 's3', 's1']) await replace(stage, server, 'this');
     const { before, level } = JSON.parse(await upgrade()) as { before: number; level: number };
-    assert.deepEqual([before, level], [1, 2]);
-    stage.note('raised the cluster to level 2');
+    assert.deepEqual([before, level], [1, 3]);
+    stage.note('raised the cluster to level 3');
     await lead(stage, 's2');
     await rig.stop('s3');
     rig.install('s3', 'released');
