@@ -19,6 +19,16 @@ export interface KvRange {
   readonly reverse?: boolean;
 }
 
+/** The `getSync` of a store. If the store has none, each call throws. */
+export function blockingReadsOf(store: Pick<KvStore, 'getSync'>): Required<Pick<KvStore, 'getSync'>> {
+  return {
+    getSync(key) {
+      if (store.getSync === undefined) throw new FsError('ENOSYS', 'the store has no blocking reads');
+      return store.getSync(key);
+    },
+  };
+}
+
 export function isInRange(key: Uint8Array, { gte, lt }: Pick<KvRange, 'gte' | 'lt'>): boolean {
   return compareBytes(gte, key) <= 0 && compareBytes(key, lt) < 0;
 }
@@ -33,6 +43,11 @@ export interface KvStore {
   get(key: Uint8Array): Promise<Uint8Array | undefined>;
   /** In the order of `keys`. */
   getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
+  /**
+   * `get`, which blocks the event loop for as long as the disk needs. It throws what `get` would,
+   * but reports no damage to the owner of the store. The stores of the metadata's rows have it.
+   */
+  getSync?(key: Uint8Array): Uint8Array | undefined;
   /**
    * Atomic. With `sync`, the batch is on disk when the promise resolves. Without, it survives the
    * death of the process, but not of the machine. Rejects with ENOSPC if the disk is full; then

@@ -54,6 +54,13 @@ export function kvStoreContract(name: string, open: () => Promise<KvStore>): voi
       assert.deepEqual(await store.getMany([key('a'), key('b')]), [new Uint8Array(0), undefined]);
     });
 
+    using('a blocking read gives what get gives', async (store) => {
+      await store.write([put('a', '1'), put('b', ''), put('c', '3'), del('c')], { sync: false });
+      const read = (name: string) => (store.getSync ? store.getSync(key(name)) : store.get(key(name)));
+      const values = await Promise.all(['a', 'b', 'c', 'd'].map(read));
+      assert.deepEqual(values, [key('1'), new Uint8Array(0), undefined, undefined]);
+    });
+
     using('getMany keeps the order of the keys, duplicates included', async (store) => {
       await store.write([put('a', '1'), put('b', '2'), put('c', '3')], { sync: false });
       const values = await store.getMany(['c', 'x', 'a', 'c'].map(key));

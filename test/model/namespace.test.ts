@@ -264,6 +264,6 @@ test('replicas agree for every division of the log into batches and every cache 
     }
     assert.deepEqual(told, answers);
     assert.equal(await stateHash(replica.store), expected);
-    assert.ok(replica.retries > 0);
+    assert.ok((prefetch ? replica.blockingReads : replica.retries) > 0);
   }
 });

@@ -6,7 +6,7 @@ import type { RowCodec } from '../../core/namespace/types.ts';
 import { changedConfState, decodeConfChange } from '../../core/raft/conf-change.ts';
 import type { Attr, Command } from '../../gen/ringfs/v1/namespace.ts';
 import { EntryType, type RaftConfState, type RaftEntry } from '../../gen/ringfs/v1/raft.ts';
-import type { KvStore } from '../../ports/kv-store.ts';
+import { blockingReadsOf, type KvStore } from '../../ports/kv-store.ts';
 import { ROW_CACHE_BYTES_MAX } from '../../server/meta/limits.ts';
 import { applyLoading, carriesCommand } from '../../server/meta/raft/applier.ts';
 
@@ -41,7 +41,7 @@ export async function replay(
   rows: KvStore,
   members: RaftConfState,
 ): Promise<RaftConfState> {
-  const view = new IndexVersionedRows({ cacheBytesMax: ROW_CACHE_BYTES_MAX });
+  const view = new IndexVersionedRows({ cacheBytesMax: ROW_CACHE_BYTES_MAX, store: blockingReadsOf(rows) });
   const load = async (keys: readonly Uint8Array[]): Promise<void> => {
     const values = await rows.getMany(keys);
     for (const [at, key] of keys.entries()) view.load(key, values[at]);

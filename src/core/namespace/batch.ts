@@ -18,7 +18,7 @@ import { extentsSentBy } from './operations.ts';
 import { rejectedResult } from './outcome.ts';
 import { ATTR } from './rows.ts';
 import { earlierAnswer, hasApplied, recordAnswer } from './sessions.ts';
-import { type ApplyOutcome, type ChangeSet, type LockGrant, RowNotLoaded, type Rows } from './types.ts';
+import type { ApplyOutcome, ChangeSet, LockGrant, Rows } from './types.ts';
 
 /**
  * Applies the changes that a client has already answered under a delegation. Each change is atomic.
@@ -74,23 +74,14 @@ function execute(rows: Rows, index: number, batch: Batch, effects: Effects): Com
     return { index, body: { $case: 'batch', value: { lost: true, failures: [] } } };
   }
   const failures: ChangeFailure[] = [];
-  const unloaded: Uint8Array[] = [];
   changes.forEach((change, i) => {
     try {
       applyChange(rows, index, session, change, effects);
     } catch (error) {
-      if (error instanceof RowNotLoaded) {
-        unloaded.push(...error.keys);
-        return;
-      }
-      // The reason may be a change that was left out.
-      if (unloaded.length > 0) return;
       if (!(error instanceof FsError || error instanceof DelegatedElsewhere)) throw error;
       failures.push({ change: i, errno: ERRNO[asFsError(error).code], detail: error.message });
     }
   });
-  // All missing rows together. The driver applies the whole batch again each time.
-  if (unloaded.length > 0) throw new RowNotLoaded(unloaded);
   return { index, body: { $case: 'batch', value: { lost: false, failures } } };
 }
 

@@ -6,7 +6,7 @@ import { addToCounters } from './counters.ts';
 import { inodeKey, orphanKey, xattrKey, xattrNamesKey } from './keys.ts';
 import { done, refused } from './outcome.ts';
 import { ATTR, ORPHAN, XATTR_NAMES } from './rows.ts';
-import { type ApplyOutcome, RowNotLoaded, type Rows } from './types.ts';
+import type { ApplyOutcome, Rows } from './types.ts';
 
 /**
  * Deletes orphans, which are inodes without a name. An open handle can still read and change an
@@ -22,9 +22,8 @@ export function reapOrphans(rows: Rows, index: number, { inos, chunksMax }: Reap
   const reaped: number[] = [];
   let budget = chunksMax;
   let left = 0;
-  const unloaded: Uint8Array[] = [];
   for (const [i, ino] of inos.entries()) {
-    const dropped = orUnloaded(rows, unloaded, () => reap(rows, index, ino, budget));
+    const dropped = reap(rows, index, ino, budget);
     if (dropped === 'unfinished') {
       left = inos.length - i;
       break;
@@ -33,25 +32,8 @@ export function reapOrphans(rows: Rows, index: number, { inos, chunksMax }: Reap
     budget -= dropped;
     reaped.push(ino);
   }
-  // All missing rows together. The driver applies the whole command again each time.
-  if (unloaded.length > 0) throw new RowNotLoaded(unloaded);
   if (reaped.length > 0) addToCounters(rows, index, { inodes: -reaped.length });
   return { ...done(index, left), reaped };
-}
-
-/** Undoes `work` if it needs rows that are not loaded, and adds their keys to `unloaded`. */
-function orUnloaded<T>(rows: Rows, unloaded: Uint8Array[], work: () => T): T | undefined {
-  rows.begin();
-  try {
-    const result = work();
-    rows.commit();
-    return result;
-  } catch (error) {
-    rows.rollback();
-    if (!(error instanceof RowNotLoaded)) throw error;
-    unloaded.push(...error.keys);
-    return undefined;
-  }
 }
 
 /** Returns the number of deleted chunks. Undefined if the inode is no orphan. */

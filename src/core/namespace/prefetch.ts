@@ -28,8 +28,8 @@ import { repackKeys } from './repack.ts';
 
 /**
  * The keys of the rows that a command will read, as far as they follow from the command itself.
- * Loading them together saves a round trip for each. A missing key is found later by RowNotLoaded.
- * A superfluous key costs only a read.
+ * They are loaded beside the event loop, while the entry is persisted. A key that is left out is
+ * read when the command needs it. A superfluous key costs only a read.
  */
 export function prefetchKeys(command: Command): Uint8Array[] {
   const { body } = command;

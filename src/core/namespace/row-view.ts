@@ -33,6 +33,11 @@ interface Entry {
   cost: number;
 }
 
+/** Gives a row to a running command. It throws if it cannot, and the row stays not loaded. */
+export interface BlockingStore {
+  getSync(key: Uint8Array): Uint8Array | undefined;
+}
+
 interface Undo {
   readonly id: RowId;
   readonly previous: Entry | undefined;
@@ -46,6 +51,8 @@ interface Undo {
  *     applyCommand(view, ...);  // on RowNotLoaded load its keys and apply again
  *     store.write(view.takeWrites());
  *
+ * A row that is not loaded comes from `store` at once, so a command is seldom applied again.
+ *
  * Batch n must be in the store before rows are loaded for batch n + 2. Rows written by the last
  * taken batch are never evicted. Older ones may be evicted, and are then read from the store again.
  *
@@ -54,6 +61,7 @@ interface Undo {
  */
 export class RowView implements Rows {
   readonly #bytesMax: number;
+  readonly #store: BlockingStore | undefined;
   #young = new Map<RowId, Entry>();
   #old = new Map<RowId, Entry>();
   #youngBytes = 0;
@@ -62,7 +70,8 @@ export class RowView implements Rows {
   readonly #undo: Undo[] = [];
   readonly #savepoints: number[] = [];
 
-  constructor(options: { readonly cacheBytesMax: number }) {
+  constructor(options: { readonly cacheBytesMax: number; readonly store?: BlockingStore | undefined }) {
+    this.#store = options.store;
     this.#bytesMax = options.cacheBytesMax;
   }
 
@@ -155,7 +164,7 @@ export class RowView implements Rows {
   }
 
   require(keys: readonly Uint8Array[]): void {
-    if (keys.some((key) => this.#find(rowId(key)) === undefined)) throw new RowNotLoaded(this.missing(keys));
+    if (keys.some((key) => this.#findOrRead(key) === undefined)) throw new RowNotLoaded(this.missing(keys));
   }
 
   knownAbsent(key: Uint8Array): void {
@@ -265,9 +274,22 @@ export class RowView implements Rows {
   }
 
   #entry(key: Uint8Array): Entry {
-    const entry = this.#find(rowId(key));
+    const entry = this.#findOrRead(key);
     if (entry === undefined) throw new RowNotLoaded([key]);
     return entry;
+  }
+
+  #findOrRead(key: Uint8Array): Entry | undefined {
+    const id = rowId(key);
+    const known = this.#find(id);
+    if (known !== undefined || this.#store === undefined) return known;
+    try {
+      this.load(key, this.#store.getSync(key));
+    } catch {
+      // A command would take the error of a disk for its own refusal. The driver's read reports it.
+      return undefined;
+    }
+    return this.#find(id);
   }
 
   #find(id: RowId): Entry | undefined {

@@ -12,7 +12,8 @@ import type {
  *
  * 1. The driver loads the rows that a command will probably read (`prefetchKeys`).
  * 2. It applies the command (`applyCommand`).
- * 3. If the command reads a row that is not loaded, the driver loads the row and repeats step 2.
+ * 3. Other rows are read while the command runs. If that takes too long, the command ends with
+ *    RowNotLoaded. The driver loads that row and repeats step 2.
  * 4. It writes the rows of a batch of commands to the store in one atomic batch.
  */
 

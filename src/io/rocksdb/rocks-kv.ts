@@ -108,6 +108,11 @@ class RocksKv implements RocksStore {
     return this.#call(async () => this.#found(key, await this.#db.getBinary(key)));
   }
 
+  getSync(key: Uint8Array): Uint8Array | undefined {
+    this.#assertOpen();
+    return this.#found(key, this.#db.getBinarySync(key));
+  }
+
   getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
     return this.#call(async () => {
       const values = await this.#db.getManyBinary([...keys]);

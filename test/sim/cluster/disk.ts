@@ -111,6 +111,11 @@ export class SimDisk {
     };
     return {
       get: (key) => read(() => kv.get(key)),
+      getSync: (key) => {
+        // The driver then takes the way of `read`.
+        if (!process.alive || this.nextReadFails || this.#isSlow()) throw new FsError('EIO', 'not at once');
+        return kv.getSync!(key);
+      },
       getMany: (keys) => read(() => kv.getMany(keys)),
       scan: (range: KvRange) => kv.scan(range),
       write: (batch, options) => {
@@ -126,9 +131,13 @@ export class SimDisk {
     };
   }
 
+  #isSlow(): boolean {
+    return this.slowReads > 0 && this.#random.next() < this.slowReads;
+  }
+
   /** Entries can be applied while a slow read is under way. */
   #read<T>(process: SimProcess, work: () => Promise<T>): Promise<T> {
-    if (this.slowReads === 0 || this.#random.next() >= this.slowReads) return work();
+    if (!this.#isSlow()) return work();
     const delayMs = this.#random.next() * SLOW_READ_MS_MAX;
     return work().finally(() => process.sleep(delayMs));
   }

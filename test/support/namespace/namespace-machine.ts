@@ -7,7 +7,10 @@ import { MemoryKvStore } from './memory-kv-store.ts';
 export interface NamespaceMachineOptions {
   /** Default 16 MiB. */
   readonly cacheBytesMax?: number;
-  /** False: no row is loaded before a command, so that every first access misses. Default true. */
+  /**
+   * False: no row is loaded before a command or while it runs. So every first access misses, and
+   * the command is applied again. Default true.
+   */
   readonly prefetch?: boolean;
 }
 
@@ -22,11 +25,20 @@ export class NamespaceMachine {
   #index = 0;
   /** Number of commands applied again because a row was not loaded. */
   retries = 0;
+  /** Number of rows that were read while a command ran. */
+  blockingReads = 0;
 
   constructor(options: NamespaceMachineOptions = {}, store: MemoryKvStore = new MemoryKvStore()) {
     this.store = store;
-    this.view = new RowView({ cacheBytesMax: options.cacheBytesMax ?? 16 * 1024 * 1024 });
     this.#prefetch = options.prefetch ?? true;
+    const getSync = (key: Uint8Array): Uint8Array | undefined => {
+      this.blockingReads++;
+      return this.#stored(key);
+    };
+    this.view = new RowView({
+      cacheBytesMax: options.cacheBytesMax ?? 16 * 1024 * 1024,
+      store: this.#prefetch ? { getSync } : undefined,
+    });
   }
 
   /** The index of the last command applied. */
@@ -65,9 +77,11 @@ export class NamespaceMachine {
   }
 
   #load(keys: readonly Uint8Array[]): void {
-    for (const key of this.view.missing(keys)) {
-      const value = this.store.getSync(key);
-      this.view.load(key, value === undefined ? undefined : Buffer.from(value));
-    }
+    for (const key of this.view.missing(keys)) this.view.load(key, this.#stored(key));
+  }
+
+  #stored(key: Uint8Array): Uint8Array | undefined {
+    const value = this.store.getSync(key);
+    return value === undefined ? undefined : Buffer.from(value);
   }
 }

@@ -157,6 +157,11 @@ class Handle implements KvStore {
     return await this.#disk.live.get(key);
   }
 
+  getSync(key: Uint8Array): Uint8Array | undefined {
+    this.#check();
+    return this.#disk.live.getSync(key);
+  }
+
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
     this.#check();
     return await this.#disk.live.getMany(keys);

@@ -239,6 +239,7 @@ function countCalls(
   };
   const wrap = (kv: LogKv): LogKv => ({
     ...(kv.moveToFiles && { moveToFiles: (notice) => counted(kv.moveToFiles!(notice)) }),
+    ...(kv.getSync && { getSync: (key) => kv.getSync!(key) }),
     get: (key) => counted(kv.get(key)),
     getMany: (keys) => counted(kv.getMany(keys)),
     write: (batch, options) => {

@@ -39,7 +39,7 @@ export async function* offlineDump(
   }
   try {
     const entries = await unappliedEntries(storage, state.applied, onLogDamaged);
-    const view = await replay(entries, state.view);
+    const view = await replay(entries, state);
     view.load(CLUSTER_KEY, await state.view.get(CLUSTER_KEY));
     const cluster = view.read(CLUSTER_KEY, CLUSTER);
     if (cluster === undefined) {
@@ -95,10 +95,10 @@ async function unappliedEntries(
 }
 
 /** A view whose writes are the effect of `entries` on `rows`. */
-async function replay(entries: readonly RaftEntry[], rows: Pick<KvStore, 'getMany'>): Promise<RowView> {
-  const view = new RowView({ cacheBytesMax: ROW_CACHE_BYTES_MAX });
+async function replay(entries: readonly RaftEntry[], state: StateStore): Promise<RowView> {
+  const view = new RowView({ cacheBytesMax: ROW_CACHE_BYTES_MAX, store: state.blocking });
   const load = async (keys: readonly Uint8Array[]): Promise<void> => {
-    const values = await rows.getMany(keys);
+    const values = await state.view.getMany(keys);
     for (const [at, key] of keys.entries()) view.load(key, values[at]);
   };
   for (const entry of entries) {

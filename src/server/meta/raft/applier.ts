@@ -9,8 +9,10 @@ import { RowNotLoaded } from '../../../core/namespace/types.ts';
 import type { RawNode } from '../../../core/raft/raw-node.ts';
 import type { Command } from '../../../gen/ringfs/v1/namespace.ts';
 import { EntryType, type RaftConfState, type RaftEntry } from '../../../gen/ringfs/v1/raft.ts';
+import type { Timers } from '../../../ports/clock.ts';
 import { ROW_CACHE_BYTES_MAX } from '../limits.ts';
 import type { Applied } from '../replica.ts';
+import { BlockingReads } from './blocking-reads.ts';
 import { UnknownCommandError } from './errors.ts';
 import type { Failpoint } from './failpoint.ts';
 import { LiveRows } from './live-rows.ts';
@@ -26,6 +28,7 @@ export interface ApplierComponents {
   readonly faults: StorageFaults;
   readonly failpoint: Failpoint;
   readonly gate: PeerGate;
+  readonly timers: Timers;
 }
 
 export interface AppliedBatch {
@@ -93,7 +96,8 @@ export class Applier {
   /** Reads of the rows after the last applied entry. */
   readonly rows: LiveRows;
   readonly #c: ApplierComponents;
-  readonly #view = new RowView({ cacheBytesMax: ROW_CACHE_BYTES_MAX });
+  readonly #reads: BlockingReads;
+  readonly #view: RowView;
   /** The last applied entry. It may not be written yet. */
   #mark: LogMark;
   /**
@@ -108,6 +112,8 @@ export class Applier {
   constructor(components: ApplierComponents) {
     this.#c = components;
     this.#mark = components.state.applied;
+    this.#reads = new BlockingReads(components.state.blocking, components.timers);
+    this.#view = new RowView({ cacheBytesMax: ROW_CACHE_BYTES_MAX, store: this.#reads });
     this.rows = new LiveRows(components.state.view, this.#view);
   }
 
@@ -136,7 +142,7 @@ export class Applier {
   }
 
   /**
-   * Applies `entries` to the view, up to the first one that needs rows from the store. It does not
+   * Applies `entries` to the view, up to the first one that has to wait for the store. It does not
    * wait, so the caller can announce the outcomes before any read sees them. Throws
    * StateDivergedError if an entry proves that this replica has other rows than the majority, and
    * UnknownCommandError.
@@ -149,6 +155,7 @@ export class Applier {
     const prefetching = this.#prefetching;
     if (prefetching !== undefined) return { count: 0, outcomes, confState, load: () => prefetching };
     failpoint('before-apply');
+    this.#reads.beginTurn();
     let count = 0;
     let load: AppliedBatch['load'];
     for (const entry of entries) {
@@ -172,7 +179,7 @@ export class Applier {
     const { body } = command;
     if (body?.$case === 'checkState' && this.#view.unread().length > 0) return () => this.#loadUnread();
     const applied = tryApply(this.#view, entry, command, gate.levelMax);
-    if (applied instanceof RowNotLoaded) return () => this.#load(this.#view.missing(applied.keys));
+    if (applied instanceof RowNotLoaded) return () => this.#loadMissed(applied.keys);
     this.#decoded.delete(entry);
     outcomes.push(applied);
     if (CHANGES_CLUSTER.has(body?.$case)) gate.follow(this.#view.read(CLUSTER_KEY, CLUSTER));
@@ -190,6 +197,12 @@ export class Applier {
     const unread = this.#view.unread();
     const values = unread.length === 0 ? [] : await this.#c.state.view.getMany(unread);
     for (let at = 0; at < unread.length; at++) this.#view.loadStored(unread[at]!, values[at]);
+  }
+
+  async #loadMissed(keys: readonly Uint8Array[]): Promise<void> {
+    // The store answers from its cache within the same turn, which would let no message through.
+    if (this.#reads.isSpent) await this.#c.timers.sleep(0);
+    await this.#load(this.#view.missing(keys));
   }
 
   async #load(keys: readonly Uint8Array[]): Promise<void> {

@@ -1,7 +1,8 @@
 import { assert, defined } from '../../../base/assert.ts';
 import { addHash, hashText, NO_ROWS_HASH, rowHash } from '../../../core/namespace/row-hash.ts';
+import type { BlockingStore } from '../../../core/namespace/row-view.ts';
 import { RaftConfState, RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';
-import type { KvRange, KvStore, KvWrite } from '../../../ports/kv-store.ts';
+import { blockingReadsOf, type KvRange, type KvStore, type KvWrite } from '../../../ports/kv-store.ts';
 import type { MetaStorage } from '../../../ports/meta-storage.ts';
 import { STATE_AUDIT_PAGE_ROWS } from '../limits.ts';
 import { SnapshotRefusedError } from './errors.ts';
@@ -68,6 +69,9 @@ export class StateStore {
     getMany: (keys) => this.#kv.getMany(keys),
     scan: (range) => this.#kv.scan(range),
   };
+
+  /** Like `view`, for a running command. */
+  readonly blocking: BlockingStore = { getSync: (key) => blockingReadsOf(this.#kv).getSync(key) };
 
   private constructor(storage: MetaStorage, name: string, kv: KvStore, rows: PrivateRows) {
     this.#storage = storage;

@@ -173,7 +173,7 @@ test('a commit needs a time and a limited number of ops', () => {
 test('one commit can create a tree without reading rows that cannot exist', () => {
   const fs = new NamespaceFixture();
   const made = (k: number): number => Number.MAX_SAFE_INTEGER - k;
-  const { retries } = fs.machine;
+  const { blockingReads } = fs.machine;
   fs.ok(
     mkdir(1, 'd'),
     mkfile(made(0), 'a'),
@@ -184,5 +184,5 @@ test('one commit can create a tree without reading rows that cannot exist', () =
     setXattr(made(3), 'user.b', bytes('2')),
     unlink(made(0), 'a'),
   );
-  assert.equal(fs.machine.retries, retries);
+  assert.equal(fs.machine.blockingReads, blockingReads);
 });

@@ -6,20 +6,7 @@ import type { ApplyOutcome } from '../../../../src/core/namespace/types.ts';
 import type { Batch, Change, CommitResult, Delegation, Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { collectGarbage } from '../../../support/namespace/collect-garbage.ts';
 import { NamespaceFixture } from '../../../support/namespace/namespace-fixture.ts';
-import {
-  append,
-  block,
-  bytes,
-  link,
-  mkdir,
-  mkfile,
-  removeXattr,
-  rename,
-  setXattr,
-  truncate,
-  unlink,
-  write,
-} from '../../../support/namespace/namespace-ops.ts';
+import { block, mkdir, mkfile, write } from '../../../support/namespace/namespace-ops.ts';
 
 /** A session that has the root directory delegated, and its batches. */
 class Holder {
@@ -142,33 +129,4 @@ describe('a batch', () => {
     const { grants } = holder.applied([lock(1, F_UNLCK)]);
     assert.deepEqual(grants, [{ session: fs.session, ino: f, ticket: 7 }]);
   });
-
-  // A batch is applied again for each row that was not loaded. So they must be found together.
-  const kinds: Readonly<Record<string, (ino: number, name: string) => Change['ops']>> = {
-    unlink: (_, name) => [unlink(1, name)],
-    rename: (_, name) => [rename(1, name, 1, `${name}.new`)],
-    'rename over a file': (_, name) => [rename(1, name, 1, 'target')],
-    link: (ino, name) => [link(ino, 1, `${name}.link`)],
-    write: (ino) => [write(ino, [block(0, 10, ino)])],
-    append: (ino) => [append(ino, [block(0, 10, ino)])],
-    truncate: (ino) => [truncate(ino, 3)],
-    setXattr: (ino) => [setXattr(ino, 'user.b', bytes('b'))],
-    removeXattr: (ino) => [removeXattr(ino, 'user.a')],
-  };
-  for (const [kind, ops] of Object.entries(kinds)) {
-    it(`loads the rows of all its changes in a few steps: ${kind}`, () => {
-      const holder = new Holder();
-      const { fs } = holder;
-      const names = Array.from({ length: 100 }, (_, i) => `f${i}`);
-      const inos = fs.ok(...names.map((name) => mkfile(1, name))).results.map(({ ino }) => ino);
-      fs.ok(...inos.map((ino) => write(ino, [block(0, 10, ino)])));
-      fs.ok(...inos.map((ino) => setXattr(ino, 'user.a', bytes('a'))));
-      fs.machine.view.clear();
-      const before = fs.machine.retries;
-      const time = { sec: 9, nsec: 0 };
-      const changes = names.map((name, i) => ({ time, ops: ops(inos[i]!, name) }));
-      assert.deepEqual(holder.batch([], { changes }), APPLIED);
-      assert.ok(fs.machine.retries - before <= 4, `applied again ${fs.machine.retries - before} times`);
-    });
-  }
 });
