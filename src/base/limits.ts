@@ -5,6 +5,7 @@
 
 export const KIB = 1024;
 export const MIB = 1024 * KIB;
+export const GIB = 1024 * MIB;
 
 // Names and paths ---------------------------------------------------------------------------------
 /** Linux NAME_MAX. */

@@ -63,6 +63,8 @@ export interface StaleTree extends CachedTree {
 export interface MetaService {
   /** The directory at which the tree of this client begins. Default: the root of the cluster. */
   readonly root?: Ino;
+  /** True for a snapshot. ESTALE then means that its inodes are no longer kept. */
+  readonly isPast?: boolean;
   /** The answers of `getattr` and `lookup` that need no request. Absent without a cache. */
   readonly cached?: CachedTree;
   /**

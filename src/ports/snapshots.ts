@@ -18,6 +18,7 @@ export interface PastService extends MetaService {
 }
 
 export interface SnapshotFilter {
+  /** Also a time or `@INDEX`, which gives that moment of history, or throws ENOENT. */
   readonly name?: string | undefined;
   /** Only snapshots that have this inode of the present. */
   readonly ino?: Ino | undefined;
@@ -27,6 +28,8 @@ export interface SnapshotFilter {
 export interface SnapshotService {
   /** By name. Empty if the servers are of a release without snapshots. */
   list(filter?: SnapshotFilter, signal?: AbortSignal): Promise<readonly Snapshot[]>;
+  /** Whether a snapshot or history has this directory. */
+  hasPast(directory: Ino, signal?: AbortSignal): Promise<boolean>;
   open(snapshot: Snapshot): PastService;
   /** The number that an inode of the present has in snapshots. */
   numberOf(ino: Ino): Ino;

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from '../../base/bytes.ts';
-import { asFsError } from '../../base/errno.ts';
+import { asFsError, FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import type { DirEntry } from '../../gen/ringfs/v1/meta.ts';
@@ -22,14 +22,14 @@ export interface ListingPart {
 
 /**
  * The next entries after a position, in the byte order of their names. There is at least one,
- * except at the end of the directory. Throws ENOTDIR, ESTALE.
+ * except at the end of the directory. Throws ENOTDIR, ESTALE, and ENODATA in a past that is gone.
  *
  * Names that are created after the start of the listing are left out. Otherwise a program that
  * renames each entry as it reads would get its own new names, and never reach the end. A name that
  * is replaced is listed, since it exists at every moment.
  */
 export async function listEntries(
-  meta: Pick<MetaService, 'readdir'>,
+  meta: Pick<MetaService, 'readdir' | 'isPast'>,
   ino: Ino,
   from: ListingPosition,
   limit: number,
@@ -38,7 +38,11 @@ export async function listEntries(
 ): Promise<ListingPart> {
   let { after } = from;
   for (let entriesMax = limit; ; entriesMax = READDIR_ENTRIES_MAX) {
-    const page = await meta.readdir(ino, after, entriesMax, withAttrs, signal);
+    const page = await meta.readdir(ino, after, entriesMax, withAttrs, signal).catch((thrown: unknown) => {
+      // Callers take a stale directory for one that was removed, and so for an empty one.
+      const { code, reason } = asFsError(thrown);
+      throw code === 'ESTALE' && meta.isPast === true ? new FsError('ENODATA', reason) : thrown;
+    });
     const startVersion = from.startVersion ?? page.attr.dataVersion;
     const entries = page.entries.filter(({ since = 0 }) => since <= startVersion).slice(0, limit);
     const last = entries.length === limit ? entries.at(-1) : page.entries.at(-1);
@@ -55,15 +59,19 @@ export interface ListedEntry {
 
 /**
  * The entries with their attributes. A page has none for a directory in which another client works
- * ahead. They are asked for here. Entries that are gone by now are left out.
+ * ahead. They are asked for here. Entries that are gone by now are left out. In the past they are
+ * versions that were not kept, and give ENODATA.
  */
 export async function withAttributes(
-  meta: Pick<MetaService, 'getattr'>,
+  meta: Pick<MetaService, 'getattr' | 'isPast'>,
   entries: readonly DirEntry[],
   signal?: AbortSignal,
 ): Promise<readonly ListedEntry[]> {
-  const attrOf = async ({ ino, attr }: DirEntry): Promise<Attr | undefined> => {
+  const attrOf = async ({ name, ino, attr }: DirEntry): Promise<Attr | undefined> => {
     if (attr !== undefined) return attr;
+    if (meta.isPast === true) {
+      throw new FsError('ENODATA', `this version of ${new TextDecoder().decode(name)} was not kept`);
+    }
     return await meta.getattr(ino as Ino, signal).catch((thrown: unknown) => {
       if (asFsError(thrown).code !== 'ESTALE') throw thrown;
       return undefined;
@@ -78,7 +86,7 @@ export async function withAttributes(
 
 /** All entries after a name, with their attributes, in parts of at most `limit`. */
 export async function* listAll(
-  meta: Pick<MetaService, 'getattr' | 'readdir'>,
+  meta: Pick<MetaService, 'getattr' | 'readdir' | 'isPast'>,
   ino: Ino,
   options: {
     readonly limit: number;

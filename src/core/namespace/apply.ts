@@ -9,7 +9,9 @@ import { applyCommit } from './commit.ts';
 import { delegate, revokeDelegations } from './delegations.ts';
 import { forget } from './history/forget.ts';
 import { keepingPast } from './history/keeping-rows.ts';
+import { removeRetention, setRetention } from './history/retention.ts';
 import { createSnapshot, deleteSnapshot, removeSchedule, setSchedule } from './history/snapshots.ts';
+import { dropMoments, tick } from './history/ticks.ts';
 import { CLUSTER_KEY } from './keys.ts';
 import { COMMAND_LEVEL, LEVEL, levelOf } from './level.ts';
 import { reapOrphans } from './orphans.ts';
@@ -109,6 +111,14 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
       return removeSchedule(rows, index, body.value);
     case 'forget':
       return forget(rows, index, body.value);
+    case 'tick':
+      return tick(rows, index, body.value);
+    case 'dropMoments':
+      return dropMoments(rows, index, body.value);
+    case 'setRetention':
+      return setRetention(rows, index, body.value);
+    case 'removeRetention':
+      return removeRetention(rows, index, body.value);
     case undefined:
       return refused(index, 'EINVAL', 'not a command');
     default:

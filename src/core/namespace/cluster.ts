@@ -11,6 +11,7 @@ import type {
 } from '../../gen/ringfs/v1/namespace.ts';
 import { suspendClients } from './clients.ts';
 import { skipInos, takeIno } from './counters.ts';
+import { setRetention } from './history/retention.ts';
 import { CLUSTER_KEY, inodeKey } from './keys.ts';
 import { LEVEL, LEVEL_MAX, levelOf, NAMESPACE_VERSIONS, rowsVersionOf } from './level.ts';
 import { done, refused } from './outcome.ts';
@@ -70,6 +71,10 @@ export function initCluster(rows: Rows, index: number, command: InitCluster): Ap
     hasAccessAcl: false,
     hasDefaultAcl: false,
   });
+  const { keepSeconds } = command;
+  if (keepSeconds !== undefined && levelOf(command) >= LEVEL.history) {
+    setRetention(rows, index, { root: ino, path: '/', keepSeconds });
+  }
   return done(index);
 }
 

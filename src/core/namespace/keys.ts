@@ -38,6 +38,7 @@ export const TABLE = {
   delegation: 0x65,
   sessionGrants: 0x66,
   schedule: 0x69,
+  retentions: 0x6a,
   keyValue: 0x70,
   /** The past. history/keys.ts has its keys. */
   pastInode: 0x80,
@@ -45,6 +46,7 @@ export const TABLE = {
   pastChunk: 0x82,
   pastXattr: 0x83,
   hold: 0x84,
+  moment: 0x85,
   guard: 0x88,
   /** One past the last table of the state machine. */
   end: 0xff,
@@ -106,6 +108,7 @@ function bytesKey(table: number, bytes: Uint8Array): Uint8Array {
 export const CLUSTER_KEY: Uint8Array = Uint8Array.of(TABLE.cluster);
 export const COUNTERS_KEY: Uint8Array = Uint8Array.of(TABLE.counters);
 export const HISTORY_KEY: Uint8Array = Uint8Array.of(TABLE.history);
+export const RETENTIONS_KEY: Uint8Array = Uint8Array.of(TABLE.retentions);
 export const RECLAIM_KEY: Uint8Array = Uint8Array.of(TABLE.reclaim);
 export const CLIENTS_KEY: Uint8Array = Uint8Array.of(TABLE.clients);
 
@@ -126,6 +129,7 @@ export const condemnedKey = (index: number, id: Uint8Array): Uint8Array =>
   numberNameKey(TABLE.condemned, index, id);
 /** The block id at the end of a key of table `condemned`. */
 export const blockIdOfCondemnedKey = (key: Uint8Array): Uint8Array => key.subarray(9);
+export const momentKey = (index: number): Uint8Array => numberKey(TABLE.moment, index);
 export const sessionKey = (session: number): Uint8Array => numberKey(TABLE.session, session);
 export const nonceKey = (nonce: Uint8Array): Uint8Array => bytesKey(TABLE.nonce, nonce);
 export const orphanKey = (ino: number): Uint8Array => numberKey(TABLE.orphan, ino);

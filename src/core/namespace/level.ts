@@ -64,6 +64,10 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   setSchedule: LEVEL.epochs,
   removeSchedule: LEVEL.epochs,
   forget: LEVEL.epochs,
+  tick: LEVEL.history,
+  dropMoments: LEVEL.history,
+  setRetention: LEVEL.history,
+  removeRetention: LEVEL.history,
 };
 
 /**

@@ -40,6 +40,14 @@ export const SCHEDULE_SECONDS_MIN = 60;
 export const SCHEDULE_SECONDS_MAX = 366 * 86_400;
 /** Random bytes that name a request for a snapshot. */
 export const SNAPSHOT_REQUEST_BYTES = 16;
+/** Directories with a retention of their own. All are in one row. */
+export const RETENTIONS_MAX = 256;
+/** The retention of a new cluster. */
+export const KEEP_SECONDS_DEFAULT = 86_400;
+/** Ten years. A larger value is a slip. */
+export const KEEP_SECONDS_MAX = 3_650 * 86_400;
+/** A clock that goes back by more was wrong. The earlier moments are not found by time then. */
+export const CLOCK_STEP_BACK_SECONDS_MAX = 600;
 
 // Namespace rows ----------------------------------------------------------------------------------
 /**

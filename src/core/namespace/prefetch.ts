@@ -11,10 +11,12 @@ import {
   delegationKey,
   HISTORY_KEY,
   inodeKey,
+  momentKey,
   nonceKey,
   numberOfKey,
   orphanKey,
   RECLAIM_KEY,
+  RETENTIONS_KEY,
   scheduleKey,
   sessionGrantsKey,
   sessionKey,
@@ -79,6 +81,13 @@ export function prefetchKeys(command: Command): Uint8Array[] {
       return [CLUSTER_KEY, HISTORY_KEY, scheduleKey(body.value.name)];
     case 'forget':
       return [CLUSTER_KEY, HISTORY_KEY, COUNTERS_KEY, ...forgetKeys(body.value)];
+    case 'tick':
+      return [CLUSTER_KEY, HISTORY_KEY];
+    case 'dropMoments':
+      return [CLUSTER_KEY, HISTORY_KEY, ...body.value.moments.map(momentKey)];
+    case 'setRetention':
+    case 'removeRetention':
+      return [CLUSTER_KEY, HISTORY_KEY, RETENTIONS_KEY];
     case 'checkState':
     case 'stateVerdict':
     case undefined:

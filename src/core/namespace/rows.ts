@@ -6,6 +6,7 @@ import {
   CommitResult,
   Dentry,
   type MessageFns,
+  Moment,
   Schedule,
   Snapshot,
 } from '../../gen/ringfs/v1/namespace.ts';
@@ -26,6 +27,7 @@ import {
   NonceRow,
   OrphanRow,
   ReclaimRow,
+  RetentionsRow,
   SessionGrantsRow,
   SessionRow,
   SparsePackRow,
@@ -96,6 +98,8 @@ export const CHUNK: RowCodec<Stamped<Chunk>> = stampedCodec(Chunk);
 export const HISTORY: RowCodec<HistoryRow> = codec(HistoryRow);
 export const SNAPSHOT: RowCodec<Snapshot> = codec(Snapshot);
 export const SCHEDULE: RowCodec<Schedule> = codec(Schedule);
+export const MOMENT: RowCodec<Moment> = codec(Moment);
+export const RETENTIONS: RowCodec<RetentionsRow> = codec(RetentionsRow);
 export const HOLD: RowCodec<HoldRow> = codec(HoldRow);
 export const GUARD: RowCodec<GuardRow> = codec(GuardRow);
 export const ANSWER: RowCodec<CommitResult> = codec(CommitResult);

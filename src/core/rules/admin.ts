@@ -26,6 +26,7 @@ export const garbageRequest: Rule<GarbageRequest> = message({
   release: free,
   dryRun: free,
   olderThanMs: free,
+  historyMs: free,
 });
 
 export const changeMembersRequest: Rule<ChangeMembersRequest> = message({

@@ -29,6 +29,8 @@ export type AuditAction =
   | 'snapshot.delete'
   | 'schedule.set'
   | 'schedule.remove'
+  | 'retention.set'
+  | 'retention.unset'
   | 'dump'
   | 'key.use'
   | 'access'

@@ -15,6 +15,7 @@ import type { KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
 import { FORMER_EPOCHS_MAX } from '../namespace/identity.ts';
 import { BUSY_DIRECTORIES_MAX } from '../namespace/lending.ts';
 import {
+  KEEP_SECONDS_MAX,
   SCHEDULE_SECONDS_MAX,
   SCHEDULE_SECONDS_MIN,
   SNAPSHOT_NAME_LENGTH_MAX,
@@ -150,6 +151,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
           keep: between(1, SNAPSHOTS_MAX),
         }),
         removeSchedule: message({ name: snapshotName }),
+        retention: message({ path, keepSeconds: optional(upTo(KEEP_SECONDS_MAX)), force: free }),
       }),
     ),
   }),

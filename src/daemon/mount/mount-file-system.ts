@@ -19,6 +19,7 @@ export function fileSystemOf(
   const past = new PastFiles(
     {
       present: files,
+      clock: components.timers,
       snapshots: meta.snapshots,
       serve: (tree) => new Vfs({ ...components, blocks, meta: tree }),
     },

@@ -5,6 +5,7 @@ import { GC_GRACE_MS_DEFAULT } from '../../base/limits.ts';
 import { ReadPoints } from '../../client/meta/read-points.ts';
 import { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
+import { KEEP_SECONDS_DEFAULT } from '../../core/namespace/limits.ts';
 import { diskBudget } from '../../core/space/budget.ts';
 import { blockConnector, metaConnector } from '../../io/grpc/connectors.ts';
 import { GrpcRaftTransport } from '../../io/grpc/raft-transport.ts';
@@ -90,6 +91,7 @@ export class MetaRole {
         replicas,
         rootOwner,
         contentKey,
+        keepSeconds: KEEP_SECONDS_DEFAULT,
         restarts: firstStart.restarts,
         logLimits: logLimitsOf(diskBudget((await storage.use()).totalBytes)),
         members: peers.map((peer) => ({ id: peer.id as ServerId, address: peer.address })),

@@ -244,6 +244,7 @@ export class ServerProcess implements MetricsSource {
       metadataRoomBytes: this.#meta?.replica.disk?.ownBytes,
       clients: this.#meta?.server.clientCounts(),
       silentClients: this.#meta?.server.silentClients(),
+      history: await this.#meta?.server.history(),
       choices: this.#choices(),
       suspendedClients: await this.#suspendedClients(),
       levelMax: LEVEL_MAX,
@@ -310,8 +311,9 @@ export class ServerProcess implements MetricsSource {
     });
   }
 
-  async #garbage({ dryRun, olderThanMs, release }: GarbageRequest): Promise<GarbageReply> {
+  async #garbage({ dryRun, olderThanMs, historyMs, release }: GarbageRequest): Promise<GarbageReply> {
     if (!dryRun && release === true) await this.#meta?.server.releaseGarbage();
+    if (!dryRun) await this.#meta?.server.sweepPast(historyMs);
     const releases = !dryRun && olderThanMs !== undefined && this.#meta?.replica.isLeader() === true;
     if (releases) await this.#meta?.retention.release(olderThanMs);
     const cluster = await this.#meta?.server.garbage(!dryRun);

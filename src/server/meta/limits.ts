@@ -261,3 +261,22 @@ export const SWEEP_PAGE_BYTES = MIB;
 /** After a step, the sweeper pauses for so many times its duration. After a deletion it hurries. */
 export const SWEEP_PAUSE_FACTOR = 20;
 export const SWEEP_HURRIED_PAUSE_FACTOR = 2;
+
+// History -----------------------------------------------------------------------------------------
+/** Moments are at least so far apart, and a change waits at most so long for one. */
+export const TICK_INTERVAL_MS = 1_000;
+/** A pause of this length in the changes is a good time for a moment. */
+export const TICK_QUIET_MS = 100;
+/** An idle leader records its time so often. History ages only by recorded time. */
+export const TICK_IDLE_MS = 1_800_000;
+/** A time that is so little ahead of the leader's clock is waited for. */
+export const CLOCK_SKEW_MS_MAX = 3_000;
+/** Interval at which the leader looks for old moments, and at the free space. */
+export const EXPIRY_CHECK_MS = 2_000;
+/** Moments stay so much longer than their retention at most, so that many go together. */
+export const EXPIRY_SLACK_MS_MAX = 60_000;
+export const MOMENTS_PER_DROP_MAX = 1_024;
+/** So much history stays while space is short, unless it is very short. */
+export const HISTORY_FLOOR_MS = 600_000;
+/** Guess for a row of the past that the sweeper has not seen yet. */
+export const PAST_ROW_BYTES = 256;

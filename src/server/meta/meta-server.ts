@@ -15,7 +15,7 @@ import type {
   UpgradeReply,
   UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
-import type { ClientCounts, MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
+import type { ClientCounts, HistoryStatus, MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
 import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
 import type { RpcAcceptor, RpcPeer, RpcStreamHandler } from '../../ports/rpc.ts';
 import { ClientRegistry } from './client-registry.ts';
@@ -194,10 +194,22 @@ export class MetaServer {
   async garbage(collect: boolean): Promise<GarbageOfCluster | undefined> {
     const garbage = this.#leadership?.garbage;
     if (garbage === undefined) return undefined;
-    // Blocks of deleted snapshots become garbage first.
-    if (collect) await this.#leadership?.snapshots.sweeper.sweepNow();
     if (collect) await garbage.pass();
-    return garbage.summary();
+    return { ...(await garbage.summary()), history: await this.history() };
+  }
+
+  /** Undefined: this server does not lead. */
+  async history(): Promise<HistoryStatus | undefined> {
+    return await this.#leadership?.history.status();
+  }
+
+  /**
+   * Turns the past that is not needed into garbage, also the history that is older than `keepMs`.
+   * Only the leader does anything.
+   */
+  async sweepPast(keepMs?: number): Promise<void> {
+    if (keepMs !== undefined) await this.#leadership?.history.expiry.shorten(keepMs);
+    await this.#leadership?.snapshots.sweeper.sweepNow();
   }
 
   /** The grace period in force. Undefined: this server does not lead. */
@@ -265,7 +277,10 @@ export class MetaServer {
         .filter(({ principal }) => principal?.role === 'client' && principal.name === name)
         .map(({ remote }) => remote);
     const { clients } = this.#context;
-    return { result: await manageClients({ replica, timers, clients, connectedFrom }, request) };
+    const result = await manageClients({ replica, timers, clients, connectedFrom }, request);
+    // A client with a path reads no moment from before its key, so it needs a new one.
+    if (request.change !== undefined) this.#leadership?.snapshots.ticker.changed();
+    return { result };
   }
 
   /** The sessions that `asker` may know of. Rejects only with unexpected errors. */

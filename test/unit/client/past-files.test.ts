@@ -36,7 +36,7 @@ class Mount {
     const serve = (meta: MetaService) => new Vfs({ meta, blocks: new MemoryBlockService(), timers, logger });
     const present = serve(this.meta);
     this.past = new PastFiles(
-      { present, snapshots: this.meta.snapshots, serve },
+      { present, snapshots: this.meta.snapshots, serve, clock: timers },
       { firstSlot: 7, hidesPrivileges: true },
     );
     this.fs = withPast(present, this.past, bytes('.snapshots'));

@@ -44,6 +44,7 @@ const askerOf =
 /** A snapshot over the connection of a MetaClient. Its cache is never recalled. */
 export class PastTree extends MetaReads implements PastService {
   readonly root: Ino;
+  readonly isPast = true;
   readonly #connection: Connection;
   readonly #moment: number;
   readonly #cache: MetaCache;

@@ -1,8 +1,10 @@
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import type { Random } from '../../../base/random.ts';
+import { momentName } from '../../../core/namespace/history/moments.ts';
+import { WHEN_EXAMPLES } from '../../../core/namespace/history/when.ts';
 import { SNAPSHOT_NAME_LENGTH_MAX, SNAPSHOT_REQUEST_BYTES } from '../../../core/namespace/limits.ts';
-import type { ChangeSnapshots, SnapshotList } from '../../../gen/ringfs/v1/meta.ts';
+import type { ChangeRetention, ChangeSnapshots, SnapshotList } from '../../../gen/ringfs/v1/meta.ts';
 import type { Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { PastService, SnapshotFilter, SnapshotService } from '../../../ports/snapshots.ts';
 import type { ClientState } from '../client-state.ts';
@@ -54,15 +56,21 @@ export class SnapshotClient implements SnapshotService {
       return { ...first, snapshots };
     } catch (error) {
       if (isUnknownRequest(error)) return NONE;
-      throw error;
+      throw withoutRepeatedCode(error);
     }
   }
 
-  /** Throws ENOENT. */
+  async hasPast(ino: Ino, signal?: AbortSignal): Promise<boolean> {
+    const { snapshots, keepsHistory } = await this.overview({ ino }, signal);
+    return keepsHistory === true || snapshots.length > 0;
+  }
+
+  /** A snapshot by its name, or a moment of history by a time or `@INDEX`. Throws ENOENT. */
   async find(name: string, signal?: AbortSignal): Promise<Snapshot> {
     const [snapshot] = await this.list({ name }, signal);
-    if (snapshot === undefined) throw new FsError('ENOENT', `there is no snapshot ${name}`);
-    return snapshot;
+    if (snapshot !== undefined) return snapshot;
+    const hint = /^[-@\d]/.test(name) ? `; a time is written like ${WHEN_EXAMPLES}` : '';
+    throw new FsError('ENOENT', `there is no snapshot ${name}${hint}`);
   }
 
   open(snapshot: Snapshot): PastService {
@@ -82,6 +90,8 @@ export class SnapshotClient implements SnapshotService {
   }
 
   async delete({ name, moment }: Snapshot, signal?: AbortSignal): Promise<void> {
+    if (name === momentName(moment))
+      throw new FsError('EINVAL', `${name} is a moment of history, not a snapshot`);
     await this.#change({ $case: 'delete', value: { name, moment } }, signal);
   }
 
@@ -91,6 +101,11 @@ export class SnapshotClient implements SnapshotService {
 
   async removeSchedule(name: string): Promise<void> {
     await this.#change({ $case: 'removeSchedule', value: { name } });
+  }
+
+  /** Throws EBUSY if the time gets shorter without `force`. */
+  async changeRetention(change: ChangeRetention, signal?: AbortSignal): Promise<void> {
+    await this.#change({ $case: 'retention', value: change }, signal);
   }
 
   async #change(change: ChangeSnapshots['change'], signal?: AbortSignal): Promise<Snapshot | undefined> {

@@ -14,6 +14,7 @@ import {
   S_ISUID,
 } from '../../../base/posix.ts';
 import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Clock } from '../../../ports/clock.ts';
 import type {
   DirectoryEntry,
   FileHandle,
@@ -23,11 +24,13 @@ import type {
 } from '../../../ports/file-system.ts';
 import type { PastService, SnapshotService } from '../../../ports/snapshots.ts';
 import { type OpenSnapshot, OpenSnapshots } from './open-snapshots.ts';
+import { PastNames } from './past-names.ts';
 import { PAST_BASE, PastNumbers } from './past-numbers.ts';
 
 export interface PastFilesComponents {
   readonly present: FileSystem;
   readonly snapshots: SnapshotService;
+  readonly clock: Clock;
   /** Makes the file system of a snapshot. */
   readonly serve: (meta: PastService) => FileSystem;
 }
@@ -60,6 +63,7 @@ export class PastFiles {
   readonly #c: PastFilesComponents;
   readonly #options: PastFilesOptions;
   readonly #open: OpenSnapshots;
+  readonly #names: PastNames;
   readonly #numbers: PastNumbers<Place>;
   readonly #places = new Map<string, Place>();
   readonly #handles = new Map<FileHandle, Opened>();
@@ -70,6 +74,7 @@ export class PastFiles {
     this.#c = components;
     this.#options = options;
     this.#open = new OpenSnapshots(components.snapshots, components.serve);
+    this.#names = new PastNames(components.snapshots, components.clock);
     this.#numbers = new PastNumbers(options.firstSlot, ({ key, snapshot }) => {
       this.#places.delete(key);
       if (snapshot !== undefined) this.#open.release(snapshot);
@@ -80,13 +85,11 @@ export class PastFiles {
     return this.#open.size;
   }
 
-  /** Looks up the `.snapshots` of a directory. Throws ENOENT if no snapshot has the directory. */
+  /** Looks up the `.snapshots` of a directory. Throws ENOENT if the directory has no past. */
   async enter(ctx: OpContext, parent: Ino): Promise<Attr> {
     const attr = await this.#c.present.getattr(ctx, parent);
     const directory = attr.ino as Ino;
-    if ((await this.#c.snapshots.list({ ino: directory }, ctx.signal)).length === 0) {
-      throw new FsError('ENOENT');
-    }
+    if (!(await this.#c.snapshots.hasPast(directory, ctx.signal))) throw new FsError('ENOENT');
     const key = `${directory}`;
     const place = this.#places.get(key) ?? { key, directory };
     return this.#referred(place, this.#listAttr(place, attr));
@@ -199,7 +202,7 @@ export class PastFiles {
 
   async #lookupSnapshot(ctx: OpContext, directory: Ino, name: string): Promise<Attr> {
     const { snapshots } = this.#c;
-    const [snapshot] = await snapshots.list({ name, ino: directory }, ctx.signal);
+    const snapshot = await this.#names.find(name, directory, ctx);
     if (snapshot === undefined) throw new FsError('ENOENT');
     const open = this.#open.acquire(snapshot);
     try {

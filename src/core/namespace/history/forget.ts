@@ -11,7 +11,7 @@ import { addToHistory } from './totals.ts';
 /**
  * Deletes rows of the past. The value is their number.
  *
- * The leader has found that no snapshot needs them. That stays true, because a new snapshot is
+ * The leader has found that no moment needs them. That stays true, because a new moment is
  * later than `died`. But a hold or a guard can get a later `died` meanwhile. Then it stays.
  */
 export function forget(rows: Rows, index: number, command: Forget): ApplyOutcome {

@@ -9,7 +9,7 @@ import { copyKey, guardKey, hasPast, holdKey } from './keys.ts';
 import { bornOf, codecOf, isStamped } from './lifetime.ts';
 import { addToHistory, historyOf } from './totals.ts';
 
-/** The rows for a command that changes the tree. Without snapshots they are `rows` themselves. */
+/** The rows for a command that changes the tree. Without a moment they are `rows` themselves. */
 export function keepingPast(rows: Rows, index: number): Rows {
   const { lastMoment } = historyOf(rows);
   return lastMoment === 0 ? rows : new KeepingRows(rows, index, lastMoment);

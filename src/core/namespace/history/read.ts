@@ -1,16 +1,20 @@
 import { DIRECTORY_WALK_MAX } from '../../../base/limits.ts';
-import type { Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Retention, Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HistoryRow } from '../../../gen/ringfs/v1/rows.ts';
-import { HISTORY_KEY, snapshotKey, TABLE, tableRange } from '../keys.ts';
+import { HISTORY_KEY, RETENTIONS_KEY, snapshotKey, TABLE, tableRange } from '../keys.ts';
 import { findAttrs } from '../read.ts';
-import { GUARD, HISTORY, SCHEDULE, SNAPSHOT } from '../rows.ts';
+import { GUARD, HISTORY, RETENTIONS, SCHEDULE, SNAPSHOT } from '../rows.ts';
 import type { RowCodec, RowSource } from '../types.ts';
 import { guardKey } from './keys.ts';
 import { NO_HISTORY } from './totals.ts';
 
 /** Reads of the rows about snapshots. view.ts reads what the snapshots have. */
 
-async function readRow<T>(source: RowSource, key: Uint8Array, codec: RowCodec<T>): Promise<T | undefined> {
+export async function readRow<T>(
+  source: RowSource,
+  key: Uint8Array,
+  codec: RowCodec<T>,
+): Promise<T | undefined> {
   const bytes = await source.get(key);
   return bytes === undefined ? undefined : codec.decode(bytes);
 }
@@ -34,6 +38,9 @@ export const listSnapshots = (source: RowSource): Promise<Snapshot[]> =>
 /** By name. */
 export const listSchedules = (source: RowSource): Promise<Schedule[]> =>
   readTable(source, TABLE.schedule, SCHEDULE);
+
+export const listRetentions = async (source: RowSource): Promise<Retention[]> =>
+  (await readRow(source, RETENTIONS_KEY, RETENTIONS))?.retentions ?? [];
 
 /**
  * The newest owner of an inode whose rights were changed after `moment`. Undefined: they were not.

@@ -1,8 +1,7 @@
 import { equalBytes } from '../../../base/bytes.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import type { DeleteSnapshot, RemoveSchedule, Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
-import type { HistoryRow } from '../../../gen/ringfs/v1/rows.ts';
-import { HISTORY_KEY, inodeKey, scheduleKey, snapshotKey } from '../keys.ts';
+import { inodeKey, scheduleKey, snapshotKey } from '../keys.ts';
 import {
   SCHEDULE_NAME_LENGTH_MAX,
   SCHEDULES_MAX,
@@ -10,9 +9,9 @@ import {
   SNAPSHOTS_MAX,
 } from '../limits.ts';
 import { done, refused } from '../outcome.ts';
-import { ATTR, HISTORY, SCHEDULE, SNAPSHOT } from '../rows.ts';
+import { ATTR, SCHEDULE, SNAPSHOT } from '../rows.ts';
 import type { ApplyOutcome, Rows } from '../types.ts';
-import { historyOf } from './totals.ts';
+import { changeHistory, historyOf } from './totals.ts';
 
 /** The rows of snapshots and schedules. A command that is sent again changes nothing. */
 
@@ -50,8 +49,7 @@ export function createSnapshot(rows: Rows, index: number, snapshot: Snapshot): A
 export function deleteSnapshot(rows: Rows, index: number, { name, moment }: DeleteSnapshot): ApplyOutcome {
   if (rows.read(snapshotKey(name), SNAPSHOT)?.moment !== moment) return done(index, 0, true);
   rows.del(snapshotKey(name));
-  const { snapshots, lastMoment } = historyOf(rows);
-  changeHistory(rows, index, { snapshots: snapshots - 1, lastMoment: snapshots === 1 ? 0 : lastMoment });
+  changeHistory(rows, index, { snapshots: historyOf(rows).snapshots - 1 });
   return done(index);
 }
 
@@ -81,11 +79,7 @@ export function removeSchedule(rows: Rows, index: number, { name }: RemoveSchedu
   return done(index);
 }
 
-function isNamedDirectory(rows: Rows, ino: number): boolean {
+export function isNamedDirectory(rows: Rows, ino: number): boolean {
   const attr = rows.read(inodeKey(ino), ATTR);
   return attr !== undefined && attr.nlink > 0 && isDirectory(attr);
-}
-
-function changeHistory(rows: Rows, index: number, changes: Partial<HistoryRow>): void {
-  rows.write(HISTORY_KEY, HISTORY, { ...historyOf(rows), ...changes, version: index });
 }

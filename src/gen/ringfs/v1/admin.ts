@@ -7,7 +7,7 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
 import { NodeInfo } from "./block.ts";
-import { BlockNodeState, ClientCounts } from "./meta.ts";
+import { BlockNodeState, ClientCounts, HistoryStatus } from "./meta.ts";
 import { BlockNodeMode, ClientRights, ClusterStamp, LockRange, Time } from "./namespace.ts";
 
 export const protobufPackage = "ringfs.v1";
@@ -124,6 +124,10 @@ export interface GarbageRequest {
   olderThanMs?:
     | number
     | undefined;
+  /** first drops the history that is older */
+  historyMs?:
+    | number
+    | undefined;
   /** ends the hold on copies without a row */
   release?: boolean | undefined;
 }
@@ -159,6 +163,7 @@ export interface GarbageOfCluster {
     | undefined;
   /** copies without a row are not collected, because there are too many */
   held?: boolean | undefined;
+  history?: HistoryStatus | undefined;
 }
 
 export interface GarbageOfNode {
@@ -232,7 +237,11 @@ export interface ServerStatus {
     | ClusterStamp
     | undefined;
   /** on the leader; not for the key of a client */
-  silentClients?: SilentClients | undefined;
+  silentClients?:
+    | SilentClients
+    | undefined;
+  /** on the leader; not for the key of a client */
+  history?: HistoryStatus | undefined;
 }
 
 /** Clients that have a session, but have sent nothing for some seconds. */
@@ -1208,7 +1217,7 @@ export const DumpRequest: MessageFns<DumpRequest> = {
 };
 
 function createBaseGarbageRequest(): GarbageRequest {
-  return { dryRun: false, olderThanMs: undefined, release: undefined };
+  return { dryRun: false, olderThanMs: undefined, historyMs: undefined, release: undefined };
 }
 
 export const GarbageRequest: MessageFns<GarbageRequest> = {
@@ -1218,6 +1227,9 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
     }
     if (message.olderThanMs !== undefined) {
       writer.uint32(16).uint64(message.olderThanMs);
+    }
+    if (message.historyMs !== undefined) {
+      writer.uint32(24).uint64(message.historyMs);
     }
     if (message.release !== undefined) {
       writer.uint32(320).bool(message.release);
@@ -1252,6 +1264,14 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
             }
 
             message.olderThanMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.historyMs = longToNumber(reader.uint64());
             continue;
           }
           case 40: {
@@ -1347,6 +1367,7 @@ function createBaseGarbageOfCluster(): GarbageOfCluster {
     reclaimedBytes: 0,
     graceChosen: undefined,
     held: undefined,
+    history: undefined,
   };
 }
 
@@ -1390,6 +1411,9 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
     }
     if (message.held !== undefined) {
       writer.uint32(320).bool(message.held);
+    }
+    if (message.history !== undefined) {
+      HistoryStatus.encode(message.history, writer.uint32(402).fork()).join();
     }
     return writer;
   },
@@ -1509,6 +1533,14 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
             }
 
             message.held = reader.bool();
+            continue;
+          }
+          case 50: {
+            if (tag !== 402) {
+              break;
+            }
+
+            message.history = HistoryStatus.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -1664,6 +1696,7 @@ function createBaseServerStatus(): ServerStatus {
     levelMax: undefined,
     cluster: undefined,
     silentClients: undefined,
+    history: undefined,
   };
 }
 
@@ -1746,6 +1779,9 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     if (message.silentClients !== undefined) {
       SilentClients.encode(message.silentClients, writer.uint32(490).fork()).join();
+    }
+    if (message.history !== undefined) {
+      HistoryStatus.encode(message.history, writer.uint32(498).fork()).join();
     }
     return writer;
   },
@@ -1969,6 +2005,14 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.silentClients = SilentClients.decode(reader, reader.uint32());
+            continue;
+          }
+          case 62: {
+            if (tag !== 498) {
+              break;
+            }
+
+            message.history = HistoryStatus.decode(reader, reader.uint32());
             continue;
           }
         }

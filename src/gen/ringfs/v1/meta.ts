@@ -23,6 +23,7 @@ import {
   InoRange,
   KnownCluster,
   RemoveSchedule,
+  Retention,
   Schedule,
   SetLock,
   Snapshot,
@@ -732,7 +733,7 @@ export interface ReadAtReply {
 export interface ListSnapshots {
   /** empty: from the first one */
   after: string;
-  /** only this one */
+  /** only this one; a time or @INDEX gives a moment of history, as a snapshot of / */
   name?:
     | string
     | undefined;
@@ -748,6 +749,36 @@ export interface SnapshotList {
   /** as in HistoryRow */
   pastRows: number;
   heldBytes: number;
+  history?:
+    | HistoryStatus
+    | undefined;
+  /** this one is in every page, and for every client */
+  keepsHistory?: boolean | undefined;
+}
+
+export interface HistoryStatus {
+  retentions: Retention[];
+  moments: number;
+  /** absent without moments */
+  oldest:
+    | Time
+    | undefined;
+  /** as in HistoryRow, so with those of snapshots */
+  heldBytes: number;
+  /** an estimate */
+  rowBytes: number;
+  /** it is shorter than the retention, because space was short */
+  hasGivenWay: boolean;
+}
+
+export interface ChangeRetention {
+  path: string;
+  /** absent: the retention above the directory shall hold */
+  keepSeconds?:
+    | number
+    | undefined;
+  /** even if the time gets shorter */
+  force: boolean;
 }
 
 export interface ChangeSnapshots {
@@ -758,6 +789,7 @@ export interface ChangeSnapshots {
     /** the leader finds `root` */
     { $case: "setSchedule"; value: Schedule }
     | { $case: "removeSchedule"; value: RemoveSchedule }
+    | { $case: "retention"; value: ChangeRetention }
     | undefined;
 }
 
@@ -6265,7 +6297,15 @@ export const ListSnapshots: MessageFns<ListSnapshots> = {
 };
 
 function createBaseSnapshotList(): SnapshotList {
-  return { snapshots: [], end: false, schedules: [], pastRows: 0, heldBytes: 0 };
+  return {
+    snapshots: [],
+    end: false,
+    schedules: [],
+    pastRows: 0,
+    heldBytes: 0,
+    history: undefined,
+    keepsHistory: undefined,
+  };
 }
 
 export const SnapshotList: MessageFns<SnapshotList> = {
@@ -6284,6 +6324,12 @@ export const SnapshotList: MessageFns<SnapshotList> = {
     }
     if (message.heldBytes !== 0) {
       writer.uint32(40).uint64(message.heldBytes);
+    }
+    if (message.history !== undefined) {
+      HistoryStatus.encode(message.history, writer.uint32(50).fork()).join();
+    }
+    if (message.keepsHistory !== undefined) {
+      writer.uint32(56).bool(message.keepsHistory);
     }
     return writer;
   },
@@ -6341,6 +6387,191 @@ export const SnapshotList: MessageFns<SnapshotList> = {
             message.heldBytes = longToNumber(reader.uint64());
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.history = HistoryStatus.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.keepsHistory = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHistoryStatus(): HistoryStatus {
+  return { retentions: [], moments: 0, oldest: undefined, heldBytes: 0, rowBytes: 0, hasGivenWay: false };
+}
+
+export const HistoryStatus: MessageFns<HistoryStatus> = {
+  encode(message: HistoryStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.retentions) {
+      Retention.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.moments !== 0) {
+      writer.uint32(16).uint64(message.moments);
+    }
+    if (message.oldest !== undefined) {
+      Time.encode(message.oldest, writer.uint32(26).fork()).join();
+    }
+    if (message.heldBytes !== 0) {
+      writer.uint32(32).uint64(message.heldBytes);
+    }
+    if (message.rowBytes !== 0) {
+      writer.uint32(40).uint64(message.rowBytes);
+    }
+    if (message.hasGivenWay !== false) {
+      writer.uint32(48).bool(message.hasGivenWay);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HistoryStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHistoryStatus();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.retentions.push(Retention.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.moments = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.oldest = Time.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.heldBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.rowBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.hasGivenWay = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseChangeRetention(): ChangeRetention {
+  return { path: "", keepSeconds: undefined, force: false };
+}
+
+export const ChangeRetention: MessageFns<ChangeRetention> = {
+  encode(message: ChangeRetention, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.path !== "") {
+      writer.uint32(10).string(message.path);
+    }
+    if (message.keepSeconds !== undefined) {
+      writer.uint32(16).uint32(message.keepSeconds);
+    }
+    if (message.force !== false) {
+      writer.uint32(24).bool(message.force);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeRetention {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangeRetention();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.path = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.keepSeconds = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.force = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6372,6 +6603,9 @@ export const ChangeSnapshots: MessageFns<ChangeSnapshots> = {
         break;
       case "removeSchedule":
         RemoveSchedule.encode(message.change.value, writer.uint32(34).fork()).join();
+        break;
+      case "retention":
+        ChangeRetention.encode(message.change.value, writer.uint32(42).fork()).join();
         break;
     }
     return writer;
@@ -6420,6 +6654,14 @@ export const ChangeSnapshots: MessageFns<ChangeSnapshots> = {
             }
 
             message.change = { $case: "removeSchedule", value: RemoveSchedule.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.change = { $case: "retention", value: ChangeRetention.decode(reader, reader.uint32()) };
             continue;
           }
         }

@@ -628,6 +628,10 @@ export interface Command {
     | { $case: "setSchedule"; value: Schedule }
     | { $case: "removeSchedule"; value: RemoveSchedule }
     | { $case: "forget"; value: Forget }
+    | { $case: "tick"; value: Tick }
+    | { $case: "dropMoments"; value: DropMoments }
+    | { $case: "setRetention"; value: Retention }
+    | { $case: "removeRetention"; value: RemoveRetention }
     | undefined;
 }
 
@@ -673,7 +677,45 @@ export interface RemoveSchedule {
   name: string;
 }
 
-/** Deletes rows of the past that no snapshot needs. */
+/** A state of the whole tree that history keeps. Also the moment row. */
+export interface Moment {
+  /** log index of its Tick */
+  index: number;
+  /** by the clock of the leader */
+  time:
+    | Time
+    | undefined;
+  /** sum of the monotonic time of the leaders; ages are counted in it */
+  elapsedMs: number;
+}
+
+/** Makes a moment. */
+export interface Tick {
+  time: Time | undefined;
+  elapsedMs: number;
+  /** The time of the last change up to `quiet_index`. It is that of the moment, if this is the next entry. */
+  quietSince: Time | undefined;
+  quietIndex: number;
+}
+
+export interface DropMoments {
+  moments: number[];
+}
+
+/** For how long the past of a directory is kept. */
+export interface Retention {
+  /** inode of the directory */
+  root: number;
+  /** of the directory when the retention was set, for people */
+  path: string;
+  keepSeconds: number;
+}
+
+export interface RemoveRetention {
+  root: number;
+}
+
+/** Deletes rows of the past that neither history nor a snapshot needs. */
 export interface Forget {
   rows: ForgottenRow[];
 }
@@ -940,7 +982,11 @@ export interface InitCluster {
     | string
     | undefined;
   /** random; from level 2 on */
-  identity?: string | undefined;
+  identity?:
+    | string
+    | undefined;
+  /** retention of the root directory; from level 3 on */
+  keepSeconds?: number | undefined;
 }
 
 function createBaseAttr(): Attr {
@@ -5268,6 +5314,18 @@ export const Command: MessageFns<Command> = {
       case "forget":
         Forget.encode(message.body.value, writer.uint32(354).fork()).join();
         break;
+      case "tick":
+        Tick.encode(message.body.value, writer.uint32(362).fork()).join();
+        break;
+      case "dropMoments":
+        DropMoments.encode(message.body.value, writer.uint32(370).fork()).join();
+        break;
+      case "setRetention":
+        Retention.encode(message.body.value, writer.uint32(378).fork()).join();
+        break;
+      case "removeRetention":
+        RemoveRetention.encode(message.body.value, writer.uint32(386).fork()).join();
+        break;
     }
     return writer;
   },
@@ -5491,6 +5549,38 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "forget", value: Forget.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 45: {
+            if (tag !== 362) {
+              break;
+            }
+
+            message.body = { $case: "tick", value: Tick.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 46: {
+            if (tag !== 370) {
+              break;
+            }
+
+            message.body = { $case: "dropMoments", value: DropMoments.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 47: {
+            if (tag !== 378) {
+              break;
+            }
+
+            message.body = { $case: "setRetention", value: Retention.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 48: {
+            if (tag !== 386) {
+              break;
+            }
+
+            message.body = { $case: "removeRetention", value: RemoveRetention.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -5816,6 +5906,327 @@ export const RemoveSchedule: MessageFns<RemoveSchedule> = {
             }
 
             message.name = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMoment(): Moment {
+  return { index: 0, time: undefined, elapsedMs: 0 };
+}
+
+export const Moment: MessageFns<Moment> = {
+  encode(message: Moment, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.index !== 0) {
+      writer.uint32(8).uint64(message.index);
+    }
+    if (message.time !== undefined) {
+      Time.encode(message.time, writer.uint32(18).fork()).join();
+    }
+    if (message.elapsedMs !== 0) {
+      writer.uint32(24).uint64(message.elapsedMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Moment {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMoment();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.time = Time.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.elapsedMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseTick(): Tick {
+  return { time: undefined, elapsedMs: 0, quietSince: undefined, quietIndex: 0 };
+}
+
+export const Tick: MessageFns<Tick> = {
+  encode(message: Tick, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.time !== undefined) {
+      Time.encode(message.time, writer.uint32(10).fork()).join();
+    }
+    if (message.elapsedMs !== 0) {
+      writer.uint32(16).uint64(message.elapsedMs);
+    }
+    if (message.quietSince !== undefined) {
+      Time.encode(message.quietSince, writer.uint32(26).fork()).join();
+    }
+    if (message.quietIndex !== 0) {
+      writer.uint32(32).uint64(message.quietIndex);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Tick {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTick();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.time = Time.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.elapsedMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.quietSince = Time.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.quietIndex = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDropMoments(): DropMoments {
+  return { moments: [] };
+}
+
+export const DropMoments: MessageFns<DropMoments> = {
+  encode(message: DropMoments, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.moments.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.moments) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DropMoments {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDropMoments();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.moments.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.moments.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRetention(): Retention {
+  return { root: 0, path: "", keepSeconds: 0 };
+}
+
+export const Retention: MessageFns<Retention> = {
+  encode(message: Retention, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.root !== 0) {
+      writer.uint32(8).uint64(message.root);
+    }
+    if (message.path !== "") {
+      writer.uint32(18).string(message.path);
+    }
+    if (message.keepSeconds !== 0) {
+      writer.uint32(24).uint32(message.keepSeconds);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Retention {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRetention();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.root = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.path = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.keepSeconds = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRemoveRetention(): RemoveRetention {
+  return { root: 0 };
+}
+
+export const RemoveRetention: MessageFns<RemoveRetention> = {
+  encode(message: RemoveRetention, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.root !== 0) {
+      writer.uint32(8).uint64(message.root);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RemoveRetention {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRemoveRetention();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.root = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -7969,6 +8380,7 @@ function createBaseInitCluster(): InitCluster {
     rootGid: undefined,
     contentKey: undefined,
     identity: undefined,
+    keepSeconds: undefined,
   };
 }
 
@@ -7997,6 +8409,9 @@ export const InitCluster: MessageFns<InitCluster> = {
     }
     if (message.identity !== undefined) {
       writer.uint32(66).string(message.identity);
+    }
+    if (message.keepSeconds !== undefined) {
+      writer.uint32(72).uint32(message.keepSeconds);
     }
     return writer;
   },
@@ -8076,6 +8491,14 @@ export const InitCluster: MessageFns<InitCluster> = {
             }
 
             message.identity = reader.string();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.keepSeconds = reader.uint32();
             continue;
           }
         }

@@ -6,7 +6,16 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
-import { BlockNodeInfo, BlockNodeMode, GarbageHold, InoRange, LockRange, Time } from "./namespace.ts";
+import {
+  BlockNodeInfo,
+  BlockNodeMode,
+  GarbageHold,
+  InoRange,
+  LockRange,
+  Moment,
+  Retention,
+  Time,
+} from "./namespace.ts";
 
 export const protobufPackage = "ringfs.v1";
 
@@ -226,7 +235,7 @@ export interface SessionGrantsRow {
 
 /** Totals of the snapshots, and of the past that they keep. */
 export interface HistoryRow {
-  /** of the newest snapshot that was made; 0 while there is none */
+  /** the newest moment that was made, of history or a snapshot; 0 while there is none */
   lastMoment: number;
   snapshots: number;
   schedules: number;
@@ -234,8 +243,20 @@ export interface HistoryRow {
   pastRows: number;
   /** sum of the lengths of the blocks that have holds and no other references */
   heldBytes: number;
-  /** commit index of the last change of a snapshot or a schedule */
+  /** commit index of the last change of a snapshot, a schedule or a retention */
   version: number;
+  /** From level 3 on. */
+  keepSeconds: number;
+  moments: number;
+  newest:
+    | Moment
+    | undefined;
+  /** the times of the moments from this index on never go back */
+  orderedFrom: number;
+}
+
+export interface RetentionsRow {
+  retentions: Retention[];
 }
 
 /** Stands before the fields of an inode, dentry or chunk row that was written while snapshots existed. */
@@ -1863,7 +1884,18 @@ export const SessionGrantsRow: MessageFns<SessionGrantsRow> = {
 };
 
 function createBaseHistoryRow(): HistoryRow {
-  return { lastMoment: 0, snapshots: 0, schedules: 0, pastRows: 0, heldBytes: 0, version: 0 };
+  return {
+    lastMoment: 0,
+    snapshots: 0,
+    schedules: 0,
+    pastRows: 0,
+    heldBytes: 0,
+    version: 0,
+    keepSeconds: 0,
+    moments: 0,
+    newest: undefined,
+    orderedFrom: 0,
+  };
 }
 
 export const HistoryRow: MessageFns<HistoryRow> = {
@@ -1885,6 +1917,18 @@ export const HistoryRow: MessageFns<HistoryRow> = {
     }
     if (message.version !== 0) {
       writer.uint32(48).uint64(message.version);
+    }
+    if (message.keepSeconds !== 0) {
+      writer.uint32(56).uint32(message.keepSeconds);
+    }
+    if (message.moments !== 0) {
+      writer.uint32(64).uint64(message.moments);
+    }
+    if (message.newest !== undefined) {
+      Moment.encode(message.newest, writer.uint32(74).fork()).join();
+    }
+    if (message.orderedFrom !== 0) {
+      writer.uint32(80).uint64(message.orderedFrom);
     }
     return writer;
   },
@@ -1948,6 +1992,84 @@ export const HistoryRow: MessageFns<HistoryRow> = {
             }
 
             message.version = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.keepSeconds = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.moments = longToNumber(reader.uint64());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.newest = Moment.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.orderedFrom = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRetentionsRow(): RetentionsRow {
+  return { retentions: [] };
+}
+
+export const RetentionsRow: MessageFns<RetentionsRow> = {
+  encode(message: RetentionsRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.retentions) {
+      Retention.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RetentionsRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRetentionsRow();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.retentions.push(Retention.decode(reader, reader.uint32()));
             continue;
           }
         }

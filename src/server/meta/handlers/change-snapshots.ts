@@ -7,7 +7,7 @@ export async function changeSnapshots(
   { change }: ChangeSnapshots,
 ): Promise<ChangeSnapshotsReply> {
   const { $case, value } = change!;
-  const target = value.name;
+  const target = $case === 'retention' ? value.path : value.name;
   switch ($case) {
     case 'take': {
       const snapshot = await snapshots.take(value);
@@ -27,6 +27,16 @@ export async function changeSnapshots(
     case 'removeSchedule':
       await snapshots.removeSchedule(target);
       noteDone?.({ action: 'schedule.remove', target });
+      break;
+    case 'retention': {
+      const { keepSeconds } = value;
+      await snapshots.history.change(value);
+      noteDone?.(
+        keepSeconds === undefined
+          ? { action: 'retention.unset', target }
+          : { action: 'retention.set', target, details: { keepSeconds } },
+      );
+    }
   }
   return { snapshot: undefined };
 }

@@ -12,8 +12,8 @@ export async function getGuard(
   const { replica, lead, rights } = ctx;
   await replica.readBarrier();
   const uid = await guardedFor(replica.state, moment, ino, withAncestors);
-  // After the guard, which goes with the last snapshot that needs it.
-  const snapshot = (await lead.snapshots.catalog.read()).snapshots.find((s) => s.moment === moment);
+  // After the guard, which goes with the last moment that needs it.
+  const snapshot = await lead.snapshots.catalog.at(moment);
   const scope = snapshot && (await scopeOf(ctx, snapshot));
   if (scope === undefined || !(await lead.snapshots.scopes.has(scope, ino, rights?.subtree === undefined))) {
     throw new FsError('ESTALE', 'no snapshot has this inode');

@@ -1,11 +1,17 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
+import { snapshotOfMoment } from '../../../core/namespace/history/moments.ts';
+import { parseWhen } from '../../../core/namespace/history/when.ts';
 import type { ListSnapshots, SnapshotList } from '../../../gen/ringfs/v1/meta.ts';
 import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
 import { SNAPSHOTS_PER_REPLY_MAX } from '../limits.ts';
 import { scopeOf } from '../snapshots/scope-of.ts';
 
-/** One page of the snapshots that the client may read. */
+/**
+ * One page of the snapshots that the client may read. A name that no snapshot has may name a moment
+ * of history. Throws FsError ENOENT if that is not kept.
+ */
 export async function listSnapshots(ctx: SessionContext, request: ListSnapshots): Promise<SnapshotList> {
   const { replica, lead, rights } = ctx;
   await replica.readBarrier();
@@ -19,10 +25,17 @@ export async function listSnapshots(ctx: SessionContext, request: ListSnapshots)
     const shown = await asShown(ctx, snapshot, request.ino);
     if (shown !== undefined) snapshots.push(shown);
   }
+  const when = snapshots.length === 0 ? parseWhen(request.name ?? '') : undefined;
+  if (when !== undefined) {
+    const shown = await asShown(ctx, snapshotOfMoment(await lead.history.find(when)), request.ino);
+    if (shown === undefined) throw new FsError('ENOENT', 'that moment is before this key or this directory');
+    snapshots.push(shown);
+  }
   lead.check();
+  const keepsHistory = totals.keepSeconds > 0;
   const isPlain = request.after === '' && request.name === undefined && request.ino === undefined;
   if (!isPlain || rights?.subtree !== undefined) {
-    return { snapshots, end, schedules: [], pastRows: 0, heldBytes: 0 };
+    return { snapshots, end, keepsHistory, schedules: [], pastRows: 0, heldBytes: 0 };
   }
   return {
     snapshots,
@@ -30,6 +43,8 @@ export async function listSnapshots(ctx: SessionContext, request: ListSnapshots)
     schedules: [...schedules],
     pastRows: totals.pastRows,
     heldBytes: totals.heldBytes,
+    history: await lead.history.status(),
+    keepsHistory,
   };
 }
 

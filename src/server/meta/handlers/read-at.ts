@@ -1,8 +1,16 @@
 import { FsError } from '../../../base/errno.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
-import { readSnapshot } from '../../../core/namespace/history/read.ts';
+import { momentName } from '../../../core/namespace/history/moments.ts';
 import { View } from '../../../core/namespace/history/view.ts';
-import { getattr, getxattr, getxattrs, listxattr, lookup, readdir } from '../../../core/namespace/read.ts';
+import {
+  findAttrs,
+  getattr,
+  getxattr,
+  getxattrs,
+  listxattr,
+  lookup,
+  readdir,
+} from '../../../core/namespace/read.ts';
 import { inodesRead } from '../../../core/rules/subtree.ts';
 import type { ReadAt, ReadAtReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
@@ -11,48 +19,69 @@ import { outcomeOf, unwrap } from '../outcome.ts';
 import { scopeOf } from '../snapshots/scope-of.ts';
 import { checkChunkRange, hidePacks, layoutsIn } from './get-chunks.ts';
 
+type Read = NonNullable<ReadAt['read']>;
+
 /**
- * Reads a snapshot. That needs no lease and no delegation, because the snapshot never changes.
- * Throws FsError ESTALE if it was deleted or lacks the inode, and what the same read of the present
- * throws.
+ * Reads a snapshot or a moment of history. That needs no lease and no delegation, because the past
+ * never changes. Throws FsError ESTALE if it is not kept or lacks the inode, ENODATA for the name
+ * of a file whose version is not kept, and what the same read of the present throws.
  */
 export async function readAt(ctx: SessionContext, request: ReadAt): Promise<ReadAtReply> {
   const { replica, lead } = ctx;
-  const read = request.read!;
   await replica.readBarrier();
   const scope = await scopeOf(ctx, await requireSnapshot(ctx, request));
   if (scope === undefined) throw gone(request);
+  const view = new View(replica.state, scope.moment);
+  const read = await withoutGaps(view, request.read!);
+  const inos = inodesRead(read);
   // The sweeper keeps a file whose place is not known. A client with a path must not have it.
   const ifUnknown = ctx.rights?.subtree === undefined;
-  for (const ino of inodesRead(read)) {
-    if (await lead.snapshots.scopes.has(scope, ino, ifUnknown)) continue;
-    throw new FsError('ESTALE', `the snapshot ${request.name} does not have this inode`);
-  }
-  const outcome = await outcomeOf(answer(ctx, new View(replica.state, scope.moment), read));
-  // The rows of a deleted snapshot go one by one.
+  for (const ino of inos) if (!(await lead.snapshots.scopes.has(scope, ino, ifUnknown))) throw lacks(request);
+  const outcome = await outcomeOf(answer(ctx, view, read));
+  // Rows are forgotten one by one, but only after their version, or after their moment.
+  const isWhole = !isMoment(request) || (await findAttrs(view, inos)).length === inos.length;
   await requireSnapshot(ctx, request);
+  if (!isWhole) throw lacks(request);
   lead.check();
   return { read: unwrap(outcome) };
 }
 
-const gone = ({ name }: ReadAt): FsError => new FsError('ESTALE', `the snapshot ${name} was deleted`);
+const isMoment = ({ name, moment }: ReadAt): boolean => name === momentName(moment);
 
-async function requireSnapshot({ replica }: SessionContext, request: ReadAt): Promise<Snapshot> {
-  const snapshot = await readSnapshot(replica.state, request.name);
-  if (snapshot?.moment !== request.moment) throw gone(request);
+const gone = (at: ReadAt): FsError =>
+  new FsError(
+    'ESTALE',
+    isMoment(at) ? `the moment ${at.name} is no longer kept` : `the snapshot ${at.name} was deleted`,
+  );
+
+const lacks = (at: ReadAt): FsError =>
+  new FsError('ESTALE', `the ${isMoment(at) ? 'moment' : 'snapshot'} ${at.name} does not have this inode`);
+
+async function requireSnapshot({ lead }: SessionContext, request: ReadAt): Promise<Snapshot> {
+  const snapshot = await lead.snapshots.catalog.at(request.moment);
+  if (snapshot?.name !== request.name) throw gone(request);
   return snapshot;
 }
 
+/** Files that a client only reads ahead must not fail its read. */
+async function withoutGaps(view: View, read: Read): Promise<Read> {
+  if (read.$case !== 'getChunks' || read.value.nextFiles.length === 0) return read;
+  const nextFiles = (await findAttrs(view, read.value.nextFiles)).map(({ ino }) => ino);
+  return { ...read, value: { ...read.value, nextFiles } };
+}
+
+/** In the past no entry changes. So a name without an inode is that of a forgotten version. */
+function asGap(error: unknown): never {
+  if (!(error instanceof FsError) || error.code !== 'EAGAIN') throw error;
+  throw new FsError('ENODATA', 'this version of the file was not kept; see: ringfs history');
+}
+
 /** `leased` lets the client keep the answer. */
-async function answer(
-  ctx: SessionContext,
-  view: View,
-  read: NonNullable<ReadAt['read']>,
-): Promise<ReadAtReply['read']> {
+async function answer(ctx: SessionContext, view: View, read: Read): Promise<ReadAtReply['read']> {
   const { $case, value } = read;
   switch ($case) {
     case 'lookup': {
-      const found = await lookup(view, value.parent, value.name);
+      const found = await lookup(view, value.parent, value.name).catch(asGap);
       return { $case, value: { ...found, found: found.attr !== undefined, leased: true } };
     }
     case 'getAttr':

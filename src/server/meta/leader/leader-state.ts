@@ -20,6 +20,7 @@ import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { DELEGATION_CHECK_MS } from '../limits.ts';
 import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
+import type { History } from '../snapshots/history.ts';
 import { Snapshots } from '../snapshots/snapshots.ts';
 import { BlockNodeGate } from './block-node-gate.ts';
 import { BlockNodeRegistry } from './block-node-registry.ts';
@@ -80,6 +81,7 @@ export class LeaderState {
   readonly space: SpaceAdmission;
   readonly garbage: GarbageCollector | undefined;
   readonly snapshots: Snapshots;
+  readonly history: History;
   readonly #c: LeaderStateComponents;
   readonly #sharing: Sharing;
   readonly #abort = new AbortController();
@@ -183,7 +185,8 @@ export class LeaderState {
       listBlockNodes: () => listBlockNodes(state),
     });
     this.nodeGate = new BlockNodeGate({ replica, timers, logger, nodes: () => this.registry.states() });
-    this.snapshots = new Snapshots({ ...components, lead: this });
+    this.snapshots = new Snapshots({ ...components, lead: this, nodes: () => servingNodes(this.registry) });
+    this.history = this.snapshots.history;
     this.garbage = components.garbage && this.#garbageCollector(components.garbage);
   }
 
@@ -291,7 +294,10 @@ export class LeaderState {
       for (const { attr, removed } of inodes) if (removed) this.reaper.add(attr.ino);
       changes.push({ session: outcome.session, inodes });
     }
-    if (changes.length > 0) this.leases.change(changes);
+    if (changes.length > 0) {
+      this.leases.change(changes);
+      this.snapshots.ticker.changed();
+    }
     // After the recalls: when a session is told of a grant, it has all recalls of earlier commits.
     for (const { outcome } of batch) {
       if (outcome.repacked !== undefined) this.leases.recallUnchanged(outcome.repacked);

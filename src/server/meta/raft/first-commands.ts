@@ -14,6 +14,8 @@ export interface NewClusterOptions {
   readonly rootOwner?: { readonly uid: number; readonly gid: number } | undefined;
   /** Names the content key. Undefined: content is not encrypted. */
   readonly contentKey?: string | undefined;
+  /** The retention of the root directory. Undefined: no history. */
+  readonly keepSeconds?: number | undefined;
 }
 
 /**
@@ -22,7 +24,7 @@ export interface NewClusterOptions {
  */
 export function firstCommand(
   cluster: ClusterRow | undefined,
-  { clusterId, replicas, rootOwner, contentKey }: NewClusterOptions,
+  { clusterId, replicas, rootOwner, contentKey, keepSeconds }: NewClusterOptions,
   { level, random, time }: { readonly level: number; readonly random: Random; readonly time: Instant },
 ): Command['body'] {
   if (cluster !== undefined) {
@@ -30,9 +32,10 @@ export function firstCommand(
   }
   const owner = rootOwner && { rootUid: rootOwner.uid, rootGid: rootOwner.gid };
   const identity = level >= LEVEL.epochs ? drawId(random) : undefined;
+  const history = level >= LEVEL.history && { keepSeconds };
   const formatVersion = rowsVersionOf(level);
   return {
     $case: 'initCluster',
-    value: { clusterId, time, replicas, formatVersion, contentKey, identity, ...owner },
+    value: { clusterId, time, replicas, formatVersion, contentKey, identity, ...owner, ...history },
   };
 }

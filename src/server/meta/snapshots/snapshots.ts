@@ -1,11 +1,11 @@
 import { EMPTY_BYTES, equalBytes, toHex } from '../../../base/bytes.ts';
-import { errnoName, FsError } from '../../../base/errno.ts';
+import { FsError } from '../../../base/errno.ts';
 import { readSnapshot } from '../../../core/namespace/history/read.ts';
 import { Scopes } from '../../../core/namespace/history/scopes.ts';
 import { nameProblem } from '../../../core/namespace/history/snapshots.ts';
 import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
-import type { TakeSnapshot } from '../../../gen/ringfs/v1/meta.ts';
+import type { BlockNodeState, TakeSnapshot } from '../../../gen/ringfs/v1/meta.ts';
 import type { Command, DeleteSnapshot, Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
@@ -16,16 +16,19 @@ import type { Loans } from '../leader/loans.ts';
 import type { SessionTable } from '../leader/sessions.ts';
 import type { SpaceAdmission } from '../leader/space-admission.ts';
 import { SNAPSHOT_FLUSH_MS_MAX, SNAPSHOT_FLUSH_RETRY_MS, SNAPSHOT_SILENT_CLIENTS_MAX } from '../limits.ts';
-import { proposeCommand } from '../propose.ts';
+import { proposeOrFail } from '../propose.ts';
 import type { Replica } from '../replica.ts';
 import { Catalog } from './catalog.ts';
+import { History } from './history.ts';
 import { Scheduler } from './scheduler.ts';
 import { Sweeper } from './sweeper.ts';
+import { Ticker } from './ticker.ts';
 
 export interface SnapshotsComponents {
   readonly replica: Replica;
   readonly timers: Timers;
   readonly logger: Logger;
+  readonly nodes: () => Promise<readonly BlockNodeState[]>;
   readonly lead: {
     readonly delegations: DelegationTable;
     readonly loans: Loans;
@@ -33,6 +36,7 @@ export interface SnapshotsComponents {
     readonly sessions: SessionTable;
     readonly space: SpaceAdmission;
     readonly signal: AbortSignal;
+    readonly noticedIndex: number;
     check(): void;
   };
 }
@@ -51,16 +55,30 @@ export class Snapshots {
   readonly scopes: Scopes;
   readonly sweeper: Sweeper;
   readonly scheduler: Scheduler;
+  readonly ticker: Ticker;
+  readonly history: History;
   readonly #c: SnapshotsComponents;
   /** A request that is sent again joins the first one, which may wait for a silent mount. */
   readonly #taking = new Map<string, Promise<Snapshot>>();
 
   constructor(components: SnapshotsComponents) {
     this.#c = components;
-    this.catalog = new Catalog(components.replica.state);
-    this.scopes = new Scopes(components.replica.state);
-    const shared = { ...components, signal: components.lead.signal, catalog: this.catalog };
-    this.sweeper = new Sweeper({ ...shared, scopes: this.scopes });
+    const { replica, lead } = components;
+    this.catalog = new Catalog(replica.state, (totals) => {
+      this.ticker.follow(totals);
+      if (totals.keepSeconds + totals.moments > 0) void this.history.expiry.wake();
+    });
+    this.scopes = new Scopes(replica.state);
+    const roomBytes = (): number => lead.space.roomBytes;
+    const shared = { ...components, signal: lead.signal, catalog: this.catalog, roomBytes };
+    this.ticker = new Ticker({ ...shared, noticedIndex: () => lead.noticedIndex });
+    this.sweeper = new Sweeper({ ...shared, scopes: this.scopes, ticker: this.ticker });
+    this.history = new History({
+      ...shared,
+      ticker: this.ticker,
+      sweeper: this.sweeper,
+      prepareChange: () => this.#checkLevel(LEVEL.history, 'history needs').then(() => this.#flushAll()),
+    });
     this.scheduler = new Scheduler({
       ...shared,
       take: ({ name: schedule, root, path }, name) =>
@@ -162,18 +180,16 @@ export class Snapshots {
   }
 
   /** A server of an earlier release stops at a command that it does not know. */
-  async #checkLevel(): Promise<void> {
+  async #checkLevel(level: number = LEVEL.epochs, needs = 'snapshots need'): Promise<void> {
     const { replica } = this.#c;
     await replica.readBarrier();
-    if (levelOf(await readCluster(replica.state)) >= LEVEL.epochs) return;
-    throw new FsError('EOPNOTSUPP', 'snapshots need cluster level 2; run: ringfs cluster upgrade');
+    if (levelOf(await readCluster(replica.state)) >= level) return;
+    throw new FsError('EOPNOTSUPP', `${needs} cluster level ${level}; run: ringfs cluster upgrade`);
   }
 
   /** Returns the value of the outcome. */
   async #propose(command: NonNullable<Command['body']>): Promise<number> {
     this.#c.lead.check();
-    const { result, value } = (await proposeCommand(this.#c.replica, command)).outcome;
-    if (result.body?.$case !== 'rejected') return value;
-    throw new FsError(errnoName(result.body.value.errno), result.body.value.detail);
+    return await proposeOrFail(this.#c.replica, command);
   }
 }

@@ -1,41 +1,53 @@
-import { concatBytes } from '../../../base/bytes.ts';
+import { Horizons } from '../../../core/namespace/history/horizons.ts';
+import { Judge } from '../../../core/namespace/history/judge.ts';
 import { PAST_TABLES } from '../../../core/namespace/history/keys.ts';
-import { lifetimeOf } from '../../../core/namespace/history/lifetime.ts';
-import type { Scopes } from '../../../core/namespace/history/scopes.ts';
+import { momentAfter } from '../../../core/namespace/history/moments.ts';
+import type { Scope, Scopes } from '../../../core/namespace/history/scopes.ts';
+import { Thinning } from '../../../core/namespace/history/thinning.ts';
 import { type KeyRange, tableRange } from '../../../core/namespace/keys.ts';
-import type { ForgottenRow } from '../../../gen/ringfs/v1/namespace.ts';
+import type { HistoryRow } from '../../../gen/ringfs/v1/rows.ts';
 import {
+  PAST_ROW_BYTES,
   SWEEP_CHECK_MS,
   SWEEP_HURRIED_PAUSE_FACTOR,
   SWEEP_PAGE_BYTES,
   SWEEP_PAGE_ROWS,
   SWEEP_PAUSE_FACTOR,
 } from '../limits.ts';
-import { proposeCommand } from '../propose.ts';
+import { proposeOrFail } from '../propose.ts';
 import type { Replica } from '../replica.ts';
 import type { Catalog } from './catalog.ts';
 import { Chore, type ChoreComponents } from './chore.ts';
+import type { Ticker } from './ticker.ts';
 
 export interface SweeperComponents extends ChoreComponents {
   readonly replica: Replica;
   readonly catalog: Catalog;
   readonly scopes: Scopes;
+  readonly ticker: Ticker;
 }
 
 type Row = readonly [key: Uint8Array, value: Uint8Array];
 
+/** What a pass has left. Another one finds nothing, unless `rows` or `limits` have changed. */
+interface Left {
+  readonly rows: number;
+  readonly historyBytes: number;
+  readonly limits: string;
+}
+
+const NOTHING_LEFT: Left = { rows: 0, historyBytes: 0, limits: '' };
+
 /**
- * Deletes the rows of the past that no snapshot needs: those of deleted snapshots, and those of
- * changes outside the directories of all snapshots. The rows have the whole state, so a pass may
- * end at any point.
+ * Deletes the rows of the past that neither history nor a snapshot needs. The rows have the whole
+ * state, so a pass may end at any point.
  */
 export class Sweeper {
   readonly #c: SweeperComponents;
   readonly #chore: Chore;
   /** The snapshots that the last whole pass began with need each row that died up to this index. */
   #judgedUpTo = 0;
-  /** The rows that this pass has left, if none were added meanwhile. */
-  #rowsLeft = 0;
+  #left = NOTHING_LEFT;
   #deletions = 0;
   #deletionsSwept = 0;
   /** Callers of `sweepNow` that wait. */
@@ -45,7 +57,7 @@ export class Sweeper {
     this.#c = components;
     this.#chore = new Chore(components, {
       intervalMs: SWEEP_CHECK_MS,
-      failure: 'rows of deleted snapshots could not be removed',
+      failure: 'rows of the past could not be removed',
       run: () => this.#consider(),
     });
   }
@@ -55,7 +67,7 @@ export class Sweeper {
     void this.#chore.wake();
   }
 
-  /** Resolves after a hurried pass, if one is needed. Never rejects. */
+  /** Resolves after a hurried pass. Never rejects. */
   async sweepNow(): Promise<void> {
     this.#waiting++;
     await this.#chore.wake();
@@ -68,61 +80,64 @@ export class Sweeper {
     this.wake();
   }
 
+  /** An estimate of the bytes in the rows that history keeps. */
+  historyBytes({ pastRows, moments }: HistoryRow): number {
+    if (moments === 0) return 0;
+    return this.#left.historyBytes + Math.max(0, pastRows - this.#left.rows) * PAST_ROW_BYTES;
+  }
+
   async #consider(): Promise<boolean> {
-    const { replica, catalog } = this.#c;
+    const { replica, catalog, ticker, scopes } = this.#c;
+    const { state: source } = replica;
     const index = replica.appliedIndex();
     const deletions = this.#deletions;
-    const { totals } = await catalog.read();
+    const { totals, retentions } = await catalog.read();
     if (deletions !== this.#deletionsSwept) this.#judgedUpTo = 0;
-    if (totals.pastRows > 0 && (this.#judgedUpTo === 0 || totals.pastRows !== this.#rowsLeft)) {
+    const oldest = totals.moments === 0 ? undefined : await momentAfter(source, 0);
+    const horizons = await Horizons.of(source, retentions, ticker.elapsedMs());
+    const limits = `${deletions}/${oldest?.index}/${horizons.key}`;
+    if (totals.pastRows === 0) this.#left = NOTHING_LEFT;
+    else if (totals.pastRows !== this.#left.rows || limits !== this.#left.limits || this.#waiting > 0) {
+      const listSnapshots = async (): Promise<readonly Scope[]> => (await catalog.read()).snapshots;
+      const thinning = new Thinning(source);
+      const judge = new Judge({ source, scopes, listSnapshots, horizons, thinning }, this.#judgedUpTo);
       let forgotten = 0;
-      for (const table of PAST_TABLES) forgotten += await this.#sweep(tableRange(table));
-      this.#judgedUpTo = index;
-      this.#rowsLeft = totals.pastRows - forgotten;
+      for (const table of PAST_TABLES) forgotten += await this.#sweep(judge, table);
+      this.#judgedUpTo = Math.min(index, oldest?.index ?? index);
+      this.#left = { rows: totals.pastRows - forgotten, historyBytes: judge.keptBytes, limits };
     }
     this.#deletionsSwept = deletions;
-    return totals.snapshots > 0;
+    return totals.snapshots + totals.keepSeconds + totals.moments > 0;
   }
 
   /** Returns the number of deleted rows. */
-  async #sweep({ gte, lt }: KeyRange): Promise<number> {
-    const { timers, signal } = this.#c;
+  async #sweep(judge: Judge, table: number): Promise<number> {
+    const { replica, timers, signal } = this.#c;
     let forgotten = 0;
-    for (let from = gte; ; ) {
+    for (let range = tableRange(table); ; ) {
       const startMs = timers.nowMs();
-      const page = await this.#page({ gte: from, lt });
+      const page = await this.#page(range);
       const last = page.at(-1);
       if (last === undefined) return forgotten;
-      forgotten += await this.#forgetAmong(page);
-      from = concatBytes([last[0], Uint8Array.of(0)]);
+      const rows = await judge.needless(page);
+      signal.throwIfAborted();
+      if (rows.length > 0) forgotten += await proposeOrFail(replica, { $case: 'forget', value: { rows } });
+      range = { ...range, lt: last[0] };
       const isHurried = this.#waiting > 0 || this.#deletions !== this.#deletionsSwept;
       const factor = isHurried ? SWEEP_HURRIED_PAUSE_FACTOR : SWEEP_PAUSE_FACTOR;
       await timers.sleep(Math.min(factor * (timers.nowMs() - startMs), SWEEP_CHECK_MS), signal);
     }
   }
 
+  /** The last rows of the range, in descending order. */
   async #page(range: KeyRange): Promise<Row[]> {
     const page: Row[] = [];
     let bytes = 0;
-    for await (const row of this.#c.replica.state.scan({ ...range, limit: SWEEP_PAGE_ROWS })) {
+    for await (const row of this.#c.replica.state.scan({ ...range, limit: SWEEP_PAGE_ROWS, reverse: true })) {
       page.push(row);
       bytes += row[1].length;
       if (bytes >= SWEEP_PAGE_BYTES) break;
     }
     return page;
-  }
-
-  async #forgetAmong(page: readonly Row[]): Promise<number> {
-    const { replica, catalog, scopes, signal } = this.#c;
-    // Read after the page. A snapshot that this list lacks is later than all of these rows.
-    const { snapshots } = await catalog.read();
-    const rows: ForgottenRow[] = [];
-    for (const [key, value] of page) {
-      const { died } = lifetimeOf(key, value);
-      if (died > this.#judgedUpTo && !(await scopes.need(snapshots, key, value))) rows.push({ key, died });
-    }
-    signal.throwIfAborted();
-    if (rows.length === 0) return 0;
-    return (await proposeCommand(replica, { $case: 'forget', value: { rows } })).outcome.value;
   }
 }

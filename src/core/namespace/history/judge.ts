@@ -1,0 +1,82 @@
+import { isDirectory } from '../../../base/posix.ts';
+import type { ForgottenRow } from '../../../gen/ringfs/v1/namespace.ts';
+import { inodeKey, TABLE } from '../keys.ts';
+import { ATTR } from '../rows.ts';
+import type { RowSource } from '../types.ts';
+import { type Horizons, NEVER } from './horizons.ts';
+import { copyKey } from './keys.ts';
+import { type Lifetime, lifetimeOf } from './lifetime.ts';
+import { momentAfter } from './moments.ts';
+import type { Scope, Scopes } from './scopes.ts';
+import type { Thinning } from './thinning.ts';
+
+type Row = readonly [key: Uint8Array, value: Uint8Array];
+
+export interface JudgeComponents {
+  readonly source: RowSource;
+  readonly scopes: Scopes;
+  readonly listSnapshots: () => Promise<readonly Scope[]>;
+  readonly horizons: Horizons;
+  readonly thinning: Thinning;
+}
+
+/**
+ * Finds the rows of the past that neither history nor a snapshot needs, for one pass over them.
+ *
+ * History keeps all directories back to its oldest moment, and chooses among the versions of other
+ * inodes. A row that depends on a version stays for as long as the version does. So a version is
+ * whole or absent, and a reader finds out which by reading it last.
+ */
+export class Judge {
+  /** Of the rows that history keeps. */
+  keptBytes = 0;
+  readonly #c: JudgeComponents;
+  readonly #judgedUpTo: number;
+  /** The last version that was found. Neighbouring rows mostly belong to the same. */
+  #version: Lifetime | undefined;
+
+  /** `judgedUpTo`: the snapshots are known to need each row that died up to this index. */
+  constructor(components: JudgeComponents, judgedUpTo = 0) {
+    this.#c = components;
+    this.#judgedUpTo = judgedUpTo;
+  }
+
+  /** The pages must have the versions in descending order of their keys. */
+  async needless(page: readonly Row[]): Promise<ForgottenRow[]> {
+    const { source, scopes, listSnapshots } = this.#c;
+    // Both are read after the page. A moment that they lack is later than all of these rows.
+    const snapshots = await listSnapshots();
+    const oldest = (await momentAfter(source, 0))?.index ?? NEVER;
+    const needless: ForgottenRow[] = [];
+    for (const [key, value] of page) {
+      const lifetime = lifetimeOf(key, value);
+      const { died } = lifetime;
+      if (died > oldest && (await this.historyNeeds(key, value, lifetime))) {
+        this.keptBytes += key.length + value.length;
+      } else if (died > this.#judgedUpTo && !(await scopes.need(snapshots, key, value))) {
+        needless.push({ key, died });
+      }
+    }
+    return needless;
+  }
+
+  /** For a row that died after the oldest moment. */
+  async historyNeeds([table]: Uint8Array, value: Uint8Array, lifetime: Lifetime): Promise<boolean> {
+    if (table === TABLE.pastDentry || table === TABLE.guard) return true;
+    if (table !== TABLE.pastInode) return await this.#hasVersion(lifetime);
+    const attr = ATTR.decode(value);
+    if (isDirectory(attr)) return true;
+    return (await this.#c.horizons.keep(attr, lifetime)) && (await this.#c.thinning.keeps(lifetime));
+  }
+
+  /** A version is copied no later than the rows that depend on it, so it cannot come afterwards. */
+  async #hasVersion(row: Lifetime): Promise<boolean> {
+    const overlaps = (version: Lifetime | undefined): boolean =>
+      version?.ino === row.ino && version.born < row.died && row.born < version.died;
+    if (overlaps(this.#version)) return true;
+    const key = inodeKey(row.ino);
+    const range = { gte: copyKey(key, row.born + 1), lt: copyKey(key, Number.MAX_SAFE_INTEGER), limit: 1 };
+    for await (const [copy, value] of this.#c.source.scan(range)) this.#version = lifetimeOf(copy, value);
+    return overlaps(this.#version);
+  }
+}

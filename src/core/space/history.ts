@@ -1,0 +1,34 @@
+import { GIB } from '../../base/limits.ts';
+
+/** When history must give way to the present (docs/internals/history.md). */
+
+/** History may use free space until a block node has less than this part of its capacity left. */
+const SHORT_PART = 0.2;
+const VERY_SHORT_PART = 0.1;
+/** History that takes less than this part of what is left is not worth dropping. */
+const WORTHWHILE_PART = 0.25;
+/** Rows of history slow down dumps, and a server that catches up. */
+const ROW_BYTES_MAX = 4 * GIB;
+
+/** `severe`: the last minutes go too. */
+export type Shortage = 'none' | 'mild' | 'severe';
+
+export interface HistorySpace {
+  /** Of each living block node. `heldBytes` is its part of the blocks that only the past has. */
+  readonly nodes: readonly {
+    readonly capacityBytes: number;
+    readonly leftBytes: number;
+    readonly heldBytes: number;
+  }[];
+  readonly rowBytes: number;
+  /** For more metadata. */
+  readonly roomBytes: number;
+}
+
+export function shortageOf({ nodes, rowBytes, roomBytes }: HistorySpace): Shortage {
+  const isBelow = (part: number): boolean =>
+    nodes.some((n) => n.leftBytes < part * n.capacityBytes && n.heldBytes > WORTHWHILE_PART * n.leftBytes);
+  if (isBelow(VERY_SHORT_PART) || rowBytes > Math.min(2 * ROW_BYTES_MAX, roomBytes)) return 'severe';
+  const isShort = isBelow(SHORT_PART) || rowBytes > Math.min(ROW_BYTES_MAX, WORTHWHILE_PART * roomBytes);
+  return isShort ? 'mild' : 'none';
+}
