@@ -10,6 +10,7 @@ import {
 } from '../../../src/gen/ringfs/v1/raft.ts';
 import type { KvWrite } from '../../../src/ports/kv-store.ts';
 import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
+import { carriesCommand } from '../../../src/server/meta/raft/applier.ts';
 import {
   decodeEntry,
   decodeHardState,
@@ -98,6 +99,8 @@ export class ClusterChecks {
   readonly #effective = new Map<string, number>();
   /** The state at each index, and the replica that reached it first. */
   readonly #states = new Map<number, { readonly sum: string; readonly by: string }>();
+  /** Indexes of entries without a command. They have no outcome, so the oracle learns of them late. */
+  readonly #withoutCommand = new Set<number>();
   readonly #delegations: DelegationCheck;
   /** The highest version of each inode in the answers to commits. */
   readonly #versions = new Map<number, number>();
@@ -159,6 +162,7 @@ export class ClusterChecks {
         continue;
       }
       const entry = decodeEntry(unseal(write.key, write.value));
+      if (!carriesCommand(entry)) this.#withoutCommand.add(entry.index);
       const previous = termAt(log, entry.index - 1);
       if (previous === undefined) continue;
       this.#check('log-matching', () => this.#oracle.stored(id, entry, previous));
@@ -228,7 +232,10 @@ export class ClusterChecks {
 
   /** Called when a client has learned that its commit took effect at `index`. */
   acknowledged(client: string, index: number): void {
-    if (index > this.#oracle.committedIndex) {
+    // A change that is answered ahead has the last index that its client has seen.
+    let known = this.#oracle.committedIndex;
+    while (this.#withoutCommand.has(known + 1)) known++;
+    if (index > known) {
       const message = `${client} received an answer for entry ${index}, but only ${this.#oracle.committedIndex} are committed`;
       this.#world.fail(new Violation('durability', message));
     }
