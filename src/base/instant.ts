@@ -22,3 +22,7 @@ export const msOfInstant = ({ sec, nsec }: Instant): number => sec * 1000 + Math
  * because Node.js takes a negative number for the present time.
  */
 export const utimesSeconds = (ms: number): string => String((ms + 0.001) / 1000);
+
+/** Such as `2026-01-31T17:00:00Z`. */
+export const utcText = ({ sec }: Pick<Instant, 'sec'>): string =>
+  `${new Date(sec * 1000).toISOString().slice(0, 19)}Z`;

@@ -18,6 +18,7 @@ import { addMcp } from './usage/mcp.ts';
 import { addMeta } from './usage/meta.ts';
 import { addMigrate } from './usage/migrate.ts';
 import { addMount } from './usage/mount.ts';
+import { addRetention } from './usage/retention.ts';
 import { addServer } from './usage/server.ts';
 import { addSnapshot } from './usage/snapshot.ts';
 import { addSync } from './usage/sync.ts';
@@ -54,6 +55,7 @@ export function program(): Command {
   addMount(root);
   addFiles(root);
   addSnapshot(root);
+  addRetention(root);
   addSync(root);
   addStatus(root);
   addDiagnosis(root);

@@ -7,6 +7,7 @@ export function noticesOf(servers: readonly ServerReport[]): readonly Finding[] 
   return [
     ...servers.flatMap(setBackNotice),
     ...servers.flatMap(graceNotice),
+    ...servers.flatMap(historyNotice),
     ...differentGraces(servers),
     ...servers.flatMap(suspensionNotice),
   ];
@@ -22,6 +23,11 @@ function setBackNotice({ id, raft }: ServerReport): readonly Finding[] {
 function suspensionNotice({ suspendedClients = 0 }: ServerReport): readonly Finding[] {
   if (suspendedClients === 0) return [];
   return [warning(`clients that a recovery has suspended: ${suspendedClients}`, 'see: ringfs client list')];
+}
+
+function historyNotice({ history }: ServerReport): readonly Finding[] {
+  if (history?.hasGivenWay !== true) return [];
+  return [warning('history is shorter than its retention, because space was short', 'add space')];
 }
 
 function graceNotice({ grace }: ServerReport): readonly Finding[] {

@@ -14,7 +14,7 @@ import type {
   SilentClient,
 } from '../../gen/ringfs/v1/admin.ts';
 import type { NodeInfo, ScrubStatus } from '../../gen/ringfs/v1/block.ts';
-import type { ClientCounts } from '../../gen/ringfs/v1/meta.ts';
+import type { ClientCounts, HistoryStatus } from '../../gen/ringfs/v1/meta.ts';
 import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
 import { modeName, type NodeMode } from './node-mode.ts';
 
@@ -45,6 +45,8 @@ export interface ServerReport {
   readonly clients?: ClientCounts | undefined;
   /** Only of the leader, and not for the key of a client. */
   readonly silentClients?: readonly SilentClient[] | undefined;
+  /** Only of the leader, and not for the key of a client. */
+  readonly history?: HistoryStatus | undefined;
   /** Only of the leader. */
   readonly grace?: GraceStatus | undefined;
   /** Only of the leader. */
@@ -118,6 +120,7 @@ export function reportOf(status: ServerStatus): ServerReport {
     content: status.content,
     clients: status.clients,
     silentClients: status.silentClients?.clients,
+    history: status.history,
     grace: status.grace,
     suspendedClients: status.suspendedClients,
     choices: status.choices,

@@ -13,6 +13,7 @@ import { withAddresses } from './status.ts';
 const PASS_TIMEOUT_MS = 600_000;
 const LOOK_TIMEOUT_MS = 30_000;
 
+const PAST = 'To delete the history, run: ringfs gc --history 0';
 const HELD = `Implausibly many blocks belong to no file, so they are not collected. If the metadata is old or
 wrong, restore the right one. To delete these blocks, run: ringfs gc --release
 `;
@@ -23,6 +24,7 @@ export interface GcFlags extends ClusterChoice {
   readonly now?: boolean;
   /** Seconds. */
   readonly olderThan?: number;
+  readonly history?: number;
   readonly json?: boolean;
 }
 
@@ -33,6 +35,7 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
   if (answering.length === 0) throw allDownError(servers);
   const dryRun = flags.dryRun === true;
   const olderThanMs = flags.now === true ? 0 : flags.olderThan && flags.olderThan * 1000;
+  const historyMs = flags.history && flags.history * 1000;
   // The leader goes first. The nodes can then free the space of the blocks that it has deleted.
   const leads = (server: (typeof servers)[number]): boolean =>
     (server.raft as { role?: string } | null)?.role === 'leader';
@@ -42,7 +45,7 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
   for (const { address } of order) {
     const reply = await requestGarbage(
       address,
-      { dryRun, release: flags.release, olderThanMs },
+      { dryRun, release: flags.release, olderThanMs, historyMs },
       dryRun ? LOOK_TIMEOUT_MS : PASS_TIMEOUT_MS,
     ).catch((error: unknown) => {
       if (error instanceof CallDenied) throw deniedError(error.message);
@@ -61,6 +64,10 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
     return;
   }
   process.stdout.write(`${clusterTable(cluster)}\n${nodeTable(nodes)}\n`);
+  const { history } = cluster;
+  if (history !== undefined && history.heldBytes > 0) {
+    process.stdout.write(`History and snapshots keep ${formatBytes(history.heldBytes)} more. ${PAST}\n`);
+  }
   if (cluster.held === true) process.stdout.write(HELD);
 }
 

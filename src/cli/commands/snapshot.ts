@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { type ErrnoName, FsError } from '../../base/errno.ts';
+import { instantOfMs, utcText } from '../../base/instant.ts';
 import { nameProblem } from '../../core/namespace/history/snapshots.ts';
 import { SCHEDULE_NAME_LENGTH_MAX } from '../../core/namespace/limits.ts';
 import { oldestFirst, type SnapshotInfo, Snapshots } from '../../library/snapshots.ts';
@@ -8,42 +8,25 @@ import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatDuration } from '../../text/duration.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
-import { type FileFlags, withFiles } from './files/session.ts';
+import { type Hints, NEEDS_KEY, PATHS, report, withHints } from './files/hints.ts';
+import type { FileFlags } from './files/session.ts';
 
 const SEE_LIST = 'see: ringfs snapshot list';
-const PATHS = 'paths begin at the root of the RingFS tree; see: ringfs ls /';
-const NEEDS_KEY = 'this needs the key of the cluster; name its file with --key';
-
-type Hints = Partial<Record<ErrnoName, string>>;
 
 /** Runs `work` with the snapshots of the user's cluster. Throws CliError. */
-function withSnapshots(
+const withSnapshots = (
   flags: FileFlags,
   hints: Hints,
   work: (snapshots: Snapshots, client: TreeClient) => Promise<void>,
-): Promise<void> {
-  return withFiles(flags, async ({ client, owner }) => {
-    try {
-      await work(new Snapshots(client, owner), client);
-    } catch (error) {
-      if (!(error instanceof FsError) || hints[error.code] === undefined) throw error;
-      const place = error.path === undefined ? '' : `${error.path}: `;
-      throw new CliError(printable(`${place}${error.reason}`), hints[error.code]);
-    }
-  });
-}
+): Promise<void> =>
+  withHints(flags, hints, ({ client, owner }) => work(new Snapshots(client, owner), client));
 
 function checkName(name: string, lengthMax?: number): void {
   const problem = nameProblem(name, lengthMax);
   if (problem !== undefined) throw usageError(`'${printable(name)}' is no name: ${problem}`);
 }
 
-function report(flags: FileFlags, json: object, line: string): void {
-  if (flags.json === true) printJson(json);
-  else process.stdout.write(`${printable(line)}\n`);
-}
-
-const timeText = (time: Date): string => `${time.toISOString().slice(0, 19)}Z`;
+const timeText = (time: Date): string => utcText(instantOfMs(time.getTime()));
 
 export async function runCreate(
   path: string,
@@ -126,7 +109,14 @@ export async function runRestore(
 export async function runDelete(names: readonly string[], flags: FileFlags): Promise<void> {
   await withSnapshots(flags, { ENOENT: SEE_LIST, EACCES: NEEDS_KEY }, async (_, { meta: { snapshots } }) => {
     const found = [];
-    for (const name of new Set(names)) found.push(await snapshots.find(name));
+    for (const name of new Set(names)) {
+      const snapshot = await snapshots.find(name);
+      // A time finds a moment of history.
+      if (snapshot.name !== name || nameProblem(name) !== undefined) {
+        throw new CliError(`there is no snapshot ${printable(name)}`, SEE_LIST);
+      }
+      found.push(snapshot);
+    }
     for (const snapshot of found) await snapshots.delete(snapshot);
     const deleted = found.map(({ name }) => name);
     report(flags, { deleted }, `deleted: ${deleted.join(', ')}`);

@@ -1,6 +1,7 @@
 import { drainFinding, silentClientFindings } from '../../admin/health/cluster-findings.ts';
 import { type ClusterReport, clusterReport, type ServerReport } from '../../admin/health/cluster-report.ts';
 import { lineOf } from '../../admin/health/finding.ts';
+import { historyLine } from '../../admin/health/history-line.ts';
 import { noticesOf } from '../../admin/health/notices.ts';
 import { allDownError, isRejection } from '../../admin/no-servers.ts';
 import type { ClusterChoice } from '../../daemon/cluster-choice.ts';
@@ -83,6 +84,7 @@ function notesOn(report: ClusterReport): string[] {
   const { servers, unusedAddresses } = report;
   return [
     ...contentNotes(servers),
+    ...servers.flatMap(({ history }) => (history === undefined ? [] : [historyLine(history)])),
     ...servers.flatMap(clientNotes),
     ...servers.flatMap(silentClientFindings).map(lineOf),
     ...servers.flatMap(drainFinding).map(lineOf),

@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander';
 import { parseDuration } from '../../text/duration.ts';
 import { parseAddresses, parsePeer, parseServerId } from '../../text/values.ts';
 import { askingLeader, commands, json, lazily, ofCluster, SERVERS_HELP, scratch, servers } from './common.ts';
+import { parseKeep } from './retention.ts';
 
 const FSCK_HELP = `
 Exit status: 0 nothing is wrong, 1 damage was found and all of it repaired,
@@ -33,6 +34,11 @@ export function addStatus(root: Command): void {
     .addOption(
       new Option('--older-than <time>', 'the same for data that was deleted this long ago, such as 3d')
         .argParser(parseDuration)
+        .conflicts('dryRun'),
+    )
+    .addOption(
+      new Option('--history <time>', 'first delete the history that is older, such as 1h; 0 for all of it')
+        .argParser(parseKeep)
         .conflicts('dryRun'),
     )
     .option('--release', 'delete the blocks that were held back because implausibly many belong to no file')

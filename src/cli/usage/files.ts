@@ -35,7 +35,10 @@ export function addFiles(root: Command): void {
   addChanging(add);
   addSearching(add);
   for (const command of root.commands.filter((each) => READERS.includes(each.name()))) {
-    command.option('--at <snapshot>', 'read this snapshot; paths begin at its directory');
+    command.option(
+      '--at <when>',
+      'read the past: a time such as -2h or 2026-01-31T17:00 (UTC), or a snapshot, at whose directory paths then begin',
+    );
   }
 }
 

@@ -17,10 +17,11 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
     'du',
     'find',
   ],
+  'The past:': ['snapshot', 'retention'],
   'Folders and other programs:': ['sync', 'conflicts', 'mcp'],
   'Watch and diagnose:': ['status', 'top', 'doctor', 'bench', 'sessions', 'profile', 'debug'],
   'Run a cluster:': ['server', 'cluster', 'node', 'key', 'client'],
-  'Maintain and repair:': ['snapshot', 'gc', 'fsck', 'meta', 'migrate'],
+  'Maintain and repair:': ['gc', 'fsck', 'meta', 'migrate'],
   'This program:': ['version', 'completion', 'help'],
 };
 

@@ -30,10 +30,11 @@ Mount options:
                        mounted already. cp and mv from one to the other do not notice
                        when source and target are one file, and can destroy it; see
                        docs/start/mounting.md
-  at=SNAPSHOT          mount this snapshot, read-only, in place of the present; other
-                       users get in only with allow_other, and then by the old rights
+  at=WHEN              mount a snapshot, or a time such as -2h or 2026-01-31T17:00 (UTC),
+                       read-only; other users get in only with allow_other, and then by
+                       the old rights
   snapdir=NAME, nosnapdir
-                       the hidden directory that has the snapshots of each directory, or
+                       the hidden directory that has the past of each directory, or
                        none (default: .snapshots)
   key=FILE             key of this client, or of the cluster (default: RINGFS_KEY_FILE)
   log=FILE             default: standard error with --foreground; in the background

@@ -200,8 +200,14 @@ export class GatewayProcess implements MetricsSource {
     const members = this.#client?.meta.servers.members ?? [];
     const addresses = members.length > 0 ? members : this.#options.addresses;
     const report = await clusterReport(addresses.map((address) => ({ id: address, address })));
-    // Every client of the gateway reads the report. It must not name the machines of the others.
-    return { ...report, servers: report.servers.map((server) => ({ ...server, silentClients: undefined })) };
+    // Every client of the gateway reads the report. It must not name the machines of the others,
+    // or directories.
+    const servers = report.servers.map(({ history, ...server }) => ({
+      ...server,
+      silentClients: undefined,
+      history: history && { ...history, retentions: history.retentions.map((r) => ({ ...r, path: '' })) },
+    }));
+    return { ...report, servers };
   }
 
   async #createS3({ root, keysFile }: S3Options): Promise<HttpServer> {

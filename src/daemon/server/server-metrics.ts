@@ -1,6 +1,7 @@
 import { LatencyHistogram, type LatencySnapshot, type RequestSnapshot } from '../../base/request-stats.ts';
 import type { KeyStatus, RaftStatus, ServerStatus } from '../../gen/ringfs/v1/admin.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
+import type { HistoryStatus } from '../../gen/ringfs/v1/meta.ts';
 import { counter, flag, gauge, type MetricFamily, requestFamilies } from '../../ports/metrics.ts';
 import type { MetaServerStats } from '../../server/meta/meta-server.ts';
 import type { RaftCountersSnapshot } from '../../server/meta/raft/raft-counters.ts';
@@ -20,13 +21,14 @@ export interface ServerMetricsInput {
 
 /** All metrics of a server. docs/operate/metrics.md explains each name. */
 export function serverMetrics({ status, meta, blockRequests }: ServerMetricsInput): MetricFamily[] {
-  const { id, version, clusterId, roles, raft, block, keys, metadataRoomBytes } = status;
+  const { id, version, clusterId, roles, raft, block, keys, metadataRoomBytes, history } = status;
   const labels = { id, version, cluster_id: clusterId, roles: roles.join(',') };
   return [
     gauge('ringfs_server_info', 'Identity of this server; always 1', [{ labels, value: 1 }]),
     gauge('ringfs_healthy', '1 if ringfs status shows the health ok', flag(status.health === 'ok')),
     ...(keys === undefined ? [] : keyMetrics(keys)),
     ...(raft === undefined ? [] : raftMetrics(raft)),
+    ...(history === undefined ? [] : historyMetrics(history)),
     ...(metadataRoomBytes === undefined
       ? []
       : [gauge('ringfs_meta_room_bytes', 'Room for more metadata on this disk', metadataRoomBytes)]),
@@ -52,6 +54,21 @@ const keyMetrics = ({ certificateExpiresSec, plainConnections }: KeyStatus): Met
     certificateExpiresSec,
   ),
   gauge('ringfs_plain_connections', 'Open connections without keys', plainConnections),
+];
+
+const historyMetrics = ({ oldest, heldBytes, rowBytes, hasGivenWay }: HistoryStatus): MetricFamily[] => [
+  gauge(
+    'ringfs_history_oldest_timestamp_seconds',
+    'On the leader: the oldest moment; 0 if none',
+    oldest?.sec ?? 0,
+  ),
+  gauge('ringfs_history_held_bytes', 'On the leader: blocks that only history and snapshots have', heldBytes),
+  gauge('ringfs_history_row_bytes', 'On the leader: estimate of the metadata of history', rowBytes),
+  gauge(
+    'ringfs_history_given_way',
+    'On the leader: 1 if lack of space has shortened history',
+    flag(hasGivenWay),
+  ),
 ];
 
 function raftMetrics(raft: RaftStatus): MetricFamily[] {

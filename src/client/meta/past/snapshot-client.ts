@@ -4,7 +4,12 @@ import type { Random } from '../../../base/random.ts';
 import { momentName } from '../../../core/namespace/history/moments.ts';
 import { WHEN_EXAMPLES } from '../../../core/namespace/history/when.ts';
 import { SNAPSHOT_NAME_LENGTH_MAX, SNAPSHOT_REQUEST_BYTES } from '../../../core/namespace/limits.ts';
-import type { ChangeRetention, ChangeSnapshots, SnapshotList } from '../../../gen/ringfs/v1/meta.ts';
+import type {
+  ChangeRetention,
+  ChangeSnapshots,
+  HistoryStatus,
+  SnapshotList,
+} from '../../../gen/ringfs/v1/meta.ts';
 import type { Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { PastService, SnapshotFilter, SnapshotService } from '../../../ports/snapshots.ts';
 import type { ClientState } from '../client-state.ts';
@@ -58,6 +63,13 @@ export class SnapshotClient implements SnapshotService {
       if (isUnknownRequest(error)) return NONE;
       throw withoutRepeatedCode(error);
     }
+  }
+
+  /** Throws EOPNOTSUPP for a client with a path, and if the servers are too old. */
+  async history(signal?: AbortSignal): Promise<HistoryStatus> {
+    const { history } = await this.overview({}, signal);
+    if (history !== undefined) return history;
+    throw new FsError('EOPNOTSUPP', 'this key has a path, or the leader is of a RingFS without history');
   }
 
   async hasPast(ino: Ino, signal?: AbortSignal): Promise<boolean> {

@@ -1,5 +1,5 @@
 import { FsError } from '../../../base/errno.ts';
-import { type Instant, instantOfMs, isBefore, msOfInstant } from '../../../base/instant.ts';
+import { instantOfMs, isBefore, msOfInstant, utcText } from '../../../base/instant.ts';
 import { DIRECTORY_WALK_MAX } from '../../../base/limits.ts';
 import { momentAfter, momentAt, readMoment } from '../../../core/namespace/history/moments.ts';
 import { readHistory } from '../../../core/namespace/history/read.ts';
@@ -16,8 +16,6 @@ export interface HistoryComponents extends ExpiryComponents {
   /** Throws FsError if the cluster cannot have history. Has all mounts send their changes. */
   readonly prepareChange: () => Promise<unknown>;
 }
-
-const timeText = (time: Instant): string => `${new Date(msOfInstant(time)).toISOString().slice(0, 19)}Z`;
 
 /**
  * The moments and retentions, for one term of the leader. The methods throw FsError, and what
@@ -49,7 +47,7 @@ export class History {
     const time = 'time' in when ? when.time : instantOfMs(Math.floor(nowMs - when.agoSeconds * 1000));
     const aheadMs = msOfInstant(time) - nowMs;
     if (aheadMs > CLOCK_SKEW_MS_MAX) {
-      const now = timeText(timers.wallTime());
+      const now = utcText(timers.wallTime());
       throw new FsError(
         'ENOENT',
         `that time has not come: it is ${now}, and a time without an offset is UTC`,
@@ -82,6 +80,9 @@ export class History {
     const { retentions } = await catalog.read();
     const root = await this.#rootOf(path, keepSeconds === undefined ? retentions : []);
     const others = retentions.filter((retention) => retention.root !== root);
+    if (keepSeconds === undefined && others.length === retentions.length) {
+      throw new FsError('ENOENT', 'the directory has no retention of its own', { path });
+    }
     const after = keepSeconds ?? (await this.#keepSecondsOf(root, others));
     if (!force && after < (await this.#keepSecondsOf(root, retentions))) {
       throw new FsError('EBUSY', 'that is a shorter time, so the older past would be deleted', { path });
@@ -128,7 +129,7 @@ export class History {
     if (oldest?.time === undefined) {
       throw new FsError('ENOENT', 'the cluster keeps no history; see: ringfs retention');
     }
-    const from = timeText({ sec: oldest.time.sec + 1, nsec: 0 });
+    const from = utcText({ sec: oldest.time.sec + 1 });
     throw new FsError('ENOENT', `${problem}; history begins at ${from}, with @${oldest.index}`);
   }
 }

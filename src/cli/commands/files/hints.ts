@@ -1,0 +1,34 @@
+import { type ErrnoName, FsError } from '../../../base/errno.ts';
+import { CliError } from '../../../text/cli-error.ts';
+import { printJson } from '../../../text/output.ts';
+import { printable } from '../../../text/terminal-text.ts';
+import { type FileFlags, type Session, withFiles } from './session.ts';
+
+export const PATHS = 'paths begin at the root of the RingFS tree; see: ringfs ls /';
+export const NEEDS_KEY = 'this needs the key of the cluster; name its file with --key';
+
+/** What to do about an error. */
+export type Hints = Partial<Record<ErrnoName, string>>;
+
+/** `withFiles` for a command that knows remedies. Throws CliError. */
+export function withHints(
+  flags: FileFlags,
+  hints: Hints,
+  work: (session: Session) => Promise<void>,
+): Promise<void> {
+  return withFiles(flags, async (session) => {
+    try {
+      await work(session);
+    } catch (error) {
+      if (!(error instanceof FsError) || hints[error.code] === undefined) throw error;
+      const place = error.path === undefined ? '' : `${error.path}: `;
+      throw new CliError(printable(`${place}${error.reason}`), hints[error.code]);
+    }
+  });
+}
+
+/** Prints the result of a command, as JSON or as one line. */
+export function report(flags: FileFlags, json: object, line: string): void {
+  if (flags.json === true) printJson(json);
+  else process.stdout.write(`${printable(line)}\n`);
+}
