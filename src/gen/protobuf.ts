@@ -1,4 +1,4 @@
-import { BinaryReader as FullReader, BinaryWriter as FullWriter } from '@bufbuild/protobuf/wire';
+import { BinaryReader as FullReader, BinaryWriter as FullWriter, WireType } from '@bufbuild/protobuf/wire';
 import { rangeToBinary } from '../base/bytes.ts';
 import { KIB, MIB } from '../base/limits.ts';
 
@@ -229,7 +229,13 @@ export class BinaryReader {
     return rangeToBinary(bytes, end - length, end);
   }
 
+  /** Rows with a stamp have two messages, so each decoder skips the fields of the other. */
   skip(wireType: number): void {
+    if (wireType === WireType.Varint && this.#varint() >= 0) return;
+    if (wireType === WireType.LengthDelimited) {
+      this.bytes();
+      return;
+    }
     const reader = this.#fullReader(this.pos);
     reader.skip(wireType);
     this.pos = reader.pos;

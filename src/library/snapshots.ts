@@ -1,14 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { posix } from 'node:path';
 import { FsError } from '../base/errno.ts';
-import type { Ino } from '../base/ids.ts';
 import { msOfInstant } from '../base/instant.ts';
 import type { CallOptions } from '../client/files/call-options.ts';
 import { failedAt } from '../client/files/failed-at.ts';
-import { removeTree } from '../client/files/remove-tree.ts';
 import { attrAt, resolve } from '../client/files/resolve.ts';
 import { type FilePath, pathText, rootedPath, treePath } from '../client/files/tree-path.ts';
-import { type RestoreSums, restore } from '../client/vfs/past/restore.ts';
+import { restore } from '../client/vfs/restore/restore.ts';
+import type { RestoreSums } from '../client/vfs/restore/tree-builder.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import type { Entry } from '../ports/file-system.ts';
 import type { TreeClient } from './tree-client.ts';
@@ -103,16 +102,11 @@ export class Snapshots {
       ...this.#owner,
       name: Buffer.from(`.ringfs-restore-${randomBytes(6).toString('hex')}`),
     };
-    try {
-      return {
-        ...(await restore({ past, present, signal, onProgress }, source, target, staging)),
-        to: pathText(to),
-      };
-    } catch (thrown) {
-      // The first error says more than that of the clean-up.
-      await this.#remove({ parent: target.parent, name: staging.name }).catch(() => undefined);
-      return failedAt(to, signal)(thrown);
-    }
+    const components = { past, present, signal, onProgress };
+    const { files, directories, bytes } = await restore(components, source, target, staging).catch(
+      failedAt(to, signal),
+    );
+    return { files, directories, bytes, to: pathText(to) };
   }
 
   async #freeEntry(path: FilePath, signal: AbortSignal | undefined): Promise<Entry> {
@@ -126,13 +120,5 @@ export class Snapshots {
       throw new FsError('EEXIST', 'it exists, and a restore replaces nothing');
     }
     return entry;
-  }
-
-  async #remove(entry: Entry): Promise<void> {
-    const { meta, files } = this.#client;
-    const directory = await meta.lookup(entry.parent, entry.name);
-    if (directory === undefined) return;
-    const ctx = { caller: { ...this.#owner, pid: 0 } };
-    await removeTree(ctx, { meta, files }, { ...entry, ino: directory.ino as Ino }, Number.POSITIVE_INFINITY);
   }
 }

@@ -10,9 +10,10 @@ import { parseArgs } from 'node:util';
 import { EMPTY_BYTES } from '../../src/base/bytes.ts';
 import { type Ino, ROOT_INO } from '../../src/base/ids.ts';
 import type { MetaClient } from '../../src/client/meta/meta-client.ts';
-import { OpQueue } from '../../src/client/vfs/past/op-queue.ts';
-import { restore } from '../../src/client/vfs/past/restore.ts';
+import { OpQueue } from '../../src/client/vfs/restore/op-queue.ts';
+import { restore } from '../../src/client/vfs/restore/restore.ts';
 import * as op from '../support/namespace/namespace-ops.ts';
+import { until } from '../support/processes/test-cluster.ts';
 import { BenchServers, percentile, rounded } from './bench-servers.ts';
 
 const FILES_PER_DIRECTORY = 1_000;
@@ -63,6 +64,8 @@ async function measure(meta: MetaClient, files: number): Promise<object> {
     takeMs.push(await msOf(() => meta.snapshots.take(`s${i}`, '/tree', true)));
   }
   const removedBesideSnapshotPerS = await perSecond(() => remove(meta));
+  // Otherwise the figure depends on how much of the removal's work is still to be done.
+  await until('the orphans are deleted', async () => (await meta.statfs()).inodes === 1 || undefined);
   const past = meta.snapshots.open(await meta.snapshots.find('s0'));
   const [target, staging] = [
     { parent: ROOT_INO, name: op.bytes('tree') },

@@ -38,9 +38,14 @@ export class Scopes {
    */
   async has(scope: Scope, ino: number, ifUnknown: boolean): Promise<boolean> {
     const attr = await this.#attrAt(scope, ino);
-    if (attr === undefined || attr.nlink === 0) return false;
+    return attr !== undefined && (await this.hasInode(scope, attr, ifUnknown));
+  }
+
+  /** `has` for the attributes that the inode had at the moment. */
+  async hasInode(scope: Scope, attr: Attr, ifUnknown: boolean): Promise<boolean> {
+    if (attr.nlink === 0) return false;
     if (scope.root === ROOT_INO) return true;
-    if (isDirectory(attr)) return await this.#hasDirectory(scope, ino, ifUnknown);
+    if (isDirectory(attr)) return await this.#hasDirectory(scope, attr.ino, ifUnknown);
     const directories = directoriesOf(attr);
     for (const directory of directories) {
       if (await this.#hasDirectory(scope, directory.ino, ifUnknown)) return true;

@@ -7,8 +7,16 @@ import { bornOfBytes } from './lifetime.ts';
 type Row = readonly [key: Uint8Array, value: Uint8Array];
 type Range = Parameters<RowSource['scan']>[0];
 
+interface WantedCopy extends Pick<Range, 'gte' | 'lt'> {
+  /** The place of the live key in the request. */
+  readonly at: number;
+  readonly key: Uint8Array;
+}
+
 /** Live rows that a scan reads before it looks for their copies. */
 const PAGE_ROWS = 256;
+/** A new scan costs about as much as reading so many rows. */
+const SKIPPED_ROWS_MAX = 16;
 
 /**
  * The inodes, entries, chunks and extended attributes as they were at a moment. So read.ts reads
@@ -33,8 +41,38 @@ export class View implements RowSource {
 
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
     const values = await this.#source.getMany(keys);
-    for (const [at, key] of keys.entries()) values[at] = await this.#rowAt(key, values[at]);
+    const wanted: WantedCopy[] = [];
+    for (const [at, key] of keys.entries()) {
+      if (values[at] !== undefined && this.#isOld(key, values[at])) continue;
+      values[at] = undefined;
+      wanted.push({ at, key, ...this.#laterCopies(key) });
+    }
+    wanted.sort((a, b) => compareBytes(b.gte, a.gte));
+    while (wanted.length > 0) await this.#takeCopies(wanted, values);
     return values;
+  }
+
+  /**
+   * Finds the copies of the last elements of `wanted` with one scan, and removes these elements.
+   * The files of a directory are mostly neighbours.
+   */
+  async #takeCopies(wanted: WantedCopy[], values: (Uint8Array | undefined)[]): Promise<void> {
+    let skipped = 0;
+    for await (const [copy, value] of this.#source.scan({ gte: wanted.at(-1)!.gte, lt: wanted[0]!.lt })) {
+      skipped++;
+      while (wanted.length > 0 && compareBytes(copy, wanted.at(-1)!.gte) >= 0) {
+        const { at, key, lt } = wanted.pop()!;
+        if (compareBytes(copy, lt) < 0 && this.#isOld(key, value)) values[at] = value;
+        skipped = 0;
+      }
+      if (wanted.length === 0 || skipped > SKIPPED_ROWS_MAX) return;
+    }
+    wanted.length = 0;
+  }
+
+  /** The copies of a row that were made after the moment. Only the first one can cover it. */
+  #laterCopies(key: Uint8Array): Pick<Range, 'gte' | 'lt'> {
+    return { gte: copyKey(key, this.#moment), lt: copyKey(key, Number.MAX_SAFE_INTEGER) };
   }
 
   /** For the entries of one directory, or the chunks of one file. */
@@ -61,7 +99,7 @@ export class View implements RowSource {
 
   async #rowAt(key: Uint8Array, live: Uint8Array | undefined): Promise<Uint8Array | undefined> {
     if (live !== undefined && this.#isOld(key, live)) return live;
-    const range = { gte: copyKey(key, this.#moment), lt: copyKey(key, Number.MAX_SAFE_INTEGER), limit: 1 };
+    const range = { ...this.#laterCopies(key), limit: 1 };
     for await (const [, value] of this.#source.scan(range)) if (this.#isOld(key, value)) return value;
     return undefined;
   }

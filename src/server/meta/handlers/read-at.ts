@@ -2,6 +2,7 @@ import { FsError } from '../../../base/errno.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { momentName } from '../../../core/namespace/history/moments.ts';
 import { View } from '../../../core/namespace/history/view.ts';
+import { chunkKey } from '../../../core/namespace/keys.ts';
 import {
   findAttrs,
   getattr,
@@ -11,9 +12,10 @@ import {
   lookup,
   readdir,
 } from '../../../core/namespace/read.ts';
+import { CHUNK } from '../../../core/namespace/rows.ts';
 import { inodesRead } from '../../../core/rules/subtree.ts';
-import type { ReadAt, ReadAtReply } from '../../../gen/ringfs/v1/meta.ts';
-import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type { FileStart, ReadAt, ReadAtReply } from '../../../gen/ringfs/v1/meta.ts';
+import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
 import { outcomeOf, unwrap } from '../outcome.ts';
 import { scopeOf } from '../snapshots/scope-of.ts';
@@ -32,12 +34,18 @@ export async function readAt(ctx: SessionContext, request: ReadAt): Promise<Read
   const scope = await scopeOf(ctx, await requireSnapshot(ctx, request));
   if (scope === undefined) throw gone(request);
   const view = new View(replica.state, scope.moment);
-  const read = await withoutGaps(view, request.read!);
-  const inos = inodesRead(read);
+  const read = request.read!;
+  const attrs = await findAttrs(view, inodesRead(read));
+  const inos = attrs.map(({ ino }) => ino);
+  // Files that a client only reads ahead must not fail its read.
+  const needed = read.$case === 'getChunks' ? [read.value.ino] : inodesRead(read);
+  if (!needed.every((ino) => inos.includes(ino))) throw lacks(request);
   // The sweeper keeps a file whose place is not known. A client with a path must not have it.
   const ifUnknown = ctx.rights?.subtree === undefined;
-  for (const ino of inos) if (!(await lead.snapshots.scopes.has(scope, ino, ifUnknown))) throw lacks(request);
-  const outcome = await outcomeOf(answer(ctx, view, read));
+  for (const attr of attrs) {
+    if (!(await lead.snapshots.scopes.hasInode(scope, attr, ifUnknown))) throw lacks(request);
+  }
+  const outcome = await outcomeOf(answer(ctx, view, read, attrs));
   // Rows are forgotten one by one, but only after their version, or after their moment.
   const isWhole = !isMoment(request) || (await findAttrs(view, inos)).length === inos.length;
   await requireSnapshot(ctx, request);
@@ -63,11 +71,10 @@ async function requireSnapshot({ lead }: SessionContext, request: ReadAt): Promi
   return snapshot;
 }
 
-/** Files that a client only reads ahead must not fail its read. */
-async function withoutGaps(view: View, read: Read): Promise<Read> {
-  if (read.$case !== 'getChunks' || read.value.nextFiles.length === 0) return read;
-  const nextFiles = (await findAttrs(view, read.value.nextFiles)).map(({ ino }) => ino);
-  return { ...read, value: { ...read.value, nextFiles } };
+/** The past does not change, so the attributes need not be read again. */
+async function startsOf(view: View, files: readonly Attr[]): Promise<FileStart[]> {
+  const rows = await view.getMany(files.map(({ ino }) => chunkKey(ino, 0)));
+  return files.map((attr, at) => ({ attr, chunk: rows[at] && CHUNK.decode(rows[at]) }));
 }
 
 /** In the past no entry changes. So a name without an inode is that of a forgotten version. */
@@ -76,8 +83,13 @@ function asGap(error: unknown): never {
   throw new FsError('ENODATA', 'this version of the file was not kept; see: ringfs history');
 }
 
-/** `leased` lets the client keep the answer. */
-async function answer(ctx: SessionContext, view: View, read: Read): Promise<ReadAtReply['read']> {
+/** `attrs` are those of the inodes that `read` names. `leased` lets the client keep the answer. */
+async function answer(
+  ctx: SessionContext,
+  view: View,
+  read: Read,
+  attrs: readonly Attr[],
+): Promise<ReadAtReply['read']> {
   const { $case, value } = read;
   switch ($case) {
     case 'lookup': {
@@ -93,7 +105,8 @@ async function answer(ctx: SessionContext, view: View, read: Read): Promise<Read
     }
     case 'getChunks': {
       checkChunkRange(value);
-      const reply = { ...(await layoutsIn(view, value)), leased: true };
+      const layout = await layoutsIn(view, { ...value, nextFiles: [] });
+      const reply = { ...layout, nextFiles: await startsOf(view, attrs.slice(1)), leased: true };
       return { $case, value: ctx.rights?.subtree === undefined ? reply : await hidePacks(ctx, reply) };
     }
     case 'getXattr':

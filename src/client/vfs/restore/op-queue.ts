@@ -1,4 +1,4 @@
-import { COMMAND_BYTES_MAX } from '../../../base/limits.ts';
+import { COMMAND_BYTES_MAX, INLINE_BYTES_MAX } from '../../../base/limits.ts';
 import { RELATIVE_INO_MAX } from '../../../core/namespace/limits.ts';
 import { extentsSentBy } from '../../../core/namespace/operations.ts';
 import { isCostly } from '../../../core/rules/commit.ts';
@@ -9,6 +9,13 @@ import type { MetaService } from '../../../ports/meta-service.ts';
 /** Nothing else is applied during a commit, so this is well below what a commit may have. */
 const OPS_MAX = 384;
 const BYTES_MAX = COMMAND_BYTES_MAX / 2;
+
+/** A small file has one operation for each extent, and three for its inode, size and times. */
+export const SMALL_FILE_EXTENTS_MAX = 8;
+const SMALL_FILE = {
+  ops: SMALL_FILE_EXTENTS_MAX + 3,
+  bytes: (SMALL_FILE_EXTENTS_MAX + 1) * INLINE_BYTES_MAX,
+};
 
 /**
  * An inode that a queued operation makes. Until its commit, the number refers to that operation.
@@ -43,6 +50,17 @@ export class OpQueue {
     const made = { ino: RELATIVE_INO_MAX - (this.#ops.length - 1) };
     this.#made.push(made);
     return made;
+  }
+
+  /** The operations of the next file will be in one commit, so that it appears whole. */
+  async makeRoomForSmallFile(): Promise<void> {
+    const { bytes, extents, costly } = this.#used;
+    const hasRoom =
+      this.#ops.length + SMALL_FILE.ops <= OPS_MAX &&
+      bytes + SMALL_FILE.bytes <= BYTES_MAX &&
+      extents + SMALL_FILE_EXTENTS_MAX <= EXTENTS_PER_COMMIT_MAX &&
+      costly < COSTLY_OPS_PER_COMMIT_MAX;
+    if (!hasRoom) await this.flush();
   }
 
   /** Throws what `MetaService.commit` throws. */

@@ -1,0 +1,143 @@
+import { EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { CHUNK_SIZE_BYTES } from '../../../base/limits.ts';
+import { isDirectory, S_IFDIR, S_ISGID } from '../../../base/posix.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import { pairedEntries, pathBelow, type TreeEntry } from './entries.ts';
+import { SMALL_FILE_EXTENTS_MAX } from './op-queue.ts';
+import { type RestoreComponents, type RestoreOutcome, refuseGaps } from './restore.ts';
+import { PAGE_ENTRIES, type SourceEntry } from './source-tree.ts';
+import { Staging, type StagingName } from './staging.ts';
+import { Survey } from './survey.ts';
+import { type RestoreSums, TreeBuilder, withTimes } from './tree-builder.ts';
+
+/** A directory as it was, and the one that has its path now. */
+interface Pair {
+  readonly old: Attr;
+  readonly now: Attr;
+  readonly path: Uint8Array;
+}
+
+interface Visitor {
+  /** Entries that the present directory lacks. */
+  lacks(pair: Pair, entries: readonly TreeEntry[]): Promise<void>;
+  /** The present directory has no name that the old one lacks. */
+  hasNoOthers?(pair: Pair, hasLacked: boolean): Promise<void>;
+}
+
+/**
+ * Brings back what a directory had and lacks now, at any depth. All that exists stays as it is.
+ * Each missing file or tree appears at once. After a failure, another call does the rest. Throws
+ * GapsError before it changes anything, and FsError.
+ */
+export async function fillIn(
+  components: RestoreComponents,
+  old: Attr,
+  now: Attr,
+  stagingName: StagingName,
+): Promise<RestoreOutcome> {
+  const { past, present, signal, path = EMPTY_BYTES, onProgress } = components;
+  const top = { old, now, path };
+  const survey = new Survey(past, signal);
+  await compare(components, top, stagingName.name, {
+    async lacks(pair, entries) {
+      for (const entry of entries) await survey.add(entry, pathBelow(pair.path, entry.name));
+    },
+  });
+  refuseGaps(survey, components);
+  const staging = new Staging(present, now, stagingName, signal);
+  const { queue } = staging;
+  const onCopied = (sums: RestoreSums): void => onProgress?.(sums, survey.entries);
+  const builder = new TreeBuilder({ ...components, onCopied, survivorOf: survivorIn(components) }, queue);
+  let topAsBefore = false;
+  const visitor: Visitor = {
+    async lacks(pair, entries) {
+      for (const entry of await builder.source.withContent(entries))
+        await place(builder, staging, entry, pair.now);
+    },
+    async hasNoOthers(pair, hasLacked) {
+      if (pair === top) topAsBefore = true;
+      else if (hasLacked) await queue.add(() => withTimes(pair.now.ino, pair.old));
+    },
+  };
+  await staging.during(async () => {
+    if (survey.entries > 0) await compare(components, top, stagingName.name, visitor);
+    // The staging directory changes the times of the top one.
+    const last = [...staging.removal(), ...(topAsBefore ? [withTimes(now.ino, old)] : [])];
+    for (const op of last) await queue.add(() => op);
+    await queue.flush();
+  });
+  await present.durable();
+  return { ...builder.sums, skipped: survey.gaps };
+}
+
+/** Visits the directories that both trees have, each after those below it. */
+async function compare(
+  c: RestoreComponents,
+  pair: Pair,
+  ignored: Uint8Array,
+  visitor: Visitor,
+): Promise<void> {
+  const lacking: TreeEntry[] = [];
+  let hasOthers = false;
+  let hasLacked = false;
+  const sides = [
+    { tree: c.past, ino: pair.old.ino },
+    { tree: c.present, ino: pair.now.ino },
+  ] as const;
+  for await (const [old, now] of pairedEntries(...sides, c.signal)) {
+    if (old === undefined) hasOthers ||= !equalBytes(now!.name, ignored);
+    else if (now === undefined) lacking.push(old);
+    else if (old.type === S_IFDIR && now.type === S_IFDIR) {
+      await compare(
+        c,
+        { old: old.attr!, now: now.attr!, path: pathBelow(pair.path, old.name) },
+        ignored,
+        visitor,
+      );
+    }
+    hasLacked ||= now === undefined;
+    if (lacking.length === PAGE_ENTRIES) await visitor.lacks(pair, lacking.splice(0));
+  }
+  if (lacking.length > 0) await visitor.lacks(pair, lacking);
+  if (!hasOthers) await visitor.hasNoOthers?.(pair, hasLacked);
+}
+
+/** A commit has room for few moves between directories. So a small file is made in its place. */
+async function place(
+  builder: TreeBuilder,
+  staging: Staging,
+  entry: SourceEntry,
+  directory: Attr,
+): Promise<void> {
+  const handsDown = directory.hasDefaultAcl || (directory.mode & S_ISGID) !== 0;
+  if (entry.attr === undefined || (!handsDown && isSmall(entry.attr, entry))) {
+    await staging.queue.makeRoomForSmallFile();
+    await builder.copy(entry, directory);
+  } else {
+    await builder.copy(entry, await staging.directory());
+    await staging.queue.add(() => staging.moveOut(entry.name, directory.ino));
+  }
+}
+
+function isSmall(attr: Attr, { firstChunk }: SourceEntry): boolean {
+  if (isDirectory(attr) || attr.hasXattrs || attr.size > CHUNK_SIZE_BYTES) return false;
+  return (
+    attr.allocatedBytes === 0 ||
+    (firstChunk !== undefined && firstChunk.extents.length <= SMALL_FILE_EXTENTS_MAX)
+  );
+}
+
+/** A hard link of which another name was not removed gets its names back, unless it has changed. */
+const survivorIn =
+  ({ present, signal }: RestoreComponents) =>
+  async ({ ino, dataVersion }: Attr): Promise<number | undefined> => {
+    try {
+      const now = await present.getattr(ino as Ino, signal);
+      return now.nlink > 0 && now.dataVersion === dataVersion ? ino : undefined;
+    } catch (error) {
+      if (error instanceof FsError && error.code === 'ESTALE') return undefined;
+      throw error;
+    }
+  };

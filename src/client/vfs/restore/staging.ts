@@ -1,0 +1,90 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { RENAME_NOREPLACE, S_IFDIR } from '../../../base/posix.ts';
+import { ACL_DEFAULT_NAME } from '../../../core/namespace/posix-acl.ts';
+import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
+import { BlocksMissing, type MetaService } from '../../../ports/meta-service.ts';
+import * as op from '../op.ts';
+import { entriesOf } from './entries.ts';
+import { type NewInode, OpQueue } from './op-queue.ts';
+import { PRIVATE_DIRECTORY } from './tree-builder.ts';
+
+/** The name and the owner of a staging directory. */
+export interface StagingName {
+  readonly name: Uint8Array;
+  readonly uid: number;
+  readonly gid: number;
+}
+
+/** A private directory in which copies are built, so that they appear at once. */
+export class Staging {
+  readonly queue: OpQueue;
+  readonly #present: MetaService;
+  readonly #parent: Attr;
+  readonly #own: StagingName;
+  #made: NewInode | undefined;
+
+  constructor(present: MetaService, parent: Attr, own: StagingName, signal: AbortSignal | undefined) {
+    this.#present = present;
+    this.#parent = parent;
+    this.#own = own;
+    // A commit is not interrupted, because its outcome would be unknown.
+    this.queue = new OpQueue(async (ops) => {
+      signal?.throwIfAborted();
+      return await present.commit(ops).catch((error: unknown) => {
+        throw error instanceof BlocksMissing
+          ? new FsError('ESTALE', 'that past was deleted meanwhile')
+          : error;
+      });
+    });
+  }
+
+  /** Makes the directory at the first call. It hands down neither a group nor an access list. */
+  async directory(): Promise<NewInode> {
+    if (this.#made !== undefined) return this.#made;
+    const place = { ...this.#own, parent: this.#parent.ino };
+    const node = { ...place, mode: PRIVATE_DIRECTORY, rdev: 0, symlinkTarget: EMPTY_BYTES, umask: 0 };
+    const made = await this.queue.make(() => op.makeNode(node));
+    this.#made = made;
+    await this.queue.add(() => op.setAttr({ ino: made.ino, mode: 0o700, clearSuidSgid: false }));
+    if (this.#parent.hasDefaultAcl) await this.queue.add(() => op.removeXattr(made.ino, ACL_DEFAULT_NAME));
+    return made;
+  }
+
+  /** Moves a finished copy to its place. It replaces nothing. */
+  moveOut(name: Uint8Array, newParent: number): Op {
+    return op.rename({ parent: this.#made!.ino, name, newParent, newName: name, flags: RENAME_NOREPLACE });
+  }
+
+  /** Removes the directory, which must be empty by then. */
+  removal(): Op[] {
+    return this.#made === undefined ? [] : [op.removeDir(this.#parent.ino, this.#own.name)];
+  }
+
+  /** Runs `work`. After a failure it removes the directory with all that is in it. */
+  async during<T>(work: () => Promise<T>): Promise<T> {
+    try {
+      return await work();
+    } catch (error) {
+      // The first error says more than that of the clean-up.
+      if (this.#made !== undefined) await this.#discard().catch(() => undefined);
+      throw error;
+    }
+  }
+
+  async #discard(): Promise<void> {
+    const present = this.#present;
+    const queue = new OpQueue((ops) => present.commit(ops));
+    const remove = async (parent: number, name: Uint8Array, ino: number): Promise<void> => {
+      for await (const entry of entriesOf({ tree: present, ino })) {
+        if (entry.type === S_IFDIR) await remove(ino, entry.name, entry.ino);
+        else await queue.add(() => op.unlink(ino, entry.name));
+      }
+      await queue.add(() => op.removeDir(parent, name));
+    };
+    const found = await present.lookup(this.#parent.ino as Ino, this.#own.name);
+    if (found !== undefined) await remove(this.#parent.ino, this.#own.name, found.ino);
+    await queue.flush();
+  }
+}
