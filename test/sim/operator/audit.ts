@@ -1,14 +1,10 @@
 import { equalBytes } from '../../../src/base/bytes.ts';
 import { isConflictName } from '../../../src/base/conflict-name.ts';
-import { type BlockId, type Ino, ROOT_INO } from '../../../src/base/ids.ts';
-import { READDIR_ENTRIES_MAX } from '../../../src/base/limits.ts';
-import { isDirectory, O_RDONLY } from '../../../src/base/posix.ts';
-import { bytes, ROOT, text } from '../../support/mount/vfs-fixture.ts';
 import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
-import type { FoundFile } from './ledger.ts';
+import type { Chronicle } from './chronicle.ts';
 import type { MetaMachine } from './meta-machine.ts';
-import { type Mount, outcomeOf } from './mount.ts';
 import type { Site } from './site.ts';
+import { TreeReader } from './tree-reader.ts';
 
 /**
  * A mount may refuse one change for each inode of a conflict, and a user leaves a directory then.
@@ -21,7 +17,7 @@ const PRIVATE_PREFIX = 0;
  * Ends a step. Without more help, each mount must store a file, and all servers must be healthy and
  * agree. Then a new mount reads the whole tree, for a comparison with the promises.
  */
-export async function audit(site: Site): Promise<void> {
+export async function audit(site: Site, chronicle?: Chronicle): Promise<void> {
   const { world, users, ledger } = site;
   world.trace('the audit begins');
   const sinceMs = world.nowMs;
@@ -37,7 +33,10 @@ export async function audit(site: Site): Promise<void> {
     }
     world.expect(outcome === 'ok', 'recovery', `${user.mount.process.name} still gets ${outcome}`);
   }
-  const files = await new TreeReader(site).read();
+  const reader = new TreeReader(site);
+  const files = await reader.read();
+  await reader.close();
+  await chronicle?.audit(files);
   world.counts.conflictCopies += files.filter(({ path }) => isConflictName(path)).length;
   await site.ask('all servers are healthy', async ({ server }) => {
     // Only a recovery may set the brake.
@@ -73,53 +72,4 @@ function haveSameRows({ servers }: Site): boolean {
     );
   const [first, ...others] = servers.map(rowsOf);
   return others.every((rows) => equalBytes(rows, first!));
-}
-
-/** A new mount, which has nothing in its cache. */
-class TreeReader {
-  readonly #site: Site;
-  readonly #mount: Mount;
-  #missing: BlockId[] = [];
-
-  constructor(site: Site) {
-    this.#site = site;
-    const name = `auditor${site.world.moment()}`;
-    this.#mount = site.mount({ name, worksAhead: false, onMissing: (id) => this.#missing.push(id) });
-  }
-
-  async read(): Promise<FoundFile[]> {
-    const files = await this.#directory(ROOT_INO, '');
-    await this.#mount.meta.close();
-    this.#site.world.kill(this.#mount.process);
-    return files;
-  }
-
-  async #directory(directory: Ino, prefix: string): Promise<FoundFile[]> {
-    const { meta } = this.#mount;
-    const files: Promise<FoundFile[]>[] = [];
-    for (let after = bytes(''), end = false; !end; ) {
-      const page = await meta.readdir(directory, after, READDIR_ENTRIES_MAX, true);
-      for (const { name, ino } of page.entries) {
-        files.push(this.#entry(ino as Ino, `${prefix}/${text(name)}`));
-      }
-      after = page.entries.at(-1)?.name ?? after;
-      end = page.end;
-    }
-    return (await Promise.all(files)).flat();
-  }
-
-  async #entry(ino: Ino, path: string): Promise<FoundFile[]> {
-    const mount = this.#mount;
-    if (isDirectory(await mount.meta.getattr(ino))) return await this.#directory(ino, path);
-    const { world, ring, wentBack } = this.#site;
-    const { handle } = await mount.vfs.open(ROOT, ino, O_RDONLY);
-    const read = mount.read({ ino, handle });
-    const outcome = await outcomeOf(read);
-    await mount.vfs.release(ino, handle);
-    if (outcome === 'ok') return [{ path, ino, content: await read }];
-    const isGivenUp =
-      wentBack && this.#missing.length > 0 && this.#missing.every((id) => ring.collected.has(id));
-    world.expect(isGivenUp, 'unreadable', `${path} gives ${outcome}`);
-    return [{ path, ino, content: undefined }];
-  }
 }

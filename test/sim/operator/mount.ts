@@ -2,6 +2,7 @@ import { FsError } from '../../../src/base/errno.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { Vfs } from '../../../src/client/vfs/vfs.ts';
+import type { MetaService } from '../../../src/ports/meta-service.ts';
 import { PathUser } from '../../support/mount/path-user.ts';
 import { SimLogger, type SimProcess } from '../harness/world.ts';
 import type { Ring } from './ring.ts';
@@ -20,6 +21,8 @@ export interface MountOptions {
 /** The VFS and the metadata client of the product, in a process of their own. */
 export class Mount extends PathUser {
   readonly process: SimProcess;
+  /** The files of a snapshot. */
+  readonly userOf: (past: MetaService) => PathUser;
 
   constructor(world: OperatorWorld, ring: Ring, { name, addresses, worksAhead, onMissing }: MountOptions) {
     const process = world.spawn(name);
@@ -31,6 +34,7 @@ export class Mount extends PathUser {
     const blocks = ring.client(process, () => meta.seenIndex(), onMissing);
     super(new Vfs({ ...parts, meta, blocks }, { inlineBytesMax: INLINE_BYTES_MAX }), meta);
     this.process = process;
+    this.userOf = (past) => new PathUser(new Vfs({ ...parts, meta: past, blocks }), meta);
   }
 }
 

@@ -31,6 +31,8 @@ export const DEFAULTS = {
   sleepers: 0.3,
   /** 1: the lost majority may come back before all mounts have followed. Some runs fail then. */
   blindSpots: 0,
+  /** 1: the cluster keeps history, and each audit reads the moments of the earlier ones. */
+  history: 0,
   /** The network, as in test/sim/cluster. */
   loss: 0.005,
   duplication: 0.005,
@@ -60,6 +62,7 @@ export const noCounts = () => ({
   returnedMajorities: 0,
   brakes: 0,
   crashes: 0,
+  pastReads: 0,
   records: 0,
   givenUp: 0,
   replayed: 0,

@@ -2,6 +2,7 @@ import { LEVEL } from '../../../src/core/namespace/level.ts';
 import { Over, Passage } from '../harness/passage.ts';
 import type { RunResult, Simulator } from '../harness/simulator.ts';
 import { audit } from './audit.ts';
+import { Chronicle } from './chronicle.ts';
 import { DEFAULTS, type OperatorOptions, STEP_WEIGHTS, type StepKind } from './options.ts';
 import { Site } from './site.ts';
 import { fullDisks } from './steps/full-disks.ts';
@@ -37,12 +38,13 @@ function drawStep({ world, random, servers }: Site): StepKind | undefined {
 
 async function play(site: Site): Promise<void> {
   const { world, servers, ring, users } = site;
+  const chronicle = world.options.history > 0 ? new Chronicle(site) : undefined;
   const perform = async (kind: StepKind | 'upgrades', step: (site: Site) => Promise<void>): Promise<void> => {
     world.trace(`step: ${kind}`);
     world.counts[kind]++;
     for (const user of users) user.start();
     await step(site);
-    await audit(site);
+    await audit(site, chronicle);
   };
   site.logs.isAtBase = site.chance(world.options.upgrades);
   for (const machine of [...servers, ...ring.nodes]) {
@@ -58,6 +60,7 @@ async function play(site: Site): Promise<void> {
   });
   for (const node of ring.nodes) node.firstImage = node.disk.image();
   if (site.logs.isAtBase) await perform('upgrades', upgrade);
+  else if (chronicle !== undefined) await audit(site, chronicle);
   for (let i = 0; i < world.options.steps && (i === 0 || site.chance(world.options.goesOn)); i++) {
     const kind = drawStep(site);
     if (kind !== undefined) await perform(kind, STEPS[kind]);
@@ -98,7 +101,7 @@ export async function runOperator(
 export const OPERATOR: Simulator = {
   description: "an operator's slips and remedies: wrong disks, restores, pauses, full disks, upgrades",
   defaults: DEFAULTS,
-  profiles: { operator: {} },
+  profiles: { operator: {}, 'past-operator': { history: 1, goesOn: 0.6 } },
   faults: [
     'upgrades',
     'crashes',
@@ -127,6 +130,7 @@ export const OPERATOR: Simulator = {
     ['lines given up', 'givenUp'],
     ['changes replayed', 'replayed'],
     ['brakes', 'brakes'],
+    ['moments read', 'pastReads'],
   ],
   run: (seed, options, more) => runOperator(seed, options as OperatorOptions, more),
 };

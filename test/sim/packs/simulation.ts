@@ -13,6 +13,7 @@ import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
 import type { RunResult, Simulator } from '../harness/simulator.ts';
 import { Violation, World } from '../harness/world.ts';
+import { Historian } from './history.ts';
 import { SimRing } from './ring.ts';
 import { Operator } from './snapshots.ts';
 import { type ModelFile, User } from './user.ts';
@@ -27,6 +28,8 @@ const DEFAULTS = {
   elections: 0.03,
   /** Probability of a step of the operator with snapshots after each event. */
   snapshots: 0,
+  /** Share of the runs with history. */
+  history: 0,
 };
 type PacksOptions = Readonly<typeof DEFAULTS>;
 
@@ -50,6 +53,7 @@ class PacksRun {
   readonly #clients: MetaClient[] = [];
   #files: ModelFile[] = [];
   operator: Operator | undefined;
+  historian: Historian | undefined;
   readonly counts = { files: 0, reads: 0, elections: 0 };
 
   constructor(world: World, options: PacksOptions) {
@@ -66,18 +70,22 @@ class PacksRun {
   }
 
   async run(): Promise<void> {
-    const { mounts, events, putFailures, putDelays, elections, snapshots } = this.#options;
+    const { mounts, events, putFailures, putDelays, elections, snapshots, history } = this.#options;
     // The leader deletes copies only on nodes that report to it.
     this.cluster.addBlockNode();
     for (let i = 0; i < mounts; i++) this.#mount(`m${i}`);
     const blocksOf = (meta: MetaClient): BlockService => this.#ring.client(() => meta.seenIndex());
     if (snapshots > 0) this.operator = new Operator(this.cluster, blocksOf, this.#world.random('operator'));
+    const random = this.#world.random('historian');
+    if (random.next() < history) this.historian = new Historian(this.cluster, blocksOf, random);
+    await this.historian?.begin();
     this.#ring.faults = { failures: putFailures, delays: putDelays };
     for (let i = 0; i < events; i++) {
       await this.#event(this.#pick(this.#users));
       if (this.operator && this.#random.next() < snapshots) {
         this.#files.push(...(await this.operator.act(this.#files)));
       }
+      if (random.below(2) === 0) await this.historian?.act(this.#files, this.#clients);
       if (this.#random.next() >= elections) continue;
       this.counts.elections++;
       this.cluster.elect(this.#random.below(this.cluster.members.length));
@@ -132,6 +140,7 @@ class PacksRun {
     const { timers, machine } = this.cluster;
     for (const meta of this.#clients) await meta.durable();
     if (this.operator !== undefined) await timers.sleep(SWEEP_CHECK_MS + 3 * GRACE_MS);
+    await this.historian?.finish();
     await this.operator?.finish();
     const endMs = timers.nowMs() + SETTLE_MS;
     while ((await readHistory(machine.store)).pastRows > 0) {
@@ -181,6 +190,7 @@ async function runPacks(world: World, options: PacksOptions): Promise<RunResult>
   const counts = {
     ...run.counts,
     ...run.operator?.counts,
+    ...run.historian?.counts,
     repacks: count('repack'),
     deletions: count('dropBlocks'),
     simulatedMs: timers.nowMs(),
@@ -189,9 +199,9 @@ async function runPacks(world: World, options: PacksOptions): Promise<RunResult>
 }
 
 export const PACKS: Simulator = {
-  description: 'small files in packs, which the leader rewrites, and their snapshots',
+  description: 'small files in packs, which the leader rewrites, and their past',
   defaults: DEFAULTS,
-  profiles: { packs: {}, snapshots: { snapshots: 0.5, events: 24 } },
+  profiles: { packs: {}, snapshots: { snapshots: 0.5, history: 0.5, events: 24 } },
   faults: ['putFailures', 'putDelays', 'elections'],
   sizes: [
     ['mounts', [1]],
@@ -206,6 +216,7 @@ export const PACKS: Simulator = {
     ['snapshots', 'snapshots'],
     ['reads of snapshots', 'pastReads'],
     ['restores', 'restores'],
+    ['times read', 'timesRead'],
   ],
   run: (seed, options, more) => runPacks(new World(seed, more), options as PacksOptions),
 };

@@ -1,10 +1,13 @@
 import { EMPTY_BYTES } from '../../../src/base/bytes.ts';
+import { ROOT_INO } from '../../../src/base/ids.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
 import type { Random } from '../../../src/base/random.ts';
+import { Horizons } from '../../../src/core/namespace/history/horizons.ts';
+import { Judge } from '../../../src/core/namespace/history/judge.ts';
 import { PAST_TABLES } from '../../../src/core/namespace/history/keys.ts';
-import { lifetimeOf } from '../../../src/core/namespace/history/lifetime.ts';
-import { listSnapshots, readHistory } from '../../../src/core/namespace/history/read.ts';
+import { listRetentions, listSnapshots, readHistory } from '../../../src/core/namespace/history/read.ts';
 import { Scopes } from '../../../src/core/namespace/history/scopes.ts';
+import { Thinning } from '../../../src/core/namespace/history/thinning.ts';
 import { View } from '../../../src/core/namespace/history/view.ts';
 import { TABLE, tableRange } from '../../../src/core/namespace/keys.ts';
 import { extentsSentBy } from '../../../src/core/namespace/operations.ts';
@@ -18,12 +21,17 @@ import * as op from '../../support/namespace/namespace-ops.ts';
 import { randomCommit } from '../../support/namespace/random-commits.ts';
 import { type TreePicture, treePicture } from '../../support/namespace/tree-picture.ts';
 import { Violation, type World } from '../harness/world.ts';
+import { FEW, Moments } from './moments.ts';
 
 export interface RowsOptions {
   readonly events: number;
   /** Probability of a commit between two reads of one view, or of the sweeper. */
   readonly races: number;
+  /** Share of the runs with history. */
+  readonly history: number;
 }
+
+const KEEP_SECONDS = [0, 120, 1_800, 86_400, 86_400, undefined];
 
 interface Kept {
   readonly snapshot: Snapshot;
@@ -32,11 +40,12 @@ interface Kept {
 
 /**
  * The state machine alone, with every kind of operation on few names. The model keeps the whole
- * tree of each snapshot. Views must equal it, also while commits change the rows between their
+ * tree of each snapshot and moment. Views must equal it, also while commits change the rows between their
  * reads, and the verdicts of the sweeper take effect late.
  */
 export class RowsRun {
   readonly counts = { snapshots: 0, comparisons: 0, forgotten: 0 };
+  readonly moments: Moments;
   readonly #world: World;
   readonly #options: RowsOptions;
   readonly #random: Random;
@@ -46,6 +55,7 @@ export class RowsRun {
   readonly #scopes: Scopes;
   readonly #verdicts: ForgottenRow[][] = [];
   #kept: Kept[] = [];
+  #places: number[] = [];
 
   constructor(world: World, options: RowsOptions) {
     this.#world = world;
@@ -55,6 +65,8 @@ export class RowsRun {
     const { store } = this.#fixture.machine;
     const late = <T>(read: () => T): T => {
       if (this.#random.next() < options.races) this.#commit();
+      if (this.#random.next() < options.races) this.#forget();
+      if (this.#random.next() < options.races) this.#forget();
       return read();
     };
     this.#racing = {
@@ -63,6 +75,7 @@ export class RowsRun {
       scan: (range) => late(() => store.scan(range)),
     };
     this.#scopes = new Scopes(this.#racing);
+    this.moments = new Moments({ store, racing: this.#racing }, this.#random, (body) => this.#apply(body));
   }
 
   async run(): Promise<void> {
@@ -75,15 +88,31 @@ export class RowsRun {
       () => this.#forget(),
       () => this.#compare(this.#pick(this.#kept)),
     ];
+    const { moments } = this;
+    if (this.#random.next() < this.#options.history) {
+      this.#makeDirectories();
+      moments.retain(ROOT_INO, this.#pick(KEEP_SECONDS));
+      steps.push(
+        ...Array.from({ length: 5 }, () => () => moments.tick()),
+        () => this.#random.below(4) === 0 && moments.retain(this.#directory(), this.#pick(KEEP_SECONDS)),
+        () => this.#moveDirectory(),
+        () => moments.expire(),
+        () => this.#judge(),
+        () => moments.compareOne(),
+      );
+    }
     for (let i = 0; i < this.#options.events; i++) await this.#pick(steps)!();
     await this.#settle();
+    await moments.compareAll();
     for (const kept of this.#kept) await this.#compare(kept);
     await this.#checkRows();
     for (const kept of this.#kept) this.#delete(kept);
+    for (const { root } of await listRetentions(this.#fixture.machine.store)) moments.retain(root, undefined);
+    await moments.expire();
     await this.#settle();
     await this.#checkRows();
     const { pastRows, heldBytes } = await readHistory(this.#fixture.machine.store);
-    if (pastRows + heldBytes > 0) throw new Violation('space', `${pastRows} rows outlive the last snapshot`);
+    if (pastRows + heldBytes > 0) throw new Violation('space', `${pastRows} rows outlive the last moment`);
   }
 
   #inodes(): Attr[] {
@@ -124,12 +153,27 @@ export class RowsRun {
     this.#apply({ $case: 'reapOrphans', value: { inos, chunksMax: 1 + this.#random.below(3) } });
   }
 
+  #directory(): number {
+    const directories = this.#inodes().filter((attr) => isDirectory(attr) && attr.nlink > 0);
+    return this.#pick(directories.slice(0, 4))!.ino;
+  }
+
+  /** The directory that most commits use can be moved between two others. */
+  #makeDirectories(): void {
+    const moved = this.#fixture.ino(op.mkdir(ROOT_INO, 'moved'));
+    this.#fixture.ino(op.mkdir(moved, 'below'));
+    const other = this.#fixture.ino(op.mkdir(ROOT_INO, 'other'));
+    this.moments.retain(other, this.#pick(KEEP_SECONDS));
+    this.#places = [ROOT_INO, other];
+  }
+
+  #moveDirectory(): void {
+    const [from, to] = this.#places.reverse();
+    this.#fixture.commit([op.rename(to!, 'moved', from!, 'moved')]);
+  }
+
   async #take(): Promise<void> {
-    const root = this.#pick(
-      this.#inodes()
-        .filter((attr) => isDirectory(attr) && attr.nlink > 0)
-        .slice(0, 4),
-    )!.ino;
+    const root = this.#directory();
     const name = `s${this.counts.snapshots++}`;
     const value = {
       name,
@@ -142,6 +186,7 @@ export class RowsRun {
       silentClients: [],
     };
     const snapshot = { ...value, moment: this.#apply({ $case: 'createSnapshot', value }) };
+    this.moments.snapshotTaken(snapshot.moment);
     this.#kept.push({ snapshot, picture: await treePicture(this.#fixture.machine.store, root) });
   }
 
@@ -153,16 +198,20 @@ export class RowsRun {
 
   async #judge(source = this.#racing, scopes = this.#scopes): Promise<void> {
     const { store } = this.#fixture.machine;
-    const rows = PAST_TABLES.flatMap((table) => [...store.scanSync(tableRange(table))]);
-    const snapshots = await listSnapshots(source);
-    const verdict: ForgottenRow[] = [];
-    for (const [key, value] of rows) {
-      if (!(await scopes.need(snapshots, key, value))) {
-        verdict.push({ key, died: lifetimeOf(key, value).died });
-      }
+    this.moments.judged();
+    const judge = new Judge({
+      source,
+      scopes,
+      listSnapshots: () => listSnapshots(source),
+      horizons: await Horizons.of(source, await listRetentions(source), this.moments.nowMs),
+      thinning: new Thinning(source, FEW),
+    });
+    for (const table of PAST_TABLES) {
+      const verdict = await judge.needless(store.scanSync({ ...tableRange(table), reverse: true }));
+      // A pass may end at any point, and its last verdict may take effect much later.
+      this.#verdicts.push(source === store ? verdict : verdict.filter(() => this.#random.below(4) > 0));
+      while (source === store && this.#verdicts.length > 0) this.#forget();
     }
-    // A pass may end at any point, and in any order.
-    this.#verdicts.push(source === this.#racing ? verdict.filter(() => this.#random.below(4) > 0) : verdict);
   }
 
   #forget(): void {
@@ -173,7 +222,6 @@ export class RowsRun {
   async #settle(): Promise<void> {
     const { store } = this.#fixture.machine;
     await this.#judge(store, new Scopes(store));
-    while (this.#verdicts.length > 0) this.#forget();
   }
 
   async #compare(kept: Kept | undefined): Promise<void> {

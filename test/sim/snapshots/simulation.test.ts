@@ -1,15 +1,21 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import { EMPTY_BYTES } from '../../../src/base/bytes.ts';
+import { Judge } from '../../../src/core/namespace/history/judge.ts';
 import { keepingPast } from '../../../src/core/namespace/history/keeping-rows.ts';
+import type { Lifetime } from '../../../src/core/namespace/history/lifetime.ts';
 import { Scopes } from '../../../src/core/namespace/history/scopes.ts';
+import { Thinning } from '../../../src/core/namespace/history/thinning.ts';
 import { NO_HISTORY } from '../../../src/core/namespace/history/totals.ts';
 import { View } from '../../../src/core/namespace/history/view.ts';
 import { HISTORY_KEY, TABLE } from '../../../src/core/namespace/keys.ts';
 import { RowView } from '../../../src/core/namespace/row-view.ts';
-import { HISTORY } from '../../../src/core/namespace/rows.ts';
+import { GUARD, HISTORY } from '../../../src/core/namespace/rows.ts';
 import type { Rows } from '../../../src/core/namespace/types.ts';
 import { Loans } from '../../../src/server/meta/leader/loans.ts';
+import { Expiry } from '../../../src/server/meta/snapshots/expiry.ts';
 import { Sweeper } from '../../../src/server/meta/snapshots/sweeper.ts';
+import { Ticker } from '../../../src/server/meta/snapshots/ticker.ts';
 import { findProfile } from '../harness/profiles.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 
@@ -82,6 +88,70 @@ const MISTAKES: readonly (readonly [
     },
   ],
   [
+    'the rows of a version that history keeps are forgotten',
+    'past-rows',
+    'view',
+    (t) => {
+      const { historyNeeds } = Judge.prototype;
+      t.mock.method(
+        Judge.prototype,
+        'historyNeeds',
+        function (this: Judge, ...all: Parameters<typeof historyNeeds>) {
+          return all[0][0] === TABLE.pastChunk ? Promise.resolve(false) : historyNeeds.apply(this, all);
+        },
+      );
+    },
+  ],
+  [
+    'a view of a forgotten version is not checked after the read',
+    'past-rows',
+    'view',
+    (t) => {
+      // The check is the only call of getMany that follows a scan.
+      const { getMany, scan } = View.prototype;
+      const scanned = new WeakSet<View>();
+      t.mock.method(View.prototype, 'scan', function (this: View, ...all: Parameters<typeof scan>) {
+        scanned.add(this);
+        return scan.apply(this, all);
+      });
+      t.mock.method(View.prototype, 'getMany', async function (this: View, keys: Uint8Array[]) {
+        const values = await getMany.call(this, keys);
+        return scanned.has(this)
+          ? values.map((value, at) => value ?? (keys[at]![0] === TABLE.inode ? EMPTY_BYTES : undefined))
+          : values;
+      });
+    },
+  ],
+  [
+    'a retention is found by the last place of a directory alone',
+    'past-rows',
+    'promise',
+    (t) => t.mock.method(GUARD, 'decode', () => ({ died: 0, uid: 0, directory: true })),
+  ],
+  [
+    'thinning keeps no version for a whole minute',
+    'past-rows',
+    'promise',
+    (t) => {
+      const { keeps } = Thinning.prototype;
+      t.mock.method(Thinning.prototype, 'keeps', function (this: Thinning, version: Lifetime) {
+        return keeps.call(this, { ...version, born: version.died });
+      });
+    },
+  ],
+  [
+    'a change gets no moment',
+    'snapshots',
+    'past',
+    (t) => t.mock.method(Ticker.prototype, 'changed', () => undefined),
+  ],
+  [
+    'moments never expire',
+    'snapshots',
+    'space',
+    (t) => t.mock.method(Expiry.prototype, 'shorten', async () => 0),
+  ],
+  [
     'mounts are not asked for their changes',
     'snapshots',
     'past',
@@ -98,8 +168,9 @@ const MISTAKES: readonly (readonly [
 
 describe('snapshots in a simulation', () => {
   for (const [profile, seeds, counted] of [
-    ['past-rows', 4, ['snapshots', 'comparisons', 'forgotten']],
-    ['snapshots', 6, ['snapshots', 'pastReads', 'restores', 'deletions']],
+    ['past-rows', 4, ['snapshots', 'comparisons', 'forgotten', 'moments', 'gaps']],
+    ['past-operator', 2, ['pastReads']],
+    ['snapshots', 6, ['snapshots', 'pastReads', 'restores', 'deletions', 'timesRead']],
   ] as const) {
     it(`equal the trees of the model (${profile})`, async () => {
       const total: Counts = {};

@@ -1,0 +1,64 @@
+import { FsError } from '../../../src/base/errno.ts';
+import type { Snapshot } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { FoundFile } from './ledger.ts';
+import type { Site } from './site.ts';
+import { TreeReader } from './tree-reader.ts';
+
+interface Entry {
+  readonly moment: Snapshot;
+  readonly files: readonly FoundFile[];
+  readonly atMs: number;
+}
+
+/** Notes a moment of history at each audit, and reads all earlier ones again. */
+export class Chronicle {
+  readonly #site: Site;
+  readonly #keepSeconds: number;
+  #entries: Entry[] = [];
+
+  constructor(site: Site) {
+    this.#site = site;
+    this.#keepSeconds = site.pick([5, 20, 86_400, 86_400]);
+  }
+
+  /** `present`: the tree that the audit has found. */
+  async audit(present: readonly FoundFile[]): Promise<void> {
+    const { world } = this.#site;
+    const reader = new TreeReader(this.#site);
+    const { snapshots } = reader.mount.meta;
+    try {
+      await snapshots.changeRetention({ path: '/', keepSeconds: this.#keepSeconds, force: false });
+      const newest = { moment: await snapshots.find('-0s'), files: present, atMs: world.nowMs };
+      const entries = [...this.#entries, newest];
+      this.#entries = [];
+      for (const entry of entries) if (await this.#isKept(entry, reader)) this.#entries.push(entry);
+    } catch (error) {
+      // The level may still be 1.
+      if (!(error instanceof FsError && error.code === 'EOPNOTSUPP')) throw error;
+    } finally {
+      await reader.close();
+    }
+  }
+
+  async #isKept({ moment, files, atMs }: Entry, reader: TreeReader): Promise<boolean> {
+    const { world, wentBack } = this.#site;
+    const { snapshots } = reader.mount.meta;
+    const found = await reader.read(moment).catch((error: unknown) => {
+      if (!(error instanceof FsError)) throw error;
+    });
+    const isThere = await snapshots.find(moment.name).then(Boolean, () => false);
+    if (!isThere) {
+      const isOld = world.nowMs - atMs > this.#keepSeconds * 1000;
+      world.expect(isOld || wentBack || world.counts.fullDisks > 0, 'past', `${moment.name} is gone`);
+      return false;
+    }
+    world.counts.pastReads++;
+    const mayHaveGaps = world.nowMs - atMs > this.#keepSeconds * 1000;
+    world.expect(found !== undefined || mayHaveGaps, 'past', `${moment.name} cannot be read`);
+    const isSame = (a: FoundFile, b: FoundFile | undefined): boolean =>
+      a.path === b?.path && a.ino === b.ino && (a.content ?? b.content) === (b.content ?? a.content);
+    const isEqual = found?.length === files.length && files.every((file, at) => isSame(file, found[at]));
+    world.expect(found === undefined || isEqual, 'past', `${moment.name} has another tree than it had`);
+    return true;
+  }
+}
