@@ -2,6 +2,7 @@ import { FsError } from '../base/errno.ts';
 import type { BlockId, Ino } from '../base/ids.ts';
 import type { DirEntry, StatFsReply } from '../gen/ringfs/v1/meta.ts';
 import type { Attr, Chunk, CommitOk, Op, Precondition, SetLock } from '../gen/ringfs/v1/namespace.ts';
+import type { UsageReply } from '../gen/ringfs/v1/usage.ts';
 import type { BlockService } from './block-service.ts';
 import type { Instant } from './clock.ts';
 
@@ -113,6 +114,11 @@ export interface MetaService {
   getxattrs(inos: readonly Ino[], name: Uint8Array, signal?: AbortSignal): Promise<readonly Uint8Array[]>;
   listxattr(ino: Ino, signal?: AbortSignal): Promise<readonly Uint8Array[]>;
   statfs(signal?: AbortSignal): Promise<StatFsReply>;
+  /**
+   * The sums of up to READDIR_ENTRIES_MAX directories, or none if the cluster does not count usage.
+   * With `flush`, they have the changes that any mount has answered. Absent for a snapshot.
+   */
+  usage?(inos: readonly Ino[], flush: boolean, signal?: AbortSignal): Promise<UsageReply>;
   /**
    * For reads that may be stale. No row was replaced more than the configured time before this
    * call. Undefined while this client can answer better, because the leader has leased its cache,

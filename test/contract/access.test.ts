@@ -59,6 +59,7 @@ const META: Readonly<Record<MetaCase, string>> = {
   wantDelegation: 'sca',
   readAt: 'sca',
   listSnapshots: 'sca',
+  getUsage: 'sca',
   getGuard: 'sca',
   changeSnapshots: 'a',
   blockNodeReport: 's',

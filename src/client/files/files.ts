@@ -10,7 +10,7 @@ import type { CallOptions } from './call-options.ts';
 import { ChangeSignal } from './change-signal.ts';
 import { failedAt } from './failed-at.ts';
 import { type FileInfo, infoOf, textOf, versionOf } from './file-info.ts';
-import { LIST_ENTRIES, REPLACE_TRIES_MAX, WATCHED_ENTRIES_MAX } from './limits.ts';
+import { DIRECTORIES_AHEAD, LIST_ENTRIES, REPLACE_TRIES_MAX, WATCHED_ENTRIES_MAX } from './limits.ts';
 import { type DirectoryOptions, makeDirectoryAt } from './make-directory.ts';
 import { OpenFile } from './open-file.ts';
 import { removeChecked } from './remove-file.ts';
@@ -19,6 +19,7 @@ import { type NewContent, writeFileAt } from './replace-file.ts';
 import { attrAt, type Entry, type Place, resolve } from './resolve.ts';
 import type { Tree } from './tree.ts';
 import { type FilePath, pathText, rootedPath, treePath } from './tree-path.ts';
+import { type UsageInfo, type UsageOptions, usagesBelow } from './usage.ts';
 import { type Listing, type NamedFile, type WalkedFile, type WalkOptions, walkTree } from './walk-tree.ts';
 import { Xattrs } from './xattrs.ts';
 
@@ -215,6 +216,29 @@ export class Files {
       this.#changes = changes;
     }
     return this.#changes;
+  }
+
+  /**
+   * What a directory takes with all below it, or a file. The cluster keeps these sums, so the
+   * answer comes at once. It has every change that a mount has answered, and every closed file.
+   */
+  async usage(path: FilePath, options: Omit<UsageOptions, 'maxDepth' | 'all'> = {}): Promise<UsageInfo> {
+    const { value } = await this.usages(path, { ...options, maxDepth: 0 }).next();
+    return value!;
+  }
+
+  /** `usage` of the path and of each directory below it. A directory comes after its entries. */
+  async *usages(path: FilePath, options: UsageOptions = {}): AsyncGenerator<UsageInfo, void> {
+    const { signal } = options;
+    const top = { path: rootedPath(path), info: await this.stat(path, { signal }) };
+    const list = (ino: number): Listing => this.#list(ino, signal);
+    const walk = (): AsyncIterable<WalkedFile> =>
+      this.walk(path, { signal, directoriesAhead: DIRECTORIES_AHEAD });
+    try {
+      yield* usagesBelow({ meta: this.#tree.meta, list, walk }, top, options);
+    } catch (thrown) {
+      failedAt(path, signal)(thrown);
+    }
   }
 
   /** The bytes in [start, end) as a stream. Default: the whole file. */

@@ -14,6 +14,7 @@ export type TreeMeta = Pick<
   | 'getxattr'
   | 'getxattrs'
   | 'listxattr'
+  | 'usage'
   | 'stale'
   | 'now'
   | 'onChange'

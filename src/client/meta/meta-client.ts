@@ -10,6 +10,7 @@ import type {
   Op,
   SetLock,
 } from '../../gen/ringfs/v1/namespace.ts';
+import type { UsageReply } from '../../gen/ringfs/v1/usage.ts';
 import type { BlockService } from '../../ports/block-service.ts';
 import type { Instant } from '../../ports/clock.ts';
 import {
@@ -27,6 +28,7 @@ import { CLIENT_CLOSE_WAIT_MS, CLIENT_GOODBYE_WAIT_MS } from '../limits.ts';
 import type { Refusal } from '../refusal.ts';
 import { ClientState } from './client-state.ts';
 import type { KnownServers } from './connection/known-servers.ts';
+import { isUnknownRequest } from './connection/request-errors.ts';
 import { MetaReads } from './meta-reads.ts';
 import type { MetaClientComponents, MetaClientOptions } from './options.ts';
 import { SnapshotClient } from './past/snapshot-client.ts';
@@ -86,6 +88,16 @@ export class MetaClient extends MetaReads implements MetaService {
   async lockWaits(ino: Ino, ticket: number, signal?: AbortSignal): Promise<boolean> {
     const deadline = this.#state.deadline('lock wait', signal);
     return (await this.#state.requests.ask('lockWait', { ino, ticket }, deadline)).value.waiting;
+  }
+
+  async usage(inos: readonly Ino[], flush: boolean, signal?: AbortSignal): Promise<UsageReply> {
+    const deadline = this.#state.deadline('usage', signal);
+    try {
+      return (await this.#state.requests.ask('getUsage', { inos: [...inos], flush }, deadline)).value;
+    } catch (error) {
+      if (isUnknownRequest(error)) return { usages: [], silentClients: 0 };
+      throw error;
+    }
   }
 
   /** Why no server could be reached. Undefined if one was, or if it is not known. */

@@ -21,6 +21,8 @@ import { repack } from './repack.ts';
 import { CLUSTER } from './rows.ts';
 import { expireSessions, openSession } from './sessions.ts';
 import type { ApplyOutcome, Rows } from './types.ts';
+import { countInodes, countReaped, countUsage } from './usage/count.ts';
+import { rollUp } from './usage/roll-up.ts';
 
 export { prefetchKeys } from './prefetch.ts';
 
@@ -60,9 +62,9 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
   }
   switch (body?.$case) {
     case 'commit':
-      return applyCommit(keepingPast(rows, index), index, body.value);
+      return countUsage(rows, applyCommit(keepingPast(rows, index), index, body.value));
     case 'batch':
-      return applyBatch(keepingPast(rows, index), index, body.value);
+      return countUsage(rows, applyBatch(keepingPast(rows, index), index, body.value));
     case 'delegate':
       return delegate(rows, index, body.value);
     case 'revokeDelegations':
@@ -72,7 +74,9 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
     case 'expireSessions':
       return expireSessions(rows, index, body.value);
     case 'reapOrphans':
-      return reapOrphans(keepingPast(rows, index), index, body.value);
+      return countReaped(rows, body.value.inos, () =>
+        reapOrphans(keepingPast(rows, index), index, body.value),
+      );
     case 'registerBlockNode':
       return registerBlockNode(rows, index, body.value);
     case 'initCluster':
@@ -119,6 +123,10 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
       return setRetention(rows, index, body.value);
     case 'removeRetention':
       return removeRetention(rows, index, body.value);
+    case 'rollUp':
+      return rollUp(rows, index, body.value);
+    case 'countInodes':
+      return countInodes(rows, index, body.value);
     case undefined:
       return refused(index, 'EINVAL', 'not a command');
     default:

@@ -16,17 +16,19 @@ import type { ChangedInode, ChangeSet } from './types.ts';
 /** The change sets of a batch as one. An inode has its first versions and its last attributes. */
 export function mergeChangeSets(sets: readonly ChangeSet[]): ChangeSet {
   const inodes = new Map<number, ChangedInode>();
+  const before: (Attr | undefined)[] = [];
   const edits: Edits = { entries: [], content: [], xattrs: [] };
   for (const set of sets) {
-    for (const inode of set.inodes) {
+    for (const [i, inode] of set.inodes.entries()) {
       const first = inodes.get(inode.attr.ino);
+      if (first === undefined) before.push(set.before[i]);
       inodes.set(inode.attr.ino, first ? { ...first, attr: inode.attr, removed: inode.removed } : inode);
     }
     edits.entries.push(...set.edits.entries);
     edits.content.push(...set.edits.content);
     edits.xattrs.push(...set.edits.xattrs);
   }
-  return { inodes: [...inodes.values()], edits };
+  return { inodes: [...inodes.values()], before, edits };
 }
 
 /**

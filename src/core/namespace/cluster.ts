@@ -3,6 +3,7 @@ import { versionRefusal } from '../../base/format-version.ts';
 import { ROOT_INO } from '../../base/ids.ts';
 import { S_IFDIR } from '../../base/posix.ts';
 import type {
+  Attr,
   BeginEpoch,
   InitCluster,
   RaiseLevel,
@@ -17,6 +18,7 @@ import { LEVEL, LEVEL_MAX, levelOf, NAMESPACE_VERSIONS, rowsVersionOf } from './
 import { done, refused } from './outcome.ts';
 import { ATTR, CLUSTER } from './rows.ts';
 import type { ApplyOutcome, Rows } from './types.ts';
+import { beginUsage } from './usage/count.ts';
 
 /** The version of the rows at the highest level (FORMAT.md). */
 export const FORMAT_VERSION = NAMESPACE_VERSIONS.newest;
@@ -46,7 +48,7 @@ export function initCluster(rows: Rows, index: number, command: InitCluster): Ap
     identity: levelOf(command) >= LEVEL.epochs ? command.identity : undefined,
   });
   const { sec, nsec } = time;
-  rows.write(inodeKey(ino), ATTR, {
+  const root: Attr = {
     ino,
     mode: S_IFDIR | 0o755,
     nlink: 2,
@@ -70,7 +72,9 @@ export function initCluster(rows: Rows, index: number, command: InitCluster): Ap
     hasXattrs: false,
     hasAccessAcl: false,
     hasDefaultAcl: false,
-  });
+  };
+  rows.write(inodeKey(ino), ATTR, root);
+  if (levelOf(command) >= LEVEL.history) beginUsage(rows, root);
   const { keepSeconds } = command;
   if (keepSeconds !== undefined && levelOf(command) >= LEVEL.history) {
     setRetention(rows, index, { root: ino, path: '/', keepSeconds });
@@ -85,7 +89,7 @@ export function raiseLevel(rows: Rows, index: number, { level }: RaiseLevel): Ap
   if (level > LEVEL_MAX) return refused(index, 'EINVAL', 'unknown level');
   if (level <= levelOf(cluster)) return done(index, 0, true);
   rows.write(CLUSTER_KEY, CLUSTER, { ...cluster, formatVersion: rowsVersionOf(level), version: index });
-  return done(index);
+  return { ...done(index), levelRaised: true };
 }
 
 /**

@@ -54,6 +54,8 @@ export class CommitContext {
   readonly #accessible = [0];
   /** Changed inodes in the order of their first change, with their versions before the commit. */
   readonly #touched = new Map<number, ChangedInode>();
+  /** Their attributes before the commit, in the same order. */
+  readonly #before: (Attr | undefined)[] = [];
   /** `since` of the entries that this commit has removed, by key. */
   #removedSince: Map<string, number> | undefined;
 
@@ -158,6 +160,7 @@ export class CommitContext {
   /** Writes a new inode. */
   insert(attr: Attr): void {
     assert(!this.#touched.has(attr.ino), 'a new inode was not touched before');
+    this.#before.push(undefined);
     this.#touched.set(attr.ino, {
       attr,
       previousVersion: 0,
@@ -180,6 +183,7 @@ export class CommitContext {
   update(attr: Attr, changes: Partial<Attr>, data: boolean): Attr {
     const next = changed(attr, changes, data);
     const before = this.#touched.get(attr.ino);
+    if (before === undefined) this.#before.push(attr);
     this.#touched.set(attr.ino, {
       attr: next,
       previousVersion: before?.previousVersion ?? attr.version,
@@ -269,7 +273,7 @@ export class CommitContext {
     for (const { parent } of entries) assert(this.#touched.has(parent), 'an entry changes with its parent');
     for (const { ino } of content) assert(this.#touched.has(ino), 'content changes with its inode');
     for (const { ino } of xattrs) assert(this.#touched.has(ino), 'an attribute changes with its inode');
-    return { inodes, edits: this.edits };
+    return { inodes, before: this.#before, edits: this.edits };
   }
 }
 

@@ -12,6 +12,8 @@ export const TABLE = {
   cluster: 0x01,
   counters: 0x02,
   history: 0x03,
+  /** usage/tables.ts has the keys of usage. */
+  usageState: 0x04,
   inode: 0x10,
   dentry: 0x11,
   xattrNames: 0x12,
@@ -37,8 +39,11 @@ export const TABLE = {
   lockWaiter: 0x64,
   delegation: 0x65,
   sessionGrants: 0x66,
+  directoryUsage: 0x67,
+  usageQueue: 0x68,
   schedule: 0x69,
   retentions: 0x6a,
+  ownerUsage: 0x6b,
   keyValue: 0x70,
   /** The past. history/keys.ts has its keys. */
   pastInode: 0x80,

@@ -64,6 +64,8 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   setSchedule: LEVEL.epochs,
   removeSchedule: LEVEL.epochs,
   forget: LEVEL.epochs,
+  rollUp: LEVEL.history,
+  countInodes: LEVEL.history,
   tick: LEVEL.history,
   dropMoments: LEVEL.history,
   setRetention: LEVEL.history,

@@ -88,6 +88,9 @@ export function prefetchKeys(command: Command): Uint8Array[] {
     case 'setRetention':
     case 'removeRetention':
       return [CLUSTER_KEY, HISTORY_KEY, RETENTIONS_KEY];
+    case 'countInodes':
+      return body.value.inos.map(inodeKey);
+    case 'rollUp':
     case 'checkState':
     case 'stateVerdict':
     case undefined:

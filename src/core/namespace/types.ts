@@ -6,6 +6,7 @@ import type {
   InoRange,
   TouchedInode,
 } from '../../gen/ringfs/v1/namespace.ts';
+import type { Usage } from '../../gen/ringfs/v1/usage.ts';
 
 /**
  * The contract of the namespace state machine, which is pure and synchronous.
@@ -123,6 +124,8 @@ export type ChangedInode = TouchedInode & { readonly attr: Attr };
 export interface ChangeSet {
   /** Each changed inode once, in the order of the first changes. Each edit changes an inode too. */
   readonly inodes: readonly ChangedInode[];
+  /** The same inodes before the changes. Undefined for a new one. */
+  readonly before: readonly (Attr | undefined)[];
   readonly edits: Edits;
 }
 
@@ -156,4 +159,10 @@ export interface ApplyOutcome {
   readonly repacked?: readonly number[];
   /** Directories and files whose delegations the command ended. */
   readonly givenBack?: readonly number[];
+  /** RaiseLevel, if it took effect. */
+  readonly levelRaised?: boolean;
+  /** The length of the queue of usage, if the command may have changed it. */
+  readonly usageQueued?: number;
+  /** RollUp: the sums of the wanted directories. */
+  readonly usages?: readonly Usage[];
 }

@@ -155,6 +155,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
       }),
     ),
   }),
+  getUsage: message({ inos: listOf(judgedLater, READDIR_ENTRIES_MAX), flush: free }),
   statFs: nothing,
   topology: nothing,
   blockNodeReport: message({

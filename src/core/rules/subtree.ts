@@ -46,6 +46,7 @@ const READ: Table<RequestBody, readonly number[]> = {
   getLock: ({ wanted }) => (wanted === undefined ? [] : [wanted.ino]),
   lockWait: inoOf,
   wantDelegation: inoOf,
+  getUsage: ({ inos }) => inos,
   // `inodesOf` has its inodes.
   commit: none,
   hello: none,

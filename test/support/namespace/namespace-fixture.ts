@@ -16,8 +16,8 @@ export class NamespaceFixture {
   /** Time of the next commit, in seconds. */
   now = 1000;
 
-  constructor(options: NamespaceMachineOptions = {}) {
-    this.machine = new NamespaceMachine(options);
+  constructor(options: NamespaceMachineOptions = {}, machine = new NamespaceMachine(options)) {
+    this.machine = machine;
     const time = { sec: 1, nsec: 0 };
     const init = { clusterId: 'c', time, replicas: 3, formatVersion: FORMAT_VERSION };
     this.machine.apply({ body: { $case: 'initCluster', value: init } });

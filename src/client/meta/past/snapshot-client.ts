@@ -13,21 +13,12 @@ import type {
 import type { Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { PastService, SnapshotFilter, SnapshotService } from '../../../ports/snapshots.ts';
 import type { ClientState } from '../client-state.ts';
+import { isUnknownRequest, withoutRepeatedCode } from '../connection/request-errors.ts';
 import { PastTree } from './past-tree.ts';
 
 export type SnapshotOverview = Omit<SnapshotList, 'end'>;
 
 const NONE: SnapshotOverview = { snapshots: [], schedules: [], pastRows: 0, heldBytes: 0 };
-
-/** The answer of a server whose release lacks a request. */
-const isUnknownRequest = (error: unknown): boolean =>
-  error instanceof FsError && error.code === 'EINVAL' && error.reason.includes('unknown request');
-
-/** The message of a server begins with the name of its error. */
-function withoutRepeatedCode(error: unknown): unknown {
-  if (!(error instanceof FsError) || !error.reason.startsWith(`${error.code}: `)) return error;
-  return new FsError(error.code, error.reason.slice(error.code.length + 2));
-}
 
 /** The snapshots of a cluster. Changes need the key of the cluster. Every method throws FsError. */
 export class SnapshotClient implements SnapshotService {

@@ -13,6 +13,7 @@ import { type Scratch, ScratchWriter } from './scratch.ts';
 import { checkSessions } from './sessions.ts';
 import { rowsOf } from './streams.ts';
 import { checkInodes, checkReachable, sortLinks, type TreeSums } from './tree.ts';
+import { checkUsage } from './usage.ts';
 
 /** The totals of a checked state. */
 export interface NamespaceSums extends TreeSums {
@@ -43,6 +44,7 @@ export async function checkNamespace(
   await checkSnapshots(source, { pastRows, heldBytes }, onFinding);
   const sessions = await checkSessions(source, scratch, writer, onFinding);
   await checkGrants(source, onFinding);
+  await checkUsage(source, scratch, writer, onFinding);
   // These rows only have to be decodable.
   for await (const _ of rowsOf(source, TABLE.blockNode, BLOCK_NODE, onFinding));
   for await (const _ of rowsOf(source, TABLE.clients, CLIENTS, onFinding));

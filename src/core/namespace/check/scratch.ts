@@ -39,6 +39,11 @@ export const TAG = {
   waiterRow: 14,
   /** block id, ino: a hold, with the length of its block. */
   hold: 15,
+  /** ino or owner, serial number: a part of its usage. */
+  directoryUsage: 30,
+  ownerUsage: 31,
+  /** ino: a directory in the queue of usage. */
+  usageQueue: 32,
 } as const;
 
 const BATCH_ROWS = 1_000;

@@ -29,6 +29,7 @@ import {
   Snapshot,
   Time,
 } from "./namespace.ts";
+import { GetUsage, UsageReply } from "./usage.ts";
 
 export const protobufPackage = "ringfs.v1";
 
@@ -65,6 +66,7 @@ export interface MetaRequest {
     | { $case: "listSnapshots"; value: ListSnapshots }
     | { $case: "changeSnapshots"; value: ChangeSnapshots }
     | { $case: "getGuard"; value: GetGuard }
+    | { $case: "getUsage"; value: GetUsage }
     | undefined;
 }
 
@@ -125,6 +127,7 @@ export interface MetaReply {
     | { $case: "listSnapshots"; value: SnapshotList }
     | { $case: "changeSnapshots"; value: ChangeSnapshotsReply }
     | { $case: "getGuard"; value: GuardReply }
+    | { $case: "getUsage"; value: UsageReply }
     | undefined;
 }
 
@@ -927,6 +930,9 @@ export const MetaRequest: MessageFns<MetaRequest> = {
       case "getGuard":
         GetGuard.encode(message.body.value, writer.uint32(666).fork()).join();
         break;
+      case "getUsage":
+        GetUsage.encode(message.body.value, writer.uint32(962).fork()).join();
+        break;
     }
     return writer;
   },
@@ -1176,6 +1182,14 @@ export const MetaRequest: MessageFns<MetaRequest> = {
             message.body = { $case: "getGuard", value: GetGuard.decode(reader, reader.uint32()) };
             continue;
           }
+          case 120: {
+            if (tag !== 962) {
+              break;
+            }
+
+            message.body = { $case: "getUsage", value: GetUsage.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1306,6 +1320,9 @@ export const MetaReply: MessageFns<MetaReply> = {
         break;
       case "getGuard":
         GuardReply.encode(message.body.value, writer.uint32(666).fork()).join();
+        break;
+      case "getUsage":
+        UsageReply.encode(message.body.value, writer.uint32(962).fork()).join();
         break;
     }
     return writer;
@@ -1618,6 +1635,14 @@ export const MetaReply: MessageFns<MetaReply> = {
             }
 
             message.body = { $case: "getGuard", value: GuardReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 120: {
+            if (tag !== 962) {
+              break;
+            }
+
+            message.body = { $case: "getUsage", value: UsageReply.decode(reader, reader.uint32()) };
             continue;
           }
         }

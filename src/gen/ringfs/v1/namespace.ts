@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { CountInodes, RollUp } from "./usage.ts";
 
 export const protobufPackage = "ringfs.v1";
 
@@ -628,6 +629,8 @@ export interface Command {
     | { $case: "setSchedule"; value: Schedule }
     | { $case: "removeSchedule"; value: RemoveSchedule }
     | { $case: "forget"; value: Forget }
+    | { $case: "rollUp"; value: RollUp }
+    | { $case: "countInodes"; value: CountInodes }
     | { $case: "tick"; value: Tick }
     | { $case: "dropMoments"; value: DropMoments }
     | { $case: "setRetention"; value: Retention }
@@ -5314,6 +5317,12 @@ export const Command: MessageFns<Command> = {
       case "forget":
         Forget.encode(message.body.value, writer.uint32(354).fork()).join();
         break;
+      case "rollUp":
+        RollUp.encode(message.body.value, writer.uint32(562).fork()).join();
+        break;
+      case "countInodes":
+        CountInodes.encode(message.body.value, writer.uint32(570).fork()).join();
+        break;
       case "tick":
         Tick.encode(message.body.value, writer.uint32(362).fork()).join();
         break;
@@ -5549,6 +5558,22 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "forget", value: Forget.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 70: {
+            if (tag !== 562) {
+              break;
+            }
+
+            message.body = { $case: "rollUp", value: RollUp.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 71: {
+            if (tag !== 570) {
+              break;
+            }
+
+            message.body = { $case: "countInodes", value: CountInodes.decode(reader, reader.uint32()) };
             continue;
           }
           case 45: {

@@ -9,6 +9,7 @@ import { getAttr } from './get-attr.ts';
 import { getChunks } from './get-chunks.ts';
 import { getGuard } from './get-guard.ts';
 import { getLock } from './get-lock.ts';
+import { getUsage } from './get-usage.ts';
 import { getXattr } from './get-xattr.ts';
 import { getXattrs } from './get-xattrs.ts';
 import { goodbye } from './goodbye.ts';
@@ -76,6 +77,7 @@ const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: 
   listSnapshots: { needs: 'session', run: listSnapshots },
   getGuard: { needs: 'session', run: getGuard },
   changeSnapshots: { needs: 'session', run: changeSnapshots },
+  getUsage: { needs: 'session', run: getUsage },
   goodbye: { needs: 'session', run: goodbye },
 };
 

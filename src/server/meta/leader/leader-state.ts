@@ -22,6 +22,7 @@ import { DELEGATION_CHECK_MS } from '../limits.ts';
 import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
 import type { History } from '../snapshots/history.ts';
 import { Snapshots } from '../snapshots/snapshots.ts';
+import { UsageCounter } from '../usage/usage-counter.ts';
 import { BlockNodeGate } from './block-node-gate.ts';
 import { BlockNodeRegistry } from './block-node-registry.ts';
 import { DelegationTable } from './delegation-table.ts';
@@ -81,6 +82,7 @@ export class LeaderState {
   readonly space: SpaceAdmission;
   readonly garbage: GarbageCollector | undefined;
   readonly snapshots: Snapshots;
+  readonly usage: UsageCounter;
   readonly history: History;
   readonly #c: LeaderStateComponents;
   readonly #sharing: Sharing;
@@ -187,6 +189,7 @@ export class LeaderState {
     this.nodeGate = new BlockNodeGate({ replica, timers, logger, nodes: () => this.registry.states() });
     this.snapshots = new Snapshots({ ...components, lead: this, nodes: () => servingNodes(this.registry) });
     this.history = this.snapshots.history;
+    this.usage = new UsageCounter({ ...components, signal: this.signal });
     this.garbage = components.garbage && this.#garbageCollector(components.garbage);
   }
 
@@ -235,6 +238,7 @@ export class LeaderState {
     this.garbage?.start();
     this.space.start();
     this.snapshots.start();
+    this.usage.start();
     this.#loadDelegations();
     this.fileGrants.checkLevel();
     this.sessions.load().then(
@@ -280,6 +284,7 @@ export class LeaderState {
       assert(index > this.#noticed, 'each command is announced once, in the order of the log');
       assert(!outcome.duplicate || outcome.changes === undefined, 'a duplicate changes nothing');
       this.#noticed = index;
+      this.usage.applied(index, outcome);
       // A client that is not connected asks for its locks when it connects again.
       for (const { session, ino, ticket } of outcome.grants ?? []) {
         this.sessions.get(session)?.link?.lockGranted({ ino, ticket });

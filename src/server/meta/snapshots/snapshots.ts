@@ -11,11 +11,12 @@ import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { directoryAt } from '../directory-at.ts';
 import type { DelegationTable } from '../leader/delegation-table.ts';
+import { flushHolders } from '../leader/flush-holders.ts';
 import type { LeaseTable } from '../leader/leases.ts';
 import type { Loans } from '../leader/loans.ts';
 import type { SessionTable } from '../leader/sessions.ts';
 import type { SpaceAdmission } from '../leader/space-admission.ts';
-import { SNAPSHOT_FLUSH_MS_MAX, SNAPSHOT_FLUSH_RETRY_MS, SNAPSHOT_SILENT_CLIENTS_MAX } from '../limits.ts';
+import { SNAPSHOT_SILENT_CLIENTS_MAX } from '../limits.ts';
 import { proposeOrFail } from '../propose.ts';
 import type { Replica } from '../replica.ts';
 import { Catalog } from './catalog.ts';
@@ -77,7 +78,7 @@ export class Snapshots {
       ...shared,
       ticker: this.ticker,
       sweeper: this.sweeper,
-      prepareChange: () => this.#checkLevel(LEVEL.history, 'history needs').then(() => this.#flushAll()),
+      prepareChange: () => this.#checkLevel(LEVEL.history, 'history needs').then(() => flushHolders(this.#c)),
     });
     this.scheduler = new Scheduler({
       ...shared,
@@ -112,7 +113,7 @@ export class Snapshots {
   async setSchedule(schedule: Schedule): Promise<void> {
     await this.#checkLevel();
     // A mount may have made the directory ahead of the cluster.
-    await this.#flushAll();
+    await flushHolders(this.#c);
     const root = await directoryAt(this.#c.replica.state, schedule.path, PURPOSE);
     await this.#propose({ $case: 'setSchedule', value: { ...schedule, root } });
     void this.scheduler.wake();
@@ -133,7 +134,7 @@ export class Snapshots {
     if (earlier !== undefined && equalBytes(earlier.request, request)) return earlier;
     if (earlier !== undefined) throw new FsError('EEXIST', `there is a snapshot ${name} already`);
     if (lead.space.roomBytes === 0) throw new FsError('ENOSPC', 'the disks of the metadata are full');
-    const silentClients = (await this.#flushAll()).slice(0, SNAPSHOT_SILENT_CLIENTS_MAX);
+    const silentClients = (await flushHolders(this.#c)).slice(0, SNAPSHOT_SILENT_CLIENTS_MAX);
     if (strict && silentClients.length > 0) {
       throw new FsError('EBUSY', `these clients have not sent their changes: ${silentClients.join(', ')}`);
     }
@@ -147,36 +148,6 @@ export class Snapshots {
     await lead.leases.allSettled(0);
     lead.check();
     return { ...value, moment };
-  }
-
-  /**
-   * Has all holders of delegations send their changes. Returns the names of those that have not.
-   */
-  async #flushAll(): Promise<string[]> {
-    const { timers, lead, replica } = this.#c;
-    const { delegations, loans, sessions } = lead;
-    await delegations.ready();
-    const endMs = timers.nowMs() + SNAPSHOT_FLUSH_MS_MAX;
-    const silent: string[] = [];
-    const flush = async (holder: number, roots: readonly number[]): Promise<void> => {
-      const name = sessions.get(holder)?.name ?? `session ${holder}`;
-      const wasConnected = sessions.get(holder)?.link !== undefined;
-      while (timers.nowMs() < endMs) {
-        const held = roots.filter((root) => delegations.holderOf(root) === holder);
-        const session = sessions.get(holder);
-        // The delegations of a silent client may have been revoked before its changes were sent.
-        const hasGivenBack = session === undefined ? wasConnected : session.link !== undefined;
-        if (held.length === 0 ? hasGivenBack : await loans.flush(holder, held, endMs - timers.nowMs())) {
-          return;
-        }
-        await timers.sleep(SNAPSHOT_FLUSH_RETRY_MS, lead.signal);
-      }
-      silent.push(name);
-    };
-    await Promise.all([...delegations.bySession()].map(([holder, roots]) => flush(holder, [...roots])));
-    await replica.readBarrier();
-    lead.check();
-    return silent;
   }
 
   /** A server of an earlier release stops at a command that it does not know. */

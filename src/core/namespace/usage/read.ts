@@ -1,0 +1,50 @@
+import type { CountInodes, Usage, UsageStateRow } from '../../../gen/ringfs/v1/usage.ts';
+import { inodeKey, numberOfKey } from '../keys.ts';
+import { listGrants } from '../read.ts';
+import type { RowSource } from '../types.ts';
+import { noUsage } from './charge.ts';
+import { DIRECTORY_USAGE, directoryUsageKey, USAGE_STATE, USAGE_STATE_KEY } from './tables.ts';
+
+/** Inodes that one CountInodes names. */
+const INODES_PER_COUNT_MAX = 1024;
+
+export async function readUsageState(source: RowSource): Promise<UsageStateRow | undefined> {
+  const bytes = await source.get(USAGE_STATE_KEY);
+  return bytes && USAGE_STATE.decode(bytes);
+}
+
+/** The sums of directories, and the state at the same moment. They are exact if its queue is empty. */
+export async function readSums(
+  source: RowSource,
+  directories: readonly number[],
+): Promise<{ readonly state: UsageStateRow | undefined; readonly sums: Usage[] }> {
+  const [state, ...rows] = await source.getMany([USAGE_STATE_KEY, ...directories.map(directoryUsageKey)]);
+  return {
+    state: state && USAGE_STATE.decode(state),
+    sums: rows.map((row) => (row && DIRECTORY_USAGE.decode(row).sum) ?? noUsage()),
+  };
+}
+
+/**
+ * The next step of the count. A session may make an inode with a reserved number before the command
+ * is applied, so the command names those numbers too.
+ */
+export async function nextCount(
+  source: RowSource,
+  { uncountedFrom: from, uncountedEnd }: UsageStateRow,
+  inodesMax = INODES_PER_COUNT_MAX,
+): Promise<CountInodes> {
+  // In this order: a number stays reserved until its inode exists.
+  const reserved = (await listGrants(source)).flatMap(({ inos }) => inos);
+  const numbers = new Set<number>();
+  const range = { gte: inodeKey(from), lt: inodeKey(uncountedEnd), limit: inodesMax };
+  for await (const [key] of source.scan(range)) numbers.add(numberOfKey(key));
+  let left = inodesMax;
+  for (const { next, end } of reserved.sort((a, b) => a.next - b.next)) {
+    for (let ino = Math.max(next, from); ino < Math.min(end, uncountedEnd) && left > 0; ino++, left--) {
+      numbers.add(ino);
+    }
+  }
+  const inos = [...numbers].sort((a, b) => a - b).slice(0, inodesMax);
+  return { from, end: inos.length < inodesMax ? uncountedEnd : inos.at(-1)! + 1, inos };
+}

@@ -1,0 +1,47 @@
+import type { Timers } from '../../../ports/clock.ts';
+import { SNAPSHOT_FLUSH_MS_MAX, SNAPSHOT_FLUSH_RETRY_MS } from '../limits.ts';
+import type { Replica } from '../replica.ts';
+import type { DelegationTable } from './delegation-table.ts';
+import type { Loans } from './loans.ts';
+import type { SessionTable } from './sessions.ts';
+
+export interface FlushComponents {
+  readonly replica: Replica;
+  readonly timers: Timers;
+  readonly lead: {
+    readonly delegations: DelegationTable;
+    readonly loans: Loans;
+    readonly sessions: SessionTable;
+    readonly signal: AbortSignal;
+    check(): void;
+  };
+}
+
+/**
+ * Has all holders of delegations send their changes. Returns the names of those that have not.
+ */
+export async function flushHolders({ timers, lead, replica }: FlushComponents): Promise<string[]> {
+  const { delegations, loans, sessions } = lead;
+  await delegations.ready();
+  const endMs = timers.nowMs() + SNAPSHOT_FLUSH_MS_MAX;
+  const silent: string[] = [];
+  const flush = async (holder: number, roots: readonly number[]): Promise<void> => {
+    const name = sessions.get(holder)?.name ?? `session ${holder}`;
+    const wasConnected = sessions.get(holder)?.link !== undefined;
+    while (timers.nowMs() < endMs) {
+      const held = roots.filter((root) => delegations.holderOf(root) === holder);
+      const session = sessions.get(holder);
+      // The delegations of a silent client may have been revoked before its changes were sent.
+      const hasGivenBack = session === undefined ? wasConnected : session.link !== undefined;
+      if (held.length === 0 ? hasGivenBack : await loans.flush(holder, held, endMs - timers.nowMs())) {
+        return;
+      }
+      await timers.sleep(SNAPSHOT_FLUSH_RETRY_MS, lead.signal);
+    }
+    silent.push(name);
+  };
+  await Promise.all([...delegations.bySession()].map(([holder, roots]) => flush(holder, [...roots])));
+  await replica.readBarrier();
+  lead.check();
+  return silent;
+}

@@ -1,0 +1,88 @@
+import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
+import { readCluster } from '../../../core/namespace/read.ts';
+import type { ApplyOutcome } from '../../../core/namespace/types.ts';
+import { nextCount, readSums, readUsageState } from '../../../core/namespace/usage/read.ts';
+import { REPORTS_PER_ROLL_UP_MAX } from '../../../core/namespace/usage/roll-up.ts';
+import { isAllCounted, queueLength } from '../../../core/namespace/usage/tables.ts';
+import type { Usage } from '../../../gen/ringfs/v1/usage.ts';
+import { proposeCommand } from '../propose.ts';
+import type { Replica } from '../replica.ts';
+import { Chore, type ChoreComponents } from '../snapshots/chore.ts';
+
+/** A shorter queue waits for a reader. It and its ancestors fit into one command. */
+const QUEUED_MAX = REPORTS_PER_ROLL_UP_MAX / 4;
+/** Commands for one reader, beyond those for the queue that it found. Writers may refill it. */
+const FURTHER_ROLL_UPS_MAX = 32;
+const RETRY_MS = 1_000;
+
+export interface UsageCounterComponents extends ChoreComponents {
+  readonly replica: Replica;
+}
+
+/**
+ * Counts the inodes of an upgraded cluster and rolls usage up, for one term of the leader. See
+ * docs/internals/usage.md.
+ */
+export class UsageCounter {
+  readonly #c: UsageCounterComponents;
+  readonly #chore: Chore;
+
+  constructor(components: UsageCounterComponents) {
+    this.#c = components;
+    const failure = 'usage was not counted';
+    this.#chore = new Chore(components, { intervalMs: RETRY_MS, failure, run: () => this.#work() });
+  }
+
+  /** Must be called when the term begins. */
+  start(): void {
+    void this.#chore.wake();
+  }
+
+  applied(index: number, outcome: ApplyOutcome): void {
+    if ((outcome.usageQueued ?? 0) < QUEUED_MAX && outcome.levelRaised !== true) return;
+    // Commands are announced before reads see them.
+    this.#c.replica.waitApplied(index).then(
+      () => this.#chore.wake(),
+      () => undefined,
+    );
+  }
+
+  /**
+   * The sums of directories at one moment, with all changes that were applied before the call.
+   * Undefined while not all inodes are counted. Throws what Replica.propose throws.
+   */
+  async sums(directories: readonly number[]): Promise<readonly Usage[] | undefined> {
+    const { state, sums } = await readSums(this.#c.replica.state, directories);
+    if (!isAllCounted(state)) return undefined;
+    if (queueLength(state) === 0) return sums;
+    for (let left = FURTHER_ROLL_UPS_MAX + queueLength(state) / QUEUED_MAX; ; left--) {
+      const { usageQueued, usages } = await this.#rollUp(directories);
+      if (usageQueued === 0 || left <= 0) return usages;
+    }
+  }
+
+  async #rollUp(wanted: readonly number[]): Promise<ApplyOutcome> {
+    return (await proposeCommand(this.#c.replica, { $case: 'rollUp', value: { wanted: [...wanted] } }))
+      .outcome;
+  }
+
+  /** One command at a time, so the commits of clients get their turns. */
+  async #work(): Promise<false> {
+    const { replica, signal, logger } = this.#c;
+    while (!signal.aborted) {
+      const state = await readUsageState(replica.state);
+      if (state === undefined) {
+        if (levelOf(await readCluster(replica.state)) < LEVEL.history) break;
+        logger.info({}, 'counting the usage of all inodes');
+        await proposeCommand(replica, { $case: 'countInodes', value: { from: 0, end: 0, inos: [] } });
+      } else if (queueLength(state) >= QUEUED_MAX) {
+        await this.#rollUp([]);
+      } else if (state.uncountedFrom < state.uncountedEnd) {
+        const value = await nextCount(replica.state, state);
+        await proposeCommand(replica, { $case: 'countInodes', value });
+        if (value.end === state.uncountedEnd) logger.info({}, 'the usage of all inodes is counted');
+      } else break;
+    }
+    return false;
+  }
+}
