@@ -117,7 +117,7 @@ const RIGHTS: ClientRights = {
 function requests<Body extends { readonly $case: string }>(codec: {
   decode(bytes: Uint8Array): { body?: Body | undefined };
 }): Body[] {
-  const numbers = Array.from({ length: 100 }, (_, i) => i + 1);
+  const numbers = Array.from({ length: 200 }, (_, i) => i + 1);
   return numbers.flatMap((field) => {
     const tag = (field << 3) | 2;
     const bytes = tag < 0x80 ? [tag, 0] : [(tag & 0x7f) | 0x80, tag >>> 7, 0];
