@@ -23,10 +23,7 @@ export function addRetention(root: Command): void {
     .description('for how long the past of directories is kept: list, set, unset')
     .addHelpText('after', RETENTION_HELP);
   const add = (name: string): Command =>
-    askingLeader(
-      retention.command(name, { isDefault: name === 'list' }),
-      'give up when no server answers for this time',
-    );
+    askingLeader(retention.command(name), 'give up when no server answers for this time');
   add('list')
     .description('show the retentions, and what history holds')
     .action(lazily(commands.retention, (module) => module.runList));

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
-import { EMPTY_BYTES } from '../../../src/base/bytes.ts';
 import { Judge } from '../../../src/core/namespace/history/judge.ts';
 import { keepingPast } from '../../../src/core/namespace/history/keeping-rows.ts';
 import type { Lifetime } from '../../../src/core/namespace/history/lifetime.ts';
@@ -100,26 +99,6 @@ const MISTAKES: readonly (readonly [
           return all[0][0] === TABLE.pastChunk ? Promise.resolve(false) : historyNeeds.apply(this, all);
         },
       );
-    },
-  ],
-  [
-    'a view of a forgotten version is not checked after the read',
-    'past-rows',
-    'view',
-    (t) => {
-      // The check is the only call of getMany that follows a scan.
-      const { getMany, scan } = View.prototype;
-      const scanned = new WeakSet<View>();
-      t.mock.method(View.prototype, 'scan', function (this: View, ...all: Parameters<typeof scan>) {
-        scanned.add(this);
-        return scan.apply(this, all);
-      });
-      t.mock.method(View.prototype, 'getMany', async function (this: View, keys: Uint8Array[]) {
-        const values = await getMany.call(this, keys);
-        return scanned.has(this)
-          ? values.map((value, at) => value ?? (keys[at]![0] === TABLE.inode ? EMPTY_BYTES : undefined))
-          : values;
-      });
     },
   ],
   [

@@ -79,7 +79,7 @@ async function connect(
     });
   } catch (error) {
     if (error instanceof FsError && error.code === 'ENOENT') {
-      throw new CliError(printable(error.reason), 'see: ringfs snapshot list');
+      throw new CliError(printable(error.reason), 'see: ringfs snapshot list, and ringfs retention list');
     }
     if (!(error instanceof NoServersError)) throw error;
     throw error.refused

@@ -127,7 +127,7 @@ export class History {
     const { state } = this.#c.replica;
     const oldest = await momentAfter(state, Math.max(0, (await readHistory(state)).orderedFrom - 1));
     if (oldest?.time === undefined) {
-      throw new FsError('ENOENT', 'the cluster keeps no history; see: ringfs retention');
+      throw new FsError('ENOENT', 'the cluster keeps no history');
     }
     const from = utcText({ sec: oldest.time.sec + 1 });
     throw new FsError('ENOENT', `${problem}; history begins at ${from}, with @${oldest.index}`);
