@@ -66,6 +66,7 @@ try {
     servers.start(id);
   }
   await servers.allAlive(servers.ids);
+  await servers.ringfs('retention', 'set', '/', 'off', '--force');
   const load = await VerifiedLoad.connect({
     addresses: servers.metaAddresses,
     random: seededRandom(Number(values.seed) + 1),

@@ -50,6 +50,7 @@ function writeTree(root: string): void {
 
 process.env['RINGFS_GC_GRACE'] = values.grace;
 const cluster = await TestCluster.start();
+ringfs('retention', 'set', '/', 'off', '--force', '--data', cluster.data);
 const stored = (): number => {
   const out = execFileSync('du', ['-sB1', path.join(cluster.data)], { encoding: 'utf8' });
   return Math.round(Number(out.split('\t')[0]) / 2 ** 20);

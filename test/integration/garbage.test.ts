@@ -61,6 +61,7 @@ describe('deleted data', () => {
   let cluster: TestCluster;
   before(async () => {
     cluster = await start({ RINGFS_GC_GRACE: '2' });
+    assert.equal(ringfs('retention', 'set', '/', 'off', '--force', '--data', cluster.data).status, 0);
   });
   after(() => cluster.remove());
 
@@ -134,7 +135,7 @@ describe('a full cluster', () => {
   });
   after(() => cluster.remove());
 
-  it('accepts data again after files are deleted', async () => {
+  it('accepts data again after files are deleted, because history gives way', async () => {
     for (let round = 0; round < 2; round++) {
       const kept: { readonly name: string; readonly content: Buffer }[] = [];
       assert.throws(

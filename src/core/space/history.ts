@@ -14,21 +14,23 @@ const ROW_BYTES_MAX = 4 * GIB;
 export type Shortage = 'none' | 'mild' | 'severe';
 
 export interface HistorySpace {
-  /** Of each living block node. `heldBytes` is its part of the blocks that only the past has. */
-  readonly nodes: readonly {
-    readonly capacityBytes: number;
-    readonly leftBytes: number;
-    readonly heldBytes: number;
-  }[];
+  /** The living block nodes. */
+  readonly nodes: readonly { readonly capacityBytes: number; readonly leftBytes: number }[];
+  /** On each node: of the blocks that only the past has, and of those that it has just given up. */
+  readonly heldBytes: number;
+  readonly freeingBytes: number;
   readonly rowBytes: number;
   /** For more metadata. */
   readonly roomBytes: number;
 }
 
-export function shortageOf({ nodes, rowBytes, roomBytes }: HistorySpace): Shortage {
-  const isBelow = (part: number): boolean =>
-    nodes.some((n) => n.leftBytes < part * n.capacityBytes && n.heldBytes > WORTHWHILE_PART * n.leftBytes);
-  if (isBelow(VERY_SHORT_PART) || rowBytes > Math.min(2 * ROW_BYTES_MAX, roomBytes)) return 'severe';
-  const isShort = isBelow(SHORT_PART) || rowBytes > Math.min(ROW_BYTES_MAX, WORTHWHILE_PART * roomBytes);
-  return isShort ? 'mild' : 'none';
+export function shortageOf({ nodes, heldBytes, freeingBytes, rowBytes, roomBytes }: HistorySpace): Shortage {
+  const isBelow = (part: number, moreBytes: number): boolean =>
+    nodes.some(
+      ({ capacityBytes, leftBytes }) =>
+        leftBytes + moreBytes < Math.min(part * capacityBytes, heldBytes / WORTHWHILE_PART),
+    );
+  if (isBelow(VERY_SHORT_PART, 0) || rowBytes > Math.min(2 * ROW_BYTES_MAX, roomBytes)) return 'severe';
+  const hasManyRows = rowBytes > Math.min(ROW_BYTES_MAX, WORTHWHILE_PART * roomBytes);
+  return hasManyRows || isBelow(SHORT_PART, freeingBytes) ? 'mild' : 'none';
 }

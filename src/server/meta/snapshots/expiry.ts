@@ -5,7 +5,13 @@ import { type Shortage, shortageOf } from '../../../core/space/history.ts';
 import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
 import type { HistoryRow } from '../../../gen/ringfs/v1/rows.ts';
 import { availableBytes } from '../leader/capacity.ts';
-import { EXPIRY_CHECK_MS, EXPIRY_SLACK_MS_MAX, HISTORY_FLOOR_MS, MOMENTS_PER_DROP_MAX } from '../limits.ts';
+import {
+  EXPIRY_CHECK_MS,
+  EXPIRY_SLACK_MS_MAX,
+  HISTORY_FLOOR_MS,
+  HISTORY_FREEING_MS,
+  MOMENTS_PER_DROP_MAX,
+} from '../limits.ts';
 import { proposeCommand } from '../propose.ts';
 import type { Replica } from '../replica.ts';
 import type { Catalog } from './catalog.ts';
@@ -28,6 +34,8 @@ export class Expiry {
   readonly #chore: Chore;
   /** Moments before this time, as Moment.elapsedMs, were dropped for lack of space. */
   #gaveWayUpToMs = Number.NEGATIVE_INFINITY;
+  /** Blocks that history has given up, and that the nodes still have until `untilMs`. */
+  #freeing = { bytes: 0, untilMs: 0 };
 
   constructor(components: ExpiryComponents) {
     this.#c = components;
@@ -70,13 +78,15 @@ export class Expiry {
     const [, next] = await listMoments(replica.state, { limit: 2 });
     const spanMs = next === undefined ? 0 : ticker.elapsedMs() - next.elapsedMs;
     if (spanMs > keepMs + Math.min(keepMs / 10, EXPIRY_SLACK_MS_MAX)) await this.shorten(keepMs);
-    else await this.#giveWay(await this.#shortage(totals), spanMs);
+    else await this.#giveWay(totals, spanMs);
     return true;
   }
 
   /** Drops the older half. The next check sees what that has freed. */
-  async #giveWay(shortage: Shortage, spanMs: number): Promise<void> {
-    const { ticker, sweeper, logger, roomBytes } = this.#c;
+  async #giveWay(totals: HistoryRow, spanMs: number): Promise<void> {
+    const { catalog, ticker, sweeper, timers, logger, roomBytes } = this.#c;
+    if (timers.nowMs() > this.#freeing.untilMs) this.#freeing.bytes = 0;
+    const shortage = await this.#shortage(totals);
     if (shortage === 'none') return;
     const keepMs = Math.max(spanMs / 2, shortage === 'severe' ? 1 : HISTORY_FLOOR_MS);
     // Without any moment, deletions copy no rows. So they make room at once.
@@ -89,15 +99,19 @@ export class Expiry {
       'history gives way: space is short',
     );
     await sweeper.sweepNow();
+    const freed = Math.max(0, totals.heldBytes - (await catalog.read()).totals.heldBytes);
+    this.#freeing = { bytes: this.#freeing.bytes + freed, untilMs: timers.nowMs() + HISTORY_FREEING_MS };
   }
 
   async #shortage(totals: HistoryRow): Promise<Shortage> {
     const { replica, sweeper, nodes, roomBytes } = this.#c;
     const living = (await nodes()).flatMap(({ info, alive }) => (alive && info !== undefined ? [info] : []));
     const copies = (await readCluster(replica.state))?.replicas ?? 1;
-    const heldBytes = totals.heldBytes * Math.min(1, copies / living.length);
+    const share = Math.min(1, copies / living.length);
     return shortageOf({
-      nodes: living.map((n) => ({ capacityBytes: n.capacityBytes, leftBytes: availableBytes(n), heldBytes })),
+      nodes: living.map((node) => ({ capacityBytes: node.capacityBytes, leftBytes: availableBytes(node) })),
+      heldBytes: share * totals.heldBytes,
+      freeingBytes: share * this.#freeing.bytes,
       rowBytes: sweeper.historyBytes(totals),
       roomBytes: roomBytes(),
     });

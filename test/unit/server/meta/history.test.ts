@@ -254,8 +254,9 @@ describe('history, when space is short,', () => {
       assert.equal(await kept(100_000, 100), 6, 'it is too small to matter');
       assert.equal(await kept(10, 3), 6, 'enough is left');
       assert.equal((await site.admin.snapshots.history()).hasGivenWay, false);
-      assert.equal(await kept(100, 17), 3);
-      assert.equal(await kept(10, 1.5), 1, 'the last minutes stay');
+      assert.equal(await kept(10, 1.875), 3, 'what is being freed counts as free');
+      await site.later(4 * MINUTE_MS);
+      assert.equal(await kept(10, 1.875), 1, 'it was not freed, and the last minutes stay');
       assert.equal(await kept(10, 0.5), 0);
       const { hasGivenWay, heldBytes } = await site.admin.snapshots.history();
       assert.deepEqual([hasGivenWay, heldBytes], [true, MIB]);
