@@ -18,6 +18,7 @@ import { addMcp } from './usage/mcp.ts';
 import { addMeta } from './usage/meta.ts';
 import { addMigrate } from './usage/migrate.ts';
 import { addMount } from './usage/mount.ts';
+import { addPurge } from './usage/purge.ts';
 import { addRetention } from './usage/retention.ts';
 import { addServer } from './usage/server.ts';
 import { addSnapshot } from './usage/snapshot.ts';
@@ -56,6 +57,7 @@ export function program(): Command {
   addFiles(root);
   addSnapshot(root);
   addRetention(root);
+  addPurge(root);
   addSync(root);
   addStatus(root);
   addDiagnosis(root);

@@ -7,6 +7,7 @@ import { keepAlive } from '../io/os/keep-alive.ts';
 import { ownClusterAt } from '../io/os/own-clusters.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { KeyRing } from '../io/tls/key-ring.ts';
+import { type PurgeInfo, type PurgeOptions, purge } from './purge.ts';
 import { Snapshots } from './snapshots.ts';
 import { NoServersError, TreeClient } from './tree-client.ts';
 
@@ -35,7 +36,7 @@ export { KeyError } from '../io/tls/key-error.ts';
 export type { Instant } from '../ports/clock.ts';
 export type { SetAttrRequest } from '../ports/file-system.ts';
 export type { RestoreOptions, RestoreSums, SnapshotInfo, Snapshots } from './snapshots.ts';
-export type { LogLevel };
+export type { LogLevel, PurgeInfo, PurgeOptions };
 export { NoServersError };
 
 const CONNECT_TIMEOUT_MS_DEFAULT = 10_000;
@@ -99,6 +100,16 @@ export class RingFs extends Files {
   /** The name of the cluster. It never changes. */
   get clusterId(): string {
     return this.#client.clusterId;
+  }
+
+  /**
+   * Forgets all versions of all files that had this path or were below it, in history and in
+   * snapshots. It needs the key of the cluster, and cannot be undone. The bytes stay in the files
+   * of the servers until `ringfs gc --erase`. Throws EBUSY or EISDIR if the path must be deleted
+   * first, and ENOENT.
+   */
+  purge(path: string, options: PurgeOptions = {}): Promise<PurgeInfo> {
+    return purge(this.#client.meta.snapshots, path, options);
   }
 
   /**

@@ -24,6 +24,8 @@ export interface SnapshotInfo {
   readonly schedule: string | undefined;
   /** Mounts that did not answer in time. The snapshot may lack their last changes. */
   readonly silentClients: readonly string[];
+  /** A purge has taken files out of it. They are listed, and give ENODATA. */
+  readonly purged: boolean;
 }
 
 export interface RestoreOptions extends CallOptions {
@@ -34,12 +36,20 @@ export interface RestoreOptions extends CallOptions {
   readonly onProgress?: (sums: RestoreSums) => void;
 }
 
-export const snapshotInfo = ({ name, path, time, schedule, silentClients }: Snapshot): SnapshotInfo => ({
+export const snapshotInfo = ({
+  name,
+  path,
+  time,
+  schedule,
+  silentClients,
+  purged,
+}: Snapshot): SnapshotInfo => ({
   name,
   path,
   taken: new Date(time === undefined ? 0 : msOfInstant(time)),
   schedule: schedule === '' ? undefined : schedule,
   silentClients,
+  purged: purged === true,
 });
 
 export const oldestFirst = (snapshots: readonly Snapshot[]): SnapshotInfo[] =>

@@ -150,6 +150,11 @@ export interface BlockStore {
    */
   reclaim(): Promise<void>;
   /**
+   * Leaves no deleted block in the files, whatever that costs. Returns the number of files that may
+   * still have some. Absent without files.
+   */
+  erase?(): Promise<number>;
+  /**
    * Checks the files of the store: each must exist, be long enough and have a readable header. The
    * good blocks of damaged files are written again, and the files are set aside. Throws
    * BlockStoreError.

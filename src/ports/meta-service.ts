@@ -66,6 +66,8 @@ export interface MetaService {
   readonly root?: Ino;
   /** True for a snapshot. ESTALE then means that its inodes are no longer kept. */
   readonly isPast?: boolean;
+  /** Present if nothing recalls the cache. */
+  dropCache?(): void;
   /** The answers of `getattr` and `lookup` that need no request. Absent without a cache. */
   readonly cached?: CachedTree;
   /**

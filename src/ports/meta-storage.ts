@@ -8,6 +8,8 @@ export interface LogKv extends KvStore {
    * works. Absent if the store has only one form.
    */
   moveToFiles?(notice: readonly KvWrite[]): Promise<void>;
+  /** Leaves no deleted row in its own files. Absent if it has none. */
+  erase?(): Promise<void>;
 }
 
 /**
@@ -37,4 +39,6 @@ export interface MetaStorage {
    * disk is nearly full. Call it a few times a second, also while an earlier call runs.
    */
   reclaim(urgent: boolean): Promise<void>;
+  /** Leaves no deleted or replaced row in the files of the databases. Absent without files. */
+  erase?(): Promise<void>;
 }

@@ -1,12 +1,22 @@
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { connect, type RingFs } from '../../src/library/index.ts';
-import { ringfs, sh, shAsync, TestCluster } from '../support/processes/test-cluster.ts';
+import { RINGFS_MAIN, ringfs, sh, shAsync, TestCluster } from '../support/processes/test-cluster.ts';
 
 const NOBODY = 65_534;
 
@@ -113,14 +123,46 @@ describe('snapshots of a real cluster', () => {
     await once(writer, 'exit');
   });
 
+  it('lose a purged file, which is then in no file of the server', async () => {
+    mkdirSync(cluster.path('s'));
+    // Inline, in a pack beside other files, and in blocks. Noise is stored without compression.
+    const contents = [20, 9_000, 300_000].map((size) => randomBytes(size));
+    const others = Array.from({ length: 8 }, () => randomBytes(9_000));
+    mkdirSync(cluster.path('s/keys'));
+    for (const [at, content] of others.entries()) writeFileSync(cluster.path(`s/${at}`), content);
+    for (const [at, content] of contents.slice(1).entries())
+      writeFileSync(cluster.path(`s/keys/${at}`), content);
+    writeFileSync(cluster.path('s/keys/small'), contents[0]!, { flush: true });
+    ok('snapshot', 'create', '/s', 'keys');
+    const stored = (): boolean[] => {
+      const entries = readdirSync(cluster.data, { recursive: true, withFileTypes: true });
+      const files = entries
+        .filter((each) => each.isFile())
+        .map((each) => path.join(each.parentPath, each.name));
+      const all = files.map((file) => (existsSync(file) ? readFileSync(file) : Buffer.of()));
+      return contents.map((content) => all.some((file) => file.includes(content.subarray(0, 20))));
+    };
+    assert.match(command('purge', '/s/keys', '--yes').stderr, /delete it first/);
+    rmSync(cluster.path('s/keys'), { recursive: true });
+    assert.equal(command('purge', '/s/keys').status, 2);
+    assert.deepEqual(stored(), [true, true, true]);
+    // The reaper asks the library in this process too, so the event loop must run.
+    const purge = `${process.execPath} ${RINGFS_MAIN} purge /s/keys --yes --wait --data ${cluster.data}`;
+    assert.match(await shAsync(purge), /3 versions of 3 files.*gaps: keys/s);
+    assert.deepEqual(stored(), [false, false, false]);
+    assert.throws(() => readFileSync(cluster.path('s/.snapshots/keys/keys/0')), { code: 'ENODATA' });
+    assert.deepEqual(readFileSync(cluster.path('s/.snapshots/keys/7')), others[7]);
+    assert.match(ok('snapshot', 'list'), /keys .*lacks purged files/);
+  });
+
   it('pass fsck, and give their space back', () => {
     const list = () => JSON.parse(ok('snapshot', 'list', '--json'));
     const { blocks, namespace } = JSON.parse(ok('fsck', '--json'));
     assert.ok(list().heldBytes >= 5_000_000 && blocks.bytes >= 5_000_000);
     assert.equal(blocks.good, namespace.blocks);
     assert.equal(command('snapshot', 'delete', 'first', 'none').status, 1);
-    ok('snapshot', 'delete', 'first', 'db1', 'db2', 'db3');
-    ok('gc', '--now');
+    ok('snapshot', 'delete', 'first', 'db1', 'db2', 'db3', 'keys');
+    ok('gc', '--history', '0', '--now');
     assert.deepEqual(list(), { snapshots: [], schedules: [], pastRows: 0, heldBytes: 0 });
   });
 });

@@ -1,3 +1,4 @@
+import { type Erasure, erase } from '../../admin/erase.ts';
 import { clusterReport } from '../../admin/health/cluster-report.ts';
 import { allDownError, deniedError } from '../../admin/no-servers.ts';
 import type { ClusterChoice } from '../../daemon/cluster-choice.ts';
@@ -5,7 +6,8 @@ import type { GarbageOfCluster, GarbageOfNode } from '../../gen/ringfs/v1/admin.
 import { CallDenied, requestGarbage } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { formatDuration } from '../../text/duration.ts';
-import { formatBytes, printJson, table } from '../../text/output.ts';
+import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
+import { printable } from '../../text/terminal-text.ts';
 import { findServers } from '../find-servers.ts';
 import { withAddresses } from './status.ts';
 
@@ -22,6 +24,7 @@ export interface GcFlags extends ClusterChoice {
   readonly dryRun?: boolean;
   readonly release?: boolean;
   readonly now?: boolean;
+  readonly erase?: boolean;
   /** Seconds. */
   readonly olderThan?: number;
   readonly history?: number;
@@ -30,7 +33,9 @@ export interface GcFlags extends ClusterChoice {
 
 /** Runs a pass of garbage collection, or shows what one would delete. Throws CliError. */
 export async function runGc(addresses: readonly string[] | undefined, flags: GcFlags): Promise<void> {
-  const { servers } = await clusterReport(findServers(withAddresses(addresses, flags)));
+  const known = findServers(withAddresses(addresses, flags));
+  if (flags.erase === true) return reportErasure(await erase(known), flags);
+  const { servers } = await clusterReport(known);
   const answering = servers.filter((server) => server.health !== 'down');
   if (answering.length === 0) throw allDownError(servers);
   const dryRun = flags.dryRun === true;
@@ -69,6 +74,19 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
     process.stdout.write(`History and snapshots keep ${formatBytes(history.heldBytes)} more. ${PAST}\n`);
   }
   if (cluster.held === true) process.stdout.write(HELD);
+}
+
+function reportErasure(erasure: Erasure, { json }: GcFlags): void {
+  const { erased, openFiles, remains } = erasure;
+  const lines = [
+    `erased the deleted data in the files of ${erased.join(', ') || 'no server'}`,
+    'What history and snapshots keep is not deleted; see: ringfs purge',
+    ...(openFiles > 0 ? [`${numbered(openFiles, 'deleted file')} may still be open, and stayed`] : []),
+    ...remains.map((what) => `remains: ${what}`),
+  ];
+  if (json === true) printJson(erasure);
+  else process.stdout.write(`${lines.map(printable).join('\n')}\n`);
+  if (remains.length > 0) throw new CliError('a part may remain', 'see to that, and run the command again');
 }
 
 function clusterTable(cluster: GarbageOfCluster): string {

@@ -81,11 +81,14 @@ export async function runList(flags: FileFlags): Promise<void> {
   });
 }
 
-const cellsOf = ({ name, path, taken, silentClients }: SnapshotInfo): string[] => [
+const cellsOf = ({ name, path, taken, silentClients, purged }: SnapshotInfo): string[] => [
   name,
   printable(path),
   timeText(taken),
-  silentClients.length > 0 ? printable(`may lack changes of ${silentClients.join(', ')}`) : '',
+  [
+    ...(purged ? ['lacks purged files'] : []),
+    ...(silentClients.length > 0 ? [printable(`may lack changes of ${silentClients.join(', ')}`)] : []),
+  ].join('; '),
 ];
 
 export async function runRestore(

@@ -41,6 +41,12 @@ export function addStatus(root: Command): void {
         .argParser(parseKeep)
         .conflicts('dryRun'),
     )
+    .addOption(
+      new Option(
+        '--erase',
+        'like --now, and rewrite the files of all servers until no deleted data is in them',
+      ).conflicts(['dryRun', 'olderThan', 'history', 'release']),
+    )
     .option('--release', 'delete the blocks that were held back because implausibly many belong to no file')
     .addOption(json())
     .action(lazily(commands.gc, (module) => module.runGc));

@@ -41,6 +41,7 @@ export const commands = {
   rm: () => import('../commands/files/rm.ts'),
   server: () => import('../commands/server.ts'),
   sessions: () => import('../commands/sessions.ts'),
+  purge: () => import('../commands/purge.ts'),
   retention: () => import('../commands/retention.ts'),
   snapshot: () => import('../commands/snapshot.ts'),
   stat: () => import('../commands/files/stat.ts'),

@@ -17,7 +17,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
     'du',
     'find',
   ],
-  'The past:': ['snapshot', 'retention'],
+  'The past:': ['snapshot', 'retention', 'purge'],
   'Folders and other programs:': ['sync', 'conflicts', 'mcp'],
   'Watch and diagnose:': ['status', 'top', 'doctor', 'bench', 'sessions', 'profile', 'debug'],
   'Run a cluster:': ['server', 'cluster', 'node', 'key', 'client'],

@@ -50,6 +50,8 @@ export async function readFile(
       // starts over.
       const error = asFsError(thrown);
       if (error.code !== 'EIO' || attempt >= VFS_READ_ATTEMPTS_MAX) throw error;
+      // After a purge, a file of the past may lie in another pack too.
+      if (attempt === 1) core.meta.dropCache?.();
       const attr = await core.freshAttr(file.state, signal);
       if (attr.dataVersion !== plan.dataVersion) continue;
       // A file moves to another pack without a new version.

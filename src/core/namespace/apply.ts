@@ -16,6 +16,7 @@ import { CLUSTER_KEY } from './keys.ts';
 import { COMMAND_LEVEL, LEVEL, levelOf } from './level.ts';
 import { reapOrphans } from './orphans.ts';
 import { done, refused } from './outcome.ts';
+import { movePack, notePurge } from './purge/commands.ts';
 import { condemnBlocks, dropBlocks, markBlocks } from './reclaim.ts';
 import { repack } from './repack.ts';
 import { CLUSTER } from './rows.ts';
@@ -127,6 +128,10 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
       return rollUp(rows, index, body.value);
     case 'countInodes':
       return countInodes(rows, index, body.value);
+    case 'notePurge':
+      return notePurge(rows, index, body.value);
+    case 'movePack':
+      return movePack(rows, index, body.value);
     case undefined:
       return refused(index, 'EINVAL', 'not a command');
     default:

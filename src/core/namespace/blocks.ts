@@ -9,7 +9,7 @@ import { holdKey } from './history/keys.ts';
 import { addToHistory } from './history/totals.ts';
 import { blockKey, condemnedKey, RECLAIM_KEY } from './keys.ts';
 import { changePackUse } from './packs.ts';
-import { BLOCK, CONDEMNED, RECLAIM } from './rows.ts';
+import { BLOCK, CONDEMNED, HOLD, RECLAIM } from './rows.ts';
 import type { Rows } from './types.ts';
 
 /**
@@ -42,6 +42,16 @@ export function applyBlockDelta(rows: Rows, index: number, ino: number, delta: E
     bytes += changeReferences(rows, index, { id, length, refs, holds, pack });
   }
   return bytes;
+}
+
+/** Makes all earlier versions of a file hold a block. Returns what `applyBlockDelta` returns. */
+export function addHold(rows: Rows, index: number, ino: number, id: Uint8Array, length: number): number {
+  const isNew = rows.read(holdKey(ino, id), HOLD) === undefined;
+  rows.write(holdKey(ino, id), HOLD, { born: 0, died: index });
+  if (!isNew) return 0;
+  addToHistory(rows, { pastRows: 1 });
+  const pack = rows.read(blockKey(id), BLOCK)?.pack;
+  return changeReferences(rows, index, { id, length, refs: 0, holds: 1, pack });
 }
 
 /** Ends a hold on a block. Returns what `applyBlockDelta` returns. */

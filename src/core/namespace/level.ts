@@ -70,6 +70,8 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   dropMoments: LEVEL.history,
   setRetention: LEVEL.history,
   removeRetention: LEVEL.history,
+  notePurge: LEVEL.history,
+  movePack: LEVEL.history,
 };
 
 /**

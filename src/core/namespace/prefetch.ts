@@ -68,6 +68,8 @@ export function prefetchKeys(command: Command): Uint8Array[] {
       return [RECLAIM_KEY, ...body.value.blocks.map(({ blockId }) => blockKey(blockId))];
     case 'repack':
       return repackKeys(body.value);
+    case 'movePack':
+      return [CLUSTER_KEY, ...body.value.keys];
     case 'setBlockNodeMode':
       return [blockNodeKey(body.value.id)];
     case 'setClient':
@@ -75,6 +77,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
       return [CLIENTS_KEY];
     case 'createSnapshot':
     case 'deleteSnapshot':
+    case 'notePurge':
       return [CLUSTER_KEY, HISTORY_KEY, snapshotKey(body.value.name)];
     case 'setSchedule':
     case 'removeSchedule':

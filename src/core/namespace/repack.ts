@@ -18,23 +18,36 @@ import type { ApplyOutcome, Rows } from './types.ts';
  * delegation is recalled.
  */
 export function repack(rows: Rows, index: number, command: Repack): ApplyOutcome {
-  const { blockId, blockLength, uploadedAt, files } = command;
-  const fits = files.every(({ ranges }) =>
-    ranges.every((range) => range.newOffset + range.length <= blockLength),
+  const { blockId, blockLength, files } = command;
+  const refusal = packRefusal(
+    rows,
+    index,
+    command,
+    files.flatMap(({ ranges }) => ranges),
   );
+  if (refusal !== undefined) return refusal;
+  // A copy, because a view would keep the memory of the whole command.
+  const pack = { blockId: blockId.slice(), blockLength };
+  const repacked = files.filter((file) => moveFile(rows, index, file, pack)).map(({ ino }) => ino);
+  return { ...done(index, repacked.length), repacked };
+}
+
+/** Undefined if extents may refer to the new pack. */
+export function packRefusal(
+  rows: Rows,
+  index: number,
+  { blockId, blockLength, uploadedAt }: Omit<Repack, 'files'>,
+  ranges: readonly MovedRange[],
+): ApplyOutcome | undefined {
+  const fits = ranges.every((range) => range.newOffset + range.length <= blockLength);
   if (blockId.length !== BLOCK_ID_BYTES || blockLength > BLOCK_SIZE_BYTES_MAX || !fits) {
     return refused(index, 'EINVAL', 'not a pack of these ranges');
   }
   if ((rows.read(blockKey(blockId), BLOCK)?.length ?? blockLength) !== blockLength) {
     return refused(index, 'EINVAL', 'wrong length of the block');
   }
-  if (staleBlocks(rows, [blockId], uploadedAt).length > 0) {
-    return refused(index, 'EAGAIN', 'the pack may have been deleted since its upload');
-  }
-  // A copy, because a view would keep the memory of the whole command.
-  const pack = { blockId: blockId.slice(), blockLength };
-  const repacked = files.filter((file) => moveFile(rows, index, file, pack)).map(({ ino }) => ino);
-  return { ...done(index, repacked.length), repacked };
+  if (staleBlocks(rows, [blockId], uploadedAt).length === 0) return undefined;
+  return refused(index, 'EAGAIN', 'the pack may have been deleted since its upload');
 }
 
 /** The keys of the rows that `repack` reads. */
@@ -56,8 +69,20 @@ function moveFile(
 ): boolean {
   const chunk = rows.read(chunkKey(ino, 0), CHUNK);
   if (chunk === undefined) return false;
+  const { extents, delta } = movedExtents(chunk.extents, ranges, pack);
+  if (delta.blocks.size === 0) return false;
+  rows.write(chunkKey(ino, 0), CHUNK, { ...chunk, extents });
+  addToCounters(rows, index, { blockBytes: applyBlockDelta(rows, index, ino, delta) });
+  return true;
+}
+
+export function movedExtents(
+  before: readonly Extent[],
+  ranges: readonly MovedRange[],
+  pack: Pick<Extent, 'blockId' | 'blockLength'>,
+): { readonly extents: Extent[]; readonly delta: ExtentDelta } {
   const delta = new ExtentDelta();
-  const extents = chunk.extents.map((extent) => {
+  const extents = before.map((extent) => {
     const range = isPacked(extent) ? ranges.find((each) => contains(each, extent)) : undefined;
     if (range === undefined) return extent;
     const moved = {
@@ -69,10 +94,7 @@ function moveFile(
     delta.add(moved);
     return moved;
   });
-  if (delta.blocks.size === 0) return false;
-  rows.write(chunkKey(ino, 0), CHUNK, { ...chunk, extents });
-  addToCounters(rows, index, { blockBytes: applyBlockDelta(rows, index, ino, delta) });
-  return true;
+  return { extents, delta };
 }
 
 function contains(range: MovedRange, { blockId, blockOffset, length }: Extent): boolean {

@@ -27,6 +27,8 @@ export const garbageRequest: Rule<GarbageRequest> = message({
   dryRun: free,
   olderThanMs: free,
   historyMs: free,
+  eraseGarbage: free,
+  eraseFilesUpTo: free,
 });
 
 export const changeMembersRequest: Rule<ChangeMembersRequest> = message({

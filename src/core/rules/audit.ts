@@ -31,6 +31,8 @@ export type AuditAction =
   | 'schedule.remove'
   | 'retention.set'
   | 'retention.unset'
+  | 'purge'
+  | 'erase'
   | 'dump'
   | 'key.use'
   | 'access'

@@ -152,6 +152,8 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
         }),
         removeSchedule: message({ name: snapshotName }),
         retention: message({ path, keepSeconds: optional(upTo(KEEP_SECONDS_MAX)), force: free }),
+        planPurge: message({ path, request: bytesOf(SNAPSHOT_REQUEST_BYTES) }),
+        purge: message({ path, request: bytesOf(SNAPSHOT_REQUEST_BYTES) }),
       }),
     ),
   }),

@@ -136,6 +136,11 @@ export class BlockRole {
     return `${numbered(quarantinedSegments, 'damaged segment was', 'damaged segments were')} moved to ${folder}: check the disk, then delete them`;
   }
 
+  /** Returns the number of segments that may still have deleted blocks. */
+  async erase(): Promise<number> {
+    return (await this.#store.erase?.()) ?? 0;
+  }
+
   /** Stops the reports, and ignores further changes of the registry. */
   quiesce(): void {
     this.#stopping = true;

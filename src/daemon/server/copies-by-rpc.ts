@@ -1,3 +1,5 @@
+import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { RECONCILE_PAGE_BLOCKS } from '../../base/limits.ts';
 import {
   BlockClient,
   type BlockClientComponents,
@@ -9,6 +11,7 @@ import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { blockConnector } from '../../io/grpc/connectors.ts';
 import type { DeleteCopies } from '../../server/meta/leader/garbage-collector.ts';
 import { PACK_CACHE_BYTES } from '../../server/meta/limits.ts';
+import type { ListCopies } from '../../server/meta/purge/erase-garbage.ts';
 import type { HasCopies } from '../../server/meta/removal-cost.ts';
 import type { Replica } from '../../server/meta/replica.ts';
 
@@ -34,6 +37,21 @@ export function asksBy(blockNodes: BlockNodePool): HasCopies {
     if (reply.$case === 'error') throw new Error(`${address}: ${reply.value.message}`);
     if (reply.$case !== 'has') throw new Error(`${address} answered with ${reply.$case}`);
     return reply.value.present;
+  };
+}
+
+/** Lists the copies of a block node. */
+export function listsBy(blockNodes: BlockNodePool): ListCopies {
+  return async (address, after, signal) => {
+    const value = { after, until: EMPTY_BYTES, limit: RECONCILE_PAGE_BLOCKS };
+    const reply = await blockNodes.call(address, { $case: 'list', value }, { signal });
+    if (reply.$case !== 'list') throw new Error(`${address} answered with ${reply.$case}`);
+    const { blockIds, lengths, uploadedAt } = reply.value;
+    return blockIds.map((blockId, at) => ({
+      blockId,
+      length: lengths[at] ?? 0,
+      uploadedAt: uploadedAt[at] ?? 0,
+    }));
   };
 }
 

@@ -18,7 +18,7 @@ import { logLimitsOf } from '../../server/meta/raft/compactor.ts';
 import type { Failpoint } from '../../server/meta/raft/failpoint.ts';
 import { RaftReplica } from '../../server/meta/raft/raft-replica.ts';
 import type { Retention } from '../../server/meta/retention.ts';
-import { asksBy, deletesBy, packsClient } from './copies-by-rpc.ts';
+import { asksBy, deletesBy, listsBy, packsClient } from './copies-by-rpc.ts';
 import { failpointOf } from './failpoint.ts';
 import type { FirstStart } from './first-start.ts';
 import { retentionOf } from './retention-of.ts';
@@ -122,6 +122,7 @@ export class MetaRole {
       audit,
       garbage: { graceMs: GC_GRACE_MS_DEFAULT, retention, deleteCopies: deletesBy(blockNodes) },
       hasCopies: asksBy(blockNodes),
+      listCopies: listsBy(blockNodes),
     });
     return new MetaRole({ replica, server, transport, blockNodes, blocks, readPoints, retention }, options);
   }

@@ -28,6 +28,7 @@ import { afterHello } from '../../server/block/greeting.ts';
 import { changeMembers } from '../../server/meta/change-members.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { BlockRole } from './block-role.ts';
+import { eraseStep, isErasure } from './erasure.ts';
 import { FirstStart } from './first-start.ts';
 import { MetaRole } from './meta-role.ts';
 import type { RoleComponents } from './role-components.ts';
@@ -186,7 +187,11 @@ export class ServerProcess implements MetricsSource {
         if (this.#meta === undefined) throw new Error(this.#withoutMetadata());
         return await this.#meta.dumps.open();
       },
-      garbage: (request) => this.#garbage(request),
+      garbage: (request) => {
+        if (!isErasure(request)) return this.#garbage(request);
+        const isRunning = this.#state === 'running';
+        return eraseStep({ meta: this.#meta, block: this.#block, timers: this.#timers, isRunning }, request);
+      },
       manageBlockNodes: async (request) => {
         if (this.#meta !== undefined) return await this.#meta.server.blockNodes(request);
         const reason = this.#withoutMetadata();

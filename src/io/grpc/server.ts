@@ -175,7 +175,13 @@ export class GrpcServer {
         if (refused === undefined) serveParts(call, () => noted(audit, deed, handlers.dump));
         else call.emit('error', refused);
       },
-      garbage: unary(admit, 'garbage', garbageRequest, handlers.garbage),
+      garbage: unary(admit, 'garbage', garbageRequest, (request, peer) => {
+        const act = (): Promise<GarbageReply> => handlers.garbage(request);
+        if (request.eraseGarbage !== true) return act();
+        return noted(audit, { action: 'erase', ...peer }, act, ({ eraseProblem: reason }) =>
+          reason === undefined ? { outcome: 'done' } : { outcome: 'refused', reason },
+        );
+      }),
       manageBlockNodes: unary(
         admit,
         ({ change }) => (change === undefined ? 'listBlockNodes' : 'changeBlockNodes'),

@@ -111,6 +111,15 @@ class RocksMetaStorage implements MetaStorage {
     await Promise.all([...this.#open.values()].map(({ reclaimer }) => reclaimer.consider(urgent, freeBytes)));
   }
 
+  async erase(): Promise<void> {
+    for (const { store } of [...this.#open.values()]) {
+      if (store.sizes().bytes > (await fileSystemSpace(this.location)).availableBytes) {
+        throw new FsError('ENOSPC', 'the disk has no room for a second copy of the metadata');
+      }
+      await store.erase();
+    }
+  }
+
   async states(): Promise<readonly string[]> {
     const names = await this.#files(() => readdir(this.location));
     return names

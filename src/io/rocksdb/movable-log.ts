@@ -65,6 +65,11 @@ export class MovableLog implements LogKv {
     await this.#live.clear(range);
   }
 
+  async erase(): Promise<void> {
+    await this.#decide();
+    if (this.#live instanceof FileLog) await this.#live.erase();
+  }
+
   async moveToFiles(notice: readonly KvWrite[]): Promise<void> {
     if (this.#live === this.#database) {
       const deletions = await this.#copy();

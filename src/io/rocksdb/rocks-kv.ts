@@ -1,4 +1,5 @@
 import { mkdir, realpath } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { RocksDatabase } from 'rocksdb';
 import { toHex } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
@@ -25,7 +26,11 @@ export interface RocksKvOptions {
   readonly onClosing?: () => void;
 }
 
-export type RocksStore = KvStore & CompactedStore;
+export type RocksStore = KvStore &
+  CompactedStore & {
+    /** Leaves no deleted or replaced value in the files. It needs free space for all rows. */
+    erase(): Promise<void>;
+  };
 
 // These settings apply to all databases of the process.
 RocksDatabase.config({
@@ -39,6 +44,8 @@ RocksDatabase.config({
 
 /** Rows that `clear` deletes in one batch. */
 const CLEAR_ROWS = 1000;
+
+const SCAN_POLL_MS = 50;
 
 /** No store has a key that is so long and so high. */
 const NO_CHANGE: KvWrite = { type: 'del', key: new Uint8Array(64).fill(0xff) };
@@ -170,6 +177,19 @@ class RocksKv implements RocksStore {
     } catch (error) {
       if (this.#closing === undefined) throw error instanceof FsError ? error : this.#failure(error);
     }
+  }
+
+  /** A scan keeps the rows and the files that it began with. */
+  async erase(): Promise<void> {
+    await this.#afterOpenScans();
+    await this.compact({ blobs: true });
+    await this.#afterOpenScans();
+    this.#assertOpen();
+  }
+
+  async #afterOpenScans(): Promise<void> {
+    const open = [...this.#scans];
+    while (open.some((scan) => this.#scans.has(scan))) await sleep(SCAN_POLL_MS);
   }
 
   scan(range: KvRange): AsyncIterableIterator<Pair> {

@@ -47,6 +47,7 @@ const PASS_INTERVAL_MS = 500;
 /** Rate of copying while puts or gets are under way, unless space is short. */
 const BUSY_BYTES_PER_SECOND = 16 * 1024 * 1024;
 const MOVES_IN_FLIGHT_MAX = 8;
+const ERASE_ATTEMPTS_MAX = 5;
 
 /**
  * Frees the space of dead records. A segment without live records is deleted. If a segment has few
@@ -92,7 +93,35 @@ export class Compaction {
   async reclaim(): Promise<void> {
     // A pass that is under way may have missed the latest dead records.
     await this.#pass?.catch(() => {});
-    await this.#once(true);
+    await this.#once(() => this.#passOver(true));
+  }
+
+  /**
+   * Rewrites all segments that have a dead record now. Returns the number of those that are left.
+   * Throws errors of the disk.
+   */
+  async erase(): Promise<number> {
+    const { writer, usage, timers } = this.#c;
+    if (!usage.complete) return writer.sizes.size;
+    let left = [...writer.sizes.keys()].filter((segment) => this.#dead(segment) > 0);
+    for (let attempt = 0; left.length > 0 && attempt < ERASE_ATTEMPTS_MAX; attempt++) {
+      // A segment stays in use until its last record is committed.
+      if (attempt > 0) await timers.sleep(PASS_INTERVAL_MS, this.#abort.signal);
+      while (this.#pass !== undefined) await this.#pass.catch(() => {});
+      await this.#once(() => this.#empty(left));
+      left = left.filter((segment) => writer.sizes.has(segment));
+    }
+    return left.length;
+  }
+
+  async #empty(segments: readonly number[]): Promise<void> {
+    const { writer, store } = this.#c;
+    if (segments.includes(writer.active ?? 0)) await writer.seal();
+    for (const segment of segments) {
+      if (this.#abort.signal.aborted) return;
+      if (this.#mayRewrite(segment, await store.space())) await this.#rewrite(segment, false);
+      await this.#removeDead(false);
+    }
   }
 
   async #run(): Promise<void> {
@@ -107,7 +136,7 @@ export class Compaction {
       if (signal.aborted) return;
       this.#wanted = false;
       try {
-        await this.#once(false);
+        await this.#once(() => this.#passOver(false));
         await this.#c.timers.sleep(PASS_INTERVAL_MS, signal);
       } catch (error) {
         if (signal.aborted) return;
@@ -118,8 +147,8 @@ export class Compaction {
     }
   }
 
-  #once(eager: boolean): Promise<void> {
-    this.#pass ??= this.#passOver(eager).finally(() => {
+  #once(pass: () => Promise<void>): Promise<void> {
+    this.#pass ??= pass().finally(() => {
       this.#pass = undefined;
     });
     return this.#pass;
@@ -193,20 +222,24 @@ export class Compaction {
 
   /** The segment with the largest dead part, of those whose live records fit into `space`. */
   #worst(deadMin: number, space: number): number | undefined {
-    const { writer, usage } = this.#c;
+    const { writer } = this.#c;
     let worst: number | undefined;
     let part = deadMin;
     for (const [segment, size] of writer.sizes) {
-      const live = usage.live(segment);
-      if (this.#c.store.damaged(segment)) continue;
-      if (writer.inUse(segment) || live === 0 || live + SEGMENT_HEADER_BYTES > space) continue;
-      if (this.#unreadable.get(segment) === live) continue;
+      if (!this.#mayRewrite(segment, space)) continue;
       const dead = this.#dead(segment) / size;
       if (dead < part) continue;
       part = dead;
       worst = segment;
     }
     return worst;
+  }
+
+  #mayRewrite(segment: number, space: number): boolean {
+    const { writer, usage, store } = this.#c;
+    const live = usage.live(segment);
+    if (store.damaged(segment) || writer.inUse(segment)) return false;
+    return live > 0 && live + SEGMENT_HEADER_BYTES <= space && this.#unreadable.get(segment) !== live;
   }
 
   async #rewrite(segment: number, hurry: boolean): Promise<void> {

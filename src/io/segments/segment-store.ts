@@ -329,6 +329,13 @@ class SegmentStore implements BlockStore {
     });
   }
 
+  erase(): Promise<number> {
+    return this.#gate.reading(async () => {
+      await this.#counting;
+      return (await this.#compaction.erase()) + (await this.#components.files.quarantined()).length;
+    });
+  }
+
   inspect(limit: number): Promise<StoreInspection> {
     return this.#gate.reading(async () => {
       await this.#counting;

@@ -99,6 +99,19 @@ export class FileLog implements KvStore {
     return this.#call(async () => (this.#chain ?? (await this.#resume())).clear(gte, lt), true);
   }
 
+  /** Leaves no deleted row in the files. Writes wait meanwhile. */
+  erase(): Promise<void> {
+    return this.#call(async () => {
+      const chain = this.#chain ?? (await this.#resume());
+      // This replaces the record of a write that has failed, which may be on disk.
+      await chain.append([]);
+      const { rows, stored } = contentOf(await readLog(this.#files));
+      this.#assertWhole(stored);
+      const pairs = [...rows.values()].sort(([a], [b]) => compareBytes(a, b));
+      await chain.renew(pairs.map(([key, value]) => ({ type: 'put', key, value })));
+    }, true);
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#call(async () => {
       this.#content = undefined;

@@ -18,6 +18,9 @@ interface Segment {
   handle: LogFile | undefined;
 }
 
+/** Rows in one record of `renew`. */
+const RENEWED_ROWS_MAX = 256;
+
 /** A row with a key of one byte is copied into the head of each segment. */
 const isCarried = (key: Uint8Array): boolean => key.length === 1;
 
@@ -88,7 +91,9 @@ export class SegmentChain {
   /** Resolves when `items` are durable. */
   append(items: readonly Item[], mayBlock = false): Promise<void> {
     const current = this.#segments.at(-1);
-    if (current === undefined || current.end >= this.#segmentBytes) return this.#rotateAndAppend(items);
+    if (current === undefined || current.end >= this.#segmentBytes || this.#next !== undefined) {
+      return this.#rotateAndAppend(items);
+    }
     if (current.end >= this.#segmentBytes / 2) this.#spares.prepare();
     return this.#write(current, items, mayBlock);
   }
@@ -104,6 +109,26 @@ export class SegmentChain {
     if (kept > 0) items.push({ type: 'first', sequence: this.#segments[kept]!.sequence });
     await this.append(items);
     for (const { file, end } of this.#segments.splice(0, Math.max(0, kept))) this.#spares.recycle(file, end);
+  }
+
+  /**
+   * Writes `rows`, which must be all rows of the log, into new files, and removes all others. A
+   * crash in between leaves both, with the same rows.
+   */
+  async renew(rows: readonly KvWrite[]): Promise<void> {
+    assert(this.#next === undefined, 'the last call has succeeded');
+    await this.#spares.forget();
+    await this.#rotateAndAppend([]);
+    const first = this.#segments.at(-1)!;
+    for (let at = 0; at < rows.length; at += RENEWED_ROWS_MAX) {
+      await this.append(rows.slice(at, at + RENEWED_ROWS_MAX));
+    }
+    await this.append([{ type: 'first', sequence: first.sequence }]);
+    this.#segments.splice(0, this.#segments.indexOf(first));
+    await this.#spares.forget();
+    for (const file of await this.#files.list()) {
+      if (!this.#segments.some((segment) => segment.file === file)) await this.#files.remove(file);
+    }
   }
 
   /**

@@ -60,6 +60,13 @@ export class SpareFiles {
     this.#pending.add(removal);
   }
 
+  /** Gives up all spare files, because they may have old records. */
+  async forget(): Promise<void> {
+    await this.idle();
+    this.#preparing = undefined;
+    this.#ready.length = 0;
+  }
+
   async idle(): Promise<void> {
     await this.#preparing;
     await Promise.all(this.#pending);

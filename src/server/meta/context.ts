@@ -11,6 +11,7 @@ import type { RpcConnector } from '../../ports/rpc.ts';
 import type { ClientRegistry } from './client-registry.ts';
 import type { GarbageOptions, LeaderState } from './leader/leader-state.ts';
 import type { Session } from './leader/sessions.ts';
+import type { ListCopies } from './purge/erase-garbage.ts';
 import type { HasCopies } from './removal-cost.ts';
 import type { Replica } from './replica.ts';
 import type { AskLeader, UnleasedReads } from './unleased-reads.ts';
@@ -35,6 +36,8 @@ export interface MetaServerComponents {
   readonly audit?: Audit | undefined;
   /** Asks a block node which blocks it has. Undefined: this server cannot manage block nodes. */
   readonly hasCopies?: HasCopies;
+  /** Undefined: this server cannot erase garbage. */
+  readonly listCopies?: ListCopies;
 }
 
 /** The context of every request. */

@@ -6,6 +6,7 @@ import type {
   BlockNodesRequest,
   ClientsReply,
   ClientsRequest,
+  ErasedGarbage,
   GarbageOfCluster,
   GraceStatus,
   ServerLevel,
@@ -26,6 +27,7 @@ import { LeaderState, servingNodes } from './leader/leader-state.ts';
 import { listSessions } from './list-sessions.ts';
 import { manageBlockNodes } from './manage-block-nodes.ts';
 import { manageClients } from './manage-clients.ts';
+import { eraseGarbage } from './purge/erase-garbage.ts';
 import { raiseLevel } from './raise-level.ts';
 import { NotLeaderError } from './replica.ts';
 import { UnleasedReads } from './unleased-reads.ts';
@@ -210,6 +212,16 @@ export class MetaServer {
   async sweepPast(keepMs?: number): Promise<void> {
     if (keepMs !== undefined) await this.#leadership?.history.expiry.shorten(keepMs);
     await this.#leadership?.snapshots.sweeper.sweepNow();
+  }
+
+  /** Throws NotLeaderError, and what `eraseGarbage` throws. */
+  async eraseGarbage(): Promise<ErasedGarbage> {
+    const { listCopies, replica } = this.#c;
+    const lead = this.#leadership;
+    if (lead?.garbage === undefined || listCopies === undefined) throw new NotLeaderError(replica.leader());
+    const { garbage, signal, snapshots, registry } = lead;
+    const nodes = (): ReturnType<typeof servingNodes> => servingNodes(registry);
+    return await eraseGarbage({ ...this.#c, garbage, signal, sweeper: snapshots.sweeper, nodes, listCopies });
   }
 
   /** The grace period in force. Undefined: this server does not lead. */

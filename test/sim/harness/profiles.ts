@@ -5,6 +5,7 @@ import { METADATA } from '../cluster/simulator.ts';
 import { HOSTILE_COMMITS, HOSTILE_MESSAGES } from '../hostile/simulator.ts';
 import { OPERATOR } from '../operator/simulation.ts';
 import { PACKS } from '../packs/simulation.ts';
+import { PURGE } from '../purge/simulation.ts';
 import { PAST_ROWS } from '../snapshots/simulator.ts';
 import { SPACE } from '../space/simulation.ts';
 import { SYNC } from '../sync/simulator.ts';
@@ -15,6 +16,7 @@ const SIMULATORS: readonly Simulator[] = [
   RING,
   BLOCKS,
   PACKS,
+  PURGE,
   PAST_ROWS,
   SPACE,
   BOOTSTRAP,

@@ -7,7 +7,10 @@ import { SNAPSHOT_NAME_LENGTH_MAX, SNAPSHOT_REQUEST_BYTES } from '../../../core/
 import type {
   ChangeRetention,
   ChangeSnapshots,
+  ChangeSnapshotsReply,
   HistoryStatus,
+  PurgePlan,
+  PurgeResult,
   SnapshotList,
 } from '../../../gen/ringfs/v1/meta.ts';
 import type { Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
@@ -87,7 +90,7 @@ export class SnapshotClient implements SnapshotService {
   /** `path` begins at the root of the cluster. Throws EEXIST, and with `strict` EBUSY. */
   async take(name: string, path: string, strict: boolean, signal?: AbortSignal): Promise<Snapshot> {
     const value = { name, path, strict, request: this.#random.bytes(SNAPSHOT_REQUEST_BYTES) };
-    const snapshot = await this.#change({ $case: 'take', value }, signal);
+    const { snapshot } = await this.#change({ $case: 'take', value }, signal);
     if (snapshot === undefined) throw new FsError('EIO', 'a reply has no snapshot');
     return snapshot;
   }
@@ -111,10 +114,28 @@ export class SnapshotClient implements SnapshotService {
     await this.#change({ $case: 'retention', value: change }, signal);
   }
 
-  async #change(change: ChangeSnapshots['change'], signal?: AbortSignal): Promise<Snapshot | undefined> {
+  /** Changes nothing. Throws EBUSY or EISDIR if the path must be deleted first, and ENOENT. */
+  async planPurge(path: string, signal?: AbortSignal): Promise<PurgePlan> {
+    const value = { path, request: this.#random.bytes(SNAPSHOT_REQUEST_BYTES) };
+    for (;;) {
+      const { plan } = await this.#change({ $case: 'planPurge', value }, signal);
+      if (plan !== undefined) return plan;
+    }
+  }
+
+  /** It goes on in the leader if the caller gives up. */
+  async purge(path: string, signal?: AbortSignal): Promise<PurgeResult> {
+    const value = { path, request: this.#random.bytes(SNAPSHOT_REQUEST_BYTES) };
+    for (;;) {
+      const { purged } = await this.#change({ $case: 'purge', value }, signal);
+      if (purged !== undefined) return purged;
+    }
+  }
+
+  async #change(change: ChangeSnapshots['change'], signal?: AbortSignal): Promise<ChangeSnapshotsReply> {
     const deadline = this.#state.deadline('snapshots', signal);
     try {
-      return (await this.#state.requests.ask('changeSnapshots', { change }, deadline)).value.snapshot;
+      return (await this.#state.requests.ask('changeSnapshots', { change }, deadline)).value;
     } catch (error) {
       if (!isUnknownRequest(error)) throw withoutRepeatedCode(error);
       throw new FsError(

@@ -74,7 +74,7 @@ async function firstThatHas(
  */
 async function checkVersion(
   source: RowSource,
-  { name, moment }: Snapshot,
+  { name, moment, purged }: Snapshot,
   attr: Attr,
   onFinding: OnFinding,
 ): Promise<void> {
@@ -85,7 +85,7 @@ async function checkVersion(
   if (isDirectory(attr)) {
     const { entries, gaps } = await countEntries(view, ino);
     if (entries !== attr.size) report(`the directory has ${entries} of its ${attr.size} entries`);
-    if (gaps > 0) report(`${gaps} entries of the directory lead to no inode`);
+    if (gaps > 0 && purged !== true) report(`${gaps} entries of the directory lead to no inode`);
     return;
   }
   let bytes = 0;

@@ -129,7 +129,15 @@ export interface GarbageRequest {
     | number
     | undefined;
   /** ends the hold on copies without a row */
-  release?: boolean | undefined;
+  release?:
+    | boolean
+    | undefined;
+  /** The two steps of an erasure (docs/internals/purge.md). The server then does nothing else. */
+  eraseGarbage?:
+    | boolean
+    | undefined;
+  /** ErasedGarbage.index */
+  eraseFilesUpTo?: number | undefined;
 }
 
 export interface GarbageReply {
@@ -139,6 +147,23 @@ export interface GarbageReply {
     | undefined;
   /** from a block node */
   node?: GarbageOfNode | undefined;
+  erasedGarbage?: ErasedGarbage | undefined;
+  erasedFiles?:
+    | boolean
+    | undefined;
+  /** for people */
+  eraseProblem?: string | undefined;
+}
+
+export interface ErasedGarbage {
+  /** no row refers to deleted data from this log index on */
+  index: number;
+  /** deleted files that stay, because a client may have them open */
+  openFiles: number;
+  /** with deleted bytes */
+  packsLeft: number;
+  /** that may have copies of deleted blocks */
+  nodesLeft: string[];
 }
 
 export interface GarbageOfCluster {
@@ -1217,7 +1242,14 @@ export const DumpRequest: MessageFns<DumpRequest> = {
 };
 
 function createBaseGarbageRequest(): GarbageRequest {
-  return { dryRun: false, olderThanMs: undefined, historyMs: undefined, release: undefined };
+  return {
+    dryRun: false,
+    olderThanMs: undefined,
+    historyMs: undefined,
+    release: undefined,
+    eraseGarbage: undefined,
+    eraseFilesUpTo: undefined,
+  };
 }
 
 export const GarbageRequest: MessageFns<GarbageRequest> = {
@@ -1233,6 +1265,12 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
     }
     if (message.release !== undefined) {
       writer.uint32(320).bool(message.release);
+    }
+    if (message.eraseGarbage !== undefined) {
+      writer.uint32(480).bool(message.eraseGarbage);
+    }
+    if (message.eraseFilesUpTo !== undefined) {
+      writer.uint32(488).uint64(message.eraseFilesUpTo);
     }
     return writer;
   },
@@ -1282,6 +1320,22 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
             message.release = reader.bool();
             continue;
           }
+          case 60: {
+            if (tag !== 480) {
+              break;
+            }
+
+            message.eraseGarbage = reader.bool();
+            continue;
+          }
+          case 61: {
+            if (tag !== 488) {
+              break;
+            }
+
+            message.eraseFilesUpTo = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1296,7 +1350,13 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
 };
 
 function createBaseGarbageReply(): GarbageReply {
-  return { cluster: undefined, node: undefined };
+  return {
+    cluster: undefined,
+    node: undefined,
+    erasedGarbage: undefined,
+    erasedFiles: undefined,
+    eraseProblem: undefined,
+  };
 }
 
 export const GarbageReply: MessageFns<GarbageReply> = {
@@ -1306,6 +1366,15 @@ export const GarbageReply: MessageFns<GarbageReply> = {
     }
     if (message.node !== undefined) {
       GarbageOfNode.encode(message.node, writer.uint32(18).fork()).join();
+    }
+    if (message.erasedGarbage !== undefined) {
+      ErasedGarbage.encode(message.erasedGarbage, writer.uint32(482).fork()).join();
+    }
+    if (message.erasedFiles !== undefined) {
+      writer.uint32(488).bool(message.erasedFiles);
+    }
+    if (message.eraseProblem !== undefined) {
+      writer.uint32(498).string(message.eraseProblem);
     }
     return writer;
   },
@@ -1337,6 +1406,109 @@ export const GarbageReply: MessageFns<GarbageReply> = {
             }
 
             message.node = GarbageOfNode.decode(reader, reader.uint32());
+            continue;
+          }
+          case 60: {
+            if (tag !== 482) {
+              break;
+            }
+
+            message.erasedGarbage = ErasedGarbage.decode(reader, reader.uint32());
+            continue;
+          }
+          case 61: {
+            if (tag !== 488) {
+              break;
+            }
+
+            message.erasedFiles = reader.bool();
+            continue;
+          }
+          case 62: {
+            if (tag !== 498) {
+              break;
+            }
+
+            message.eraseProblem = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseErasedGarbage(): ErasedGarbage {
+  return { index: 0, openFiles: 0, packsLeft: 0, nodesLeft: [] };
+}
+
+export const ErasedGarbage: MessageFns<ErasedGarbage> = {
+  encode(message: ErasedGarbage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.index !== 0) {
+      writer.uint32(8).uint64(message.index);
+    }
+    if (message.openFiles !== 0) {
+      writer.uint32(16).uint64(message.openFiles);
+    }
+    if (message.packsLeft !== 0) {
+      writer.uint32(24).uint64(message.packsLeft);
+    }
+    for (const v of message.nodesLeft) {
+      writer.uint32(34).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ErasedGarbage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseErasedGarbage();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.openFiles = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.packsLeft = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.nodesLeft.push(reader.string());
             continue;
           }
         }

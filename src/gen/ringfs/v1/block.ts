@@ -377,6 +377,8 @@ export interface ListReply {
   blockIds: Uint8Array[];
   lengths: number[];
   end: boolean;
+  /** empty from RingFS 0.1.0 */
+  uploadedAt: number[];
 }
 
 export interface NodeInfoRequest {
@@ -3033,7 +3035,7 @@ export const ListBlocks: MessageFns<ListBlocks> = {
 };
 
 function createBaseListReply(): ListReply {
-  return { blockIds: [], lengths: [], end: false };
+  return { blockIds: [], lengths: [], end: false, uploadedAt: [] };
 }
 
 export const ListReply: MessageFns<ListReply> = {
@@ -3050,6 +3052,13 @@ export const ListReply: MessageFns<ListReply> = {
     }
     if (message.end !== false) {
       writer.uint32(24).bool(message.end);
+    }
+    if (message.uploadedAt.length !== 0) {
+      writer.uint32(34).fork();
+      for (const v of message.uploadedAt) {
+        writer.uint64(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -3100,6 +3109,24 @@ export const ListReply: MessageFns<ListReply> = {
 
             message.end = reader.bool();
             continue;
+          }
+          case 4: {
+            if (tag === 32) {
+              message.uploadedAt.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 34) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.uploadedAt.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

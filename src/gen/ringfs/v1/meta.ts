@@ -793,6 +793,10 @@ export interface ChangeSnapshots {
     { $case: "setSchedule"; value: Schedule }
     | { $case: "removeSchedule"; value: RemoveSchedule }
     | { $case: "retention"; value: ChangeRetention }
+    | //
+    /** changes nothing */
+    { $case: "planPurge"; value: PurgePath }
+    | { $case: "purge"; value: PurgePath }
     | undefined;
 }
 
@@ -808,6 +812,40 @@ export interface TakeSnapshot {
 export interface ChangeSnapshotsReply {
   /** the one that was taken */
   snapshot: Snapshot | undefined;
+  plan?: PurgePlan | undefined;
+  purged?: PurgeResult | undefined;
+}
+
+/** The client sends it again until the reply has `plan` or `purged`. */
+export interface PurgePath {
+  path: string;
+  /** random; the same in each of these messages */
+  request: Uint8Array;
+}
+
+/** What a purge would forget. The lists of paths have only the first few. */
+export interface PurgePlan {
+  files: number;
+  versions: number;
+  /** sum of the sizes of the versions */
+  bytes: number;
+  /** that would get gaps */
+  snapshots: string[];
+  /** a file has the path now */
+  exists: boolean;
+  /** that file keeps blocks of which it uses only a part */
+  overwritten: boolean;
+  /** files that had the path, and have another one now */
+  living: string[];
+  /** other files that refer to the same content, now or in the past */
+  sharers: string[];
+}
+
+export interface PurgeResult {
+  /** deleted, but a client may have them open */
+  openFiles: number;
+  /** that have not sent their changes */
+  silentClients: string[];
 }
 
 /** Asks whether the rights of an inode were changed after a moment. */
@@ -6632,6 +6670,12 @@ export const ChangeSnapshots: MessageFns<ChangeSnapshots> = {
       case "retention":
         ChangeRetention.encode(message.change.value, writer.uint32(42).fork()).join();
         break;
+      case "planPurge":
+        PurgePath.encode(message.change.value, writer.uint32(82).fork()).join();
+        break;
+      case "purge":
+        PurgePath.encode(message.change.value, writer.uint32(90).fork()).join();
+        break;
     }
     return writer;
   },
@@ -6687,6 +6731,22 @@ export const ChangeSnapshots: MessageFns<ChangeSnapshots> = {
             }
 
             message.change = { $case: "retention", value: ChangeRetention.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.change = { $case: "planPurge", value: PurgePath.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.change = { $case: "purge", value: PurgePath.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -6782,13 +6842,19 @@ export const TakeSnapshot: MessageFns<TakeSnapshot> = {
 };
 
 function createBaseChangeSnapshotsReply(): ChangeSnapshotsReply {
-  return { snapshot: undefined };
+  return { snapshot: undefined, plan: undefined, purged: undefined };
 }
 
 export const ChangeSnapshotsReply: MessageFns<ChangeSnapshotsReply> = {
   encode(message: ChangeSnapshotsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.snapshot !== undefined) {
       Snapshot.encode(message.snapshot, writer.uint32(10).fork()).join();
+    }
+    if (message.plan !== undefined) {
+      PurgePlan.encode(message.plan, writer.uint32(82).fork()).join();
+    }
+    if (message.purged !== undefined) {
+      PurgeResult.encode(message.purged, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -6812,6 +6878,259 @@ export const ChangeSnapshotsReply: MessageFns<ChangeSnapshotsReply> = {
             }
 
             message.snapshot = Snapshot.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.plan = PurgePlan.decode(reader, reader.uint32());
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.purged = PurgeResult.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePurgePath(): PurgePath {
+  return { path: "", request: new Uint8Array(0) };
+}
+
+export const PurgePath: MessageFns<PurgePath> = {
+  encode(message: PurgePath, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.path !== "") {
+      writer.uint32(10).string(message.path);
+    }
+    if (message.request.length !== 0) {
+      writer.uint32(18).bytes(message.request);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PurgePath {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePurgePath();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.path = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.request = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePurgePlan(): PurgePlan {
+  return { files: 0, versions: 0, bytes: 0, snapshots: [], exists: false, overwritten: false, living: [], sharers: [] };
+}
+
+export const PurgePlan: MessageFns<PurgePlan> = {
+  encode(message: PurgePlan, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.files !== 0) {
+      writer.uint32(8).uint64(message.files);
+    }
+    if (message.versions !== 0) {
+      writer.uint32(16).uint64(message.versions);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(24).uint64(message.bytes);
+    }
+    for (const v of message.snapshots) {
+      writer.uint32(34).string(v!);
+    }
+    if (message.exists !== false) {
+      writer.uint32(40).bool(message.exists);
+    }
+    if (message.overwritten !== false) {
+      writer.uint32(48).bool(message.overwritten);
+    }
+    for (const v of message.living) {
+      writer.uint32(58).string(v!);
+    }
+    for (const v of message.sharers) {
+      writer.uint32(66).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PurgePlan {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePurgePlan();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.files = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.versions = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.snapshots.push(reader.string());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.exists = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.overwritten = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.living.push(reader.string());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.sharers.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePurgeResult(): PurgeResult {
+  return { openFiles: 0, silentClients: [] };
+}
+
+export const PurgeResult: MessageFns<PurgeResult> = {
+  encode(message: PurgeResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.openFiles !== 0) {
+      writer.uint32(8).uint64(message.openFiles);
+    }
+    for (const v of message.silentClients) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PurgeResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePurgeResult();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.openFiles = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.silentClients.push(reader.string());
             continue;
           }
         }

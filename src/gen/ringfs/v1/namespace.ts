@@ -635,6 +635,8 @@ export interface Command {
     | { $case: "dropMoments"; value: DropMoments }
     | { $case: "setRetention"; value: Retention }
     | { $case: "removeRetention"; value: RemoveRetention }
+    | { $case: "notePurge"; value: NotePurge }
+    | { $case: "movePack"; value: MovePack }
     | undefined;
 }
 
@@ -656,6 +658,14 @@ export interface Snapshot {
   schedule: string;
   /** some whose pending changes may be missing, because they did not answer */
   silentClients: string[];
+  /** a purge has taken versions of files out of it */
+  purged?: boolean | undefined;
+}
+
+export interface NotePurge {
+  /** of a snapshot */
+  name: string;
+  moment: number;
 }
 
 export interface DeleteSnapshot {
@@ -791,6 +801,16 @@ export interface Repack {
 export interface MovedFile {
   ino: number;
   ranges: MovedRange[];
+}
+
+/** Like Repack, for any chunks of the present and of the past. It copies no row. */
+export interface MovePack {
+  blockId: Uint8Array;
+  blockLength: number;
+  uploadedAt: number;
+  ranges: MovedRange[];
+  /** of the chunks */
+  keys: Uint8Array[];
 }
 
 /** Bytes of an old pack, and their place in the new one. */
@@ -5335,6 +5355,12 @@ export const Command: MessageFns<Command> = {
       case "removeRetention":
         RemoveRetention.encode(message.body.value, writer.uint32(386).fork()).join();
         break;
+      case "notePurge":
+        NotePurge.encode(message.body.value, writer.uint32(450).fork()).join();
+        break;
+      case "movePack":
+        MovePack.encode(message.body.value, writer.uint32(458).fork()).join();
+        break;
     }
     return writer;
   },
@@ -5608,6 +5634,22 @@ export const Command: MessageFns<Command> = {
             message.body = { $case: "removeRetention", value: RemoveRetention.decode(reader, reader.uint32()) };
             continue;
           }
+          case 56: {
+            if (tag !== 450) {
+              break;
+            }
+
+            message.body = { $case: "notePurge", value: NotePurge.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 57: {
+            if (tag !== 458) {
+              break;
+            }
+
+            message.body = { $case: "movePack", value: MovePack.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5631,6 +5673,7 @@ function createBaseSnapshot(): Snapshot {
     request: new Uint8Array(0),
     schedule: "",
     silentClients: [],
+    purged: undefined,
   };
 }
 
@@ -5659,6 +5702,9 @@ export const Snapshot: MessageFns<Snapshot> = {
     }
     for (const v of message.silentClients) {
       writer.uint32(66).string(v!);
+    }
+    if (message.purged !== undefined) {
+      writer.uint32(72).bool(message.purged);
     }
     return writer;
   },
@@ -5738,6 +5784,71 @@ export const Snapshot: MessageFns<Snapshot> = {
             }
 
             message.silentClients.push(reader.string());
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.purged = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNotePurge(): NotePurge {
+  return { name: "", moment: 0 };
+}
+
+export const NotePurge: MessageFns<NotePurge> = {
+  encode(message: NotePurge, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.moment !== 0) {
+      writer.uint32(16).uint64(message.moment);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NotePurge {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNotePurge();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.moment = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -6899,6 +7010,96 @@ export const MovedFile: MessageFns<MovedFile> = {
             }
 
             message.ranges.push(MovedRange.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMovePack(): MovePack {
+  return { blockId: new Uint8Array(0), blockLength: 0, uploadedAt: 0, ranges: [], keys: [] };
+}
+
+export const MovePack: MessageFns<MovePack> = {
+  encode(message: MovePack, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.blockId.length !== 0) {
+      writer.uint32(10).bytes(message.blockId);
+    }
+    if (message.blockLength !== 0) {
+      writer.uint32(16).uint32(message.blockLength);
+    }
+    if (message.uploadedAt !== 0) {
+      writer.uint32(24).uint64(message.uploadedAt);
+    }
+    for (const v of message.ranges) {
+      MovedRange.encode(v!, writer.uint32(34).fork()).join();
+    }
+    for (const v of message.keys) {
+      writer.uint32(42).bytes(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MovePack {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMovePack();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.blockId = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.blockLength = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.uploadedAt = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.ranges.push(MovedRange.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.keys.push(reader.bytes());
             continue;
           }
         }

@@ -16,6 +16,7 @@ export async function list(context: BlockContext, request: ListBlocks): Promise<
     value: {
       blockIds: entries.map((entry) => blockIdToWire(entry.id)),
       lengths: entries.map((entry) => entry.length),
+      uploadedAt: entries.map((entry) => entry.uploadedAt),
       end: entries.length < limit,
     },
   };

@@ -7,7 +7,7 @@ export async function changeSnapshots(
   { change }: ChangeSnapshots,
 ): Promise<ChangeSnapshotsReply> {
   const { $case, value } = change!;
-  const target = $case === 'retention' ? value.path : value.name;
+  const target = 'name' in value ? value.name : value.path;
   switch ($case) {
     case 'take': {
       const snapshot = await snapshots.take(value);
@@ -28,6 +28,13 @@ export async function changeSnapshots(
       await snapshots.removeSchedule(target);
       noteDone?.({ action: 'schedule.remove', target });
       break;
+    case 'planPurge':
+      return { snapshot: undefined, plan: await snapshots.purge.plan(value) };
+    case 'purge': {
+      // It may end in the middle, and what it has forgotten by then is gone.
+      const onBegin = (): void => noteDone?.({ action: 'purge', target });
+      return { snapshot: undefined, purged: await snapshots.purge.run(value, onBegin) };
+    }
     case 'retention': {
       const { keepSeconds } = value;
       await snapshots.history.change(value);

@@ -59,5 +59,5 @@ async function asShown(
   if (scope === undefined) return undefined;
   if (ino !== undefined && !(await ctx.lead.snapshots.scopes.has(scope, ino, !hasPath))) return undefined;
   const shown = { ...snapshot, request: EMPTY_BYTES };
-  return hasPath ? { ...shown, root: scope.root, path: '/', silentClients: [] } : shown;
+  return hasPath ? { ...shown, root: scope.root, path: '/', silentClients: [], purged: undefined } : shown;
 }

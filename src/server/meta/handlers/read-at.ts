@@ -46,8 +46,10 @@ export async function readAt(ctx: SessionContext, request: ReadAt): Promise<Read
     if (!(await lead.snapshots.scopes.hasInode(scope, attr, ifUnknown))) throw lacks(request);
   }
   const outcome = await outcomeOf(answer(ctx, view, read, attrs));
+  // A purge notes itself in the snapshot before it forgets a row.
+  const mayHaveGaps = isMoment(request) || (await requireSnapshot(ctx, request)).purged === true;
   // Rows are forgotten one by one, but only after their version, or after their moment.
-  const isWhole = !isMoment(request) || (await findAttrs(view, inos)).length === inos.length;
+  const isWhole = !mayHaveGaps || (await findAttrs(view, inos)).length === inos.length;
   await requireSnapshot(ctx, request);
   if (!isWhole) throw lacks(request);
   lead.check();

@@ -91,6 +91,8 @@ export class GarbageCollector {
   #after: Condemned | undefined;
   /** Copies without a row that `reconcile` has condemned in this term. */
   #unreferenced = { blocks: 0, bytes: 0 };
+  /** `deleteNow` has ended the grace period of the blocks that were condemned up to this index. */
+  #releasedIndex = -1;
 
   constructor(components: GarbageCollectorComponents, options: GarbageCollectorOptions) {
     this.#c = components;
@@ -135,13 +137,33 @@ export class GarbageCollector {
   }
 
   /**
-   * Condemns the copies that have no row, if their upload is GC_UNREFERENCED_GRACES grace periods
-   * ago, each of at most GC_PACE_MS_MAX. Returns the number of blocks. Throws what propose throws.
+   * Ends the grace period of all condemned blocks, once the reads that use them have had their
+   * time. Resolves when each living node was told to delete them. Rejects if a round fails.
    */
-  async reconcile(copies: readonly BlockCopy[]): Promise<number> {
+  async deleteNow(): Promise<void> {
+    const { replica, timers } = this.#c;
+    const index = replica.appliedIndex();
+    await timers.sleep(Math.min(this.#graceMs, GC_GRACE_FULL_MS), this.#abort.signal);
+    this.#releasedIndex = Math.max(this.#releasedIndex, index);
+    // Repair may have brought a copy back.
+    for (const batch of this.#batches.values()) batch.deletedBy.clear();
+    for (;;) {
+      await this.pass();
+      const [next] = await listCondemned(replica.state, this.#after, 1);
+      if (next === undefined || next.condemnedAt > index) return;
+      await timers.sleep(GC_ROUND_INTERVAL_MS, this.#abort.signal);
+    }
+  }
+
+  /**
+   * Condemns the copies that have no row, if their upload is GC_UNREFERENCED_GRACES grace periods
+   * ago, each of at most GC_PACE_MS_MAX, or if their upload index is at most `upTo`. Returns the
+   * number of blocks. Throws what propose throws.
+   */
+  async reconcile(copies: readonly BlockCopy[], upTo?: number): Promise<number> {
     const { replica, timers } = this.#c;
     const age = Math.min(this.#graceMs, GC_PACE_MS_MAX) * GC_UNREFERENCED_GRACES;
-    const old = this.#history.before(timers.nowMs() - age);
+    const old = upTo ?? this.#history.before(timers.nowMs() - age);
     if (old === undefined) return 0;
     await replica.readBarrier();
     const unknown = await unknownBlocks(
@@ -246,7 +268,7 @@ export class GarbageCollector {
   #dueIndex(graceMs: number): number {
     const { known = true, releasedIndex = -1 } = this.#options.retention ?? {};
     const due = known ? this.#history.before(this.#c.timers.nowMs() - graceMs) : undefined;
-    return Math.max(due ?? -1, releasedIndex);
+    return Math.max(due ?? -1, releasedIndex, this.#releasedIndex);
   }
 
   /** Marks blocks that are due, and adds marked ones, until there are GC_BATCHES_MAX batches. */

@@ -73,7 +73,11 @@ export class LogCompactor {
   consider(held: boolean): void {
     if (this.#running !== undefined) return;
     if (this.#moveIsDue()) this.#run(this.#move(), 'could not move the log to its own files');
-    else if (this.#due(held)) this.#run(this.#compact(), 'could not compact the log');
+    else if (this.#due(held))
+      this.#run(
+        this.#compact((applied) => this.#pointFor(applied)),
+        'could not compact the log',
+      );
   }
 
   #run(work: Promise<void>, failure: string): void {
@@ -85,6 +89,14 @@ export class LogCompactor {
       .finally(() => {
         this.#running = undefined;
       });
+  }
+
+  /** Deletes the entries up to `index`, which the state must have. Throws the stores' errors. */
+  async compactUpTo(index: number): Promise<void> {
+    while (this.#running !== undefined) await this.#running;
+    const work = this.#compact(() => index);
+    this.#run(work, 'could not compact the log');
+    await work;
   }
 
   async idle(): Promise<void> {
@@ -109,15 +121,19 @@ export class LogCompactor {
     return log.bytes > this.#limits.bytesMax || log.lastIndex - log.startIndex > this.#limits.entriesMax;
   }
 
-  async #compact(): Promise<void> {
+  #pointFor(applied: number): number {
+    const { entriesKept, bytesMax } = this.#limits;
+    return this.#components.log.compactionPoint(applied, entriesKept, bytesMax / 2);
+  }
+
+  async #compact(pointFor: (applied: number) => number): Promise<void> {
     const { core, log, state, logger, failpoint, exclusive } = this.#components;
     const { index: applied, confState } = state.applied;
-    const { entriesKept, bytesMax } = this.#limits;
-    if (log.compactionPoint(applied, entriesKept, bytesMax / 2) <= log.startIndex) return;
+    if (pointFor(applied) <= log.startIndex) return;
     // After the sync, the entries up to `applied` are not needed to restore the state.
     await state.sync();
     await exclusive(async () => {
-      const point = log.compactionPoint(applied, entriesKept, bytesMax / 2);
+      const point = pointFor(applied);
       if (point <= log.startIndex) return;
       failpoint('compaction');
       await log.compact(core.snapshotMetaAt(point, confState));

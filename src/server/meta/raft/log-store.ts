@@ -217,6 +217,12 @@ export class RaftLogStore {
     await this.#kv.clear({ gte: entryKey(0), lt: entryKey(this.#start + 1) });
   }
 
+  /** Leaves nothing of the entries before the start of the log in its files. */
+  async erase(): Promise<void> {
+    await this.dropCompacted();
+    await this.#kv.erase?.();
+  }
+
   /**
    * Replaces the log by an empty one that starts after `meta.index`. Called when a snapshot has
    * replaced the state.

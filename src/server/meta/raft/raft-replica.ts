@@ -460,6 +460,19 @@ export class RaftReplica implements Replica, RaftReceiver {
     return (await applyLoop.whenStored(() => snapshots.capture())).parts;
   }
 
+  /**
+   * Leaves nothing in the files of this replica that was deleted up to `index`, which it must have
+   * applied. Throws the errors of the stores.
+   */
+  async erase(index: number): Promise<void> {
+    const { applyLoop, compactor, log, state } = this.#require();
+    const stored = await applyLoop.whenStored(async () => state.applied.index);
+    assert(index <= stored, 'the state has the entries that are erased');
+    await compactor.compactUpTo(index);
+    await log.erase();
+    await this.#components.storage.erase?.();
+  }
+
   // RaftReceiver ----------------------------------------------------------------------------------
 
   onMessages(messages: readonly RaftMessage[], from: Parameters<RaftReceiver['onMessages']>[1]): void {

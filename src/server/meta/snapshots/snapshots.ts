@@ -18,6 +18,7 @@ import type { SessionTable } from '../leader/sessions.ts';
 import type { SpaceAdmission } from '../leader/space-admission.ts';
 import { SNAPSHOT_SILENT_CLIENTS_MAX } from '../limits.ts';
 import { proposeOrFail } from '../propose.ts';
+import { Purge } from '../purge/purge.ts';
 import type { Replica } from '../replica.ts';
 import { Catalog } from './catalog.ts';
 import { History } from './history.ts';
@@ -58,6 +59,7 @@ export class Snapshots {
   readonly scheduler: Scheduler;
   readonly ticker: Ticker;
   readonly history: History;
+  readonly purge: Purge;
   readonly #c: SnapshotsComponents;
   /** A request that is sent again joins the first one, which may wait for a silent mount. */
   readonly #taking = new Map<string, Promise<Snapshot>>();
@@ -79,6 +81,11 @@ export class Snapshots {
       ticker: this.ticker,
       sweeper: this.sweeper,
       prepareChange: () => this.#checkLevel(LEVEL.history, 'history needs').then(() => flushHolders(this.#c)),
+    });
+    this.purge = new Purge({
+      ...shared,
+      scopes: this.scopes,
+      prepareChange: () => this.#checkLevel(LEVEL.history, 'a purge needs').then(() => flushHolders(this.#c)),
     });
     this.scheduler = new Scheduler({
       ...shared,

@@ -66,11 +66,12 @@ async function crashAgainAndAgain(seed: number): Promise<void> {
     assert(model !== undefined, `seed ${seed}, life ${life}: the log has rows that it never had`);
     disk.stepsLeft = random.below(random.below(2) === 0 ? 4 : 25);
     while (disk.stepsLeft >= 0) {
-      const change = nextChange();
+      const erases = random.below(8) === 0;
+      const change = erases ? async () => undefined : nextChange();
       const changed: MemoryKvStore = await copyOf(model);
       await change(changed);
       try {
-        await change(log);
+        await (erases ? log.erase() : change(log));
         model = changed;
         allowed = [changed];
       } catch (error) {
@@ -99,6 +100,24 @@ async function usedLog(): Promise<CrashLogFiles> {
 describe('FileLog', () => {
   it('keeps what it has acknowledged through kills, power failures and a full disk', async () => {
     for (let seed = 1; seed <= 30; seed++) await crashAgainAndAgain(seed);
+  });
+
+  it('erases cleared rows from all its files, also from those that it uses again', async () => {
+    const disk = new CrashLogFiles(seededRandom(1));
+    const log = await FileLog.create(disk.open(), SEGMENT_BYTES);
+    for (let index = 1; index <= 45; index++) {
+      await log.write([entry(index)]);
+      if (index % 20 === 0) await log.clear(upTo(index));
+    }
+    const before = await textOf(log);
+    await log.erase();
+    const files = disk.open();
+    const all = Buffer.concat(await Promise.all((await files.list()).map((file) => files.read(file))));
+    const found = Array.from({ length: 45 }, (_, i) => i + 1).filter((i) =>
+      all.includes(Buffer.alloc(40, i)),
+    );
+    assert.deepEqual(found, [41, 42, 43, 44, 45]);
+    assert.equal(await textOf(new FileLog(files, SEGMENT_BYTES)), before);
   });
 
   it('finds each damaged byte of a closed log, or loses nothing by it', async () => {

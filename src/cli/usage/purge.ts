@@ -1,0 +1,26 @@
+import { type Command, Option } from 'commander';
+import { askingLeader, commands, lazily } from './common.ts';
+
+const PURGE_HELP = `
+Delete or replace the file first: a purge leaves the present alone. It forgets the versions of all
+files that had this path, or were below it, in history and in snapshots. Their names stay. It cannot
+be undone, so it shows what it would do and asks.
+
+With --wait it then does what ringfs gc --erase does. That can take long, and it ends the grace
+period of all deleted data: older dumps lose these files.
+
+Exit status: 0 done, 1 it failed or a part remains, 2 wrong usage.
+
+Example:
+  ringfs rm /project/.env && ringfs purge /project/.env --wait`;
+
+export function addPurge(root: Command): void {
+  askingLeader(root.command('purge'), 'give up when no server answers for this time')
+    .description('forget the whole past of a file or a tree, for a secret that must go')
+    .argument('<path>', 'of the RingFS tree')
+    .option('--wait', 'also erase its bytes from the files of all servers')
+    .option('-y, --yes', 'do not ask')
+    .addOption(new Option('--dry-run', 'only show').conflicts('yes'))
+    .addHelpText('after', PURGE_HELP)
+    .action(lazily(commands.purge, (module) => module.runPurge));
+}

@@ -1,0 +1,70 @@
+import { toBinary } from '../../../base/bytes.ts';
+import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
+import { isPacked } from '../extents.ts';
+import { numberOfKey, TABLE } from '../keys.ts';
+import type { RowSource } from '../types.ts';
+import { allChunks, extentsInBlocks, isWhole, type Piece, rowsOfInode } from './scans.ts';
+
+/** Finds content of purged versions that stays, because other rows refer to its blocks. */
+
+/** Pieces by the `toBinary` of their block. */
+export class BlockPieces {
+  readonly #pieces = new Map<string, Piece[]>();
+
+  get isEmpty(): boolean {
+    return this.#pieces.size === 0;
+  }
+
+  add({ blockId, blockOffset, length }: Extent): void {
+    const pieces = this.of(blockId);
+    if (!pieces.some((known) => known.blockOffset === blockOffset && known.length === length)) {
+      pieces.push({ blockOffset, length });
+    }
+    this.#pieces.set(toBinary(blockId), pieces);
+  }
+
+  of(blockId: Uint8Array): Piece[] {
+    return this.#pieces.get(toBinary(blockId)) ?? [];
+  }
+
+  /** A pack can be rewritten without its other bytes. Any other block stays whole. */
+  areKeptBy(extent: Extent): boolean {
+    const overlaps = ({ blockOffset, length }: Piece): boolean =>
+      blockOffset < extent.blockOffset + extent.length && extent.blockOffset < blockOffset + length;
+    return this.of(extent.blockId).some((piece) => !isPacked(extent) || overlaps(piece));
+  }
+}
+
+/** Up to `limit` inodes outside of `files` that keep some of the pieces. It reads all chunks. */
+export async function sharersOf(
+  source: RowSource,
+  pieces: BlockPieces,
+  files: ReadonlySet<number>,
+  limit: number,
+): Promise<Set<number>> {
+  const sharers = new Set<number>();
+  if (pieces.isEmpty) return sharers;
+  for await (const page of allChunks(source)) {
+    for (const [key, value] of page) {
+      const ino = numberOfKey(key);
+      if (files.has(ino) || sharers.has(ino)) continue;
+      if (!extentsInBlocks(value).some((extent) => pieces.areKeptBy(extent))) continue;
+      sharers.add(ino);
+      if (sharers.size === limit) return sharers;
+    }
+  }
+  return sharers;
+}
+
+/** Whether a file of the present keeps a block of which it has overwritten or cut off a part. */
+export async function hasOverwrittenBytes(source: RowSource, ino: number): Promise<boolean> {
+  const pieces = new BlockPieces();
+  const blocks = new Map<string, Extent>();
+  for await (const [, value] of rowsOfInode(source, TABLE.chunk, ino)) {
+    for (const extent of extentsInBlocks(value).filter((each) => !isPacked(each))) {
+      pieces.add(extent);
+      blocks.set(toBinary(extent.blockId), extent);
+    }
+  }
+  return [...blocks.values()].some(({ blockId, blockLength }) => !isWhole(pieces.of(blockId), blockLength));
+}

@@ -1,0 +1,53 @@
+import { posix } from 'node:path';
+import type { CallOptions } from '../client/files/call-options.ts';
+import { failedAt } from '../client/files/failed-at.ts';
+import type { SnapshotClient } from '../client/meta/past/snapshot-client.ts';
+import type { PurgePlan, PurgeResult } from '../gen/ringfs/v1/meta.ts';
+
+/** What a purge forgets. */
+export interface PurgeInfo {
+  readonly path: string;
+  /** False while it is only a plan. */
+  readonly done: boolean;
+  readonly files: number;
+  readonly versions: number;
+  /** The sum of the sizes of the versions. */
+  readonly bytes: number;
+  /** The names of the snapshots that get gaps. */
+  readonly snapshots: readonly string[];
+  /** A file has the path now. It stays as it is. */
+  readonly exists: boolean;
+  /** Where the cluster still keeps some of the content, for people. */
+  readonly remains: readonly string[];
+}
+
+export interface PurgeOptions extends CallOptions {
+  /** Gets the plan. Unless it answers true, nothing is changed. */
+  readonly confirm?: (plan: PurgeInfo) => boolean | Promise<boolean>;
+}
+
+/** See RingFs.purge. */
+export async function purge(
+  client: SnapshotClient,
+  given: string,
+  { confirm = () => true, signal }: PurgeOptions,
+): Promise<PurgeInfo> {
+  const path = posix.resolve('/', given);
+  const found = await client.planPurge(path, signal).catch(failedAt(path, signal));
+  const { files, versions, bytes, snapshots, exists } = found;
+  const plan = { path, done: false, files, versions, bytes, snapshots, exists, remains: keptBy(found) };
+  if (!(await confirm(plan))) return plan;
+  const result = await client.purge(path, signal).catch(failedAt(path, signal));
+  return { ...plan, done: true, remains: [...plan.remains, ...missedBy(result)] };
+}
+
+const keptBy = ({ living, sharers, overwritten }: PurgePlan): string[] => [
+  ...living.map((path) => `${path} had this path, and still exists`),
+  ...sharers.map((path) => `${path} shares stored content with it, now or in its past`),
+  ...(overwritten ? ['the present file has blocks with overwritten bytes; replace it by a new file'] : []),
+];
+
+const missedBy = ({ openFiles, silentClients }: PurgeResult): string[] => [
+  ...(openFiles > 0 ? [`deleted files that a client may still have open: ${openFiles}`] : []),
+  ...silentClients.map((client) => `${client} has not sent its changes`),
+];

@@ -1,0 +1,84 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
+import { blockKey } from '../../../core/namespace/keys.ts';
+import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
+import { listOrphans, readCluster } from '../../../core/namespace/read.ts';
+import { BLOCK } from '../../../core/namespace/rows.ts';
+import type { ErasedGarbage } from '../../../gen/ringfs/v1/admin.ts';
+import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
+import type { BlockCopy } from '../../../gen/ringfs/v1/namespace.ts';
+import type { GarbageCollector } from '../leader/garbage-collector.ts';
+import type { RepackerComponents } from '../leader/repacker.ts';
+import type { Sweeper } from '../snapshots/sweeper.ts';
+import { ERASE_ROUNDS_MAX } from './limits.ts';
+import { untilReaped } from './orphans.ts';
+import { PackEraser } from './pack-eraser.ts';
+
+/** The next copies of a node after the block `after`; none at the end. Throws if it is silent. */
+export type ListCopies = (address: string, after: Uint8Array, signal: AbortSignal) => Promise<BlockCopy[]>;
+
+export interface EraseComponents extends RepackerComponents {
+  readonly sweeper: Sweeper;
+  readonly garbage: GarbageCollector;
+  readonly nodes: () => Promise<readonly BlockNodeState[]>;
+  readonly listCopies: ListCopies;
+}
+
+/** More orphans than this are not waited for. */
+const ORPHANS_MAX = 500_000;
+
+/**
+ * Deletes all that no file and no kept version refers to, and checks that no node has it any more.
+ * It needs no memory of a purge, so a new leader simply does it again. Throws what Replica.propose
+ * throws.
+ */
+export async function eraseGarbage(c: EraseComponents): Promise<ErasedGarbage> {
+  const { replica, sweeper, garbage } = c;
+  await replica.readBarrier();
+  if (levelOf(await readCluster(replica.state)) < LEVEL.history) {
+    throw new FsError('EOPNOTSUPP', `it needs cluster level ${LEVEL.history}; run: ringfs cluster upgrade`);
+  }
+  const orphans = (await listOrphans(replica.state, 0, ORPHANS_MAX)).map(({ ino }) => ino);
+  const openFiles = await untilReaped(replica.state, c, orphans);
+  sweeper.deleted();
+  await sweeper.sweepNow();
+  const packsLeft = await new PackEraser(c).run();
+  const index = replica.appliedIndex();
+  for (let round = 1; ; round++) {
+    await garbage.deleteNow();
+    const nodesLeft: string[] = [];
+    let mayHelp = false;
+    for (const { info, alive } of await c.nodes()) {
+      if (info === undefined) continue;
+      const strays = alive ? await condemnStrays(c, info.address, index) : undefined;
+      if (strays !== 0) nodesLeft.push(info.id);
+      mayHelp ||= (strays ?? 0) > 0;
+    }
+    if (!mayHelp || round === ERASE_ROUNDS_MAX) return { index, openFiles, packsLeft, nodesLeft };
+  }
+}
+
+/**
+ * Counts the copies of a node that were garbage at `index`, and condemns those without a row: the
+ * node may have been away when their blocks were deleted. Undefined: it does not answer.
+ */
+async function condemnStrays(
+  c: EraseComponents,
+  address: string,
+  index: number,
+): Promise<number | undefined> {
+  const { replica, garbage, listCopies, signal } = c;
+  let strays = 0;
+  for (let after = EMPTY_BYTES; ; ) {
+    const page = await listCopies(address, after, signal).catch(() => undefined);
+    signal.throwIfAborted();
+    if (page === undefined) return undefined;
+    if (page.length === 0) return strays;
+    const old = page.filter(({ uploadedAt }) => uploadedAt <= index);
+    const rows = await replica.state.getMany(old.map(({ blockId }) => blockKey(blockId)));
+    const found = rows.map((row) => row && BLOCK.decode(row));
+    strays += found.filter((row) => row === undefined || (row.refs === 0 && row.condemnedAt <= index)).length;
+    if (found.includes(undefined)) await garbage.reconcile(page, index);
+    after = page.at(-1)!.blockId;
+  }
+}

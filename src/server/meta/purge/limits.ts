@@ -1,0 +1,13 @@
+import { ORPHAN_RETRY_MS_MAX } from '../limits.ts';
+
+/** A wait for the reaper ends when it has deleted none of the orphans for this long. */
+export const ORPHAN_SILENCE_MS: number = ORPHAN_RETRY_MS_MAX + 2_000;
+export const ORPHAN_POLL_MS = 100;
+/** Names of each kind in the plan of a purge. */
+export const PLAN_NAMES_MAX = 10;
+/** Extents in packs that the leader keeps in memory. With more, it reads the chunks again. */
+export const PACK_EXTENTS_MAX = 250_000;
+/** Chunks in one MovePack. A row has up to 64 KiB of inline content. */
+export const MOVED_CHUNKS_MAX = 64;
+/** A step of an erasure is repeated this often, while other changes undo a part of it. */
+export const ERASE_ROUNDS_MAX = 3;

@@ -1,0 +1,164 @@
+import { FsError } from '../../../base/errno.ts';
+import { diedOfCopyKey } from '../../../core/namespace/history/keys.ts';
+import { covers, type Lifetime, lifetimeOf } from '../../../core/namespace/history/lifetime.ts';
+import { readRow } from '../../../core/namespace/history/read.ts';
+import { View } from '../../../core/namespace/history/view.ts';
+import { inodeKey, TABLE } from '../../../core/namespace/keys.ts';
+import { formerFiles } from '../../../core/namespace/purge/former-files.ts';
+import { extentsInBlocks, rowsOfInode } from '../../../core/namespace/purge/scans.ts';
+import { BlockPieces, hasOverwrittenBytes, sharersOf } from '../../../core/namespace/purge/sharers.ts';
+import { ATTR } from '../../../core/namespace/rows.ts';
+import type { PurgePath, PurgePlan, PurgeResult } from '../../../gen/ringfs/v1/meta.ts';
+import type { ForgottenRow, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import { InodePaths } from '../inode-paths.ts';
+import { SWEEP_PAGE_ROWS } from '../limits.ts';
+import { proposeOrFail } from '../propose.ts';
+import type { SweeperComponents } from '../snapshots/sweeper.ts';
+import { PLAN_NAMES_MAX } from './limits.ts';
+import { LongCalls } from './long-calls.ts';
+import { untilReaped } from './orphans.ts';
+
+export interface PurgeComponents extends Omit<SweeperComponents, 'ticker'> {
+  /**
+   * Throws FsError if the cluster level is too low. Has all mounts send their changes, and returns
+   * the names of those that have not.
+   */
+  readonly prepareChange: () => Promise<string[]>;
+}
+
+/** The version comes first. A reader looks for it last, so it never takes a part for the whole. */
+const TABLES_OF_FILE = [TABLE.pastInode, TABLE.pastChunk, TABLE.pastXattr, TABLE.hold] as const;
+
+/**
+ * Forgets the past of the files that had a path. The entries of directories stay, so a purge that
+ * has ended early finds the same files again. See docs/internals/purge.md.
+ *
+ * The methods give undefined while their work goes on. They throw what `formerFiles` and
+ * Replica.propose throw.
+ */
+export class Purge {
+  readonly #c: PurgeComponents;
+  readonly #plans: LongCalls<PurgePlan>;
+  readonly #runs: LongCalls<PurgeResult>;
+
+  constructor(components: PurgeComponents) {
+    this.#c = components;
+    this.#plans = new LongCalls(components.timers);
+    this.#runs = new LongCalls(components.timers);
+  }
+
+  /** Changes nothing. Throws FsError EBUSY if the file was neither deleted nor replaced. */
+  plan({ path, request }: PurgePath): Promise<PurgePlan | undefined> {
+    return this.#plans.ask(request, () => this.#plan(path));
+  }
+
+  /** `onBegin` is called before the first change. */
+  run({ path, request }: PurgePath, onBegin: () => void): Promise<PurgeResult | undefined> {
+    return this.#runs.ask(request, () => this.#run(path, onBegin));
+  }
+
+  async #plan(path: string): Promise<PurgePlan> {
+    const { state } = this.#c.replica;
+    await this.#c.prepareChange();
+    const { files, present } = await this.#find(path);
+    const { snapshots } = await this.#c.catalog.read();
+    const plan = { files: 0, versions: 0, bytes: 0, overwritten: false };
+    const [gapped, pieces] = [new Set<Snapshot>(), new BlockPieces()];
+    const living: string[] = [];
+    for (const ino of files) {
+      const live = await readRow(state, inodeKey(ino), ATTR);
+      const before = plan.versions;
+      for await (const [key, value] of rowsOfInode(state, TABLE.pastInode, ino)) {
+        plan.versions++;
+        plan.bytes += ATTR.decode(value).size;
+        await this.#addSnapshotsWith(lifetimeOf(key, value), snapshots, gapped);
+      }
+      plan.files += Number(plan.versions > before);
+      for (const table of live?.nlink === 0 ? [TABLE.chunk, TABLE.pastChunk] : [TABLE.pastChunk]) {
+        for await (const [, value] of rowsOfInode(state, table, ino)) {
+          for (const extent of extentsInBlocks(value)) pieces.add(extent);
+        }
+      }
+      if (ino === present) plan.overwritten = await hasOverwrittenBytes(state, ino);
+      else if ((live?.nlink ?? 0) > 0 && living.length < PLAN_NAMES_MAX) {
+        living.push(await this.#nameOf(ino));
+      }
+    }
+    const sharers: string[] = [];
+    for (const ino of await sharersOf(state, pieces, new Set(files), PLAN_NAMES_MAX)) {
+      sharers.push(await this.#nameOf(ino));
+    }
+    const names = [...gapped].map(({ name }) => name);
+    return { ...plan, exists: present !== undefined, snapshots: names, living, sharers };
+  }
+
+  async #run(path: string, onBegin: () => void): Promise<PurgeResult> {
+    const { replica, catalog, signal } = this.#c;
+    const silentClients = await this.#c.prepareChange();
+    const { files } = await formerFiles(replica.state, path, (await catalog.read()).snapshots);
+    onBegin();
+    // The reaper copies the content of an orphan into the past.
+    const openFiles = await untilReaped(replica.state, this.#c, files);
+    // A row that dies later may belong to a version that this purge does not see.
+    const upTo = replica.appliedIndex();
+    const { snapshots } = await catalog.read();
+    const noted = new Set(snapshots.filter(({ purged }) => purged));
+    const gapped = new Set(noted);
+    const rows: ForgottenRow[] = [];
+    const forget = async (): Promise<void> => {
+      for (const snapshot of [...gapped].filter((each) => !noted.has(each))) {
+        await proposeOrFail(replica, { $case: 'notePurge', value: snapshot });
+        noted.add(snapshot);
+      }
+      signal.throwIfAborted();
+      if (rows.length > 0) await proposeOrFail(replica, { $case: 'forget', value: { rows: rows.splice(0) } });
+    };
+    for (const ino of files) {
+      for (const table of TABLES_OF_FILE) {
+        for await (const [key, value] of rowsOfInode(replica.state, table, ino)) {
+          const lifetime = lifetimeOf(key, value);
+          if (lifetime.died > upTo) continue;
+          if (table === TABLE.pastInode) await this.#addSnapshotsWith(lifetime, snapshots, gapped);
+          if (rows.push({ key, died: lifetime.died }) === SWEEP_PAGE_ROWS) await forget();
+        }
+      }
+    }
+    await forget();
+    return { openFiles, silentClients: silentClients.slice(0, PLAN_NAMES_MAX) };
+  }
+
+  async #find(path: string): ReturnType<typeof formerFiles> {
+    const { replica, catalog } = this.#c;
+    const found = await formerFiles(replica.state, path, (await catalog.read()).snapshots);
+    const { files, present } = found;
+    if (present !== undefined && files.length === 1 && !(await this.#hasOtherPast(present))) {
+      throw new FsError('EBUSY', 'the file exists, and no other content of it is kept');
+    }
+    return found;
+  }
+
+  async #hasOtherPast(ino: number): Promise<boolean> {
+    const { state } = this.#c.replica;
+    const live = await readRow(state, inodeKey(ino), ATTR);
+    for await (const [, value] of rowsOfInode(state, TABLE.pastInode, ino)) {
+      if (ATTR.decode(value).dataVersion !== live?.dataVersion) return true;
+    }
+    return false;
+  }
+
+  async #addSnapshotsWith(version: Lifetime, all: readonly Snapshot[], found: Set<Snapshot>): Promise<void> {
+    for (const snapshot of all) {
+      if (found.has(snapshot) || !covers(version, snapshot.moment)) continue;
+      if (await this.#c.scopes.has(snapshot, version.ino, true)) found.add(snapshot);
+    }
+  }
+
+  /** The present path of an inode, or its last one. */
+  async #nameOf(ino: number): Promise<string> {
+    const { state } = this.#c.replica;
+    let died: number | undefined;
+    for await (const [key] of rowsOfInode(state, TABLE.pastInode, ino)) died = diedOfCopyKey(key);
+    const former = died === undefined ? undefined : new InodePaths(new View(state, died));
+    return (await new InodePaths(state).of(ino)) ?? (await former?.of(ino)) ?? `inode ${ino}`;
+  }
+}

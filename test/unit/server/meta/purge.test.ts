@@ -1,0 +1,201 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { EMPTY_BYTES, toHex } from '../../../../src/base/bytes.ts';
+import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
+import { CHUNK_SIZE_BYTES } from '../../../../src/base/limits.ts';
+import { isPacked } from '../../../../src/core/namespace/extents.ts';
+import { LEVEL } from '../../../../src/core/namespace/level.ts';
+import { allChunks, extentsInBlocks } from '../../../../src/core/namespace/purge/scans.ts';
+import type { Op, Snapshot } from '../../../../src/gen/ringfs/v1/namespace.ts';
+import { purge } from '../../../../src/library/purge.ts';
+import { PackEraser } from '../../../../src/server/meta/purge/pack-eraser.ts';
+import { MemoryBlockService } from '../../../support/blocks/memory-block-service.ts';
+import { MetaCluster } from '../../../support/meta/meta-cluster.ts';
+import { namespaceFindings } from '../../../support/namespace/namespace-findings.ts';
+import * as op from '../../../support/namespace/namespace-ops.ts';
+
+/** A cluster with /d/f, which has the text `secret`. */
+class Site {
+  readonly cluster = new MetaCluster();
+  readonly admin = this.cluster.client('admin');
+  d = 0;
+  f = 0;
+
+  static async run(test: (site: Site) => Promise<void>, keepSeconds = 3_600): Promise<void> {
+    const site = new Site();
+    const run = async (): Promise<void> => {
+      await site.admin.snapshots.changeRetention({ path: '/', keepSeconds, force: false });
+      site.d = await site.made(op.mkdir(ROOT_INO, 'd'));
+      site.f = await site.file(site.d, 'f', 'secret');
+      await test(site);
+      assert.deepEqual((await namespaceFindings(site.cluster.machine.store)).findings, []);
+    };
+    await site.cluster.timers.resolve(run());
+  }
+
+  async made(...ops: Op[]): Promise<number> {
+    return (await this.admin.commit(ops)).results.at(-1)!.ino;
+  }
+
+  async file(parent: number, name: string, text: string): Promise<number> {
+    const ino = await this.made(op.mkfile(parent, name));
+    await this.made(op.write(ino, [op.inline(0, text)]), op.setXattr(ino, 'user.a', op.bytes(text)));
+    return ino;
+  }
+
+  moment(): Promise<Snapshot> {
+    return this.admin.snapshots.find('-0s');
+  }
+
+  purge(path: string): ReturnType<typeof purge> {
+    return purge(this.admin.snapshots, path, {});
+  }
+
+  async stores(text: string): Promise<boolean> {
+    const all = { gte: Uint8Array.of(0), lt: Uint8Array.of(0xff) };
+    for await (const [, value] of this.cluster.machine.store.scan(all)) {
+      if (Buffer.from(value).includes(text)) return true;
+    }
+    return false;
+  }
+}
+
+describe('purge', () => {
+  it('asks for the deletion first, and for a path that is known', () =>
+    Site.run(async (site) => {
+      await site.moment();
+      await site.made(op.setAttr(site.f, { mode: 0o600 }));
+      const refusals = {
+        '/d/f': 'EBUSY',
+        '/d': 'EISDIR',
+        '/': 'EISDIR',
+        '/d/g': 'ENOENT',
+        '/d/f/x': 'ENOENT',
+      };
+      for (const [path, code] of Object.entries(refusals)) await assert.rejects(site.purge(path), { code });
+      await site.made(op.unlink(site.d, 'f'));
+      const plan = await purge(site.admin.snapshots, 'd/f', { confirm: () => false });
+      assert.deepEqual([plan.done, plan.versions, await site.stores('secret')], [false, 1, true]);
+    }));
+
+  it('needs the cluster level of history', async () => {
+    const cluster = new MetaCluster({ level: LEVEL.epochs });
+    const purging = cluster.client('admin').snapshots.purge('/f');
+    await assert.rejects(cluster.timers.resolve(purging), { code: 'EOPNOTSUPP' });
+  });
+
+  it('leaves a noted gap in a snapshot, also of a directory that has no name any more', () =>
+    Site.run(async (site) => {
+      const { admin, d, f, cluster } = site;
+      const other = await site.file(d, 'other', 'harmless');
+      await site.made(op.mkdir(ROOT_INO, 'e'));
+      const snapshot = await admin.snapshots.take('with', '/d', false);
+      await admin.snapshots.take('without', '/e', false);
+      await site.made(op.unlink(d, 'f'), op.unlink(d, 'other'), op.rmdir(ROOT_INO, 'd'));
+      await cluster.leader!.server.sweepPast();
+      const { snapshots, remains } = await site.purge('/d/f');
+      assert.deepEqual([snapshots, remains, await site.stores('secret')], [['with'], [], false]);
+      assert.deepEqual(
+        (await admin.snapshots.list()).map(({ purged }) => purged),
+        [true, undefined],
+      );
+      const past = admin.snapshots.open(snapshot);
+      const { entries } = await past.readdir(d as Ino, EMPTY_BYTES, 10, true);
+      assert.deepEqual(
+        entries.map(({ attr }) => attr?.ino),
+        [undefined, other],
+      );
+      await assert.rejects(past.lookup(d as Ino, op.bytes('f')), { code: 'ENODATA' });
+      await assert.rejects(past.getChunks(f as Ino, 0, 1), { code: 'ESTALE' });
+      assert.equal((await site.purge('/d/f')).versions, 0);
+    }, 0));
+
+  it('follows a directory only for the time in which it had the path', () =>
+    Site.run(async (site) => {
+      const { d } = site;
+      await site.moment();
+      await site.made(op.unlink(d, 'f'), op.rename(ROOT_INO, 'd', ROOT_INO, 'moved'));
+      await site.file(d, 'f', 'later');
+      await site.moment();
+      await site.made(op.unlink(d, 'f'));
+      await site.purge('/d');
+      assert.deepEqual([await site.stores('secret'), await site.stores('later')], [false, true]);
+    }));
+
+  it('takes the whole past of a directory that has the path now', () =>
+    Site.run(async (site) => {
+      await site.moment();
+      await site.made(op.unlink(site.d, 'f'));
+      await site.made(op.rename(ROOT_INO, 'd', ROOT_INO, 'moved'));
+      await site.purge('/moved/f');
+      assert.equal(await site.stores('secret'), false);
+    }));
+
+  it('tells of a file that is open, and finishes after it was closed', () =>
+    Site.run(async (site) => {
+      let open = [site.f as Ino];
+      site.admin.setOpenInodesProbe(async (inos) => inos.filter((ino) => open.includes(ino)));
+      await site.moment();
+      await site.made(op.unlink(site.d, 'f'));
+      assert.match((await site.purge('/d/f')).remains.join(), /still have open: 1/);
+      open = [];
+      await site.cluster.timers.sleep(60_000);
+      assert.deepEqual([(await site.purge('/d/f')).remains, await site.stores('secret')], [[], false]);
+    }));
+
+  it('tells which files keep some of the content', () =>
+    Site.run(async (site) => {
+      const { d, f } = site;
+      const [copy, gone, neighbour] = [
+        await site.file(d, 'copy', '1'),
+        await site.file(d, 'gone', '2'),
+        await site.file(d, 'neighbour', '3'),
+      ];
+      await site.made(
+        op.write(f, [op.block(0, 100, 'b'), op.packed(100, 10, 'p', 0, 20)]),
+        op.write(copy, [op.block(0, 100, 'b')]),
+        op.write(gone, [op.packed(0, 5, 'p', 5, 20)]),
+        op.write(neighbour, [op.packed(0, 10, 'p', 10, 20)]),
+      );
+      await site.moment();
+      await site.made(op.unlink(d, 'gone'), op.rename(d, 'f', d, 'f~'), op.write(f, [op.inline(0, 'x')]));
+      const named = async (path: string) =>
+        (await site.purge(path)).remains.map((what) => what.split(' ')[0]);
+      assert.deepEqual(await named('/d/f'), ['/d/f~', '/d/copy', '/d/gone']);
+      await site.moment();
+      await site.made(op.write(f, [op.inline(1, 'y')]));
+      assert.match((await site.purge('/d/f~')).remains.join(), /overwritten bytes/);
+    }));
+});
+
+describe('PackEraser', () => {
+  it('rewrites packs with unused bytes, in far chunks too, and with little memory', () =>
+    Site.run(async (site) => {
+      const { timers, logger, leader, machine } = site.cluster;
+      const { signal } = new AbortController();
+      const blocks = new MemoryBlockService();
+      for (let i = 0; i < 8; i++) {
+        const blockId = Buffer.from(await blocks.put(op.bytes(`kept ${i}secret`), signal), 'hex');
+        const ino = await site.made(op.mkfile(site.d, `p${i}`));
+        await site.made(op.write(ino, [{ ...op.packed((i % 2) * CHUNK_SIZE_BYTES, 6, i, 0, 12), blockId }]));
+        await site.moment();
+        if (i < 4) await site.made(op.truncate(ino, 0));
+      }
+      const eraser = new PackEraser({ replica: leader!.replica, blocks, timers, logger, signal }, 2);
+      assert.equal(await eraser.run(), 0);
+      const texts: string[] = [];
+      for await (const page of allChunks(machine.store)) {
+        for (const { blockId, blockLength } of page.flatMap(([, row]) =>
+          extentsInBlocks(row).filter(isPacked),
+        )) {
+          texts.push(
+            op.text(await blocks.read(toHex(blockId) as never, { offset: 0, length: blockLength }, signal)),
+          );
+        }
+      }
+      assert.deepEqual(
+        texts.sort(),
+        Array.from({ length: 8 }, (_, i) => `kept ${i}`),
+      );
+    }));
+});
