@@ -17,6 +17,7 @@ export function requiredWords(command: Command, word = 'x'): string[] {
     shell: 'bash',
     id: 'x',
     name: 'x',
+    time: '1h',
   };
   const ofOptions: Readonly<Record<string, string>> = {
     '--peers': 'x=127.0.0.1:1',

@@ -5,12 +5,14 @@ import type { Attr, Chunk, Snapshot } from '../../../gen/ringfs/v1/namespace.ts'
 import { endOf } from '../extents.ts';
 import { blockIdOfHoldKey, PAST_TABLES } from '../history/keys.ts';
 import { covers, type Lifetime, lifetimeOf } from '../history/lifetime.ts';
+import { momentAfter, snapshotOfMoment } from '../history/moments.ts';
 import { listSnapshots, readHistory } from '../history/read.ts';
+import { longestOf } from '../history/retention.ts';
 import { Scopes } from '../history/scopes.ts';
 import { View } from '../history/view.ts';
 import { blockKey, chunkRange, dentryRange, TABLE, tableRange } from '../keys.ts';
 import { findAttrs, knownBlocks } from '../read.ts';
-import { ATTR, BLOCK, CHUNK, DENTRY, SCHEDULE, SNAPSHOT } from '../rows.ts';
+import { ATTR, BLOCK, CHUNK, DENTRY, MOMENT, RETENTIONS, SCHEDULE, SNAPSHOT } from '../rows.ts';
 import type { RowSource } from '../types.ts';
 import { checkChunk } from './content.ts';
 import type { OnFinding } from './finding.ts';
@@ -29,6 +31,7 @@ export async function checkPast(
   const snapshots = await listSnapshots(source).catch(() => []);
   const scopes = new Scopes(source);
   let count = 0;
+  let checkedDirectory = 0;
   for (const table of PAST_TABLES) {
     for await (const [key, value] of source.scan(tableRange(table))) {
       count++;
@@ -37,7 +40,15 @@ export async function checkPast(
         if (table === TABLE.hold) await noteHold(source, writer, key);
         if (table !== TABLE.pastInode) continue;
         const snapshot = await firstThatHas(snapshots, scopes, lifetime);
-        if (snapshot !== undefined) await checkVersion(source, snapshot, ATTR.decode(value), onFinding);
+        const attr = ATTR.decode(value);
+        if (snapshot !== undefined) await checkVersion(source, snapshot, attr, onFinding);
+        // A directory can have a version for each second, and each check reads all its old entries.
+        const moment =
+          snapshot || checkedDirectory === attr.ino ? undefined : await momentAfter(source, lifetime.born);
+        if (moment === undefined || !covers(lifetime, moment.index)) continue;
+        if (isDirectory(attr)) checkedDirectory = attr.ino;
+        // A moment may have gaps, as a snapshot may after a purge.
+        await checkVersion(source, { ...snapshotOfMoment(moment), purged: true }, attr, onFinding);
       } catch (error) {
         const why = error instanceof Error ? error.message : String(error);
         onFinding({ check: 'unreadable-row', detail: `row ${toHex(key)} cannot be checked: ${why}` });
@@ -81,7 +92,11 @@ async function checkVersion(
   const { ino } = attr;
   const view = new View(source, moment);
   const report = (detail: string): void =>
-    onFinding({ check: 'snapshot', ino, detail: `in the snapshot ${name}, ${detail}` });
+    onFinding({
+      check: 'snapshot',
+      ino,
+      detail: `in the ${name.startsWith('@') ? 'moment' : 'snapshot'} ${name}, ${detail}`,
+    });
   if (isDirectory(attr)) {
     const { entries, gaps } = await countEntries(view, ino);
     if (entries !== attr.size) report(`the directory has ${entries} of its ${attr.size} entries`);
@@ -125,14 +140,14 @@ async function blocksNotKept(source: RowSource, { extents }: Chunk): Promise<Set
   return new Set(ids.filter((_, at) => !known[at]).map(toHex));
 }
 
-/** Checks the directory of each snapshot, and the totals. */
+/** Checks the directory of each snapshot, the moments, and the totals. */
 export async function checkSnapshots(
   source: RowSource,
   found: { readonly pastRows: number; readonly heldBytes: number },
   onFinding: OnFinding,
 ): Promise<void> {
   const totals = await readHistory(source);
-  const sums = { ...found, snapshots: 0, schedules: 0 };
+  const sums = { ...found, snapshots: 0, schedules: 0, moments: 0, keepSeconds: 0 };
   for await (const { value } of rowsOf(source, TABLE.snapshot, SNAPSHOT, onFinding)) {
     const { name, moment, root: ino } = value;
     sums.snapshots++;
@@ -145,7 +160,18 @@ export async function checkSnapshots(
     }
   }
   for await (const _ of rowsOf(source, TABLE.schedule, SCHEDULE, onFinding)) sums.schedules++;
-  for (const what of ['snapshots', 'schedules', 'pastRows', 'heldBytes'] as const) {
+  for await (const { value } of rowsOf(source, TABLE.retentions, RETENTIONS, onFinding)) {
+    sums.keepSeconds = longestOf(value.retentions);
+  }
+  for await (const { value } of rowsOf(source, TABLE.moment, MOMENT, onFinding)) {
+    sums.moments++;
+    if (value.time !== undefined && value.index <= totals.lastMoment) continue;
+    onFinding({
+      check: 'snapshot',
+      detail: `the moment @${value.index} has no time, or changes are not kept for it`,
+    });
+  }
+  for (const what of Object.keys(sums) as (keyof typeof sums)[]) {
     if (totals[what] === sums[what]) continue;
     onFinding({
       check: 'counters',

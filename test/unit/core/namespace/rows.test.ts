@@ -29,6 +29,7 @@ function filled(codec: RowCodec<object>, value: number): object {
     'schedules',
     'everySeconds',
     'keep',
+    'keepSeconds',
   ]);
   const signed = /Sec$|Nsec$/;
   return Object.fromEntries(

@@ -16,6 +16,7 @@ import type { Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { SWEEP_CHECK_MS } from '../../../../src/server/meta/limits.ts';
 import { MetaCluster } from '../../../support/meta/meta-cluster.ts';
 import { leaderFixture } from '../../../support/meta/meta-server-fixture.ts';
+import { namespaceFindings } from '../../../support/namespace/namespace-findings.ts';
 import { NamespaceFixture } from '../../../support/namespace/namespace-fixture.ts';
 import * as op from '../../../support/namespace/namespace-ops.ts';
 
@@ -199,6 +200,28 @@ describe('history', () => {
       });
     }
   });
+
+  it('is checked by meta check', () =>
+    Site.run(async (site) => {
+      const file = await site.made(op.mkfile(ROOT_INO, 'f'));
+      await site.made(op.write(file, [op.block(0, 10, 1, 0, 10)]));
+      await site.later(2_000);
+      await site.admin.commit([op.truncate(file, 0)]);
+      const { store } = site.cluster.machine;
+      const found = async () => (await namespaceFindings(store)).findings.map(({ check }) => check);
+      assert.deepEqual(await found(), []);
+      for (const [table, check] of [
+        [TABLE.pastChunk, 'snapshot'],
+        [TABLE.hold, 'block-holds'],
+        [TABLE.moment, 'counters'],
+        [TABLE.retentions, 'counters'],
+      ] as const) {
+        const [key, value] = store.scanSync(tableRange(table))[0]!;
+        store.writeSync([{ type: 'del', key }]);
+        assert.ok((await found()).includes(check), `table ${table}`);
+        store.writeSync([{ type: 'put', key, value }]);
+      }
+    }));
 
   it('is off until its operator asks, and needs the level', () =>
     Site.run(async (site) => {
