@@ -41,7 +41,7 @@ export function nativeCallbacks(
     getattr: (path: string, done: Callback) => value(operations.getattr(path), done),
     // libfuse sends only requests that have a callback. correctedFuse() answers this one.
     fgetattr: (path: string, _fd: number, done: Callback) => value(operations.getattr(path), done),
-    statfs: (_path: string, done: Callback) => value(operations.statfs(), done),
+    statfs: (path: string, done: Callback) => value(operations.statfs(path), done),
     chmod: (path: string, mode: number, done: Callback) => value(operations.chmod(path, mode), done),
     chown: (path: string, uid: number, gid: number, done: Callback) =>
       value(operations.chown(path, uid, gid), done),

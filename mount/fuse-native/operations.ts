@@ -106,8 +106,8 @@ export class PathOperations implements NativeOperations {
     await this.#fileSystem.setattr(this.#ctx, ino, { size }, handle);
   }
 
-  async statfs(): Promise<NativeStatfs> {
-    return statfsOf(await this.#fileSystem.statfs(this.#ctx));
+  async statfs(path: string): Promise<NativeStatfs> {
+    return statfsOf(await this.#walker.withInode(path, (ino) => this.#fileSystem.statfs(this.#ctx, ino)));
   }
 
   // Names

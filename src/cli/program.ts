@@ -19,6 +19,7 @@ import { addMeta } from './usage/meta.ts';
 import { addMigrate } from './usage/migrate.ts';
 import { addMount } from './usage/mount.ts';
 import { addPurge } from './usage/purge.ts';
+import { addQuota } from './usage/quota.ts';
 import { addRetention } from './usage/retention.ts';
 import { addServer } from './usage/server.ts';
 import { addSnapshot } from './usage/snapshot.ts';
@@ -56,6 +57,7 @@ export function program(): Command {
   addMount(root);
   addFiles(root);
   addSnapshot(root);
+  addQuota(root);
   addRetention(root);
   addPurge(root);
   addSync(root);

@@ -8,6 +8,7 @@ import { ownClusterAt } from '../io/os/own-clusters.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { KeyRing } from '../io/tls/key-ring.ts';
 import { type PurgeInfo, type PurgeOptions, purge } from './purge.ts';
+import { Quotas } from './quotas.ts';
 import { Snapshots } from './snapshots.ts';
 import { NoServersError, TreeClient } from './tree-client.ts';
 
@@ -30,11 +31,13 @@ export {
 import { MIB } from '../base/limits.ts';
 
 export type { OpenFile } from '../client/files/open-file.ts';
+export type { UsageInfo, UsageOptions } from '../client/files/usage.ts';
 export type { WalkOptions } from '../client/files/walk-tree.ts';
 export type { Xattrs } from '../client/files/xattrs.ts';
 export { KeyError } from '../io/tls/key-error.ts';
 export type { Instant } from '../ports/clock.ts';
 export type { SetAttrRequest } from '../ports/file-system.ts';
+export type { QuotaInfo, QuotaLimits, Quotas, QuotaTarget } from './quotas.ts';
 export type { RestoreOptions, RestoreSums, SnapshotInfo, Snapshots } from './snapshots.ts';
 export type { LogLevel, PurgeInfo, PurgeOptions };
 export { NoServersError };
@@ -76,6 +79,7 @@ export interface ConnectOptions {
 /** The files of a cluster, and the connection to it. Made by `connect`. */
 export class RingFs extends Files {
   readonly snapshots: Snapshots;
+  readonly quotas: Quotas;
   readonly #client: TreeClient;
   readonly #release: () => void;
   #closed: Promise<void> | undefined;
@@ -88,6 +92,7 @@ export class RingFs extends Files {
   ) {
     super({ meta: client.tree, files: client.files }, owner);
     this.snapshots = new Snapshots(client, owner);
+    this.quotas = new Quotas(client.meta);
     this.#client = client;
     this.#release = release;
   }

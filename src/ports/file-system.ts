@@ -311,7 +311,8 @@ export interface FileSystem {
    * ETIMEDOUT after a time without progress, and EIO once if something was lost.
    */
   syncfs(ctx: OpContext): Promise<void>;
-  statfs(ctx: OpContext): Promise<StatFs>;
+  /** With `ino`, the figures are those of the tightest quotas of that inode and of the caller. */
+  statfs(ctx: OpContext, ino?: Ino): Promise<StatFs>;
   getxattr(ctx: OpContext, ino: Ino, name: Uint8Array): Promise<Uint8Array>;
   /** True if `getxattr` would throw ENODATA, and that is known without waiting. */
   lacksXattr(ino: Ino, name: Uint8Array): boolean;

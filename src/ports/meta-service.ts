@@ -2,9 +2,10 @@ import { FsError } from '../base/errno.ts';
 import type { BlockId, Ino } from '../base/ids.ts';
 import type { DirEntry, StatFsReply } from '../gen/ringfs/v1/meta.ts';
 import type { Attr, Chunk, CommitOk, Op, Precondition, SetLock } from '../gen/ringfs/v1/namespace.ts';
-import type { UsageReply } from '../gen/ringfs/v1/usage.ts';
+import type { QuotaPlace, UsageReply } from '../gen/ringfs/v1/usage.ts';
 import type { BlockService } from './block-service.ts';
 import type { Instant } from './clock.ts';
+import type { CreditService } from './credit.ts';
 
 /** Another client has changed an inode, or may change it from now on. */
 export interface InodeChange {
@@ -115,7 +116,10 @@ export interface MetaService {
    */
   getxattrs(inos: readonly Ino[], name: Uint8Array, signal?: AbortSignal): Promise<readonly Uint8Array[]>;
   listxattr(ino: Ino, signal?: AbortSignal): Promise<readonly Uint8Array[]>;
-  statfs(signal?: AbortSignal): Promise<StatFsReply>;
+  /** With `place`, the figures are those of its tightest quotas. */
+  statfs(signal?: AbortSignal, place?: QuotaPlace): Promise<StatFsReply>;
+  /** Absent if there can be no quotas. */
+  readonly credit?: CreditService;
   /**
    * The sums of up to READDIR_ENTRIES_MAX directories, or none if the cluster does not count usage.
    * With `flush`, they have the changes that any mount has answered. Absent for a snapshot.
@@ -244,6 +248,8 @@ export interface CommitOptions {
    * commit has taken effect.
    */
   readonly sameSession?: boolean;
+  /** Credit was spent for all that the commit adds. Otherwise it may throw EDQUOT. */
+  readonly credited?: boolean;
 }
 
 /** Blocks of a commit may have been deleted and must be put again. Nothing was applied. */

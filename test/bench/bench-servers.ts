@@ -64,7 +64,7 @@ export class BenchServers {
     if (child.exitCode === null && child.signalCode === null) await once(child, 'exit');
   }
 
-  client(name: string, operationTimeoutMs = 30_000): MetaClient {
+  client(name: string, operationTimeoutMs = 30_000, worksAhead = false): MetaClient {
     const client = new MetaClient(
       {
         connector: metaConnector(),
@@ -72,7 +72,7 @@ export class BenchServers {
         random: systemRandom,
         logger: new RecordingLogger(),
       },
-      { addresses: this.addresses, clientName: name, operationTimeoutMs },
+      { addresses: this.addresses, clientName: name, operationTimeoutMs, worksAhead },
     );
     this.#clients.add(client);
     return client;

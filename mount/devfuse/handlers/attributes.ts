@@ -54,7 +54,7 @@ export const setattr: Handler = async ({ ctx, ino, body }, context) => {
   return { message: encodeAttr(attr, isDirectory(attr) ? NOT_KEPT : attrValidities(ino, context)) };
 };
 
-export const statfs: Handler = async ({ ctx }, { fileSystem }) => {
+export const statfs: Handler = async ({ ctx, ino }, { fileSystem }) => {
   if (isUmountCommand(ctx.caller.pid)) await fileSystem.syncfs(ctx);
-  return { message: encodeStatfs(await fileSystem.statfs(ctx)) };
+  return { message: encodeStatfs(await fileSystem.statfs(ctx, ino)) };
 };

@@ -38,6 +38,7 @@ export const commands = {
   node: () => import('../commands/node.ts'),
   profile: () => import('../commands/profile/profile.ts'),
   put: () => import('../commands/files/put.ts'),
+  quota: () => import('../commands/quota.ts'),
   rm: () => import('../commands/files/rm.ts'),
   server: () => import('../commands/server.ts'),
   sessions: () => import('../commands/sessions.ts'),

@@ -20,10 +20,12 @@ import type { MetaConnection, MetaPush } from './connection/leader-search.ts';
 import { Lease } from './connection/lease.ts';
 import { MetaRequests } from './connection/meta-requests.ts';
 import { Renumbering } from './connection/renumbering.ts';
+import { withoutRepeatedCode } from './connection/request-errors.ts';
 import { Session } from './connection/session.ts';
 import { SleepClock } from './connection/sleep-clock.ts';
 import { Listeners } from './listeners.ts';
 import type { MetaClientComponents, MetaClientOptions } from './options.ts';
+import { Credit } from './quota/credit.ts';
 import type { ReplayPort } from './replay/cluster-access.ts';
 import { WriteBehind } from './write-behind/write-behind.ts';
 
@@ -42,6 +44,7 @@ export class ClientState {
   readonly leader: LeaderConnection;
   readonly requests: MetaRequests;
   readonly commits: CommitQueue;
+  readonly credit: Credit;
   /** Undefined if this client waits for the cluster with each change. */
   readonly writeBehind: WriteBehind | undefined;
   readonly listeners: Listeners;
@@ -116,6 +119,7 @@ export class ClientState {
       numbers: this.numbers,
     });
     this.commits = new CommitQueue({ timers, random, logger, numbers: this.numbers }, this.#commitHooks());
+    this.credit = this.#makeCredit();
     if (options.worksAhead === true) this.writeBehind = this.#makeWriteBehind(options.clientName);
   }
 
@@ -146,10 +150,25 @@ export class ClientState {
     };
   }
 
+  #makeCredit(): Credit {
+    return new Credit(this.#c.timers, {
+      deadline: (signal) => this.deadline('quota', signal),
+      ask: (want, deadline) =>
+        this.requests.ask('wantCredit', want, deadline).then(
+          ({ value }) => value,
+          (error: unknown) => {
+            throw withoutRepeatedCode(error);
+          },
+        ),
+      flushChanges: async () => await this.writeBehind?.log.flush(),
+      hasPendingChange: (directory) => this.writeBehind?.log.touches(directory) === true,
+    });
+  }
+
   #makeWriteBehind(clientName: string): WriteBehind {
     const { timers, logger } = this.#c;
     return new WriteBehind(
-      { timers, logger, cache: this.cache },
+      { timers, logger, cache: this.cache, credit: this.credit },
       {
         now: () => this.time.now(),
         seenIndex: () => this.session.seenIndex,
@@ -225,6 +244,7 @@ export class ClientState {
     if (link.recovered) this.#epochEnded();
     if (link.hello.time !== undefined) this.time.sample(link.hello.time, sentMs, receivedMs);
     this.#confirmedMs = this.#clock.at(sentMs);
+    this.credit.connected(link.hello.hasQuotas === true);
     this.commits.connected(link);
     this.writeBehind?.connected();
     this.listeners.lock({ type: 'reconnected' });
@@ -236,6 +256,7 @@ export class ClientState {
   #down(): void {
     this.writeBehind?.disconnected();
     this.commits.disconnected();
+    this.credit.disconnected();
     if (this.lease.held) this.lease.drop();
     else this.#dropAll();
   }
@@ -296,6 +317,10 @@ export class ClientState {
     } else if (body.$case === 'look') {
       const looked = this.writeBehind?.lending.look(body.value);
       void looked?.then((value) => this.#tell(connection, { $case: 'looked', value }));
+    } else if (body.$case === 'recallCredit') {
+      void this.credit
+        .recalled(body.value)
+        .then((value) => this.#tell(connection, { $case: 'returnCredit', value }));
     } else if (body.$case === 'reclaimed') {
       this.writeBehind?.lending.reclaimed(body.value);
     } else if (body.$case === 'notLeader') {
@@ -315,7 +340,10 @@ export class ClientState {
       });
       return reply?.$case === body.$case;
     } catch (error) {
-      this.#c.logger.debug({ err: error, request: body.$case }, 'a request about a loan has failed');
+      this.#c.logger.debug(
+        { err: error, request: body.$case },
+        'a request about a loan or credit has failed',
+      );
       return false;
     }
   }

@@ -13,6 +13,7 @@ import type {
 import type { UsageReply } from '../../gen/ringfs/v1/usage.ts';
 import type { BlockService } from '../../ports/block-service.ts';
 import type { Instant } from '../../ports/clock.ts';
+import type { CreditService } from '../../ports/credit.ts';
 import {
   BlocksMissing,
   type ChangeListener,
@@ -32,6 +33,7 @@ import { isUnknownRequest } from './connection/request-errors.ts';
 import { MetaReads } from './meta-reads.ts';
 import type { MetaClientComponents, MetaClientOptions } from './options.ts';
 import { SnapshotClient } from './past/snapshot-client.ts';
+import { QuotaClient } from './quota/quota-client.ts';
 import type { ReplayReport } from './replay/replay.ts';
 import type { Adoption, UnsentChanges } from './replay/unsent.ts';
 import { Packer } from './write-behind/packer.ts';
@@ -54,6 +56,8 @@ export class MetaClient extends MetaReads implements MetaService {
   /** The leader gets them with each ping, for `ringfs status`. */
   counts: (() => ClientCounts) | undefined;
   readonly snapshots: SnapshotClient;
+  readonly quotas: QuotaClient;
+  readonly credit: CreditService;
   #commitCount = 0;
   #closed: Promise<void> | undefined;
 
@@ -63,6 +67,8 @@ export class MetaClient extends MetaReads implements MetaService {
     this.#c = components;
     this.#state = state;
     this.snapshots = new SnapshotClient(state, components.random);
+    this.quotas = new QuotaClient(state);
+    this.credit = state.credit;
     state.leader.start();
   }
 
@@ -142,7 +148,7 @@ export class MetaClient extends MetaReads implements MetaService {
     const { preconditions = [], sameSession = false, uploadedAt, signal } = options;
     const deadline = (): Deadline => this.#state.deadline('commit', signal);
     const submit = (): Promise<CommitResult> =>
-      commits.submit({ ops, preconditions, uploadedAt, sameSession }, deadline());
+      commits.submit({ ops, credited: options.credited, preconditions, uploadedAt, sameSession }, deadline());
     return okOf(await (writeBehind?.commit(ops, options, { reads: this, deadline, submit }) ?? submit()));
   }
 

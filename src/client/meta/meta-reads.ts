@@ -5,6 +5,7 @@ import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { countsByBlock } from '../../core/namespace/read-reclaim.ts';
 import type { MetaRequest, StatFsReply } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr, Chunk } from '../../gen/ringfs/v1/namespace.ts';
+import type { QuotaPlace } from '../../gen/ringfs/v1/usage.ts';
 import type { CachedTree } from '../../ports/meta-service.ts';
 import type { ValuesOf } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
@@ -290,10 +291,10 @@ export class MetaReads {
     );
   }
 
-  async statfs(signal?: AbortSignal): Promise<StatFsReply> {
+  async statfs(signal?: AbortSignal, place?: QuotaPlace): Promise<StatFsReply> {
     const deadline = this.#c.deadline('statfs', signal);
     if (this.#c.writeBehind !== undefined) await deadline.race(this.#c.writeBehind.log.flush());
-    return (await this.#c.requests.ask('statFs', {}, deadline)).value;
+    return (await this.#c.requests.ask('statFs', { place }, deadline)).value;
   }
 
   /**

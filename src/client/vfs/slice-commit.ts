@@ -1,6 +1,7 @@
 import { asFsError, FsError } from '../../base/errno.ts';
 import { CHUNKS_PER_REPLY_MAX } from '../../base/limits.ts';
 import { chunkOf } from '../../core/namespace/extents.ts';
+import { needsQuota } from '../../core/space/admission.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
 import { KeyRefused } from '../../ports/key-refused.ts';
 import { PreconditionFailed, type UnstoredBlocks } from '../../ports/meta-service.ts';
@@ -46,6 +47,7 @@ export async function commitSlices(
   try {
     const committed = await core.commit(ops, {
       sameSession: state.exclusiveLocks > 0,
+      ...(!needsQuota(extra) && { credited: true }),
       ...content.options(commit.unstored),
       ...(commit.ifVersion === undefined
         ? {}

@@ -425,8 +425,8 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     });
   }
 
-  statfs(ctx: OpContext): Promise<StatFs> {
-    return this.#run(ctx, 'statfs', 0 as Ino, statfs);
+  statfs(ctx: OpContext, ino = 0 as Ino): Promise<StatFs> {
+    return this.#run(ctx, 'statfs', ino, statfs);
   }
 
   getxattr(ctx: OpContext, ino: Ino, name: Uint8Array): Promise<Uint8Array> {

@@ -28,6 +28,10 @@ export class WriteBack {
       onStored: (state) => this.#commitStoredPrefix(state),
       onRetry: () => this.#armTimer(),
     });
+    core.meta.credit?.onRecall(async () => {
+      await this.flushAll();
+      return core.inodes.dirty().every((state) => state.failedAttempts === 0);
+    });
     core.meta.onChange((changes) => {
       for (const { ino, replayed } of changes ?? []) if (replayed) core.inodes.get(ino)?.forgetVersion();
     });

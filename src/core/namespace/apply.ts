@@ -23,6 +23,7 @@ import { CLUSTER } from './rows.ts';
 import { expireSessions, openSession } from './sessions.ts';
 import type { ApplyOutcome, Rows } from './types.ts';
 import { countInodes, countReaped, countUsage } from './usage/count.ts';
+import { setQuota } from './usage/quotas.ts';
 import { rollUp } from './usage/roll-up.ts';
 
 export { prefetchKeys } from './prefetch.ts';
@@ -126,6 +127,8 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
       return removeRetention(rows, index, body.value);
     case 'rollUp':
       return rollUp(rows, index, body.value);
+    case 'setQuota':
+      return setQuota(rows, index, body.value);
     case 'countInodes':
       return countInodes(rows, index, body.value);
     case 'notePurge':

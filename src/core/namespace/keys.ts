@@ -32,7 +32,6 @@ export const TABLE = {
   blockNode: 0x50,
   clients: 0x51,
   lock: 0x60,
-  /** Reserved for later tables: quota, keyValue. */
   quota: 0x61,
   snapshot: 0x62,
   lockedInodes: 0x63,
@@ -44,6 +43,7 @@ export const TABLE = {
   schedule: 0x69,
   retentions: 0x6a,
   ownerUsage: 0x6b,
+  /** Reserved for a later table. */
   keyValue: 0x70,
   /** The past. history/keys.ts has its keys. */
   pastInode: 0x80,

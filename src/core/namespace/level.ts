@@ -66,6 +66,7 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   forget: LEVEL.epochs,
   rollUp: LEVEL.history,
   countInodes: LEVEL.history,
+  setQuota: LEVEL.history,
   tick: LEVEL.history,
   dropMoments: LEVEL.history,
   setRetention: LEVEL.history,

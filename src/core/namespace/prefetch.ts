@@ -94,6 +94,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
     case 'countInodes':
       return body.value.inos.map(inodeKey);
     case 'rollUp':
+    case 'setQuota':
     case 'checkState':
     case 'stateVerdict':
     case undefined:

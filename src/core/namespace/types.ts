@@ -6,7 +6,7 @@ import type {
   InoRange,
   TouchedInode,
 } from '../../gen/ringfs/v1/namespace.ts';
-import type { Usage } from '../../gen/ringfs/v1/usage.ts';
+import type { Quota, Usage } from '../../gen/ringfs/v1/usage.ts';
 
 /**
  * The contract of the namespace state machine, which is pure and synchronous.
@@ -165,4 +165,6 @@ export interface ApplyOutcome {
   readonly usageQueued?: number;
   /** RollUp: the sums of the wanted directories. */
   readonly usages?: readonly Usage[];
+  /** The quotas that were set. One without limits was removed, perhaps with its directory. */
+  readonly quotas?: readonly Quota[];
 }

@@ -33,6 +33,8 @@ export type AuditAction =
   | 'retention.unset'
   | 'purge'
   | 'erase'
+  | 'quota.set'
+  | 'quota.remove'
   | 'dump'
   | 'key.use'
   | 'access'

@@ -145,6 +145,9 @@ const precondition = oneOf<NonNullable<Precondition['body']>>({
   dentry: message({ parent: judgedLater, name: judgedLater, ino: free }),
 });
 
+const setByLeader: Rule<unknown> = (value) =>
+  value === undefined ? undefined : { field: '', problem: 'is set by the leader' };
+
 const fields: Rule<Commit> = message({
   session: logIndex,
   sequence: between(1, SEQUENCE_MAX),
@@ -154,8 +157,8 @@ const fields: Rule<Commit> = message({
   ops: listOf(message({ body: required(op) }), OPS_PER_COMMIT_MAX),
   uploadedAt: optional(logIndex),
   after: optional(upTo(SEQUENCE_MAX)),
-  delegatesFiles: (value) =>
-    value === undefined ? undefined : { field: '', problem: 'is set by the leader' },
+  delegatesFiles: setByLeader,
+  overQuota: setByLeader,
 });
 
 /**

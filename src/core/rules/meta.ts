@@ -1,6 +1,7 @@
 import {
   CHUNKS_PER_REPLY_MAX,
   COMMAND_BYTES_MAX,
+  FILE_SIZE_BYTES_MAX,
   KNOWN_BLOCKS_PER_REQUEST_MAX,
   NAME_BYTES_MAX,
   NEXT_FILES_MAX,
@@ -12,6 +13,7 @@ import {
 } from '../../base/limits.ts';
 import type { ChangeSnapshots, Hello, MetaRequest, ReadAt } from '../../gen/ringfs/v1/meta.ts';
 import type { KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
+import { type QuotaId, QuotaKind } from '../../gen/ringfs/v1/usage.ts';
 import { FORMER_EPOCHS_MAX } from '../namespace/identity.ts';
 import { BUSY_DIRECTORIES_MAX } from '../namespace/lending.ts';
 import {
@@ -83,6 +85,7 @@ const hello: Rule<Hello> = message({
   lends: free,
   takesFiles: free,
   takesTurns: free,
+  takesCredit: free,
   known,
   principal: optional(textUpTo(PRINCIPAL_LENGTH_MAX)),
 });
@@ -115,6 +118,11 @@ const reads: CaseRules<Read> = {
 const snapshotName = textUpTo(SNAPSHOT_NAME_LENGTH_MAX);
 const path = textUpTo(PATH_LENGTH_MAX);
 
+const anyQuotaId: Rule<QuotaId> = message({ kind: between(QuotaKind.DIRECTORY, QuotaKind.GROUP), id: free });
+const ownerQuotaId: Rule<QuotaId> = message({ kind: free, id: upTo(2 ** 32 - 1) });
+const quotaId: Rule<QuotaId> = (id) =>
+  anyQuotaId(id) ?? (id.kind === QuotaKind.DIRECTORY ? undefined : ownerQuotaId(id));
+
 export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
   hello,
   ping: message({
@@ -132,7 +140,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
       }),
     ),
   }),
-  commit: message({ command: bytesUpTo(COMMAND_BYTES_MAX), answered: free }),
+  commit: message({ command: bytesUpTo(COMMAND_BYTES_MAX), answered: free, credited: free }),
   ...reads,
   readAt: message({ name: snapshotName, moment: logIndex, read: required(oneOf<Read>(reads)) }),
   listSnapshots: message({ after: snapshotName, name: optional(snapshotName), ino: judgedLater }),
@@ -158,7 +166,17 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     ),
   }),
   getUsage: message({ inos: listOf(judgedLater, READDIR_ENTRIES_MAX), flush: free }),
-  statFs: nothing,
+  listQuotas: message({ after: optional(quotaId), of: optional(quotaId) }),
+  changeQuota: message({ target: required(quotaId), bytes: free, files: free, force: free }),
+  wantCredit: message({
+    ino: judgedLater,
+    uid: free,
+    gid: free,
+    bytes: upTo(FILE_SIZE_BYTES_MAX),
+    files: upTo(1),
+  }),
+  returnCredit: message({ round: free, committed: free }),
+  statFs: message({ place: free }),
   topology: nothing,
   blockNodeReport: message({
     node: required(blockNode),

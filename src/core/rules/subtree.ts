@@ -2,6 +2,7 @@ import { DIRECTORY_WALK_MAX } from '../../base/limits.ts';
 import { isDirectory } from '../../base/posix.ts';
 import type { MetaRequest } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr, Op, Precondition } from '../../gen/ringfs/v1/namespace.ts';
+import { QuotaKind } from '../../gen/ringfs/v1/usage.ts';
 import { RELATIVE_INO_MAX } from '../namespace/limits.ts';
 import { directoriesOf } from '../namespace/names.ts';
 
@@ -47,12 +48,15 @@ const READ: Table<RequestBody, readonly number[]> = {
   lockWait: inoOf,
   wantDelegation: inoOf,
   getUsage: ({ inos }) => inos,
+  listQuotas: ({ of }) => (of?.kind === QuotaKind.DIRECTORY ? [of.id] : []),
+  wantCredit: ({ ino }) => (ino === 0 ? [] : [ino]),
+  statFs: ({ place }) => (place === undefined ? [] : [place.ino]),
   // `inodesOf` has its inodes.
   commit: none,
   hello: none,
   ping: none,
   goodbye: none,
-  statFs: none,
+  returnCredit: none,
   topology: none,
   knownBlocks: none,
   // These two concern only what the client has lent.
@@ -66,6 +70,7 @@ const READ: Table<RequestBody, readonly number[]> = {
   getGuard: none,
   // Only servers or administrators may send these.
   changeSnapshots: none,
+  changeQuota: none,
   blockNodeReport: none,
   reconcileBlocks: none,
   readPoint: none,

@@ -31,6 +31,16 @@ export function needsRoom(ops: readonly Op[]): boolean {
   return ops.some(grows) && !emptiesDirectory(ops);
 }
 
+/** Whether a commit must fit into the quotas. Removals need not. */
+export function needsQuota(ops: readonly Op[]): boolean {
+  return ops.some((op) => grows(op) || shiftsUsage(op)) && !emptiesDirectory(ops);
+}
+
+function shiftsUsage({ body }: Op): boolean {
+  if (body?.$case === 'rename') return body.value.parent !== body.value.newParent;
+  return body?.$case === 'setAttr' && (body.value.uid ?? body.value.gid) !== undefined;
+}
+
 /**
  * FLUSHDB of Redis moves a directory away, to delete it later, and puts an empty one in its place.
  */

@@ -37,6 +37,8 @@ const STATUS_BY_CODE = {
   ObjectParentIsFile: 409,
   OperationAborted: 409,
   PreconditionFailed: 412,
+  /** As the gateway of Ceph answers. Clients do not repeat the request. */
+  QuotaExceeded: 403,
   RequestTimeTooSkewed: 403,
   SignatureDoesNotMatch: 403,
   SlowDown: 503,
@@ -86,6 +88,7 @@ function codeOf(thrown: unknown, status: number): S3Code {
   if (errno === 'EISDIR') return 'ExistingObjectIsDirectory';
   if (errno === 'ENOTEMPTY') return 'BucketNotEmpty';
   if (errno === 'ENAMETOOLONG') return 'KeyTooLongError';
+  if (errno === 'EDQUOT') return 'QuotaExceeded';
   if (errno === 'EFBIG') return 'EntityTooLarge';
   if (errno === 'EINVAL') return 'InvalidArgument';
   if (status === 403) return 'AccessDenied';

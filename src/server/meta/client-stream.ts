@@ -18,6 +18,7 @@ import type {
   Reclaimed,
 } from '../../gen/ringfs/v1/meta.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
+import type { RecallCredit } from '../../gen/ringfs/v1/usage.ts';
 import type { Audit, AuditPeer } from '../../ports/audit.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { RpcError, type RpcPeer, type RpcStreamHandler } from '../../ports/rpc.ts';
@@ -161,6 +162,10 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     this.#c.peer.push({ $case: 'reclaimed', value: reclaimed });
   }
 
+  recallCredit(recall: RecallCredit): void {
+    this.#c.peer.push({ $case: 'recallCredit', value: recall });
+  }
+
   recallDelegations(recall: RecallDelegations): void {
     this.#c.peer.push({ $case: 'recallDelegations', value: recall });
   }
@@ -295,6 +300,8 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     const lead = this.#lead();
     if (cluster === undefined) throw new FsError('EAGAIN', 'the cluster has not been initialised yet');
     await checkHistory({ ...server, lead }, hello, cluster);
+    // Every session relies on this.
+    await lead.quotas.table.ready();
     const id = await this.#sessionOf({ ...server, lead }, hello);
     // The client may have attached its session to a newer stream, if this one has ended. The
     // session must stay there.
@@ -302,7 +309,8 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     if (this.#attached !== undefined && this.#attached.session.id !== id) this.#detach();
     this.#observer = false;
     this.#attached = { lead, session: lead.sessions.attach(id, this, hello) };
-    return { $case: 'hello', value: helloReply(server, id, cluster) };
+    const quotas = lead.quotas.isEnforcing && { hasQuotas: true };
+    return { $case: 'hello', value: { ...helloReply(server, id, cluster), ...quotas } };
   }
 
   /**

@@ -6,6 +6,7 @@ import { HOSTILE_COMMITS, HOSTILE_MESSAGES } from '../hostile/simulator.ts';
 import { OPERATOR } from '../operator/simulation.ts';
 import { PACKS } from '../packs/simulation.ts';
 import { PURGE } from '../purge/simulation.ts';
+import { QUOTA } from '../quota/simulation.ts';
 import { PAST_ROWS } from '../snapshots/simulator.ts';
 import { SPACE } from '../space/simulation.ts';
 import { SYNC } from '../sync/simulator.ts';
@@ -18,6 +19,7 @@ const SIMULATORS: readonly Simulator[] = [
   PACKS,
   PURGE,
   PAST_ROWS,
+  QUOTA,
   SPACE,
   BOOTSTRAP,
   HOSTILE_COMMITS,

@@ -21,8 +21,10 @@ export class SceneMount {
   readonly vfs: Vfs;
   readonly files: Files;
   readonly #scene: MountScene;
+  readonly #name: string;
 
-  constructor(scene: MountScene, meta: MetaClient) {
+  constructor(scene: MountScene, name: string, meta: MetaClient) {
+    this.#name = name;
     const { timers, logger } = scene.cluster;
     this.#scene = scene;
     this.meta = meta;
@@ -39,8 +41,18 @@ export class SceneMount {
       await this.vfs.flush(ctx, ino, handle);
     } finally {
       await this.vfs.release(ino, handle);
+      this.vfs.forget(ino, 1);
     }
     return ino;
+  }
+
+  pause(ms: number): Promise<void> {
+    return this.#scene.cluster.timers.sleep(ms);
+  }
+
+  /** Breaks its connection. */
+  cut(): void {
+    this.#scene.cluster.network.breakStreams(this.#name);
   }
 
   /** Makes this mount work ahead in a directory. */
@@ -70,10 +82,23 @@ export class MountScene {
     await scene.cluster.timers.resolve(work(scene));
   }
 
-  async mount(name: string, worksAhead = true): Promise<SceneMount> {
-    const meta = this.cluster.client(name, { worksAhead });
+  /** `isOld`: it knows no credit, as a mount of the last release. */
+  async mount(name: string, { worksAhead = true, isOld = false } = {}): Promise<SceneMount> {
+    const meta = this.cluster.client(name, { worksAhead, followers: !isOld });
+    if (isOld) this.#withoutCredit(name, meta);
     while (!meta.stats().leaseHeld) await this.cluster.timers.sleep(5);
-    return new SceneMount(this, meta);
+    return new SceneMount(this, name, meta);
+  }
+
+  #withoutCredit(name: string, meta: MetaClient): void {
+    const { network } = this.cluster;
+    const { onDeliver } = network;
+    Object.defineProperty(meta.credit, 'isNeeded', { get: () => false, set: () => undefined });
+    network.onDeliver = (message) => {
+      const { from, body } = message;
+      if (from === name) Object.assign(body.value as object, { takesCredit: undefined, credited: undefined });
+      return onDeliver?.(message);
+    };
   }
 
   usageState(): Promise<UsageStateRow | undefined> {

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { MetaCache } from '../../../src/client/meta/cache/meta-cache.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { Credit, type CreditHooks } from '../../../src/client/meta/quota/credit.ts';
 import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
 import { BUSY_CHANGES_MIN, WRITER_MS } from '../../../src/server/meta/leader/sharing.ts';
 import { ROUND_MS } from '../../../src/server/meta/leader/turns.ts';
@@ -157,7 +158,10 @@ describe('a mount that changes a shared directory now and then', () => {
 describe('a turn', () => {
   it('is forgotten with its session', () => {
     const { timers, logger } = new MetaCluster();
-    const writeBehind = new WriteBehind({ timers, logger, cache: new MetaCache(() => true) }, {} as never);
+    const writeBehind = new WriteBehind(
+      { timers, logger, cache: new MetaCache(() => true), credit: new Credit(timers, {} as CreditHooks) },
+      {} as never,
+    );
     const grant = { delegations: [{ ino: 2, epoch: 1 }], files: [] };
     writeBehind.granted({ ...grant, sharedMs: 1_000 });
     assert.equal(writeBehind.mayKeepNames(2), false);

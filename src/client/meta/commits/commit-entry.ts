@@ -14,6 +14,8 @@ export interface CommitBody {
   readonly uploadedAt?: number | undefined;
   /** The commit fails if the session is lost before the commit was sent. */
   readonly sameSession?: boolean;
+  /** As in CommitOptions. */
+  readonly credited?: boolean | undefined;
   /**
    * Changes that this client has answered already, in place of `ops`. Batches are applied in the
    * order in which they were submitted.

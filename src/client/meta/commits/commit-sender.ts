@@ -111,7 +111,8 @@ export class CommitSender {
     entry.link = link;
     entry.token = entry.sends === 1 ? this.#hooks.cacheToken() : undefined;
     const answered = entry.body.replayedAt !== undefined || undefined;
-    const body = { $case: 'commit' as const, value: { command: entry.command, answered } };
+    const { credited } = entry.body;
+    const body = { $case: 'commit' as const, value: { command: entry.command, answered, credited } };
     // The call reports no progress for its last bytes, which may wait in the buffers of a slow
     // link. So a large commit gets more time.
     const silenceMs = CLIENT_CALL_SILENCE_MS + (entry.command.length * 1_000) / SLOW_LINK_BYTES_PER_SECOND;

@@ -79,6 +79,7 @@ export class Session {
       takesTurns: this.#worksAhead,
       lends: this.#worksAhead,
       takesFiles: this.#worksAhead,
+      takesCredit: true,
       known: this.known,
     };
   }

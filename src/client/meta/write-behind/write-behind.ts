@@ -9,6 +9,8 @@ import type { CommitOptions, MetaService } from '../../../ports/meta-service.ts'
 import type { Deadline } from '../../deadline.ts';
 import { DELEGATIONS_GIVEN_BACK, DELEGATIONS_HELD_MAX } from '../../limits.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
+import type { Credit } from '../quota/credit.ts';
+import { obtainAhead, payAhead } from '../quota/pay-ahead.ts';
 import { notePlaces } from '../replay/footprints.ts';
 import { ChangeLog, type ChangeLogHooks } from './change-log.ts';
 import { DelegatedLocks, type DelegatedLocksHooks } from './delegated-locks.ts';
@@ -31,6 +33,9 @@ export interface WriteBehindHooks
   /** The next change of these inodes by another client may come without a recall. */
   onForgotten(inos: readonly number[]): void;
 }
+
+/** Resolves with false if the cluster has to decide the change. */
+type Preparation = () => Promise<boolean>;
 
 /** How one commit reaches the cluster. */
 export interface CommitRoute {
@@ -59,6 +64,7 @@ export class WriteBehind {
   readonly lending: Lending;
   readonly #turns: TurnKeeper;
   readonly #cache: MetaCache;
+  readonly #credit: Credit;
   readonly #tree: DelegatedTree;
   readonly #timers: Timers;
   readonly #moves: Moves;
@@ -75,10 +81,16 @@ export class WriteBehind {
   #idleFiles: TimerHandle | undefined;
 
   constructor(
-    components: { readonly timers: Timers; readonly logger: Logger; readonly cache: MetaCache },
+    components: {
+      readonly timers: Timers;
+      readonly logger: Logger;
+      readonly cache: MetaCache;
+      readonly credit: Credit;
+    },
     hooks: WriteBehindHooks,
   ) {
     this.#cache = components.cache;
+    this.#credit = components.credit;
     this.#timers = components.timers;
     this.#hooks = hooks;
     this.#turns = new TurnKeeper(components.timers, hooks);
@@ -116,9 +128,9 @@ export class WriteBehind {
     const preparing = lock && locks.prepare(lock);
     if (preparing !== undefined) await race(preparing);
     let ok = lock === undefined ? isLocal && this.#answer(ops, options) : locks.decide(lock);
-    for (let tries = 0; Array.isArray(ok); tries++) {
-      if (tries < RECLAIMS_PER_CHANGE_MAX) await race(this.lending.reclaim(ok));
-      ok = tries < RECLAIMS_PER_CHANGE_MAX && this.#answer(ops, options);
+    for (let tries = 0; typeof ok === 'function'; tries++) {
+      ok =
+        tries < RECLAIMS_PER_CHANGE_MAX && (await route.deadline().race(ok())) && this.#answer(ops, options);
     }
     if (ok) return { index: this.#hooks.seenIndex(), body: { $case: 'ok', value: ok } };
     const unstored = options.blocks?.unstored;
@@ -136,9 +148,9 @@ export class WriteBehind {
 
   /**
    * Applies `ops` here and adds them to the change log. Undefined if the cluster has to decide.
-   * Returns a list of lent directories if they must be reclaimed first.
+   * Returns a step that must come first: reclaiming lent directories, or obtaining credit.
    */
-  #answer(ops: readonly Op[], options: CommitOptions): CommitOk | number[] | undefined {
+  #answer(ops: readonly Op[], options: CommitOptions): CommitOk | Preparation | undefined {
     const { delegations, log } = this;
     if (delegations.size + delegations.files.size === 0) return undefined;
     if (lacksBlocks(options) || log.full || log.replaying) return undefined;
@@ -146,8 +158,12 @@ export class WriteBehind {
     const time = this.#hooks.now();
     const local = commitLocally(this.#tree, ops, { time, underLock: options.sameSession === true });
     if (local === undefined) return undefined;
+    const isPaid = options.credited === true || !this.#credit.isNeeded;
+    const unpaid = isPaid ? 'paid' : payAhead(this.#credit, local.changes);
+    if (unpaid === 'cluster') return undefined;
+    if (unpaid !== 'paid') return () => obtainAhead(this.#credit, unpaid, options.signal);
     const lent = this.lending.admit(local);
-    if (lent !== undefined) return lent;
+    if (lent !== undefined) return () => this.lending.reclaim(lent).then(() => true);
     const { changes, reliesOn, footprint } = local;
     this.#moves.answered(changes, footprint.attrs);
     for (const { ino } of reliesOn) this.#turns.used(ino);

@@ -7,6 +7,7 @@ import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
 import { readFile } from '../reader.ts';
 import { interruptible } from '../wait.ts';
+import { needsCredit } from '../write-credit.ts';
 import { seekHole } from './seek.ts';
 import { write } from './write.ts';
 
@@ -55,7 +56,10 @@ export async function copyRange(
     clearSuidSgid: caller.uid !== 0,
   });
   try {
-    const flushed = writeBack.flush(target, { extra: [change] });
+    // The leader may make the copy wait for a recall of credit, which needs the commit lock.
+    const flushed = needsCredit(ctx.core)
+      ? writeBack.flush(target).then(() => ctx.core.commit([change], { signal }))
+      : writeBack.flush(target, { extra: [change] });
     const ok = await interruptible(flushed, signal);
     return ok?.results.at(-1)?.length ?? 0;
   } catch (thrown) {

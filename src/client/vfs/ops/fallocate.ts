@@ -4,6 +4,7 @@ import type { VfsContext } from '../context.ts';
 import type { OpenFile } from '../handle-table.ts';
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
+import { growthOf, needsCredit } from '../write-credit.ts';
 
 export const FALLOC_KEEP_SIZE = 0x01;
 export const FALLOC_PUNCH_HOLE = 0x02;
@@ -27,7 +28,7 @@ export interface FallocateRange {
  * fallocate(2), in one commit after the data written before. Zeros become a hole.
  *
  * Allocation cannot reserve space, because blocks are shared between files and get their place when
- * they are written. It grows the file. Throws ENOSPC if the range certainly does not fit.
+ * they are written. It grows the file. Throws ENOSPC or EDQUOT if the range certainly does not fit.
  */
 export async function fallocate(
   { core, writeBack, caller, signal }: VfsContext,
@@ -43,6 +44,11 @@ export async function fallocate(
   // The range may be allocated already. Only what exceeds the allocated bytes certainly needs room.
   if (!punch && !(await core.hasRoom(length - state.view().allocatedBytes, signal))) {
     throw new FsError('ENOSPC');
+  }
+  if (!punch && needsCredit(core)) {
+    const { size, allocatedBytes } = state.view();
+    const bytes = Math.max(length - allocatedBytes, offset + length - Math.max(offset, size));
+    if (bytes > 0) await core.meta.credit?.obtain(growthOf(state, bytes), signal);
   }
   const keepSize = (mode & FALLOC_KEEP_SIZE) !== 0;
   const clearSuidSgid = caller.uid !== 0;

@@ -10,6 +10,8 @@ import type { Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Entry } from '../../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
 import * as op from '../op.ts';
+import { interruptible } from '../wait.ts';
+import { needsCredit } from '../write-credit.ts';
 import { nodeOp } from './make.ts';
 
 /** renameat2(2), in one commit. */
@@ -17,6 +19,8 @@ export async function rename(ctx: VfsContext, from: Entry, to: Entry, flags: num
   const { core, signal } = ctx;
   checkName(from.name);
   checkName(to.name);
+  if (from.parent !== to.parent && needsCredit(core))
+    await flushMoved(ctx, (flags & RENAME_EXCHANGE) === 0 ? [from] : [from, to]);
   const move = op.rename({
     ...from,
     newParent: to.parent,
@@ -37,6 +41,15 @@ export async function rename(ctx: VfsContext, from: Entry, to: Entry, flags: num
     // are links to one file. Then rename(2) does nothing.
     const isOneFile = error instanceof FsError && error.code === 'EEXIST' && (flags & RENAME_NOREPLACE) === 0;
     if (!isOneFile) throw error;
+  }
+}
+
+/** Written data has the credit of the old directory. The new one is judged by committed bytes. */
+async function flushMoved({ core, writeBack, signal }: VfsContext, entries: readonly Entry[]): Promise<void> {
+  for (const { parent, name } of entries) {
+    const attr = await core.meta.lookup(parent, name, signal);
+    const state = attr && core.inodes.get(attr.ino);
+    if (state?.dirty === true) await interruptible(writeBack.flush(state, { ahead: true }), signal);
   }
 }
 

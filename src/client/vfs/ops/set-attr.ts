@@ -9,6 +9,7 @@ import type { VfsCore } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
+import { needsCredit } from '../write-credit.ts';
 import { touchedAttr } from './make.ts';
 
 /**
@@ -28,7 +29,10 @@ export async function setattr(
   if (size !== undefined) checkSize(size);
   const change = setAttrOf(core, ino, request);
   const state = core.inodes.get(ino);
-  if (state && (mustFollowData(state, request) || savesRoundTrip(core, state, request))) {
+  // The data has the credit of the old owner. The leader may refuse the new one.
+  const isJudged = (request.uid ?? request.gid) !== undefined && needsCredit(core);
+  if (state && isJudged) await interruptible(writeBack.flush(state, { ahead: true }), signal);
+  else if (state && (mustFollowData(state, request) || savesRoundTrip(core, state, request))) {
     const extra = [op.setAttr(change)];
     const flushed = writeBack.flush(state, { extra, ...(size === undefined ? {} : { truncateTo: size }) });
     await interruptible(flushed, signal);

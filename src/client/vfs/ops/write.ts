@@ -1,15 +1,16 @@
-import { FsError } from '../../../base/errno.ts';
+import { asFsError, FsError } from '../../../base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import { withoutSuidSgid } from '../../../base/posix.ts';
 import type { TryWriteOptions, WriteOptions } from '../../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
 import type { OpenFile } from '../handle-table.ts';
+import { needsCredit, payForWrite, tryPayForWrite } from '../write-credit.ts';
 
 /**
  * write(2): copies the bytes into the file's dirty data. If an earlier flush has failed, throws its
- * error once and copies nothing.
+ * error once and copies nothing. So it does with EDQUOT.
  *
- * Pages that the kernel writes back are taken even then, because the kernel would drop them. The
+ * Pages that the kernel writes back are taken after such a failure, because the kernel would drop them. The
  * error stays for the next call of a program.
  */
 export async function write(
@@ -27,6 +28,13 @@ export async function write(
   if (options.fromPageCache !== true) reportError(file);
   if ((append ? state.size() : offset) + data.length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
   await ctx.writeBack.reserve(state, data.length, ctx.signal);
+  if (needsCredit(ctx.core)) {
+    await payForWrite(ctx, state, append ? undefined : offset, data.length).catch((error: unknown) => {
+      // No program waits for this write.
+      if (options.fromPageCache === true) state.recordError(asFsError(error));
+      throw error;
+    });
+  }
   return copyIn(ctx, file, offset, data, append);
 }
 
@@ -48,6 +56,10 @@ export function tryWrite(
     if (mode === undefined || withoutSuidSgid(mode) !== mode) return false;
   }
   if (!ctx.core.budget.tryReserve(data.length)) return false;
+  if (needsCredit(ctx.core) && !tryPayForWrite(ctx.core, state, append ? undefined : offset, data.length)) {
+    ctx.core.budget.release(data.length);
+    return false;
+  }
   copyIn(ctx, file, offset, data, append);
   return true;
 }

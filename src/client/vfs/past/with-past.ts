@@ -25,7 +25,7 @@ export const withPast = (present: FileSystem, past: PastFiles, listName: Uint8Ar
   ...changes(present),
   ...locks(present),
   syncfs: (ctx) => present.syncfs(ctx),
-  statfs: (ctx) => present.statfs(ctx),
+  statfs: (ctx, ino) => present.statfs(ctx, ino !== undefined && isPast(ino) ? undefined : ino),
   onInvalidate: (listener, told) => present.onInvalidate(listener, told),
   close: () => present.close(),
 });

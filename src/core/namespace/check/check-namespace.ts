@@ -87,7 +87,7 @@ async function checkCluster(
 
 async function unknownTables(source: RowSource): Promise<number[]> {
   const known = new Set<number>(Object.values(TABLE));
-  const reserved = new Set<number>([TABLE.quota, TABLE.keyValue]);
+  const reserved = new Set<number>([TABLE.keyValue]);
   const found: number[] = [];
   for (let table = 1; table < TABLE.end; table++) {
     if (known.has(table) && !reserved.has(table)) continue;

@@ -44,6 +44,8 @@ export const TAG = {
   ownerUsage: 31,
   /** ino: a directory in the queue of usage. */
   usageQueue: 32,
+  /** ino: a directory with a quota. */
+  quota: 33,
 } as const;
 
 const BATCH_ROWS = 1_000;

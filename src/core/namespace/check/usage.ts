@@ -1,6 +1,6 @@
 import { ROOT_INO } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
-import type { Usage, UsageStateRow } from '../../../gen/ringfs/v1/usage.ts';
+import { QuotaKind, type Usage, type UsageStateRow } from '../../../gen/ringfs/v1/usage.ts';
 import { readU64, TABLE } from '../keys.ts';
 import { ATTR } from '../rows.ts';
 import type { RowSource } from '../types.ts';
@@ -9,6 +9,7 @@ import {
   DIRECTORY_USAGE,
   isCounted,
   OWNER_USAGE,
+  QUOTA,
   queueLength,
   USAGE_QUEUE,
   USAGE_STATE,
@@ -31,16 +32,21 @@ export async function checkUsage(
   for await (const { value } of rowsOf(source, TABLE.usageState, USAGE_STATE, onFinding)) state = value;
   if (state !== undefined) await recount(source, writer, state);
   await sortQueue(source, writer, state, onFinding);
+  await sortQuotas(source, writer, state, onFinding);
   await writer.flush();
   const directories = join({
     row: rowsOf(source, TABLE.directoryUsage, DIRECTORY_USAGE, onFinding),
     wanted: totals(scratch, TAG.directoryUsage),
     queued: taggedRows(scratch, tagRange(TAG.usageQueue)),
+    quota: taggedRows(scratch, tagRange(TAG.quota)),
   });
-  for await (const { key, row, wanted, queued } of directories) {
+  for await (const { key, row, wanted, queued, quota } of directories) {
     const ino = readU64(key, 0);
     const detail = difference(row?.sum, wanted);
     if (detail !== undefined) onFinding({ check: 'usage', ino, detail: `the directory ${detail}` });
+    if ((row?.hasQuota === true) !== (quota !== undefined)) {
+      onFinding({ check: 'quota', ino, detail: 'the directory and the table of quotas disagree' });
+    }
     if (row?.reported !== undefined && queued === undefined) {
       onFinding({ check: 'usage', ino, detail: 'the directory has something to report, and is not queued' });
     }
@@ -105,6 +111,23 @@ async function sortQueue(
     check: 'usage',
     detail: `the queue of length ${length} has ${inside} rows, and ${all - inside} outside`,
   });
+}
+
+async function sortQuotas(
+  source: RowSource,
+  writer: ScratchWriter,
+  state: UsageStateRow | undefined,
+  onFinding: OnFinding,
+): Promise<void> {
+  let count = 0;
+  for await (const { value } of rowsOf(source, TABLE.quota, QUOTA, onFinding)) {
+    count++;
+    if (value.kind === QuotaKind.DIRECTORY)
+      await writer.put(scratchKey(TAG.quota, [value.id]), Uint8Array.of(1));
+  }
+  const counted = state?.quotas ?? 0;
+  if (count !== counted)
+    onFinding({ check: 'quota', detail: `${counted} quotas are counted, and ${count} have rows` });
 }
 
 async function* totals(scratch: Scratch, tag: number): AsyncIterableIterator<Keyed<Usage>> {

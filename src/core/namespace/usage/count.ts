@@ -28,7 +28,8 @@ export function countUsage(rows: Rows, outcome: ApplyOutcome): ApplyOutcome {
   }
   const sums = new Sums(rows, state);
   sums.add(Charges.of(changes, (ino) => isCounted(state, ino)));
-  return sums.state === state ? outcome : { ...outcome, usageQueued: queueLength(sums.state) };
+  if (sums.state === state) return outcome;
+  return { ...outcome, usageQueued: queueLength(sums.state), quotas: sums.endedQuotas };
 }
 
 /** Counts what `reap` does to these orphans. */

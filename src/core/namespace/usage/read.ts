@@ -1,9 +1,18 @@
-import type { CountInodes, Usage, UsageStateRow } from '../../../gen/ringfs/v1/usage.ts';
-import { inodeKey, numberOfKey } from '../keys.ts';
+import type { CountInodes, Quota, QuotaId, Usage, UsageStateRow } from '../../../gen/ringfs/v1/usage.ts';
+import { inodeKey, numberOfKey, TABLE, tableRange } from '../keys.ts';
 import { listGrants } from '../read.ts';
 import type { RowSource } from '../types.ts';
 import { noUsage } from './charge.ts';
-import { DIRECTORY_USAGE, directoryUsageKey, USAGE_STATE, USAGE_STATE_KEY } from './tables.ts';
+import {
+  DIRECTORY_USAGE,
+  directoryUsageKey,
+  OWNER_USAGE,
+  ownerUsageKey,
+  QUOTA,
+  quotaKey,
+  USAGE_STATE,
+  USAGE_STATE_KEY,
+} from './tables.ts';
 
 /** Inodes that one CountInodes names. */
 const INODES_PER_COUNT_MAX = 1024;
@@ -47,4 +56,21 @@ export async function nextCount(
   }
   const inos = [...numbers].sort((a, b) => a - b).slice(0, inodesMax);
   return { from, end: inos.length < inodesMax ? uncountedEnd : inos.at(-1)! + 1, inos };
+}
+
+/** `owners` are of `userId` and `groupId`. */
+export async function readOwnerSums(source: RowSource, owners: readonly number[]): Promise<Usage[]> {
+  const rows = await source.getMany(owners.map(ownerUsageKey));
+  return rows.map((row) => (row === undefined ? noUsage() : OWNER_USAGE.decode(row)));
+}
+
+/** Directories, then users, then groups. */
+export async function listQuotas(source: RowSource, after?: QuotaId, limit?: number): Promise<Quota[]> {
+  const { gte, lt } = tableRange(TABLE.quota);
+  const range = { gte: after ? Uint8Array.of(...quotaKey(after), 0) : gte, lt };
+  const quotas: Quota[] = [];
+  for await (const [, value] of source.scan(limit === undefined ? range : { ...range, limit })) {
+    quotas.push(QUOTA.decode(value));
+  }
+  return quotas;
 }

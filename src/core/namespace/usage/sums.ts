@@ -1,5 +1,5 @@
 import { ROOT_INO } from '../../../base/ids.ts';
-import type { Usage, UsageStateRow } from '../../../gen/ringfs/v1/usage.ts';
+import { type Quota, QuotaKind, type Usage, type UsageStateRow } from '../../../gen/ringfs/v1/usage.ts';
 import type { Rows } from '../types.ts';
 import { type Charges, isZero, noUsage, plus } from './charge.ts';
 import {
@@ -7,6 +7,7 @@ import {
   directoryUsageKey,
   OWNER_USAGE,
   ownerUsageKey,
+  quotaKey,
   USAGE_QUEUE,
   USAGE_STATE,
   USAGE_STATE_KEY,
@@ -20,6 +21,8 @@ const NONE: Usage = noUsage();
  * its files, and what its subdirectories have reported. So no change walks up the tree.
  */
 export class Sums {
+  /** The quotas that have gone with their directories. */
+  readonly endedQuotas: Quota[] = [];
   readonly #rows: Rows;
   #state: UsageStateRow;
 
@@ -56,12 +59,23 @@ export class Sums {
     }
     for (const { ino, to } of moves) {
       if (to !== 0) continue;
-      // Its row in the queue stays, and is passed over.
-      this.#rows.del(directoryUsageKey(ino));
+      this.#remove(ino);
       changes.delete(ino);
     }
     for (const [directory, change] of changes) this.addToDirectory(directory, change);
     for (const [owner, change] of owners) this.#addToOwner(owner, change);
+  }
+
+  /** Its row in the queue stays, and is passed over. */
+  #remove(directory: number): void {
+    const key = directoryUsageKey(directory);
+    if (this.#rows.read(key, DIRECTORY_USAGE)?.hasQuota === true) {
+      const quota = { kind: QuotaKind.DIRECTORY, id: directory };
+      this.#rows.del(quotaKey(quota));
+      this.setState({ quotas: this.#state.quotas - 1 });
+      this.endedQuotas.push(quota);
+    }
+    this.#rows.del(key);
   }
 
   addToDirectory(directory: number, change: Usage): void {

@@ -29,7 +29,20 @@ import {
   Snapshot,
   Time,
 } from "./namespace.ts";
-import { GetUsage, UsageReply } from "./usage.ts";
+import {
+  ChangeQuota,
+  CreditReply,
+  GetUsage,
+  ListQuotas,
+  QuotaList,
+  QuotaPlace,
+  QuotaStatus,
+  RecallCredit,
+  ReturnCredit,
+  ReturnCreditReply,
+  UsageReply,
+  WantCredit,
+} from "./usage.ts";
 
 export const protobufPackage = "ringfs.v1";
 
@@ -67,6 +80,10 @@ export interface MetaRequest {
     | { $case: "changeSnapshots"; value: ChangeSnapshots }
     | { $case: "getGuard"; value: GetGuard }
     | { $case: "getUsage"; value: GetUsage }
+    | { $case: "listQuotas"; value: ListQuotas }
+    | { $case: "changeQuota"; value: ChangeQuota }
+    | { $case: "wantCredit"; value: WantCredit }
+    | { $case: "returnCredit"; value: ReturnCredit }
     | undefined;
 }
 
@@ -128,6 +145,13 @@ export interface MetaReply {
     | { $case: "changeSnapshots"; value: ChangeSnapshotsReply }
     | { $case: "getGuard"; value: GuardReply }
     | { $case: "getUsage"; value: UsageReply }
+    | { $case: "listQuotas"; value: QuotaList }
+    | { $case: "changeQuota"; value: QuotaStatus }
+    | { $case: "wantCredit"; value: CreditReply }
+    | { $case: "returnCredit"; value: ReturnCreditReply }
+    | //
+    /** push */
+    { $case: "recallCredit"; value: RecallCredit }
     | undefined;
 }
 
@@ -179,7 +203,11 @@ export interface Hello {
     | KnownCluster
     | undefined;
   /** with `works_ahead`: the client answers Look */
-  lends?: boolean | undefined;
+  lends?:
+    | boolean
+    | undefined;
+  /** the client answers no growth ahead without credit, and answers RecallCredit */
+  takesCredit?: boolean | undefined;
 }
 
 export interface HelloReply {
@@ -200,7 +228,11 @@ export interface HelloReply {
     | number
     | undefined;
   /** address of the leader to which this stream is carried */
-  relayedTo?: string | undefined;
+  relayedTo?:
+    | string
+    | undefined;
+  /** the client needs credit */
+  hasQuotas?: boolean | undefined;
   cluster?: ClusterStamp | undefined;
 }
 
@@ -271,7 +303,11 @@ export interface CommitRequest {
   /** an encoded Command with a commit; it goes into the log unchanged */
   command: Uint8Array;
   /** A program was told that this change is done. So it is not refused for lack of space. */
-  answered?: boolean | undefined;
+  answered?:
+    | boolean
+    | undefined;
+  /** the client has spent credit for all that the commit adds */
+  credited?: boolean | undefined;
 }
 
 export interface LookupRequest {
@@ -440,6 +476,8 @@ export interface WantDelegationReply {
 }
 
 export interface StatFsRequest {
+  /** the reply shows the tightest of its quotas */
+  place?: QuotaPlace | undefined;
 }
 
 export interface StatFsReply {
@@ -971,6 +1009,18 @@ export const MetaRequest: MessageFns<MetaRequest> = {
       case "getUsage":
         GetUsage.encode(message.body.value, writer.uint32(962).fork()).join();
         break;
+      case "listQuotas":
+        ListQuotas.encode(message.body.value, writer.uint32(970).fork()).join();
+        break;
+      case "changeQuota":
+        ChangeQuota.encode(message.body.value, writer.uint32(978).fork()).join();
+        break;
+      case "wantCredit":
+        WantCredit.encode(message.body.value, writer.uint32(986).fork()).join();
+        break;
+      case "returnCredit":
+        ReturnCredit.encode(message.body.value, writer.uint32(994).fork()).join();
+        break;
     }
     return writer;
   },
@@ -1228,6 +1278,38 @@ export const MetaRequest: MessageFns<MetaRequest> = {
             message.body = { $case: "getUsage", value: GetUsage.decode(reader, reader.uint32()) };
             continue;
           }
+          case 121: {
+            if (tag !== 970) {
+              break;
+            }
+
+            message.body = { $case: "listQuotas", value: ListQuotas.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 122: {
+            if (tag !== 978) {
+              break;
+            }
+
+            message.body = { $case: "changeQuota", value: ChangeQuota.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 123: {
+            if (tag !== 986) {
+              break;
+            }
+
+            message.body = { $case: "wantCredit", value: WantCredit.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 124: {
+            if (tag !== 994) {
+              break;
+            }
+
+            message.body = { $case: "returnCredit", value: ReturnCredit.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1361,6 +1443,21 @@ export const MetaReply: MessageFns<MetaReply> = {
         break;
       case "getUsage":
         UsageReply.encode(message.body.value, writer.uint32(962).fork()).join();
+        break;
+      case "listQuotas":
+        QuotaList.encode(message.body.value, writer.uint32(970).fork()).join();
+        break;
+      case "changeQuota":
+        QuotaStatus.encode(message.body.value, writer.uint32(978).fork()).join();
+        break;
+      case "wantCredit":
+        CreditReply.encode(message.body.value, writer.uint32(986).fork()).join();
+        break;
+      case "returnCredit":
+        ReturnCreditReply.encode(message.body.value, writer.uint32(994).fork()).join();
+        break;
+      case "recallCredit":
+        RecallCredit.encode(message.body.value, writer.uint32(1002).fork()).join();
         break;
     }
     return writer;
@@ -1683,6 +1780,46 @@ export const MetaReply: MessageFns<MetaReply> = {
             message.body = { $case: "getUsage", value: UsageReply.decode(reader, reader.uint32()) };
             continue;
           }
+          case 121: {
+            if (tag !== 970) {
+              break;
+            }
+
+            message.body = { $case: "listQuotas", value: QuotaList.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 122: {
+            if (tag !== 978) {
+              break;
+            }
+
+            message.body = { $case: "changeQuota", value: QuotaStatus.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 123: {
+            if (tag !== 986) {
+              break;
+            }
+
+            message.body = { $case: "wantCredit", value: CreditReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 124: {
+            if (tag !== 994) {
+              break;
+            }
+
+            message.body = { $case: "returnCredit", value: ReturnCreditReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 125: {
+            if (tag !== 1002) {
+              break;
+            }
+
+            message.body = { $case: "recallCredit", value: RecallCredit.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1802,6 +1939,7 @@ function createBaseHello(): Hello {
     takesTurns: undefined,
     known: undefined,
     lends: undefined,
+    takesCredit: undefined,
   };
 }
 
@@ -1842,6 +1980,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.lends !== undefined) {
       writer.uint32(480).bool(message.lends);
+    }
+    if (message.takesCredit !== undefined) {
+      writer.uint32(960).bool(message.takesCredit);
     }
     return writer;
   },
@@ -1955,6 +2096,14 @@ export const Hello: MessageFns<Hello> = {
             message.lends = reader.bool();
             continue;
           }
+          case 120: {
+            if (tag !== 960) {
+              break;
+            }
+
+            message.takesCredit = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1978,6 +2127,7 @@ function createBaseHelloReply(): HelloReply {
     replicas: 0,
     appliedIndex: undefined,
     relayedTo: undefined,
+    hasQuotas: undefined,
     cluster: undefined,
   };
 }
@@ -2007,6 +2157,9 @@ export const HelloReply: MessageFns<HelloReply> = {
     }
     if (message.relayedTo !== undefined) {
       writer.uint32(66).string(message.relayedTo);
+    }
+    if (message.hasQuotas !== undefined) {
+      writer.uint32(960).bool(message.hasQuotas);
     }
     if (message.cluster !== undefined) {
       ClusterStamp.encode(message.cluster, writer.uint32(322).fork()).join();
@@ -2089,6 +2242,14 @@ export const HelloReply: MessageFns<HelloReply> = {
             }
 
             message.relayedTo = reader.string();
+            continue;
+          }
+          case 120: {
+            if (tag !== 960) {
+              break;
+            }
+
+            message.hasQuotas = reader.bool();
             continue;
           }
           case 40: {
@@ -2527,7 +2688,7 @@ export const GoodbyeReply: MessageFns<GoodbyeReply> = {
 };
 
 function createBaseCommitRequest(): CommitRequest {
-  return { command: new Uint8Array(0), answered: undefined };
+  return { command: new Uint8Array(0), answered: undefined, credited: undefined };
 }
 
 export const CommitRequest: MessageFns<CommitRequest> = {
@@ -2537,6 +2698,9 @@ export const CommitRequest: MessageFns<CommitRequest> = {
     }
     if (message.answered !== undefined) {
       writer.uint32(16).bool(message.answered);
+    }
+    if (message.credited !== undefined) {
+      writer.uint32(960).bool(message.credited);
     }
     return writer;
   },
@@ -2568,6 +2732,14 @@ export const CommitRequest: MessageFns<CommitRequest> = {
             }
 
             message.answered = reader.bool();
+            continue;
+          }
+          case 120: {
+            if (tag !== 960) {
+              break;
+            }
+
+            message.credited = reader.bool();
             continue;
           }
         }
@@ -3931,11 +4103,14 @@ export const WantDelegationReply: MessageFns<WantDelegationReply> = {
 };
 
 function createBaseStatFsRequest(): StatFsRequest {
-  return {};
+  return { place: undefined };
 }
 
 export const StatFsRequest: MessageFns<StatFsRequest> = {
-  encode(_: StatFsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: StatFsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.place !== undefined) {
+      QuotaPlace.encode(message.place, writer.uint32(10).fork()).join();
+    }
     return writer;
   },
 
@@ -3952,6 +4127,14 @@ export const StatFsRequest: MessageFns<StatFsRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.place = QuotaPlace.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;

@@ -6,7 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
-import { CountInodes, RollUp } from "./usage.ts";
+import { CountInodes, Quota, RollUp } from "./usage.ts";
 
 export const protobufPackage = "ringfs.v1";
 
@@ -406,7 +406,11 @@ export interface Commit {
     | number
     | undefined;
   /** The regular files that the commit makes are delegated to its session. Only the leader sets this. Needs level 2. */
-  delegatesFiles?: boolean | undefined;
+  delegatesFiles?:
+    | boolean
+    | undefined;
+  /** The commit is refused with EDQUOT and this reason. Only the leader sets this. Needs level 3. */
+  overQuota?: string | undefined;
 }
 
 /**
@@ -631,6 +635,7 @@ export interface Command {
     | { $case: "forget"; value: Forget }
     | { $case: "rollUp"; value: RollUp }
     | { $case: "countInodes"; value: CountInodes }
+    | { $case: "setQuota"; value: Quota }
     | { $case: "tick"; value: Tick }
     | { $case: "dropMoments"; value: DropMoments }
     | { $case: "setRetention"; value: Retention }
@@ -3634,6 +3639,7 @@ function createBaseCommit(): Commit {
     uploadedAt: undefined,
     after: undefined,
     delegatesFiles: undefined,
+    overQuota: undefined,
   };
 }
 
@@ -3665,6 +3671,9 @@ export const Commit: MessageFns<Commit> = {
     }
     if (message.delegatesFiles !== undefined) {
       writer.uint32(160).bool(message.delegatesFiles);
+    }
+    if (message.overQuota !== undefined) {
+      writer.uint32(322).string(message.overQuota);
     }
     return writer;
   },
@@ -3752,6 +3761,14 @@ export const Commit: MessageFns<Commit> = {
             }
 
             message.delegatesFiles = reader.bool();
+            continue;
+          }
+          case 40: {
+            if (tag !== 322) {
+              break;
+            }
+
+            message.overQuota = reader.string();
             continue;
           }
         }
@@ -5343,6 +5360,9 @@ export const Command: MessageFns<Command> = {
       case "countInodes":
         CountInodes.encode(message.body.value, writer.uint32(570).fork()).join();
         break;
+      case "setQuota":
+        Quota.encode(message.body.value, writer.uint32(578).fork()).join();
+        break;
       case "tick":
         Tick.encode(message.body.value, writer.uint32(362).fork()).join();
         break;
@@ -5600,6 +5620,14 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "countInodes", value: CountInodes.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 72: {
+            if (tag !== 578) {
+              break;
+            }
+
+            message.body = { $case: "setQuota", value: Quota.decode(reader, reader.uint32()) };
             continue;
           }
           case 45: {

@@ -11,6 +11,18 @@ export const protobufPackage = "ringfs.v1";
 
 export const protobufFileName = "ringfs/v1/usage.proto";
 
+export const QuotaKind = { UNSPECIFIED: 0, DIRECTORY: 1, USER: 2, GROUP: 3, UNRECOGNIZED: -1 } as const;
+
+export type QuotaKind = typeof QuotaKind[keyof typeof QuotaKind];
+
+export namespace QuotaKind {
+  export type UNSPECIFIED = typeof QuotaKind.UNSPECIFIED;
+  export type DIRECTORY = typeof QuotaKind.DIRECTORY;
+  export type USER = typeof QuotaKind.USER;
+  export type GROUP = typeof QuotaKind.GROUP;
+  export type UNRECOGNIZED = typeof QuotaKind.UNRECOGNIZED;
+}
+
 /** Sums over a set of inodes. */
 export interface Usage {
   /** allocated_bytes */
@@ -39,6 +51,8 @@ export interface UsageStateRow {
   queueHead: number;
   /** one past the last */
   queueEnd: number;
+  /** rows of quotas */
+  quotas: number;
 }
 
 export interface DirectoryUsageRow {
@@ -48,6 +62,7 @@ export interface DirectoryUsageRow {
     | undefined;
   /** what the parent has of it; absent: `sum`, and the directory is not queued */
   reported?: Usage | undefined;
+  hasQuota?: boolean | undefined;
 }
 
 export interface UsageQueueRow {
@@ -82,6 +97,111 @@ export interface UsageReply {
   usages: Usage[];
   /** so many have not sent their changes in time */
   silentClients: number;
+}
+
+export interface QuotaId {
+  kind: QuotaKind;
+  /** inode number, uid or gid */
+  id: number;
+}
+
+/** The quota row, and the command that writes it. Without limits, the command deletes the row. */
+export interface Quota {
+  kind: QuotaKind;
+  id: number;
+  bytes?:
+    | number
+    | undefined;
+  /** inodes of all types, without the directory of the quota itself */
+  files?: number | undefined;
+}
+
+export interface ChangeQuota {
+  target:
+    | QuotaId
+    | undefined;
+  /** absent: the limit stays as it is */
+  bytes?: Limit | undefined;
+  files?:
+    | Limit
+    | undefined;
+  /** accept a limit below the usage */
+  force: boolean;
+}
+
+export interface Limit {
+  /** absent: no limit */
+  value?: number | undefined;
+}
+
+export interface ListQuotas {
+  /** absent: from the first one */
+  after?:
+    | QuotaId
+    | undefined;
+  /** In place of a page: this one, even without limits. For a directory, then the quotas above it. */
+  of?: QuotaId | undefined;
+}
+
+export interface QuotaStatus {
+  quota: Quota | undefined;
+  usedBytes: number;
+  usedFiles: number;
+  /** of a directory, from the root of the client; absent: not found */
+  path?: string | undefined;
+}
+
+export interface QuotaList {
+  quotas: QuotaStatus[];
+  end: boolean;
+}
+
+/** What `df` asks about. */
+export interface QuotaPlace {
+  ino: number;
+  uid: number;
+  gid: number;
+}
+
+/**
+ * Asks which quotas apply to a directory and an owner, and for credit in all of them. EDQUOT: so
+ * much does not fit.
+ */
+export interface WantCredit {
+  /** the directory; 0: none */
+  ino: number;
+  uid: number;
+  gid: number;
+  bytes: number;
+  files: number;
+}
+
+/** Quotas are named by numbers that the leader has chosen for its term. */
+export interface CreditReply {
+  /** the reply is void after a RecallCredit with a higher one */
+  round: number;
+  /** false: the client needs no credit until the next RecallCredit */
+  hasQuotas: boolean;
+  directoryQuotas: number[];
+  userQuotas: number[];
+  groupQuotas: number[];
+  /** granted in each of these quotas */
+  bytes: number;
+  files: number;
+}
+
+/** The client forgets all replies of earlier rounds, commits what it has spent, and answers. */
+export interface RecallCredit {
+  round: number;
+}
+
+export interface ReturnCredit {
+  round: number;
+  /** false: some data could not be stored, so its credit stays taken */
+  committed: boolean;
+}
+
+export interface ReturnCreditReply {
 }
 
 function createBaseUsage(): Usage {
@@ -197,7 +317,7 @@ export const Usage: MessageFns<Usage> = {
 };
 
 function createBaseUsageStateRow(): UsageStateRow {
-  return { uncountedFrom: 0, uncountedEnd: 0, queueHead: 0, queueEnd: 0 };
+  return { uncountedFrom: 0, uncountedEnd: 0, queueHead: 0, queueEnd: 0, quotas: 0 };
 }
 
 export const UsageStateRow: MessageFns<UsageStateRow> = {
@@ -213,6 +333,9 @@ export const UsageStateRow: MessageFns<UsageStateRow> = {
     }
     if (message.queueEnd !== 0) {
       writer.uint32(32).uint64(message.queueEnd);
+    }
+    if (message.quotas !== 0) {
+      writer.uint32(40).uint64(message.quotas);
     }
     return writer;
   },
@@ -262,6 +385,14 @@ export const UsageStateRow: MessageFns<UsageStateRow> = {
             message.queueEnd = longToNumber(reader.uint64());
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.quotas = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -276,7 +407,7 @@ export const UsageStateRow: MessageFns<UsageStateRow> = {
 };
 
 function createBaseDirectoryUsageRow(): DirectoryUsageRow {
-  return { sum: undefined, reported: undefined };
+  return { sum: undefined, reported: undefined, hasQuota: undefined };
 }
 
 export const DirectoryUsageRow: MessageFns<DirectoryUsageRow> = {
@@ -286,6 +417,9 @@ export const DirectoryUsageRow: MessageFns<DirectoryUsageRow> = {
     }
     if (message.reported !== undefined) {
       Usage.encode(message.reported, writer.uint32(18).fork()).join();
+    }
+    if (message.hasQuota !== undefined) {
+      writer.uint32(24).bool(message.hasQuota);
     }
     return writer;
   },
@@ -317,6 +451,14 @@ export const DirectoryUsageRow: MessageFns<DirectoryUsageRow> = {
             }
 
             message.reported = Usage.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.hasQuota = reader.bool();
             continue;
           }
         }
@@ -635,6 +777,910 @@ export const UsageReply: MessageFns<UsageReply> = {
             message.silentClients = reader.uint32();
             continue;
           }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseQuotaId(): QuotaId {
+  return { kind: 0, id: 0 };
+}
+
+export const QuotaId: MessageFns<QuotaId> = {
+  encode(message: QuotaId, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== 0) {
+      writer.uint32(8).int32(message.kind);
+    }
+    if (message.id !== 0) {
+      writer.uint32(16).uint64(message.id);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): QuotaId {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseQuotaId();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.kind = reader.int32() as any;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.id = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseQuota(): Quota {
+  return { kind: 0, id: 0, bytes: undefined, files: undefined };
+}
+
+export const Quota: MessageFns<Quota> = {
+  encode(message: Quota, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== 0) {
+      writer.uint32(8).int32(message.kind);
+    }
+    if (message.id !== 0) {
+      writer.uint32(16).uint64(message.id);
+    }
+    if (message.bytes !== undefined) {
+      writer.uint32(24).uint64(message.bytes);
+    }
+    if (message.files !== undefined) {
+      writer.uint32(32).uint64(message.files);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Quota {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseQuota();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.kind = reader.int32() as any;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.id = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.files = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseChangeQuota(): ChangeQuota {
+  return { target: undefined, bytes: undefined, files: undefined, force: false };
+}
+
+export const ChangeQuota: MessageFns<ChangeQuota> = {
+  encode(message: ChangeQuota, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.target !== undefined) {
+      QuotaId.encode(message.target, writer.uint32(10).fork()).join();
+    }
+    if (message.bytes !== undefined) {
+      Limit.encode(message.bytes, writer.uint32(18).fork()).join();
+    }
+    if (message.files !== undefined) {
+      Limit.encode(message.files, writer.uint32(26).fork()).join();
+    }
+    if (message.force !== false) {
+      writer.uint32(32).bool(message.force);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeQuota {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangeQuota();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.target = QuotaId.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.bytes = Limit.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.files = Limit.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.force = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLimit(): Limit {
+  return { value: undefined };
+}
+
+export const Limit: MessageFns<Limit> = {
+  encode(message: Limit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.value !== undefined) {
+      writer.uint32(8).uint64(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Limit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLimit();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.value = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListQuotas(): ListQuotas {
+  return { after: undefined, of: undefined };
+}
+
+export const ListQuotas: MessageFns<ListQuotas> = {
+  encode(message: ListQuotas, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.after !== undefined) {
+      QuotaId.encode(message.after, writer.uint32(10).fork()).join();
+    }
+    if (message.of !== undefined) {
+      QuotaId.encode(message.of, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListQuotas {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListQuotas();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.after = QuotaId.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.of = QuotaId.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseQuotaStatus(): QuotaStatus {
+  return { quota: undefined, usedBytes: 0, usedFiles: 0, path: undefined };
+}
+
+export const QuotaStatus: MessageFns<QuotaStatus> = {
+  encode(message: QuotaStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.quota !== undefined) {
+      Quota.encode(message.quota, writer.uint32(10).fork()).join();
+    }
+    if (message.usedBytes !== 0) {
+      writer.uint32(16).uint64(message.usedBytes);
+    }
+    if (message.usedFiles !== 0) {
+      writer.uint32(24).uint64(message.usedFiles);
+    }
+    if (message.path !== undefined) {
+      writer.uint32(34).string(message.path);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): QuotaStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseQuotaStatus();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.quota = Quota.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.usedBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.usedFiles = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.path = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseQuotaList(): QuotaList {
+  return { quotas: [], end: false };
+}
+
+export const QuotaList: MessageFns<QuotaList> = {
+  encode(message: QuotaList, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.quotas) {
+      QuotaStatus.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.end !== false) {
+      writer.uint32(16).bool(message.end);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): QuotaList {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseQuotaList();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.quotas.push(QuotaStatus.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.end = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseQuotaPlace(): QuotaPlace {
+  return { ino: 0, uid: 0, gid: 0 };
+}
+
+export const QuotaPlace: MessageFns<QuotaPlace> = {
+  encode(message: QuotaPlace, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ino !== 0) {
+      writer.uint32(8).uint64(message.ino);
+    }
+    if (message.uid !== 0) {
+      writer.uint32(16).uint32(message.uid);
+    }
+    if (message.gid !== 0) {
+      writer.uint32(24).uint32(message.gid);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): QuotaPlace {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseQuotaPlace();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ino = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.uid = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.gid = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseWantCredit(): WantCredit {
+  return { ino: 0, uid: 0, gid: 0, bytes: 0, files: 0 };
+}
+
+export const WantCredit: MessageFns<WantCredit> = {
+  encode(message: WantCredit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ino !== 0) {
+      writer.uint32(8).uint64(message.ino);
+    }
+    if (message.uid !== 0) {
+      writer.uint32(16).uint32(message.uid);
+    }
+    if (message.gid !== 0) {
+      writer.uint32(24).uint32(message.gid);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(32).uint64(message.bytes);
+    }
+    if (message.files !== 0) {
+      writer.uint32(40).uint64(message.files);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WantCredit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWantCredit();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ino = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.uid = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.gid = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.files = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCreditReply(): CreditReply {
+  return { round: 0, hasQuotas: false, directoryQuotas: [], userQuotas: [], groupQuotas: [], bytes: 0, files: 0 };
+}
+
+export const CreditReply: MessageFns<CreditReply> = {
+  encode(message: CreditReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.round !== 0) {
+      writer.uint32(8).uint64(message.round);
+    }
+    if (message.hasQuotas !== false) {
+      writer.uint32(16).bool(message.hasQuotas);
+    }
+    if (message.directoryQuotas.length !== 0) {
+      writer.uint32(26).fork();
+      for (const v of message.directoryQuotas) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.userQuotas.length !== 0) {
+      writer.uint32(34).fork();
+      for (const v of message.userQuotas) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.groupQuotas.length !== 0) {
+      writer.uint32(42).fork();
+      for (const v of message.groupQuotas) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(48).uint64(message.bytes);
+    }
+    if (message.files !== 0) {
+      writer.uint32(56).uint64(message.files);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CreditReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCreditReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.round = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.hasQuotas = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag === 24) {
+              message.directoryQuotas.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 26) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.directoryQuotas.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 4: {
+            if (tag === 32) {
+              message.userQuotas.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 34) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.userQuotas.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 5: {
+            if (tag === 40) {
+              message.groupQuotas.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 42) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.groupQuotas.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.files = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRecallCredit(): RecallCredit {
+  return { round: 0 };
+}
+
+export const RecallCredit: MessageFns<RecallCredit> = {
+  encode(message: RecallCredit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.round !== 0) {
+      writer.uint32(8).uint64(message.round);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecallCredit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecallCredit();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.round = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReturnCredit(): ReturnCredit {
+  return { round: 0, committed: false };
+}
+
+export const ReturnCredit: MessageFns<ReturnCredit> = {
+  encode(message: ReturnCredit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.round !== 0) {
+      writer.uint32(8).uint64(message.round);
+    }
+    if (message.committed !== false) {
+      writer.uint32(16).bool(message.committed);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReturnCredit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReturnCredit();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.round = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.committed = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReturnCreditReply(): ReturnCreditReply {
+  return {};
+}
+
+export const ReturnCreditReply: MessageFns<ReturnCreditReply> = {
+  encode(_: ReturnCreditReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReturnCreditReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReturnCreditReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;

@@ -212,5 +212,6 @@ export function replyOf(thrown: unknown): ReplyError {
   if (thrown instanceof ReplyError) return thrown;
   const { code, message } = asFsError(thrown);
   if (code === 'ENOSPC') return new ReplyError(`OOM the cluster has no space left (${message})`);
+  if (code === 'EDQUOT') return new ReplyError(`OOM command not allowed over the quota (${message})`);
   return new ReplyError(`ERR ${message}`);
 }

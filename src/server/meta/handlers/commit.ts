@@ -5,6 +5,7 @@ import { entriesNamedBy, hasSubject, lockRequestedBy } from '../../../core/names
 import { batch as batchRule, commit as commitRule } from '../../../core/rules/commit.ts';
 import { check } from '../../../core/rules/rule.ts';
 import { inodesOf } from '../../../core/rules/subtree.ts';
+import { needsQuota } from '../../../core/space/admission.ts';
 import type { CommitRequest } from '../../../gen/ringfs/v1/meta.ts';
 import {
   type ChangeFailure,
@@ -17,6 +18,7 @@ import type { SessionContext } from '../context.ts';
 import { type Changes, type PermittedCommand, permitted, withRefusals } from '../permission.ts';
 import { Reach } from '../reach.ts';
 import type { Applied } from '../replica.ts';
+import { proposeWithinQuotas } from '../usage/commit-gate.ts';
 
 /**
  * Puts a commit or a batch into the log, as the client encoded it. Answers once it is applied and
@@ -52,7 +54,10 @@ async function commitAdmitted(
       first = await permitted(ctx, decoded, command);
     }
   }
-  const { applied, refused } = await decideUndelegated(ctx, first, () => permitted(ctx, decoded, command));
+  const { applied, refused } = await decideUndelegated(ctx, first, {
+    checkAgain: () => permitted(ctx, decoded, command),
+    propose: (bytes) => propose(ctx, request, decoded, bytes),
+  });
   // A batch changes only delegated directories, which no other client has in its cache.
   if (decoded.$case === 'commit') {
     const ino = inodeLocked(decoded.value, applied);
@@ -81,17 +86,30 @@ function withFileGrants(
   return Command.encode({ body: { $case, value: { ...value, delegatesFiles: true } } }).finish();
 }
 
+/** A batch, a replay and a commit with credit were answered already, so no quota refuses them. */
+function propose(
+  ctx: SessionContext,
+  { answered, credited }: CommitRequest,
+  changes: Changes,
+  command: Uint8Array,
+): Promise<Applied> {
+  const isFree = !ctx.lead.quotas.isEnforcing || answered === true || credited === true;
+  if (isFree || changes.$case === 'batch' || !needsQuota(changes.value.ops))
+    return ctx.replica.proposeAndRead(command);
+  return proposeWithinQuotas(ctx, changes.value, command);
+}
+
 /** Proposes a command until no delegation of another session is in its way. */
 async function decideUndelegated(
-  { lead, replica, session }: SessionContext,
+  { lead, session }: SessionContext,
   first: PermittedCommand,
-  checkAgain: () => Promise<PermittedCommand>,
+  steps: { checkAgain(): Promise<PermittedCommand>; propose(command: Uint8Array): Promise<Applied> },
 ): Promise<{ readonly applied: Applied; readonly refused: readonly ChangeFailure[] }> {
   for (let next = first; ; ) {
     const { command, refused } = next;
     await lead.delegations.ready();
     lead.check();
-    const applied = await replica.proposeAndRead(command);
+    const applied = await steps.propose(command);
     lead.check();
     const { body } = applied.outcome.result;
     if (body?.$case !== 'delegated') return { applied, refused };
@@ -99,7 +117,7 @@ async function decideUndelegated(
     await (lead.turns.take(session.id, inos) ?? lead.delegations.recall(inos));
     lead.check();
     // A recall can take seconds, in which an inode may have left the subtree of the client.
-    next = await checkAgain();
+    next = await steps.checkAgain();
   }
 }
 

@@ -1,7 +1,8 @@
 import { addSaturating } from '../../../base/saturate.ts';
 import { readCounters } from '../../../core/namespace/read.ts';
-import type { StatFsReply } from '../../../gen/ringfs/v1/meta.ts';
+import type { StatFsReply, StatFsRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { LeaderContext } from '../context.ts';
+import { withinQuotas } from '../usage/tightest.ts';
 
 /** Room of the metadata that the rows of one empty file take, and those of one block of 1 MiB. */
 const ROOM_BYTES_PER_INODE = 1024;
@@ -10,7 +11,7 @@ const CONTENT_BYTES_PER_ROOM_BYTE = 1024;
 /**
  * Inodes and bytes of the whole tree, and what still fits on the block nodes and in the metadata.
  */
-export async function statFs(ctx: LeaderContext): Promise<StatFsReply> {
+export async function statFs(ctx: LeaderContext, { place }: StatFsRequest): Promise<StatFsReply> {
   const { replica, lead } = ctx;
   await replica.readBarrier();
   const cluster = await ctx.cluster();
@@ -21,7 +22,7 @@ export async function statFs(ctx: LeaderContext): Promise<StatFsReply> {
   lead.check();
   const { roomBytes } = lead.space;
   const availableBytes = Math.min(blocks.availableBytes, roomBytes * CONTENT_BYTES_PER_ROOM_BYTE);
-  return {
+  const whole = {
     inodes: counters.inodes,
     logicalBytes: counters.allocatedBytes,
     capacityBytes: addSaturating(blocks.usedBytes, availableBytes),
@@ -29,4 +30,5 @@ export async function statFs(ctx: LeaderContext): Promise<StatFsReply> {
     possibleBytes: roomBytes > 0 ? blocks.possibleBytes : 0,
     inodesFree: Number.isFinite(roomBytes) ? Math.floor(roomBytes / ROOM_BYTES_PER_INODE) : undefined,
   };
+  return place === undefined ? whole : await withinQuotas(ctx, place, whole);
 }

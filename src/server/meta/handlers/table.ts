@@ -3,8 +3,10 @@ import type { MetaReply, MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { LeaderContext, ReplyBody, RequestBody, ServerContext, SessionContext } from '../context.ts';
 import { checkInside } from '../permission.ts';
 import { blockNodeReport } from './block-node-report.ts';
+import { changeQuota } from './change-quota.ts';
 import { changeSnapshots } from './change-snapshots.ts';
 import { commit } from './commit.ts';
+import { returnCredit, wantCredit } from './credit.ts';
 import { getAttr } from './get-attr.ts';
 import { getChunks } from './get-chunks.ts';
 import { getGuard } from './get-guard.ts';
@@ -15,6 +17,7 @@ import { getXattrs } from './get-xattrs.ts';
 import { goodbye } from './goodbye.ts';
 import { knownBlocks } from './known-blocks.ts';
 import { looked, reclaim } from './lending.ts';
+import { listQuotas } from './list-quotas.ts';
 import { listSnapshots } from './list-snapshots.ts';
 import { listXattr } from './list-xattr.ts';
 import { lockWait } from './lock-wait.ts';
@@ -78,6 +81,10 @@ const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: 
   getGuard: { needs: 'session', run: getGuard },
   changeSnapshots: { needs: 'session', run: changeSnapshots },
   getUsage: { needs: 'session', run: getUsage },
+  listQuotas: { needs: 'session', run: listQuotas },
+  changeQuota: { needs: 'session', run: changeQuota },
+  wantCredit: { needs: 'session', run: wantCredit },
+  returnCredit: { needs: 'session', run: returnCredit },
   goodbye: { needs: 'session', run: goodbye },
 };
 

@@ -33,6 +33,8 @@ export interface DelegationComponents {
   readonly gracePeriod: Pick<GracePeriod, 'wait'>;
   /** Whether the disks have room for changes that mounts answer ahead. */
   readonly hasRoom: () => boolean;
+  /** Whether only clients that take credit may work ahead. */
+  readonly hasQuotas: () => boolean;
   readonly listGrants: () => Promise<readonly SessionGrants[]>;
   /** The recall of a directory or of a file begins, other than for a turn. */
   readonly onRecall: (ino: number, isFile: boolean) => void;
@@ -231,7 +233,9 @@ export class DelegationTable {
 
   /** Whether the session may get a further delegation now. */
   accepts(session: number): boolean {
-    if (this.#closed || !this.#isLoaded || this.#c.sessions.get(session)?.worksAhead !== true) return false;
+    const { worksAhead, takesCredit } = this.#c.sessions.get(session) ?? {};
+    if (this.#closed || !this.#isLoaded || worksAhead !== true) return false;
+    if (takesCredit !== true && this.#c.hasQuotas()) return false;
     return (this.#held.get(session) ?? 0) < DELEGATIONS_PER_SESSION_MAX && this.#c.hasRoom();
   }
 

@@ -5,8 +5,8 @@ import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { DIRECTORY_PARENTS_MAX } from '../limits.ts';
 
 /**
- * The parents of the directories that clients with a path use. A move of a directory changes its
- * entry when it is applied. So this costs nothing as long as no client has a path.
+ * The parents of the directories that quotas and clients with a path need. A move of a directory
+ * changes its entry when it is applied. Without both, this costs nothing.
  */
 export class DirectoryParents {
   readonly #getattr: (ino: number) => Promise<Attr | undefined>;
@@ -24,6 +24,15 @@ export class DirectoryParents {
       const inside = isInside(attr, root, this.#parents);
       if (typeof inside === 'boolean') return inside;
       await this.#load(inside.unknown);
+    }
+  }
+
+  /** 0: there is no such directory. */
+  async parentOf(directory: number): Promise<number> {
+    for (;;) {
+      const parent = this.#parents.get(directory);
+      if (parent !== undefined) return parent;
+      await this.#load(directory);
     }
   }
 

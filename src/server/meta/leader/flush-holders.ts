@@ -20,10 +20,13 @@ export interface FlushComponents {
 /**
  * Has all holders of delegations send their changes. Returns the names of those that have not.
  */
-export async function flushHolders({ timers, lead, replica }: FlushComponents): Promise<string[]> {
+export async function flushHolders(
+  { timers, lead, replica }: FlushComponents,
+  patienceMs = SNAPSHOT_FLUSH_MS_MAX,
+): Promise<string[]> {
   const { delegations, loans, sessions } = lead;
   await delegations.ready();
-  const endMs = timers.nowMs() + SNAPSHOT_FLUSH_MS_MAX;
+  const endMs = timers.nowMs() + patienceMs;
   const silent: string[] = [];
   const flush = async (holder: number, roots: readonly number[]): Promise<void> => {
     const name = sessions.get(holder)?.name ?? `session ${holder}`;

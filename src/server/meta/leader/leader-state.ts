@@ -22,6 +22,7 @@ import { DELEGATION_CHECK_MS } from '../limits.ts';
 import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
 import type { History } from '../snapshots/history.ts';
 import { Snapshots } from '../snapshots/snapshots.ts';
+import { Quotas } from '../usage/quotas.ts';
 import { UsageCounter } from '../usage/usage-counter.ts';
 import { BlockNodeGate } from './block-node-gate.ts';
 import { BlockNodeRegistry } from './block-node-registry.ts';
@@ -83,6 +84,7 @@ export class LeaderState {
   readonly garbage: GarbageCollector | undefined;
   readonly snapshots: Snapshots;
   readonly usage: UsageCounter;
+  readonly quotas: Quotas;
   readonly history: History;
   readonly #c: LeaderStateComponents;
   readonly #sharing: Sharing;
@@ -120,11 +122,13 @@ export class LeaderState {
         onDetached: (session) => {
           this.loans.detached(session.id);
           this.reaper.onDetached(session);
+          this.quotas.holders.detached(session.id);
         },
         onExpired: (session) => {
           this.gracePeriod.heard(session.id);
           this.loans.detached(session.id);
           this.reaper.onExpired(session);
+          this.quotas.holders.expired(session.id);
         },
       },
     );
@@ -136,6 +140,7 @@ export class LeaderState {
     this.delegations = new DelegationTable({
       gracePeriod: this.gracePeriod,
       hasRoom: () => this.space.allowsDelegations,
+      hasQuotas: () => this.quotas.isEnforcing,
       replica,
       timers,
       logger,
@@ -190,6 +195,7 @@ export class LeaderState {
     this.snapshots = new Snapshots({ ...components, lead: this, nodes: () => servingNodes(this.registry) });
     this.history = this.snapshots.history;
     this.usage = new UsageCounter({ ...components, signal: this.signal });
+    this.quotas = new Quotas({ ...components, lead: this });
     this.garbage = components.garbage && this.#garbageCollector(components.garbage);
   }
 
@@ -285,6 +291,7 @@ export class LeaderState {
       assert(!outcome.duplicate || outcome.changes === undefined, 'a duplicate changes nothing');
       this.#noticed = index;
       this.usage.applied(index, outcome);
+      this.quotas.table.applied(outcome);
       // A client that is not connected asks for its locks when it connects again.
       for (const { session, ino, ticket } of outcome.grants ?? []) {
         this.sessions.get(session)?.link?.lockGranted({ ino, ticket });

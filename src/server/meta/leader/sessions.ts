@@ -17,6 +17,7 @@ import type {
   RecallDelegations,
   Reclaimed,
 } from '../../../gen/ringfs/v1/meta.ts';
+import type { RecallCredit } from '../../../gen/ringfs/v1/usage.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import {
@@ -46,6 +47,7 @@ export interface SessionLink {
   recallDelegations(recall: RecallDelegations): void;
   look(look: Look): void;
   reclaimed(reclaimed: Reclaimed): void;
+  recallCredit(recall: RecallCredit): void;
   close(): void;
 }
 
@@ -64,6 +66,8 @@ export interface Session extends NamedSession {
   takesTurns?: boolean;
   /** It answers looks. */
   lends?: boolean;
+  /** It answers no growth ahead without credit. */
+  takesCredit?: boolean;
   /** Of the last ping. */
   counts?: ClientCounts;
   hasLost?: true;
@@ -212,13 +216,15 @@ export class SessionTable {
       takesFiles = false,
       takesTurns = false,
       lends = false,
-    }: Pick<Hello, 'client' | 'lends' | 'worksAhead' | 'takesFiles' | 'takesTurns'>,
+      takesCredit = false,
+    }: Pick<Hello, 'client' | 'lends' | 'worksAhead' | 'takesFiles' | 'takesTurns' | 'takesCredit'>,
   ): Session {
     const session = this.#ensure(id);
     session.name = client;
     session.remote = link.remote;
     session.worksAhead = worksAhead;
     session.lends = lends;
+    session.takesCredit = takesCredit;
     session.takesFiles = takesFiles;
     session.takesTurns = takesTurns;
     session.client = clientOf(link.principal);

@@ -1,10 +1,12 @@
+import { defined } from '../../../base/assert.ts';
 import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
 import type { ApplyOutcome } from '../../../core/namespace/types.ts';
-import { nextCount, readSums, readUsageState } from '../../../core/namespace/usage/read.ts';
+import { groupId, userId } from '../../../core/namespace/usage/charge.ts';
+import { nextCount, readOwnerSums, readSums, readUsageState } from '../../../core/namespace/usage/read.ts';
 import { REPORTS_PER_ROLL_UP_MAX } from '../../../core/namespace/usage/roll-up.ts';
 import { isAllCounted, queueLength } from '../../../core/namespace/usage/tables.ts';
-import type { Usage } from '../../../gen/ringfs/v1/usage.ts';
+import { type QuotaId, QuotaKind, type Usage } from '../../../gen/ringfs/v1/usage.ts';
 import { proposeCommand } from '../propose.ts';
 import type { Replica } from '../replica.ts';
 import { Chore, type ChoreComponents } from '../snapshots/chore.ts';
@@ -56,12 +58,25 @@ export class UsageCounter {
     if (!isAllCounted(state)) return undefined;
     if (queueLength(state) === 0) return sums;
     for (let left = FURTHER_ROLL_UPS_MAX + queueLength(state) / QUEUED_MAX; ; left--) {
-      const { usageQueued, usages } = await this.#rollUp(directories);
+      const { usageQueued, usages } = await this.rollUp(directories);
       if (usageQueued === 0 || left <= 0) return usages;
     }
   }
 
-  async #rollUp(wanted: readonly number[]): Promise<ApplyOutcome> {
+  /** `sums` for directories, users and groups. All inodes must be counted. */
+  async usagesOf(ids: readonly QuotaId[]): Promise<Usage[]> {
+    const directories = ids.filter(({ kind }) => kind === QuotaKind.DIRECTORY).map(({ id }) => id);
+    const owners = ids
+      .filter(({ kind }) => kind !== QuotaKind.DIRECTORY)
+      .map(({ kind, id }) => (kind === QuotaKind.USER ? userId(id) : groupId(id)));
+    const ofDirectories =
+      directories.length === 0 ? [] : [...defined(await this.sums(directories), 'counted usage')];
+    const ofOwners = owners.length === 0 ? [] : await readOwnerSums(this.#c.replica.state, owners);
+    return ids.map(({ kind }) => (kind === QuotaKind.DIRECTORY ? ofDirectories : ofOwners).shift()!);
+  }
+
+  /** Resolves after all earlier proposals are applied. */
+  async rollUp(wanted: readonly number[]): Promise<ApplyOutcome> {
     return (await proposeCommand(this.#c.replica, { $case: 'rollUp', value: { wanted: [...wanted] } }))
       .outcome;
   }
@@ -76,7 +91,7 @@ export class UsageCounter {
         logger.info({}, 'counting the usage of all inodes');
         await proposeCommand(replica, { $case: 'countInodes', value: { from: 0, end: 0, inos: [] } });
       } else if (queueLength(state) >= QUEUED_MAX) {
-        await this.#rollUp([]);
+        await this.rollUp([]);
       } else if (state.uncountedFrom < state.uncountedEnd) {
         const value = await nextCount(replica.state, state);
         await proposeCommand(replica, { $case: 'countInodes', value });

@@ -48,6 +48,7 @@ async function table(): Promise<{
   const timers = new VirtualTimers();
   const components = {
     hasRoom: () => true,
+    hasQuotas: () => false,
     gracePeriod: { wait: () => undefined },
     rootOf: () => undefined,
     sharedMs: () => 0,

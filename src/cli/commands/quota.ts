@@ -1,0 +1,116 @@
+import { spawnSync } from 'node:child_process';
+import { type ErrnoName, FsError } from '../../base/errno.ts';
+import { type QuotaInfo, Quotas, type QuotaTarget } from '../../library/quotas.ts';
+import { CliError, usageError } from '../../text/cli-error.ts';
+import { formatBytes, printJson, table } from '../../text/output.ts';
+import { printable } from '../../text/terminal-text.ts';
+import { type FileFlags, withFiles } from './files/session.ts';
+
+interface TargetFlags extends FileFlags {
+  readonly user?: string;
+  readonly group?: string;
+}
+
+interface SetFlags extends TargetFlags {
+  readonly bytes?: number | 'none';
+  readonly files?: number | 'none';
+  readonly force?: boolean;
+}
+
+const HINTS: Partial<Record<ErrnoName, string>> = {
+  ENOENT: 'paths begin at the root of the RingFS tree; see: ringfs ls /',
+  ENOTDIR: 'name a directory, or use --user or --group',
+  EACCES: 'this needs the key of the cluster; name its file with --key',
+  EDQUOT:
+    'choose a higher limit, or remove files first; with --force, nothing can be added until enough is removed',
+  ENODATA: 'see: ringfs quota list',
+  EBUSY: 'try again in a few minutes',
+};
+
+/** Runs `work` with the quotas of the user's cluster. Throws CliError. */
+function withQuotas(flags: FileFlags, work: (quotas: Quotas) => Promise<void>): Promise<void> {
+  return withFiles(flags, async ({ client }) => {
+    try {
+      await work(new Quotas(client.meta));
+    } catch (error) {
+      if (!(error instanceof FsError) || HINTS[error.code] === undefined) throw error;
+      const place = error.path === undefined ? '' : `${error.path}: `;
+      throw new CliError(printable(`${place}${error.reason}`), HINTS[error.code]);
+    }
+  });
+}
+
+/** getent(1) also knows the names of a directory service. */
+function ownerId(database: 'passwd' | 'group', text: string): number {
+  if (/^\d+$/.test(text)) return Number(text);
+  const { status, stdout } = spawnSync('getent', [database, '--', text], { encoding: 'utf8' });
+  const id = status === 0 ? stdout.split(':')[2] : undefined;
+  if (id !== undefined) return Number(id);
+  const kind = database === 'passwd' ? 'user' : 'group';
+  throw new CliError(`this machine knows no ${kind} '${printable(text)}'`, `write the number of the ${kind}`);
+}
+
+function targetOf(path: string | undefined, { user, group }: TargetFlags): QuotaTarget {
+  if ([path, user, group].filter((each) => each !== undefined).length !== 1) {
+    throw usageError('name a directory, or --user, or --group, and only one of them');
+  }
+  if (path !== undefined) return { path };
+  return user === undefined ? { gid: ownerId('group', group!) } : { uid: ownerId('passwd', user) };
+}
+
+const nameOf = ({ type, id, path }: QuotaInfo): string => (path === null ? `${type} ${id}` : printable(path));
+
+/** It shows 100 % only if nothing is left. */
+const share = (used: number, limit: number | null): string =>
+  limit === null ? '' : `${limit === 0 ? 100 : Math.floor((100 * used) / limit)} %`;
+
+function print(quotas: readonly QuotaInfo[]): void {
+  const rows = quotas.map((quota) => {
+    const { bytes, files, usedBytes, usedFiles } = quota;
+    const ofBytes = [
+      formatBytes(usedBytes),
+      bytes === null ? 'none' : formatBytes(bytes),
+      share(usedBytes, bytes),
+    ];
+    return [nameOf(quota), ...ofBytes, usedFiles, files ?? 'none', share(usedFiles, files)];
+  });
+  process.stdout.write(`${table(['quota', 'bytes', 'limit', 'used', 'files', 'limit', 'used'], rows)}\n`);
+}
+
+export async function runSet(path: string | undefined, flags: SetFlags): Promise<void> {
+  const target = targetOf(path, flags);
+  const [bytes, files] = [flags.bytes, flags.files].map((limit) => (limit === 'none' ? null : limit));
+  if (bytes === undefined && files === undefined) throw usageError('name a limit with --bytes or --files');
+  await withQuotas(flags, async (quotas) => {
+    const quota = await quotas.set(target, { bytes, files }, { force: flags.force });
+    if (flags.json === true) printJson({ quota });
+    else print([quota]);
+  });
+}
+
+export async function runGet(path: string | undefined, flags: TargetFlags): Promise<void> {
+  const target = targetOf(path, flags);
+  await withQuotas(flags, async (quotas) => {
+    const [quota, ...above] = await quotas.get(target);
+    if (flags.json === true) printJson({ quota, above });
+    else print([quota, ...above]);
+  });
+}
+
+export async function runList(flags: FileFlags): Promise<void> {
+  await withQuotas(flags, async (all) => {
+    const quotas = await all.list();
+    if (flags.json === true) printJson({ quotas });
+    else if (quotas.length === 0) process.stdout.write('there are no quotas\n');
+    else print(quotas);
+  });
+}
+
+export async function runRemove(path: string | undefined, flags: TargetFlags): Promise<void> {
+  const target = targetOf(path, flags);
+  await withQuotas(flags, async (quotas) => {
+    await quotas.remove(target);
+    if (flags.json === true) printJson({ removed: target });
+    else process.stdout.write('removed the quota\n');
+  });
+}

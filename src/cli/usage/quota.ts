@@ -1,0 +1,52 @@
+import type { Command } from 'commander';
+import { integer, space } from '../../text/values.ts';
+import { askingLeader, commands, lazily } from './common.ts';
+
+const QUOTA_HELP = `
+Paths are those of the RingFS tree: / is its root. A quota counts content without holes and before
+copies, and files of every type. Snapshots and history count for nothing. df shows the tightest quota.
+
+Examples:
+  ringfs quota set /teams/red --bytes 500G --files 1000000
+  ringfs quota set --user alice --bytes 20G
+  ringfs quota set /teams/red --files none
+  ringfs quota list`;
+
+/** Commander would turn a value of null into an empty text. */
+const orNone =
+  (parse: (text: string) => number) =>
+  (text: string): number | 'none' =>
+    text === 'none' ? text : parse(text);
+
+export function addQuota(root: Command): void {
+  const quota = root
+    .command('quota')
+    .description('limits of bytes and files for directories, users and groups: set, get, list, remove')
+    .addHelpText('after', QUOTA_HELP);
+  const add = (name: string): Command =>
+    askingLeader(quota.command(name), 'give up when no server answers for this time');
+  const withTarget = (name: string): Command =>
+    add(name)
+      .argument('[path]', 'directory')
+      .option('--user <user>', 'in place of a directory: a uid, or a name that this machine knows')
+      .option('--group <group>', 'the same for a group');
+  withTarget('set')
+    .description('set or change limits; a limit that is not named stays')
+    .option('--bytes <size>', 'such as 500G, or none', orNone(space('--bytes')))
+    .option(
+      '--files <n>',
+      'files, directories and links, or none',
+      orNone(integer(0, Number.MAX_SAFE_INTEGER)),
+    )
+    .option('--force', 'accept a limit below the usage; nothing can be added until enough is removed')
+    .action(lazily(commands.quota, (module) => module.runSet));
+  withTarget('get')
+    .description('show usage and limits; for a directory also the quotas above it')
+    .action(lazily(commands.quota, (module) => module.runGet));
+  add('list')
+    .description('show all quotas with their usage')
+    .action(lazily(commands.quota, (module) => module.runList));
+  withTarget('remove')
+    .description('remove a quota; the files stay')
+    .action(lazily(commands.quota, (module) => module.runRemove));
+}

@@ -1,0 +1,65 @@
+import { FsError } from '../../../base/errno.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import { isCreated } from '../../../core/namespace/change-set.ts';
+import type { ChangeSet } from '../../../core/namespace/types.ts';
+import { chargedDirectory } from '../../../core/namespace/usage/charge.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Growth } from '../../../ports/credit.ts';
+import type { Credit } from './credit.ts';
+
+/**
+ * Spends credit for a change that is about to be answered ahead of the cluster. Returns the growth
+ * for which credit is missing, or `cluster` if only the leader can judge the change.
+ */
+export function payAhead(credit: Credit, { inodes, before }: ChangeSet): 'paid' | 'cluster' | Growth {
+  const made = new Map<number, number>();
+  /** The leader does not know the directories that this change makes. */
+  const placeOf = (attr: Attr): number => {
+    const directory = isDirectory(attr) ? attr.parent : chargedDirectory(attr);
+    return made.get(directory) ?? directory;
+  };
+  for (const inode of inodes) {
+    if (isCreated(inode) && isDirectory(inode.attr)) made.set(inode.attr.ino, placeOf(inode.attr));
+  }
+  const growths: Growth[] = [];
+  for (const [i, { attr }] of inodes.entries()) {
+    const old = before[i];
+    const { uid, gid, allocatedBytes } = attr;
+    const whole = { directory: placeOf(attr), uid, gid, bytes: allocatedBytes, files: 1 };
+    if (old === undefined) {
+      growths.push(whole);
+      continue;
+    }
+    // A removal needs no room. A directory also loses a link with each subdirectory.
+    if (attr.nlink === 0 ? old.nlink > 0 : attr.nlink < old.nlink && !isDirectory(attr)) continue;
+    if (placeOf(old) !== whole.directory) {
+      const [from, to] = [credit.scopeOf(placeOf(old)), credit.scopeOf(whole.directory)];
+      const unknown = from === undefined ? placeOf(old) : whole.directory;
+      if (from === undefined || to === undefined) return { ...whole, directory: unknown, bytes: 0, files: 0 };
+      if (from.join() !== to.join()) return 'cluster';
+    }
+    if (uid !== old.uid || gid !== old.gid) growths.push({ ...whole, directory: 0 });
+    const bytes = allocatedBytes - old.allocatedBytes;
+    if (bytes > 0) growths.push({ ...whole, bytes, files: 0 });
+  }
+  // What is spent before a failure comes back with the next recall.
+  const unpaid = growths.find((growth) => !credit.trySpend(growth));
+  if (unpaid !== undefined) return unpaid;
+  for (const [directory, parent] of made) credit.made(directory, parent);
+  return 'paid';
+}
+
+/** Resolves with false if the quota is used up. The leader may accept the change as a whole. */
+export async function obtainAhead(
+  credit: Credit,
+  growth: Growth,
+  signal: AbortSignal | undefined,
+): Promise<boolean> {
+  try {
+    await credit.obtain(growth, signal);
+    return true;
+  } catch (error) {
+    if (error instanceof FsError && error.code === 'EDQUOT') return false;
+    throw error;
+  }
+}

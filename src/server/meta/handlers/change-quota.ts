@@ -1,0 +1,66 @@
+import { FsError } from '../../../base/errno.ts';
+import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
+import { readCluster } from '../../../core/namespace/read.ts';
+import { hasLimits, subjectOf } from '../../../core/namespace/usage/quotas.ts';
+import { readUsageState } from '../../../core/namespace/usage/read.ts';
+import { isAllCounted } from '../../../core/namespace/usage/tables.ts';
+import { type ChangeQuota, type Quota, QuotaKind, type QuotaStatus } from '../../../gen/ringfs/v1/usage.ts';
+import type { SessionContext } from '../context.ts';
+import { proposeOrFail } from '../propose.ts';
+import { DIMENSIONS, usedOf } from '../usage/account.ts';
+
+const KIND_NAMES: Readonly<Record<number, string>> = {
+  [QuotaKind.DIRECTORY]: 'directory',
+  [QuotaKind.USER]: 'user',
+  [QuotaKind.GROUP]: 'group',
+};
+
+/** Throws FsError EOPNOTSUPP below level 3, and EBUSY until all inodes are counted. */
+export async function checkCounted({ replica }: SessionContext): Promise<void> {
+  await replica.readBarrier();
+  if (isAllCounted(await readUsageState(replica.state))) return;
+  if (levelOf(await readCluster(replica.state)) < LEVEL.history) {
+    throw new FsError('EOPNOTSUPP', 'quotas need cluster level 3; run: ringfs cluster upgrade');
+  }
+  throw new FsError('EBUSY', 'the cluster is still counting its files after the upgrade');
+}
+
+/**
+ * Sets, changes or removes a quota. Only for administrators. Throws FsError EDQUOT for a limit below
+ * the usage, ENOENT, ENOTDIR, and what `checkCounted` throws.
+ */
+export async function changeQuota(ctx: SessionContext, request: ChangeQuota): Promise<QuotaStatus> {
+  const { lead, replica, noteDone } = ctx;
+  const { quotas } = lead;
+  await checkCounted(ctx);
+  return await quotas.freeze(async () => {
+    const target = request.target!;
+    const old = quotas.table.get(target)?.quota;
+    const { bytes = { value: old?.bytes }, files = { value: old?.files }, force } = request;
+    const quota: Quota = { ...target, bytes: bytes.value, files: files.value };
+    // After this, the rows have all that any client has answered.
+    await Promise.all([quotas.recallAll(), recallUncredited(ctx)]);
+    const [usage] = await lead.usage.usagesOf([target]);
+    const used = usedOf(target.kind, usage!);
+    const below = DIMENSIONS.find((each) => (request[each]?.value ?? Number.POSITIVE_INFINITY) < used[each]);
+    if (below !== undefined && !force) {
+      const reason = `${subjectOf(target)} has ${used[below]} ${below}, more than the limit of ${quota[below]}`;
+      throw new FsError('EDQUOT', reason);
+    }
+    lead.check();
+    await proposeOrFail(replica, { $case: 'setQuota', value: quota });
+    noteDone?.({
+      action: hasLimits(quota) ? 'quota.set' : 'quota.remove',
+      target: `${KIND_NAMES[target.kind]} ${target.id}`,
+      details: { bytes: quota.bytes, files: quota.files, force },
+    });
+    return { quota, usedBytes: used.bytes, usedFiles: used.files };
+  });
+}
+
+/** A client that knows no credit must not answer changes ahead. */
+async function recallUncredited({ lead: { delegations, sessions } }: SessionContext): Promise<void> {
+  await delegations.ready();
+  const held = [...delegations.bySession()].filter(([id]) => sessions.get(id)?.takesCredit !== true);
+  await delegations.recall(held.flatMap(([, inos]) => [...inos]));
+}

@@ -1,0 +1,61 @@
+import { FsError } from '../../../base/errno.ts';
+import { findAttrs } from '../../../core/namespace/read.ts';
+import { listQuotas as readQuotas } from '../../../core/namespace/usage/read.ts';
+import {
+  type ListQuotas,
+  type Quota,
+  type QuotaId,
+  QuotaKind,
+  type QuotaList,
+} from '../../../gen/ringfs/v1/usage.ts';
+import type { SessionContext } from '../context.ts';
+import { InodePaths } from '../inode-paths.ts';
+import { flushHolders } from '../leader/flush-holders.ts';
+import { usedOf } from '../usage/account.ts';
+import { checkCounted } from './change-quota.ts';
+
+const PAGE_QUOTAS = 256;
+
+/** Quotas with their usage. A client with a path gets only those of its directories. */
+export async function listQuotas(ctx: SessionContext, { of, after }: ListQuotas): Promise<QuotaList> {
+  const { lead, replica, rights } = ctx;
+  await checkCounted(ctx);
+  if (after === undefined) await flushHolders(ctx);
+  const quotas = await (of === undefined ? page(ctx, after) : applyingTo(ctx, of));
+  const usages = await lead.usage.usagesOf(quotas);
+  const paths = new InodePaths(replica.state, rights?.subtree?.ino);
+  const list: QuotaList = { quotas: [], end: of !== undefined || quotas.length < PAGE_QUOTAS };
+  for (const [i, quota] of quotas.entries()) {
+    const { bytes, files } = usedOf(quota.kind, usages[i]!);
+    const path = quota.kind === QuotaKind.DIRECTORY ? await paths.of(quota.id) : undefined;
+    list.quotas.push({ quota, usedBytes: bytes, usedFiles: files, path });
+  }
+  lead.check();
+  return list;
+}
+
+async function page({ lead, replica, rights }: SessionContext, after: QuotaId | undefined): Promise<Quota[]> {
+  const root = rights?.subtree?.ino;
+  if (root === undefined) return await readQuotas(replica.state, after, PAGE_QUOTAS);
+  const inside: Quota[] = [];
+  for (const quota of await readQuotas(replica.state, after)) {
+    if (quota.kind !== QuotaKind.DIRECTORY || inside.length === PAGE_QUOTAS) break;
+    const [attr] = await findAttrs(replica.state, [quota.id]);
+    if (attr !== undefined && (await lead.parents.isInside(attr, root))) inside.push(quota);
+  }
+  return inside;
+}
+
+async function applyingTo({ lead, rights }: SessionContext, target: QuotaId): Promise<Quota[]> {
+  const { table } = lead.quotas;
+  const root = rights?.subtree?.ino;
+  const isDirectory = target.kind === QuotaKind.DIRECTORY;
+  if (!isDirectory && root !== undefined) {
+    throw new FsError('EACCES', 'a client with a path cannot see the usage of users and groups');
+  }
+  const own = table.get(target);
+  const above = isDirectory
+    ? (await table.over(target.id, undefined, root)).filter((each) => each !== own)
+    : [];
+  return [own?.quota ?? target, ...above.map(({ quota }) => quota)];
+}

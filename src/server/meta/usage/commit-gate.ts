@@ -1,0 +1,112 @@
+import { FsError } from '../../../base/errno.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import type { ChangeSet } from '../../../core/namespace/types.ts';
+import { Charges } from '../../../core/namespace/usage/charge.ts';
+import type { Commit } from '../../../gen/ringfs/v1/namespace.ts';
+import type { LeaderContext } from '../context.ts';
+import { proposeCommand } from '../propose.ts';
+import type { Applied } from '../replica.ts';
+import { type Account, type Amount, amountOf, type Needs, NOTHING, sum } from './account.ts';
+import { dryRun } from './dry-run.ts';
+
+/** A commit waits so often for the batch before it. Then its client sends it again. */
+const BATCH_WAITS_MAX = 250;
+const BATCH_WAIT_MS = 2;
+/**
+ * A commit that has waited this long for credit to come back is refused. Its own client may hold
+ * the credit, and send nothing before it knows the outcome.
+ */
+const PATIENCE_MS = 30_000;
+
+/** The commit moves a directory into other quotas. */
+class CrossesQuotas extends Error {}
+
+/**
+ * Proposes a commit that no credit covers, if the quotas have room for it. Otherwise it proposes
+ * the refusal, so that every copy of the commit gets the same answer. Throws FsError EAGAIN.
+ */
+export async function proposeWithinQuotas(
+  ctx: LeaderContext,
+  commit: Commit,
+  command: Uint8Array,
+): Promise<Applied> {
+  const { lead, replica, timers } = ctx;
+  let outcome = await dryRun(replica, commit);
+  for (let waits = 0; outcome.result.body?.$case === 'outOfOrder' && waits < BATCH_WAITS_MAX; waits++) {
+    await timers.sleep(BATCH_WAIT_MS, lead.signal);
+    outcome = await dryRun(replica, commit);
+  }
+  lead.check();
+  const { changes, result } = outcome;
+  // These answers are not recorded, so they need no entry of the log.
+  if (result.body?.$case === 'outOfOrder' || result.body?.$case === 'delegated') {
+    return {
+      index: replica.appliedIndex(),
+      term: lead.term,
+      outcome: { ...outcome, result: { ...result, index: 0 } },
+    };
+  }
+  if (changes === undefined) return await replica.proposeAndRead(command);
+  const endMs = timers.nowMs() + PATIENCE_MS;
+  try {
+    return await admit(ctx, changes, command);
+  } catch (error) {
+    if (!(error instanceof FsError)) throw error;
+    if (error.code !== 'EDQUOT' && !(error.code === 'EAGAIN' && timers.nowMs() >= endMs)) throw error;
+    const value = { ...commit, preconditions: [], ops: [], overQuota: error.reason };
+    return await proposeCommand(replica, { $case: 'commit', value });
+  }
+}
+
+async function admit(ctx: LeaderContext, changes: ChangeSet, command: Uint8Array): Promise<Applied> {
+  const { quotas } = ctx.lead;
+  const propose = async (needs: Needs): Promise<Applied> => {
+    for (const [account, need] of needs) account.take(need);
+    try {
+      return await ctx.replica.proposeAndRead(command);
+    } finally {
+      for (const [account, need] of needs) account.settle(need);
+    }
+  };
+  try {
+    return await quotas.whenFits(() => needsOf(ctx, changes, false), propose);
+  } catch (error) {
+    if (!(error instanceof CrossesQuotas)) throw error;
+  }
+  return await quotas.freeze(async () => {
+    // Clients have spent credit inside the directory, and remember its quotas.
+    await quotas.holders.recall(quotas.holders.sessions);
+    return await quotas.whenFits(() => needsOf(ctx, changes, true), propose, true);
+  });
+}
+
+/** By how much the changes make each quota grow. Throws CrossesQuotas, unless `isFreezing`. */
+async function needsOf({ lead }: LeaderContext, changes: ChangeSet, isFreezing: boolean): Promise<Needs> {
+  const { table } = lead.quotas;
+  const { directories, owners, moves } = Charges.of(changes, () => true);
+  const parents = new Map<number, number>();
+  for (const { attr } of changes.inodes) if (isDirectory(attr)) parents.set(attr.ino, attr.parent);
+  const growth = new Map<Account, Amount>();
+  const add = (accounts: readonly Account[], { bytes, files }: Amount, sign: 1 | -1 = 1): void => {
+    for (const each of accounts) {
+      growth.set(each, sum(growth.get(each) ?? NOTHING, { bytes: sign * bytes, files: sign * files }));
+    }
+  };
+  for (const [owner, usage] of owners) add(table.ofOwner(owner), amountOf(usage));
+  for (const [directory, usage] of directories) add(await table.over(directory, parents), amountOf(usage));
+  for (const { ino, from, to } of moves) {
+    if (to === 0) continue;
+    const [before, after] = [await table.over(from), await table.over(to, parents)];
+    if (before.length === after.length && before.every((account) => after.includes(account))) continue;
+    if (!isFreezing) throw new CrossesQuotas();
+    for (const usage of (await lead.usage.sums([ino])) ?? []) {
+      add(before, amountOf(usage), -1);
+      add(after, amountOf(usage));
+    }
+  }
+  const needs = new Map<Account, Amount>();
+  for (const [account, { bytes, files }] of growth) {
+    if (bytes > 0 || files > 0) needs.set(account, { bytes: Math.max(0, bytes), files: Math.max(0, files) });
+  }
+  return needs;
+}

@@ -1,0 +1,89 @@
+import assert from 'node:assert/strict';
+import { describe, it, type TestContext } from 'node:test';
+import { WriteBack } from '../../../src/client/vfs/write-back.ts';
+import { Charges } from '../../../src/core/namespace/usage/charge.ts';
+import { Sums } from '../../../src/core/namespace/usage/sums.ts';
+import { Account } from '../../../src/server/meta/usage/account.ts';
+import { CreditHolders } from '../../../src/server/meta/usage/credit-holders.ts';
+import { addCounts, type Counts } from '../harness/simulator.ts';
+import { QUOTA } from './simulation.ts';
+
+const SEEDS = 4;
+const SEARCHED_SEEDS = 60;
+const run = (seed: number) => QUOTA.run(seed, QUOTA.defaults, {});
+
+/** Each mistake, the check that has to find it, and the seed at which the search begins. */
+const MISTAKES: readonly (readonly [
+  name: string,
+  check: string,
+  seed: number,
+  plant: (t: TestContext) => void,
+])[] = [
+  [
+    'a move takes the sum of a directory, and not what it has reported',
+    'usage',
+    1,
+    (t) => t.mock.method(Sums.prototype, 'reportedBy', Sums.prototype.sumOf),
+  ],
+  [
+    'an inode is counted at its change, and again by the count after an upgrade',
+    'usage',
+    1,
+    (t) => {
+      const { of } = Charges;
+      t.mock.method(Charges, 'of', (changes: Parameters<typeof of>[0]) => of(changes, () => true));
+    },
+  ],
+  [
+    'the same room is granted twice',
+    'limit',
+    1,
+    (t) => t.mock.method(Account.prototype, 'take', () => undefined),
+  ],
+  [
+    'credit goes back before the written data is committed',
+    'limit',
+    1,
+    (t) => t.mock.method(WriteBack.prototype, 'flushAll', async () => undefined),
+  ],
+  [
+    'unused credit counts as usage',
+    'fill',
+    1,
+    (t) => t.mock.method(Account.prototype, 'exceededBy', Account.prototype.shortOf),
+  ],
+  [
+    'credit ends with the connection',
+    'limit',
+    1,
+    (t) => {
+      const { detached, returned } = CreditHolders.prototype;
+      t.mock.method(CreditHolders.prototype, 'detached', function (this: CreditHolders, session: number) {
+        detached.call(this, session);
+        returned.call(this, session, { round: Number.POSITIVE_INFINITY, committed: true });
+      });
+    },
+  ],
+];
+
+describe('usage and quotas in a simulation', () => {
+  it('equal a recount, and keep their limits', async () => {
+    const total: Counts = {};
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const { violation, counts } = await run(seed);
+      assert.equal(violation, undefined, `seed ${seed}: ${violation?.message}`);
+      addCounts(total, counts);
+    }
+    for (const name of ['changes', 'refusals', 'upgrades', 'elections']) assert.ok(total[name], name);
+  });
+
+  for (const [name, check, first, plant] of MISTAKES) {
+    it(`are checked so that it is noticed if ${name}`, async (t) => {
+      plant(t);
+      for (let seed = first; seed < first + SEARCHED_SEEDS; seed++) {
+        if ((await run(seed)).violation?.check === check) return t.diagnostic(`seed ${seed}`);
+      }
+      assert.fail('unnoticed');
+    });
+  }
+});

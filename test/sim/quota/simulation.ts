@@ -1,0 +1,222 @@
+import { FsError } from '../../../src/base/errno.ts';
+import type { Ino } from '../../../src/base/ids.ts';
+import type { Random } from '../../../src/base/random.ts';
+import { LEVEL } from '../../../src/core/namespace/level.ts';
+import { type Quota, QuotaKind } from '../../../src/gen/ringfs/v1/usage.ts';
+import { DIMENSIONS } from '../../../src/server/meta/usage/account.ts';
+import type { MemoryReplica } from '../../support/meta/memory-replica.ts';
+import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
+import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
+import type { RunResult, Simulator } from '../harness/simulator.ts';
+import { Violation, World } from '../harness/world.ts';
+import { Recount } from './recount.ts';
+import { type Shared, UIDS, User, WRITE_BYTES_MAX } from './user.ts';
+
+const DEFAULTS = {
+  mounts: 4,
+  /** Of each mount, in each of the two phases. */
+  steps: 30,
+  /** Share of the runs that begin at level 2. */
+  upgrades: 0.5,
+  /** Probabilities after each step: a new leader, a broken connection, a mount that dies. */
+  elections: 0.005,
+  cuts: 0.005,
+  crashes: 0.003,
+};
+type QuotaOptions = Readonly<typeof DEFAULTS>;
+
+/**
+ * Mounts of both releases change one tree at the same time. In the first phase the cluster may be
+ * upgraded and counted. In the second it has quotas, which no command may exceed. In the end the
+ * mounts must be able to fill a quota, and all sums must equal a recount.
+ */
+class QuotaRun {
+  readonly scene: MountScene;
+  readonly counts = { changes: 0, refusals: 0, elections: 0, cuts: 0, crashes: 0, upgrades: 0 };
+  readonly #world: World;
+  readonly #options: QuotaOptions;
+  readonly #random: Random;
+  readonly #users: User[] = [];
+  readonly #quotas: Quota[] = [];
+  #mounts = 0;
+
+  constructor(world: World, options: QuotaOptions) {
+    this.#world = world;
+    this.#options = options;
+    this.#random = world.random('events');
+    const network = world.random('network');
+    this.counts.upgrades = Number(this.#random.next() < options.upgrades);
+    this.scene = new MountScene({
+      seed: world.seed,
+      level: this.counts.upgrades > 0 ? LEVEL.epochs : LEVEL.history,
+      latencyMs: () => 1 + network.below(4),
+    });
+    for (const { replica } of this.scene.cluster.members) this.#watch(replica, world.random(replica.id));
+  }
+
+  /** A proposal takes time. The limits are checked after each batch of commands. */
+  #watch(replica: MemoryReplica, random: Random): void {
+    const propose = replica.propose.bind(replica);
+    replica.propose = (command) => {
+      if (replica.held === 0) this.scene.cluster.timers.after(1 + random.below(6), () => replica.release());
+      replica.hold();
+      return propose(command);
+    };
+    replica.onApplied((batch) => {
+      if (this.#quotas.length > 0 && batch.some(({ outcome }) => outcome.changes)) this.#checkLimits();
+    });
+  }
+
+  async run(): Promise<void> {
+    const admin = await this.scene.mount('admin', { worksAhead: false });
+    const tops: Ino[] = [];
+    for (const path of ['/limited', '/limited/inner', '/free']) {
+      await admin.files.mkdir(path);
+      tops.push((await admin.files.stat(path)).ino as Ino);
+    }
+    const shared: Shared = { tops, directories: [], counts: this.counts };
+    for (let i = 0; i < this.#options.mounts; i++) await this.#mount(i, shared);
+    await Promise.all([this.#phase(shared), this.#upgrade()]);
+    await this.#checkSums(admin);
+    await Promise.all([this.#phase(shared), this.#limit(admin, tops)]);
+    await this.#fill(admin, tops[0]!);
+    await this.#checkSums(admin);
+    for (const { mount, isOld } of this.#users) {
+      const { changes, files } = mount.vfs.lossCounts;
+      if (changes + (isOld ? 0 : files) > 0) throw new Violation('answered', 'an answered change was lost');
+    }
+  }
+
+  async #mount(at: number, shared: Shared): Promise<void> {
+    const name = `m${this.#mounts++}`;
+    const isOld = at === 3;
+    const mount = await this.scene.mount(name, { worksAhead: at !== 2, isOld });
+    this.#users[at] = new User(name, mount, shared, this.#world.random(name), isOld);
+  }
+
+  async #upgrade(): Promise<void> {
+    await this.scene.cluster.timers.sleep(this.#random.below(600));
+    if (this.counts.upgrades > 0) await this.scene.upgrade();
+  }
+
+  async #phase(shared: Shared): Promise<void> {
+    const { cluster } = this.scene;
+    const { steps, elections, cuts, crashes } = this.#options;
+    const work = async (at: number): Promise<void> => {
+      for (let step = 0; step < steps && this.#world.violation === undefined; step++) {
+        const user = this.#users[at]!;
+        await user.step();
+        this.#world.trace(`at ${cluster.timers.nowMs()} ms: mount ${at}, step ${step}`);
+        await cluster.timers.sleep(this.#random.below(20));
+        if (this.#happens('elections', elections)) cluster.elect(this.#random.below(cluster.members.length));
+        if (this.#happens('cuts', cuts)) user.mount.cut();
+        if (!this.#happens('crashes', crashes)) continue;
+        user.mount.meta.abandon();
+        await this.#mount(at, shared);
+      }
+    };
+    await Promise.all(this.#users.map((_, at) => work(at)));
+  }
+
+  #happens(fault: 'elections' | 'cuts' | 'crashes', probability: number): boolean {
+    if (this.#random.next() >= probability) return false;
+    this.#world.trace(`one of the ${fault}`);
+    this.counts[fault]++;
+    return true;
+  }
+
+  /** Sets quotas a little above the usage, while the mounts work. */
+  async #limit({ meta }: SceneMount, [outer, inner]: readonly Ino[]): Promise<void> {
+    const targets = [
+      { kind: QuotaKind.DIRECTORY, id: outer! },
+      { kind: QuotaKind.USER, id: UIDS[0] },
+      { kind: QuotaKind.DIRECTORY, id: inner! },
+    ];
+    for (const [i, target] of targets.entries()) {
+      for (let isSet = false; !isSet; ) {
+        const used = new Recount(this.scene.cluster.machine.store).of(target);
+        const bytes = used.bytes + 2000 + this.#random.below(8000);
+        const files = i === 0 ? undefined : used.files + 2 + this.#random.below(12);
+        const change = { target, bytes: { value: bytes }, files: { value: files }, force: false };
+        isSet = await meta.quotas.change(change).then(
+          () => this.#quotas.push({ ...target, bytes, files }) > 0,
+          (error: unknown) => {
+            if (error instanceof FsError && error.code === 'EDQUOT') return false;
+            throw error;
+          },
+        );
+      }
+    }
+  }
+
+  #checkLimits(): void {
+    const recount = new Recount(this.scene.cluster.machine.store);
+    for (const quota of this.#quotas) {
+      const used = recount.of(quota);
+      const over = DIMENSIONS.find((each) => used[each] > (quota[each] ?? Number.POSITIVE_INFINITY));
+      if (over === undefined) continue;
+      this.#world.fail(new Violation('limit', `${used[over]} ${over} in ${JSON.stringify(quota)}`));
+    }
+  }
+
+  async #fill({ meta }: SceneMount, directory: Ino): Promise<void> {
+    if (this.#world.violation !== undefined) return;
+    await Promise.all(this.#users.filter(({ isOld }) => !isOld).map((user) => user.fill(directory)));
+    const [{ quota, usedBytes } = { usedBytes: 0 }] = await meta.quotas.applyingTo({
+      kind: QuotaKind.DIRECTORY,
+      id: directory,
+    });
+    if (usedBytes + WRITE_BYTES_MAX <= quota!.bytes!) {
+      throw new Violation('fill', `writes are refused at ${usedBytes} of ${quota?.bytes} bytes`);
+    }
+  }
+
+  async #checkSums({ meta }: SceneMount): Promise<void> {
+    const { store } = this.scene.cluster.machine;
+    for (const { mount } of this.#users) await mount.vfs.quiesce();
+    await meta.usage([meta.root], true);
+    const { directories } = new Recount(store);
+    const { usages } = await meta.usage(directories as Ino[], false);
+    const recount = new Recount(store);
+    for (const [i, id] of directories.entries()) {
+      const { bytes, files } = recount.of({ kind: QuotaKind.DIRECTORY, id });
+      const sum = usages[i];
+      if (sum?.bytes === bytes && sum.files + sum.directories === files + 1) continue;
+      throw new Violation('usage', `${id} has ${bytes} bytes in ${files} inodes, not ${JSON.stringify(sum)}`);
+    }
+    const [finding] = (await namespaceFindings(store)).findings;
+    if (finding !== undefined) throw new Violation('rows', `${finding.check}: ${finding.detail}`);
+  }
+}
+
+async function runQuota(world: World, options: QuotaOptions): Promise<RunResult> {
+  const run = new QuotaRun(world, options);
+  const { timers } = run.scene.cluster;
+  try {
+    await timers.resolve(run.run());
+  } catch (cause) {
+    world.fail(cause instanceof Violation ? cause : new Violation('error', String(cause), { cause }));
+  }
+  const counts = { ...run.counts, simulatedMs: timers.nowMs() };
+  return { seed: world.seed, violation: world.violation, counts, digest: world.digest() };
+}
+
+export const QUOTA: Simulator = {
+  description: 'usage and quotas, with mounts of two releases',
+  defaults: DEFAULTS,
+  profiles: { quota: {} },
+  faults: ['upgrades', 'elections', 'cuts', 'crashes'],
+  sizes: [
+    ['mounts', [1, 2, 3]],
+    ['steps', [4, 8, 16]],
+  ],
+  totals: [
+    ['changes', 'changes'],
+    ['refusals', 'refusals'],
+    ['upgrades', 'upgrades'],
+    ['elections', 'elections'],
+    ['broken connections', 'cuts'],
+    ['dead mounts', 'crashes'],
+  ],
+  run: (seed, options, more) => runQuota(new World(seed, more), options as QuotaOptions),
+};

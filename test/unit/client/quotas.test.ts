@@ -1,0 +1,226 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
+import { O_RDWR } from '../../../src/base/posix.ts';
+import { LEVEL } from '../../../src/core/namespace/level.ts';
+import { type QuotaLimits, Quotas } from '../../../src/library/quotas.ts';
+import { failureOf } from '../../../src/protocols/http/errors.ts';
+import { replyOf } from '../../../src/protocols/redis/store/command-queue.ts';
+import { s3FailureOf } from '../../../src/protocols/s3/errors.ts';
+import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
+import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
+import { bytes } from '../../support/namespace/namespace-ops.ts';
+
+const EDQUOT = { code: 'EDQUOT' };
+const as = (uid: number, gid = uid) => ({ caller: { uid, gid, pid: 1 } });
+const ROOT = as(0);
+
+interface Limited {
+  readonly scene: MountScene;
+  readonly quotas: Quotas;
+  /** It works ahead in `q`, the directory /q with the quota. */
+  readonly a: SceneMount;
+  readonly q: Ino;
+}
+
+const limited = (limits: QuotaLimits, work: (limited: Limited) => Promise<void>) => (): Promise<void> =>
+  MountScene.run(async (scene) => {
+    const a = await scene.mount('a');
+    const quotas = new Quotas((await scene.mount('admin', { worksAhead: false })).meta);
+    await a.files.mkdir('/q');
+    const q = await a.busyIn('/q');
+    await quotas.set({ path: '/q' }, limits);
+    await work({ scene, quotas, a, q });
+    await a.meta.durable();
+    assert.equal(a.meta.stats().changesLost, 0);
+    assert.deepEqual((await namespaceFindings(scene.cluster.machine.store)).findings, []);
+  });
+
+describe('a quota of a directory', () => {
+  it(
+    'refuses the write that does not fit, and accepts overwrites and what a removal frees',
+    limited({ bytes: 1000 }, async ({ a, q }) => {
+      const { attr, handle } = await a.vfs.create(ROOT, q, bytes('f'), 0o644, O_RDWR);
+      const write = (offset: number, length: number) =>
+        a.vfs.write(ROOT, attr.ino as Ino, handle, offset, new Uint8Array(length));
+      await write(0, 600);
+      await write(5000, 400);
+      await assert.rejects(write(600, 1), {
+        ...EDQUOT,
+        reason: 'the quota of bytes of the directory is used up',
+      });
+      assert.equal(a.vfs.tryWrite(handle, 600, new Uint8Array(1), { unlessSuidSgid: false }), false);
+      await assert.rejects(a.vfs.fallocate(ROOT, attr.ino as Ino, handle, 0, 6000, 1), EDQUOT);
+      assert.equal(await write(100, 500), 500);
+      await a.vfs.fsync(ROOT, attr.ino as Ino, handle, false);
+      await a.vfs.unlink(ROOT, q, bytes('f'));
+      await a.put(q, 'next', 1000);
+      assert.equal(a.vfs.stats().dirtyBytes, 0);
+    }),
+  );
+
+  it(
+    'counts files of all types, which a mount still makes ahead with few requests',
+    limited({ files: 300 }, async ({ scene, a, q }) => {
+      const [requests, before] = [scene.cluster.count('wantCredit'), a.meta.stats().changesAhead];
+      for (let i = 0; i < 100; i++)
+        await a.put((await a.vfs.mkdir(ROOT, q, bytes(`d${i}`), 0o755)).ino as Ino, 'f', 1);
+      assert.deepEqual([a.meta.stats().changesAhead - before, requests() <= 12], [300, true]);
+      for (let i = 0; i < 100; i++) await a.vfs.symlink(ROOT, q, bytes(`l${i}`), bytes('x'));
+      await assert.rejects(a.put(q, 'more', 0), EDQUOT);
+      await assert.rejects(a.files.mkdir('/q/d0/more'), EDQUOT);
+    }),
+  );
+
+  it(
+    'judges files and trees that move in, with the data that is not committed yet',
+    limited({ bytes: 1000 }, async ({ scene, a, q }) => {
+      const b = await scene.mount('b');
+      await b.files.write('/tree/deep/one', 'x'.repeat(700), { parents: true });
+      await b.files.write('/loose', 'x'.repeat(400));
+      await using open = await b.files.open('/tree/deep/one', { write: true });
+      await open.write(700, new Uint8Array(400));
+      await assert.rejects(a.files.rename('/tree', '/q/tree'), EDQUOT);
+      await a.files.setAttributes('/tree/deep/one', { size: 700 });
+      await a.files.rename('/tree', '/q/tree');
+      await assert.rejects(open.write(700, new Uint8Array(400)), EDQUOT);
+      await assert.rejects(a.files.rename('/loose', '/q/loose'), EDQUOT);
+      await a.files.rename('/loose', '/q/tree/deep/one');
+      await a.files.rename('/q/tree', '/tree');
+      await a.put(q, 'all', 1000);
+    }),
+  );
+
+  it(
+    'refuses a whole file with the error of each protocol, and lets one replace another',
+    limited({ bytes: 1000 }, async ({ scene }) => {
+      const { files } = await scene.mount('gateway', { worksAhead: false });
+      await files.write('/q/f', 'x'.repeat(900));
+      await files.write('/q/f', 'y'.repeat(1000));
+      await assert.rejects(files.copy('/q/f', '/q/g'), EDQUOT);
+      const error = await files.write('/q/f', 'z'.repeat(1001)).catch((thrown: unknown) => thrown);
+      const { status, code } = s3FailureOf(error);
+      assert.deepEqual([failureOf(error).status, status, code], [507, 403, 'QuotaExceeded']);
+      assert.match(replyOf(error).message, /^OOM .*quota/);
+      assert.equal(await files.readText('/q/f'), 'y'.repeat(1000));
+    }),
+  );
+
+  it(
+    'is not set below the usage without force, and goes with its directory',
+    limited({ files: 5 }, async ({ quotas, a, q }) => {
+      await a.put(q, 'f', 500);
+      await assert.rejects(quotas.set({ path: '/q' }, { bytes: 499 }), {
+        ...EDQUOT,
+        reason: /has 500 bytes/,
+      });
+      await assert.rejects(quotas.set({ path: '/q/f' }, { bytes: 9999 }), { code: 'ENOTDIR' });
+      await assert.rejects(quotas.set({ uid: -1 }, { bytes: 1 }), { code: 'EINVAL' });
+      await assert.rejects(quotas.remove({ path: '/' }), { code: 'ENODATA' });
+      const info = {
+        type: 'directory',
+        id: q,
+        path: '/q',
+        bytes: null,
+        files: 5,
+        usedBytes: 500,
+        usedFiles: 1,
+      };
+      assert.deepEqual(await quotas.list(), [info]);
+      await quotas.set({ path: '/q' }, { bytes: 100 }, { force: true });
+      await a.files.rename('/q', '/moved');
+      assert.deepEqual(await quotas.list(), [{ ...info, path: '/moved', bytes: 100 }]);
+      await a.files.setAttributes('/moved/f', { size: 300 });
+      await assert.rejects(a.put(q, 'g', 1), EDQUOT);
+      await a.files.remove('/moved', { recursive: true });
+      assert.deepEqual(await quotas.list(), []);
+    }),
+  );
+
+  it(
+    'shows in df, if it is the tightest',
+    limited({ bytes: 1000, files: 9 }, async ({ scene, quotas, a, q }) => {
+      scene.cluster.addBlockNode();
+      await quotas.set({ path: '/' }, { bytes: 2000 });
+      await quotas.set({ uid: 7 }, { files: 2 });
+      const file = await a.put(q, 'f', 300);
+      await a.put(ROOT_INO, 'g', 1200);
+      const df = async (uid: number, ino: Ino): Promise<number[]> => {
+        const { totalBytes, availableBytes, files, filesFree } = await a.vfs.statfs(as(uid), ino);
+        return [totalBytes, availableBytes, files, filesFree];
+      };
+      assert.deepEqual(await df(0, file), [2000, 500, 9, 8]);
+      await a.files.remove('/g');
+      assert.deepEqual(await df(7, q), [1000, 700, 2, 2]);
+    }),
+  );
+
+  it('holds for a mount of the last release, which loses its delegations', () =>
+    MountScene.run(async (scene) => {
+      const old = await scene.mount('old', { isOld: true });
+      await old.files.mkdir('/q');
+      const q = await old.busyIn('/q');
+      await old.put(q, 'before', 600);
+      await new Quotas((await scene.mount('admin')).meta).set({ path: '/q' }, { bytes: 1000, files: 3 });
+      await old.put(q, 'fits', 400);
+      await assert.rejects(old.put(q, 'more', 1), EDQUOT);
+      await assert.rejects(old.put(q, 'fourth', 0), EDQUOT);
+      assert.deepEqual([old.meta.stats().delegations, (await old.files.usage('/q')).bytes], [0, 1000]);
+    }));
+
+  it(
+    'gets the credit of a dead mount back with its session, and refuses nothing meanwhile',
+    limited({ bytes: 1000 }, async ({ scene, a, q }) => {
+      const dying = await scene.mount('dying', { worksAhead: false });
+      await dying.put(q, 'small', 1);
+      dying.meta.abandon();
+      await a.put(q, 'rest', 999);
+    }),
+  );
+});
+
+describe('a quota of a user or a group', () => {
+  it(
+    'counts in all directories, and judges chown',
+    limited({ files: 99 }, async ({ quotas, a, q }) => {
+      await quotas.set({ uid: 7 }, { bytes: 1000 });
+      await quotas.set({ gid: 8 }, { files: 1 });
+      await a.put(ROOT_INO, 'own', 800, as(7));
+      await assert.rejects(a.put(q, 'more', 201, as(7)), { ...EDQUOT, reason: /bytes of user 7/ });
+      await a.put(q, 'other', 201);
+      await assert.rejects(a.files.setAttributes('/q/other', { uid: 7 }), EDQUOT);
+      await a.files.setAttributes('/q/other', { gid: 8 });
+      await assert.rejects(a.put(q, 'second', 0, as(1, 8)), { ...EDQUOT, reason: /files of group 8/ });
+      // The write waits until the removed file is reaped.
+      await a.files.remove('/own');
+      await a.put(q, 'again', 1000, as(7));
+      assert.equal((await quotas.get({ uid: 7 }))[0].usedBytes, 1000);
+    }),
+  );
+});
+
+describe('a cluster without quotas', () => {
+  it('has no requests for credit and no roll-ups', () =>
+    MountScene.run(async (scene) => {
+      const [wanted, returned] = [scene.cluster.count('wantCredit'), scene.cluster.count('returnCredit')];
+      const a = await scene.mount('a');
+      await a.files.write('/d/f', 'text', { parents: true });
+      await a.put(await a.busyIn('/d'), 'g', 100);
+      await a.files.rename('/d/g', '/g');
+      await scene.cluster.timers.sleep(3_000);
+      const rollUps = scene.cluster.leader!.replica.proposed.filter(({ body }) => body?.$case === 'rollUp');
+      assert.deepEqual([wanted(), returned(), rollUps], [0, 0, []]);
+    }));
+
+  it('says what to do below level 3', () =>
+    MountScene.run(
+      async (scene) => {
+        const quotas = new Quotas((await scene.mount('a')).meta);
+        await assert.rejects(quotas.set({ uid: 1 }, { files: 1 }), {
+          code: 'EOPNOTSUPP',
+          reason: /cluster upgrade/,
+        });
+      },
+      { level: LEVEL.epochs },
+    ));
+});

@@ -1,0 +1,68 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { ERRNO } from '../../../../src/base/errno.ts';
+import { ROOT_INO } from '../../../../src/base/ids.ts';
+import type { Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
+import { type QuotaId, QuotaKind } from '../../../../src/gen/ringfs/v1/usage.ts';
+import { leaderFixture } from '../../../support/meta/meta-server-fixture.ts';
+import * as op from '../../../support/namespace/namespace-ops.ts';
+
+const directory = (id: number): QuotaId => ({ kind: QuotaKind.DIRECTORY, id });
+
+async function scene() {
+  const fixture = await leaderFixture();
+  const admin = await fixture.client();
+  const ino = async (...ops: Op[]): Promise<number> => {
+    const { body } = await fixture.timers.resolve(admin.commit(ops));
+    assert.equal(body?.$case, 'ok');
+    return body.value.results.at(-1)!.ino;
+  };
+  const limit = (target: QuotaId, value: number) =>
+    admin.ask({ $case: 'changeQuota', value: { target, files: { value }, force: false } }, 'changeQuota');
+  return { fixture, admin, ino, limit };
+}
+
+describe('quotas at the leader', () => {
+  it('show a client with a path nothing from outside but its room', async () => {
+    const { fixture, ino, limit } = await scene();
+    const [home, other] = [await ino(op.mkdir(ROOT_INO, 'home')), await ino(op.mkdir(ROOT_INO, 'other'))];
+    const inner = await ino(op.mkdir(home, 'inner'));
+    for (const id of [ROOT_INO, other, inner]) await limit(directory(id), 10);
+    await limit({ kind: QuotaKind.USER, id: 0 }, 5);
+    const client = await fixture.clientWith({ subtree: { ino: 0, path: '/home' } });
+    for (const value of [{}, { of: directory(inner) }]) {
+      const { quotas } = await client.ask({ $case: 'listQuotas', value }, 'listQuotas');
+      assert.deepEqual(
+        quotas.map(({ path }) => path),
+        ['/inner'],
+      );
+    }
+    const place = { ino: home, uid: 0, gid: 0 };
+    const { inodes, inodesFree } = await client.ask({ $case: 'statFs', value: { place } }, 'statFs');
+    assert.deepEqual([inodes, inodesFree], [1, 7]);
+    const refused = [
+      await client.ask({ $case: 'listQuotas', value: { of: directory(other) } }, 'error'),
+      await client.ask({ $case: 'getUsage', value: { inos: [ROOT_INO], flush: false } }, 'error'),
+      await client.ask({ $case: 'listQuotas', value: { of: { kind: QuotaKind.USER, id: 0 } } }, 'error'),
+    ];
+    assert.deepEqual(
+      refused.map(({ errno }) => errno),
+      [ERRNO.ESTALE, ERRNO.ESTALE, ERRNO.EACCES],
+    );
+    assert.deepEqual(fixture.audited.filter(({ action }) => action === 'quota.set').length, 4);
+  });
+
+  it('give each copy of a refused commit the same answer, also after the limit has risen', async () => {
+    const { fixture, admin, limit } = await scene();
+    await limit(directory(ROOT_INO), 0);
+    const send = async (): Promise<unknown> => {
+      const { body } = await fixture.timers.resolve(
+        admin.commit([op.mkfile(ROOT_INO, 'f')], { sequence: 1, ackedBelow: 1 }),
+      );
+      return body?.$case === 'rejected' ? body.value.errno : body?.$case;
+    };
+    assert.equal(await send(), ERRNO.EDQUOT);
+    await limit(directory(ROOT_INO), 9);
+    assert.equal(await send(), ERRNO.EDQUOT);
+  });
+});
