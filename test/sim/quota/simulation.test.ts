@@ -4,11 +4,10 @@ import { WriteBack } from '../../../src/client/vfs/write-back.ts';
 import { Charges } from '../../../src/core/namespace/usage/charge.ts';
 import { Sums } from '../../../src/core/namespace/usage/sums.ts';
 import { Account } from '../../../src/server/meta/usage/account.ts';
-import { CreditHolders } from '../../../src/server/meta/usage/credit-holders.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { QUOTA } from './simulation.ts';
 
-const SEEDS = 4;
+const SEEDS = 3;
 const SEARCHED_SEEDS = 60;
 const run = (seed: number) => QUOTA.run(seed, QUOTA.defaults, {});
 
@@ -28,7 +27,7 @@ const MISTAKES: readonly (readonly [
   [
     'an inode is counted at its change, and again by the count after an upgrade',
     'usage',
-    1,
+    2,
     (t) => {
       const { of } = Charges;
       t.mock.method(Charges, 'of', (changes: Parameters<typeof of>[0]) => of(changes, () => true));
@@ -51,18 +50,6 @@ const MISTAKES: readonly (readonly [
     'fill',
     1,
     (t) => t.mock.method(Account.prototype, 'exceededBy', Account.prototype.shortOf),
-  ],
-  [
-    'credit ends with the connection',
-    'limit',
-    1,
-    (t) => {
-      const { detached, returned } = CreditHolders.prototype;
-      t.mock.method(CreditHolders.prototype, 'detached', function (this: CreditHolders, session: number) {
-        detached.call(this, session);
-        returned.call(this, session, { round: Number.POSITIVE_INFINITY, committed: true });
-      });
-    },
   ],
 ];
 

@@ -151,6 +151,8 @@ export class User {
     const [parent, name] = [this.#directory(), this.#newName()];
     const { ino } = await this.mount.vfs.mkdir(this.#ctx, parent, name, 0o755);
     this.#shared.directories.push({ ino: ino as Ino, parent, name });
+    // The cluster may not know the directory yet.
+    if (this.#random.below(2) === 0) await this.#create(ino as Ino);
   }
 
   async #moveDirectory(): Promise<void> {

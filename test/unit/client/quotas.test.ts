@@ -177,6 +177,24 @@ describe('a quota of a directory', () => {
       await a.put(q, 'rest', 999);
     }),
   );
+
+  it(
+    'keeps the room for what a mount that is cut off has accepted',
+    limited({ bytes: 1000 }, async ({ scene, a, q }) => {
+      const { network, timers, members } = scene.cluster;
+      const away = await scene.mount('away', { worksAhead: false });
+      const { attr, handle } = await away.vfs.create(ROOT, q, bytes('f'), 0o644, O_RDWR);
+      await away.vfs.write(ROOT, attr.ino as Ino, handle, 0, new Uint8Array(600));
+      network.partition(
+        ['away'],
+        members.map(({ address }) => address),
+      );
+      away.cut();
+      timers.after(5_000, () => network.heal());
+      await assert.rejects(a.put(q, 'more', 500), EDQUOT);
+      await away.vfs.fsync(ROOT, attr.ino as Ino, handle, false);
+    }),
+  );
 });
 
 describe('a quota of a user or a group', () => {
