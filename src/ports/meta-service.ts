@@ -1,5 +1,6 @@
 import { FsError } from '../base/errno.ts';
 import type { BlockId, Ino } from '../base/ids.ts';
+import type { ChangesPage, ReadChanges } from '../gen/ringfs/v1/journal.ts';
 import type { DirEntry, StatFsReply } from '../gen/ringfs/v1/meta.ts';
 import type { Attr, Chunk, CommitOk, Op, Precondition, SetLock } from '../gen/ringfs/v1/namespace.ts';
 import type { QuotaPlace, UsageReply } from '../gen/ringfs/v1/usage.ts';
@@ -120,6 +121,8 @@ export interface MetaService {
   statfs(signal?: AbortSignal, place?: QuotaPlace): Promise<StatFsReply>;
   /** Absent if there can be no quotas. */
   readonly credit?: CreditService;
+  /** A page of the changes of a path. A refusal is thrown. Absent for a snapshot. */
+  readChanges?(request: ReadChanges, signal?: AbortSignal): Promise<ChangesPage>;
   /**
    * The sums of up to READDIR_ENTRIES_MAX directories, or none if the cluster does not count usage.
    * With `flush`, they have the changes that any mount has answered. Absent for a snapshot.
@@ -250,6 +253,8 @@ export interface CommitOptions {
   readonly sameSession?: boolean;
   /** Credit was spent for all that the commit adds. Otherwise it may throw EDQUOT. */
   readonly credited?: boolean;
+  /** Of the calling process, for the journal. */
+  readonly uid?: number | undefined;
 }
 
 /** Blocks of a commit may have been deleted and must be put again. Nothing was applied. */

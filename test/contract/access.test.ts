@@ -65,6 +65,7 @@ const META: Readonly<Record<MetaCase, string>> = {
   returnCredit: 'sca',
   changeQuota: 'a',
   getGuard: 'sca',
+  readChanges: 'sca',
   changeSnapshots: 'a',
   blockNodeReport: 's',
   reconcileBlocks: 's',

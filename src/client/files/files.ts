@@ -8,6 +8,7 @@ import type { Caller, OpContext, SetAttrRequest } from '../../ports/file-system.
 import { listAll } from '../vfs/listing.ts';
 import type { CallOptions } from './call-options.ts';
 import { ChangeSignal } from './change-signal.ts';
+import { Changes } from './changes.ts';
 import { failedAt } from './failed-at.ts';
 import { type FileInfo, infoOf, textOf, versionOf } from './file-info.ts';
 import { DIRECTORIES_AHEAD, LIST_ENTRIES, REPLACE_TRIES_MAX, WATCHED_ENTRIES_MAX } from './limits.ts';
@@ -94,7 +95,9 @@ export class Files {
   readonly #caller: Caller;
   /** Extended attributes, such as `user.comment`. */
   readonly xattrs: Xattrs;
-  #changes: ChangeSignal | undefined;
+  /** The list of changes, with their paths, that can be resumed. */
+  readonly changes: Changes;
+  #recalls: ChangeSignal | undefined;
 
   /**
    * New files belong to `owner`. Permissions are not checked.
@@ -105,6 +108,7 @@ export class Files {
     this.#tree = tree;
     this.#caller = { ...owner, pid: 0 };
     this.xattrs = new Xattrs(tree, this.#caller);
+    this.changes = new Changes(tree);
   }
 
   #ctx({ signal }: CallOptions = {}): OpContext {
@@ -185,7 +189,7 @@ export class Files {
    * the next one is requested. While nothing changes, no request is sent.
    *
    * Changes through this object cause no event. An event may come without a change, as after a new
-   * leader of the cluster.
+   * leader of the cluster. `changes.watch` tells what has changed, and needs no walk.
    */
   async *watch(path: FilePath, { signal }: CallOptions = {}): AsyncGenerator<WatchEvent, void> {
     const { meta } = this.#tree;
@@ -210,12 +214,12 @@ export class Files {
 
   /** Tells the changes by other clients. */
   #changeSignal(): ChangeSignal {
-    if (this.#changes === undefined) {
+    if (this.#recalls === undefined) {
       const changes = new ChangeSignal();
       this.#tree.meta.onChange(() => changes.tell());
-      this.#changes = changes;
+      this.#recalls = changes;
     }
-    return this.#changes;
+    return this.#recalls;
   }
 
   /**

@@ -23,6 +23,8 @@ const SLASH = 0x2f;
 export interface ResolveOptions {
   /** Follow a symbolic link at the end of the path. */
   readonly followLast: boolean;
+  /** Gets the names of the same path without symbolic links, also if ENOENT or ENOTDIR is thrown. */
+  readonly names?: Uint8Array[];
 }
 
 /** The metadata of a tree, and the directory at which paths begin. */
@@ -38,7 +40,7 @@ export interface TreeNames extends Pick<Tree, 'root' | 'followLinks'> {
 export async function resolve(
   { meta, root = clientRoot(meta), followLinks = true }: TreeNames,
   path: TreePath,
-  { followLast }: ResolveOptions,
+  { followLast, names = [] }: ResolveOptions,
   signal?: AbortSignal,
 ): Promise<Place> {
   const todo = [...path.names];
@@ -47,7 +49,10 @@ export async function resolve(
   let above: Ino[] = [];
   let followed = 0;
   for (let name = todo.shift(); name !== undefined; name = todo.shift()) {
-    if (isDots(name, 2)) directory = await meta.getattr(above.pop() ?? root, signal);
+    if (isDots(name, 2)) {
+      names.pop();
+      directory = await meta.getattr(above.pop() ?? root, signal);
+    }
     if (isDots(name, 1) || isDots(name, 2)) continue;
     const entry = { parent: directory.ino as Ino, name };
     const attr = await meta.lookup(entry.parent, name, signal);
@@ -59,13 +64,17 @@ export async function resolve(
       if (target[0] === SLASH) {
         directory = await meta.getattr(root, signal);
         above = [];
+        names.length = 0;
       }
       todo.unshift(...splitNames(target));
       continue;
     }
+    names.push(name);
     if (last) return ending(path, entry, attr);
-    if (attr === undefined) throw new FsError('ENOENT');
-    if (!isDirectory(attr)) throw new FsError('ENOTDIR');
+    if (attr === undefined || !isDirectory(attr)) {
+      names.push(...todo);
+      throw new FsError(attr === undefined ? 'ENOENT' : 'ENOTDIR');
+    }
     above.push(entry.parent);
     directory = attr;
   }

@@ -19,6 +19,7 @@ export type TreeMeta = Pick<
   | 'now'
   | 'onChange'
   | 'watches'
+  | 'readChanges'
 >;
 
 /**

@@ -1,6 +1,8 @@
 import { assert } from '../../base/assert.ts';
 import { errnoName, FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
+import { LEVEL } from '../../core/namespace/level.ts';
+import type { ChangesPage, ReadChanges } from '../../gen/ringfs/v1/journal.ts';
 import type { ClientCounts, Topology } from '../../gen/ringfs/v1/meta.ts';
 import type {
   Attr,
@@ -34,6 +36,7 @@ import { MetaReads } from './meta-reads.ts';
 import type { MetaClientComponents, MetaClientOptions } from './options.ts';
 import { SnapshotClient } from './past/snapshot-client.ts';
 import { QuotaClient } from './quota/quota-client.ts';
+import { readChanges } from './read-changes.ts';
 import type { ReplayReport } from './replay/replay.ts';
 import type { Adoption, UnsentChanges } from './replay/unsent.ts';
 import { Packer } from './write-behind/packer.ts';
@@ -106,6 +109,10 @@ export class MetaClient extends MetaReads implements MetaService {
     }
   }
 
+  readChanges(request: ReadChanges, signal?: AbortSignal): Promise<ChangesPage> {
+    return readChanges(this.#state, request, signal);
+  }
+
   /** Why no server could be reached. Undefined if one was, or if it is not known. */
   get connectionProblem(): string | undefined {
     return this.#state.leader.problem;
@@ -146,9 +153,13 @@ export class MetaClient extends MetaReads implements MetaService {
     const { writeBehind, commits, closing } = this.#state;
     if (closing) throw new FsError('EIO', 'the client is closed');
     const { preconditions = [], sameSession = false, uploadedAt, signal } = options;
+    const uid = (this.stamp?.level ?? LEVEL.base) >= LEVEL.history ? options.uid : undefined;
     const deadline = (): Deadline => this.#state.deadline('commit', signal);
     const submit = (): Promise<CommitResult> =>
-      commits.submit({ ops, credited: options.credited, preconditions, uploadedAt, sameSession }, deadline());
+      commits.submit(
+        { ops, credited: options.credited, preconditions, uploadedAt, sameSession, uid },
+        deadline(),
+      );
     return okOf(await (writeBehind?.commit(ops, options, { reads: this, deadline, submit }) ?? submit()));
   }
 

@@ -11,8 +11,8 @@ export interface OpenFile {
   readonly state: InodeState;
   readonly append: boolean;
   readonly writable: boolean;
-  /** Opened by a user other than root. So writes clear the setuid and setgid bits. */
-  readonly unprivileged: boolean;
+  /** The user that has opened it. Unless that is root, writes clear the setuid and setgid bits. */
+  readonly uid: number;
   readonly readAhead: ReadAhead;
   /** The inode's `errorSequence` at the last report through this handle. */
   errorSeen: number;

@@ -27,6 +27,8 @@ export class InodeState {
   /** The committed attributes with the highest version seen. */
   attr: Attr;
   handles = 0;
+  /** The user that has last changed the content here. The journal names it for the next commit. */
+  writer: number | undefined;
   /** The file was open during a recovery of the cluster. Its handles can only be closed. */
   stale = false;
   /**

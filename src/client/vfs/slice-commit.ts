@@ -48,6 +48,7 @@ export async function commitSlices(
     const committed = await core.commit(ops, {
       sameSession: state.exclusiveLocks > 0,
       ...(!needsQuota(extra) && { credited: true }),
+      uid: state.writer,
       ...content.options(commit.unstored),
       ...(commit.ifVersion === undefined
         ? {}

@@ -223,9 +223,9 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   }
 
   rmdir(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<void> {
-    return this.#run(ctx, 'rmdir', parent, async ({ core, signal }, parent) => {
+    return this.#run(ctx, 'rmdir', parent, async ({ core, caller, signal }, parent) => {
       checkName(name);
-      await core.commit([op.removeDir(parent, name)], { signal });
+      await core.commit([op.removeDir(parent, name)], { signal, uid: caller.uid });
     });
   }
 

@@ -12,6 +12,7 @@ import { keepingPast } from './history/keeping-rows.ts';
 import { removeRetention, setRetention } from './history/retention.ts';
 import { createSnapshot, deleteSnapshot, removeSchedule, setSchedule } from './history/snapshots.ts';
 import { dropMoments, tick } from './history/ticks.ts';
+import { dropJournal } from './journal/upkeep.ts';
 import { CLUSTER_KEY } from './keys.ts';
 import { COMMAND_LEVEL, LEVEL, levelOf } from './level.ts';
 import { reapOrphans } from './orphans.ts';
@@ -135,6 +136,8 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
       return notePurge(rows, index, body.value);
     case 'movePack':
       return movePack(rows, index, body.value);
+    case 'dropJournal':
+      return dropJournal(rows, index, body.value);
     case undefined:
       return refused(index, 'EINVAL', 'not a command');
     default:

@@ -12,6 +12,7 @@ import { mergeChangeSets } from './change-set.ts';
 import { executeOps } from './commit.ts';
 import { type Ancestry, CommitContext, fail } from './context.ts';
 import { DelegatedElsewhere, giveBack, holdsAll } from './delegations.ts';
+import { type Recorder, recorderFor } from './journal/recorder.ts';
 import { inodeKey } from './keys.ts';
 import { LEVEL } from './level.ts';
 import { extentsSentBy } from './operations.ts';
@@ -44,8 +45,9 @@ export function applyBatch(rows: Rows, index: number, batch: Batch): ApplyOutcom
     const result = { index, body: { $case: 'missingBlocks' as const, value: { blockIds: missing } } };
     return { result, value: 0, session, duplicate: false };
   }
-  const effects: Effects = { sets: [], grants: [] };
+  const effects: Effects = { sets: [], grants: [], journal: recorderFor(rows, index) };
   const result = execute(rows, index, batch, effects);
+  effects.journal?.write(session);
   const givenBack = giveBack(rows, session, batch.giveBackAll === true ? 'all' : batch.giveBack);
   recordAnswer(rows, index, batch, result);
   const { grants } = effects;
@@ -65,6 +67,7 @@ export function applyBatch(rows: Rows, index: number, batch: Batch): ApplyOutcom
 interface Effects {
   readonly sets: ChangeSet[];
   readonly grants: LockGrant[];
+  readonly journal: Recorder | undefined;
 }
 
 function execute(rows: Rows, index: number, batch: Batch, effects: Effects): CommitResult {
@@ -109,6 +112,7 @@ function applyChange(rows: Rows, index: number, session: number, change: Change,
     const { ok, changes } = executeOps(ctx, ops);
     const granted = ok.results.every(({ lock = LockOutcome.GRANTED }) => lock === LockOutcome.GRANTED);
     if (!granted) fail('EAGAIN', 'another client has the lock');
+    effects.journal?.add(change, ok, changes);
     rows.commit();
     effects.sets.push(changes);
     effects.grants.push(...ctx.grants);

@@ -4,6 +4,7 @@ import type { Commit, CommitOk, CommitResult, Op, OpResult } from '../../gen/rin
 import { staleUploads } from './blocks.ts';
 import { CommitContext, fail } from './context.ts';
 import { DelegatedElsewhere, delegateNewFiles } from './delegations.ts';
+import { recorderFor } from './journal/recorder.ts';
 import { extentsSentBy, nodeMadeBy, operationOf } from './operations.ts';
 import { rejectedResult } from './outcome.ts';
 import { failedPreconditions } from './preconditions.ts';
@@ -52,6 +53,9 @@ function execute(
   if (blockIds.length > 0) return resultOf({ $case: 'missingBlocks', value: { blockIds } });
   try {
     const { ok, changes } = executeOps(ctx, ops);
+    const journal = recorderFor(rows, index);
+    journal?.add(commit, ok, changes);
+    journal?.write(commit.session);
     const { grants } = ctx;
     const granted = commit.delegatesFiles === true && delegateNewFiles(rows, index, commit.session, changes);
     return {

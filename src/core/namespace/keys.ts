@@ -52,6 +52,8 @@ export const TABLE = {
   pastXattr: 0x83,
   hold: 0x84,
   moment: 0x85,
+  journal: 0x86,
+  author: 0x87,
   guard: 0x88,
   /** One past the last table of the state machine. */
   end: 0xff,

@@ -73,6 +73,7 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   removeRetention: LEVEL.history,
   notePurge: LEVEL.history,
   movePack: LEVEL.history,
+  dropJournal: LEVEL.history,
 };
 
 /**

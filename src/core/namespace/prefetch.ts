@@ -1,6 +1,7 @@
 import type { Batch, Command, Commit, Op } from '../../gen/ringfs/v1/namespace.ts';
 import { grantKeys } from './delegations.ts';
 import { forgetKeys } from './history/forget.ts';
+import { droppedKeys } from './journal/upkeep.ts';
 import {
   blockKey,
   blockNodeKey,
@@ -49,7 +50,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
     case 'openSession':
       return [nonceKey(body.value.nonce)];
     case 'expireSessions':
-      return body.value.sessions.map(sessionKey);
+      return [HISTORY_KEY, ...body.value.sessions.map(sessionKey)];
     case 'reapOrphans':
       return [COUNTERS_KEY, HISTORY_KEY, ...body.value.inos.flatMap(orphanKeys)];
     case 'registerBlockNode':
@@ -84,6 +85,8 @@ export function prefetchKeys(command: Command): Uint8Array[] {
       return [CLUSTER_KEY, HISTORY_KEY, scheduleKey(body.value.name)];
     case 'forget':
       return [CLUSTER_KEY, HISTORY_KEY, COUNTERS_KEY, ...forgetKeys(body.value)];
+    case 'dropJournal':
+      return [CLUSTER_KEY, HISTORY_KEY, ...droppedKeys(body.value)];
     case 'tick':
       return [CLUSTER_KEY, HISTORY_KEY];
     case 'dropMoments':

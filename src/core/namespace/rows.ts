@@ -1,4 +1,5 @@
 import { BinaryReader, BinaryWriter } from '../../gen/protobuf.ts';
+import { AuthorRow, JournalRow } from '../../gen/ringfs/v1/journal.ts';
 import {
   Attr,
   Chunk,
@@ -82,7 +83,8 @@ function stampedCodec<T>(message: MessageFns<T>): RowCodec<Stamped<T>> {
   return {
     encode(value) {
       const writer = new RowWriter();
-      if (value.born !== undefined) Stamp.encode({ born: value.born, kept: value.kept ?? 0 }, writer);
+      const { born, kept = 0, noted, notedAttributes } = value;
+      if (born !== undefined) Stamp.encode({ born, kept, noted, notedAttributes }, writer);
       return message.encode(value, writer).finish();
     },
     decode(bytes) {
@@ -100,6 +102,8 @@ export const SNAPSHOT: RowCodec<Snapshot> = codec(Snapshot);
 export const SCHEDULE: RowCodec<Schedule> = codec(Schedule);
 export const MOMENT: RowCodec<Moment> = codec(Moment);
 export const RETENTIONS: RowCodec<RetentionsRow> = codec(RetentionsRow);
+export const JOURNAL: RowCodec<JournalRow> = codec(JournalRow);
+export const AUTHOR: RowCodec<AuthorRow> = codec(AuthorRow);
 export const HOLD: RowCodec<HoldRow> = codec(HoldRow);
 export const GUARD: RowCodec<GuardRow> = codec(GuardRow);
 export const ANSWER: RowCodec<CommitResult> = codec(CommitResult);

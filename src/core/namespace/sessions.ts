@@ -3,10 +3,12 @@ import { addSaturating } from '../../base/saturate.ts';
 import type { CommitResult, ExpireSessions, OpenSession } from '../../gen/ringfs/v1/namespace.ts';
 import type { SessionRow } from '../../gen/ringfs/v1/rows.ts';
 import { dropGrants } from './delegations.ts';
-import { answerKey, nonceKey, sessionGrantsKey, sessionKey } from './keys.ts';
+import { keepAuthor } from './journal/upkeep.ts';
+import { answerKey, CLUSTER_KEY, nonceKey, sessionGrantsKey, sessionKey } from './keys.ts';
+import { LEVEL, levelOf } from './level.ts';
 import { dropSessionLocks } from './locks/session-locks.ts';
 import { done, refused, rejectedResult } from './outcome.ts';
-import { ANSWER, NONCE, SESSION } from './rows.ts';
+import { ANSWER, CLUSTER, NONCE, SESSION } from './rows.ts';
 import type { ApplyOutcome, LockGrant, Rows } from './types.ts';
 
 /**
@@ -29,6 +31,8 @@ export function openSession(rows: Rows, index: number, command: OpenSession): Ap
   if (command.nonce.length !== NONCE_BYTES) return refused(index, 'EINVAL', 'a nonce has 16 bytes');
   const known = rows.read(nonceKey(command.nonce), NONCE);
   if (known !== undefined) return done(index, known.session, true);
+  const { keyName } = command;
+  const keepsKey = keyName !== undefined && levelOf(rows.read(CLUSTER_KEY, CLUSTER)) >= LEVEL.history;
   rows.knownAbsent(sessionKey(index));
   rows.write(sessionKey(index), SESSION, {
     client: command.client,
@@ -38,6 +42,7 @@ export function openSession(rows: Rows, index: number, command: OpenSession): Ap
     nextSequence: 1,
     lockBuckets: 0,
     version: index,
+    ...(keepsKey && { keyName }),
   });
   rows.write(nonceKey(command.nonce), NONCE, { session: index });
   return done(index, index);
@@ -57,6 +62,7 @@ export function expireSessions(rows: Rows, index: number, command: ExpireSession
     dropSessionLocks(rows, index, session, row.lockBuckets, grants);
     givenBack.push(...dropGrants(rows, session));
     forgetAnswers(rows, session, row.ackedBelow, row.nextSequence);
+    keepAuthor(rows, session, row);
     rows.del(nonceKey(row.nonce));
     rows.del(sessionKey(session));
   }

@@ -83,6 +83,7 @@ export const META_ACCESS: Table<MetaCase> = {
   readAt: ALL,
   listSnapshots: ALL,
   getGuard: ALL,
+  readChanges: ALL,
   getUsage: ALL,
   listQuotas: ALL,
   wantCredit: ALL,

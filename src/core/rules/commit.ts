@@ -159,6 +159,7 @@ const fields: Rule<Commit> = message({
   after: optional(upTo(SEQUENCE_MAX)),
   delegatesFiles: setByLeader,
   overQuota: setByLeader,
+  uid: free,
 });
 
 /**
@@ -211,6 +212,7 @@ const change: Rule<Change> = message({
   time: required(time),
   ops: listOf(message({ body: required(op) }), OPS_PER_COMMIT_MAX),
   uploadedAt: optional(logIndex),
+  uid: free,
 });
 
 const batchFields: Rule<Batch> = message({

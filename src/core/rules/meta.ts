@@ -1,6 +1,7 @@
 import {
   CHUNKS_PER_REPLY_MAX,
   COMMAND_BYTES_MAX,
+  DIRECTORY_WALK_MAX,
   FILE_SIZE_BYTES_MAX,
   KNOWN_BLOCKS_PER_REQUEST_MAX,
   NAME_BYTES_MAX,
@@ -11,10 +12,12 @@ import {
   SESSION_NONCE_BYTES,
   XATTR_NAME_BYTES_MAX,
 } from '../../base/limits.ts';
+import { ChangesUpTo } from '../../gen/ringfs/v1/journal.ts';
 import type { ChangeSnapshots, Hello, MetaRequest, ReadAt } from '../../gen/ringfs/v1/meta.ts';
 import type { KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
 import { type QuotaId, QuotaKind } from '../../gen/ringfs/v1/usage.ts';
 import { FORMER_EPOCHS_MAX } from '../namespace/identity.ts';
+import { CURSOR_LENGTH_MAX } from '../namespace/journal/cursor.ts';
 import { BUSY_DIRECTORIES_MAX } from '../namespace/lending.ts';
 import {
   KEEP_SECONDS_MAX,
@@ -145,6 +148,13 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
   readAt: message({ name: snapshotName, moment: logIndex, read: required(oneOf<Read>(reads)) }),
   listSnapshots: message({ after: snapshotName, name: optional(snapshotName), ino: judgedLater }),
   getGuard: message({ moment: logIndex, ino: judgedLater, withAncestors: free }),
+  readChanges: message({
+    ino: judgedLater,
+    names: listOf(name, DIRECTORY_WALK_MAX),
+    cursor: textUpTo(CURSOR_LENGTH_MAX),
+    upTo: upTo(ChangesUpTo.NOW),
+    notBefore: optional(message({ sec: free, nsec: free })),
+  }),
   changeSnapshots: message({
     change: required(
       oneOf<NonNullable<ChangeSnapshots['change']>>({

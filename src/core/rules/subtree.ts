@@ -68,6 +68,8 @@ const READ: Table<RequestBody, readonly number[]> = {
   readAt: none,
   listSnapshots: none,
   getGuard: none,
+  // Its handler judges the place of each change at its time.
+  readChanges: none,
   // Only servers or administrators may send these.
   changeSnapshots: none,
   changeQuota: none,

@@ -5,6 +5,7 @@ import { accessRefusal, META_ACCESS, type Principal, principalOf, uriOf } from '
 import type { Deed } from '../../core/rules/audit.ts';
 import { metaRequest } from '../../core/rules/meta.ts';
 import { check } from '../../core/rules/rule.ts';
+import { ChangesUpTo } from '../../gen/ringfs/v1/journal.ts';
 import type {
   Granted,
   Hello,
@@ -62,6 +63,10 @@ const HELLO_EXPECTED = 'the first message must be a hello';
 
 /** These two have no reply, because they answer messages of the leader. */
 const isAnswered = ({ $case }: RequestBody): boolean => $case !== 'recallAck' && $case !== 'openInodesReply';
+
+/** The duration of such a request says nothing about the server. */
+const waitsForChanges = (body: RequestBody): boolean =>
+  body.$case === 'readChanges' && body.value.upTo === ChangesUpTo.NEXT;
 
 const revoked = ({ name }: Principal): string =>
   `client ${name} was revoked, or has a newer key, or is suspended since a recovery`;
@@ -225,7 +230,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
       reply = this.#failed(body, error);
     }
     this.#inFlight--;
-    stats.note(body.$case, server.timers.nowMs() - startMs, outcomeOf(reply));
+    if (!waitsForChanges(body)) stats.note(body.$case, server.timers.nowMs() - startMs, outcomeOf(reply));
     return reply;
   }
 

@@ -10,6 +10,7 @@ import { QUOTA } from '../quota/simulation.ts';
 import { PAST_ROWS } from '../snapshots/simulator.ts';
 import { SPACE } from '../space/simulation.ts';
 import { SYNC } from '../sync/simulator.ts';
+import { WATCH } from '../watch/simulator.ts';
 import type { Options, Simulator } from './simulator.ts';
 
 const SIMULATORS: readonly Simulator[] = [
@@ -20,6 +21,7 @@ const SIMULATORS: readonly Simulator[] = [
   PURGE,
   PAST_ROWS,
   QUOTA,
+  WATCH,
   SPACE,
   BOOTSTRAP,
   HOSTILE_COMMITS,

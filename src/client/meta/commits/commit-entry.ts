@@ -12,6 +12,8 @@ export interface CommitBody {
   readonly ops: readonly Op[];
   readonly preconditions: readonly Precondition[];
   readonly uploadedAt?: number | undefined;
+  /** Only from level 3 on. */
+  readonly uid?: number | undefined;
   /** The commit fails if the session is lost before the commit was sent. */
   readonly sameSession?: boolean;
   /** As in CommitOptions. */

@@ -81,7 +81,7 @@ export class CommitWindow {
 
   /** The command of an entry that has its number. */
   encode(entry: Entry, batch: BatchBody | undefined): Uint8Array {
-    const { ops, preconditions, uploadedAt, replayedAt } = entry.withdrawn ? NO_COMMIT : entry.body;
+    const { ops, preconditions, uploadedAt, replayedAt, uid } = entry.withdrawn ? NO_COMMIT : entry.body;
     const { session, sequence, after } = entry;
     const ackedBelow = this.#lowestUnanswered();
     assert(after < sequence && ackedBelow <= sequence, 'a commit refers only to earlier ones');
@@ -98,6 +98,7 @@ export class CommitWindow {
       preconditions: preconditions as Precondition[],
       ops: ops as Op[],
       uploadedAt,
+      uid,
     };
     return Command.encode({ body: { $case: 'commit', value: this.#numbers.toCluster(value) } }).finish();
   }

@@ -15,6 +15,7 @@ export interface PendingChange {
   readonly time: Time;
   ops: readonly Op[];
   uploadedAt?: number | undefined;
+  readonly uid?: number | undefined;
   readonly blocks?: KeptBlocks | undefined;
   /** To be called when the content of `blocks` is not needed any more. */
   unpin?: (() => void) | undefined;
@@ -60,7 +61,7 @@ export const newBatch = (): ChangeBatch => ({
 
 export const bodyOf = ({ reliesOn, changes, giveBack, giveBackAll }: ChangeBatch): BatchBody => ({
   reliesOn: [...reliesOn.values()],
-  changes: changes.map(({ time, ops, uploadedAt }) => ({ time, ops: ops as Op[], uploadedAt })),
+  changes: changes.map(({ time, ops, uploadedAt, uid }) => ({ time, ops: ops as Op[], uploadedAt, uid })),
   giveBack,
   ...(giveBackAll && { giveBackAll }),
 });

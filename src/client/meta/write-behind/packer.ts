@@ -140,9 +140,7 @@ function referringTo(
       return { body: { ...body, value: { ...body.value, extents: body.value.extents.map(refer) } } } as Op;
     });
     // Other blocks of the change were uploaded before the pack.
-    return end === start
-      ? change
-      : { time: change.time, ops, uploadedAt: change.uploadedAt ?? pack.uploadedAt };
+    return end === start ? change : { ...change, ops, uploadedAt: change.uploadedAt ?? pack.uploadedAt };
   });
   assert(end === blockLength, 'the extents fill the pack');
   return packed;

@@ -1,5 +1,6 @@
 import { isDirectory } from '../../../base/posix.ts';
 import type { AnsweredChangeSet } from '../../../core/namespace/change-set.ts';
+import { LEVEL } from '../../../core/namespace/level.ts';
 import { lockRequestedBy } from '../../../core/namespace/operations.ts';
 import type { Granted, RecallDelegations } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr, CommitOk, CommitResult, Op } from '../../../gen/ringfs/v1/namespace.ts';
@@ -171,9 +172,10 @@ export class WriteBehind {
     this.locks.moving(changes);
     delegations.files.named(changes.edits.entries);
     const { uploadedAt, blocks } = options;
+    const uid = this.#hooks.level() >= LEVEL.history ? options.uid : undefined;
     const inos = changes.inodes.map(({ attr }) => attr.ino);
     const directories = editedDirectories(changes);
-    log.append({ time, ops: local.ops, uploadedAt, blocks, inos, directories, footprint }, reliesOn);
+    log.append({ time, ops: local.ops, uploadedAt, uid, blocks, inos, directories, footprint }, reliesOn);
     const crowded = delegations.crowded();
     if (crowded.length > 0) void this.#giveBack(crowded);
     return footprint.ok;

@@ -55,6 +55,7 @@ export async function copyRange(
     length,
     clearSuidSgid: caller.uid !== 0,
   });
+  target.writer = caller.uid;
   try {
     // The leader may make the copy wait for a recall of credit, which needs the commit lock.
     const flushed = needsCredit(ctx.core)

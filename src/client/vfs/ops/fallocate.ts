@@ -53,5 +53,6 @@ export async function fallocate(
   const keepSize = (mode & FALLOC_KEEP_SIZE) !== 0;
   const clearSuidSgid = caller.uid !== 0;
   const change = op.fallocate({ ino: state.ino, offset, length, punch, keepSize, clearSuidSgid });
+  state.writer = caller.uid;
   await interruptible(writeBack.flush(state, { extra: [change] }), signal);
 }

@@ -50,7 +50,7 @@ export function nodeOp(
 /** Makes an inode and its name in one commit. */
 export async function makeNode(ctx: VfsContext, node: NewNode): Promise<Attr> {
   const { core, signal } = ctx;
-  const ok = await core.commit([nodeOp(ctx, node)], { signal });
+  const ok = await core.commit([nodeOp(ctx, node)], { signal, uid: ctx.caller.uid });
   const attr = touchedAttr(ok, defined(ok.results[0], 'the result of MakeNode').ino);
   core.kernel.lookedUp(attr.ino);
   return attr;
@@ -71,7 +71,7 @@ export async function link(ctx: VfsContext, ino: Ino, parent: Ino, name: Uint8Ar
   const { core, signal } = ctx;
   checkName(name);
   const commit = async (): Promise<Attr> =>
-    linked(ctx, ino, await core.commit([op.link(ino, parent, name)], { signal }));
+    linked(ctx, ino, await core.commit([op.link(ino, parent, name)], { signal, uid: ctx.caller.uid }));
   const state = core.inodes.get(ino);
   return await (state?.unnamed ? withHandle(ctx, state, commit) : commit());
 }
@@ -119,7 +119,7 @@ async function linked({ core, signal }: VfsContext, ino: Ino, ok: Committed): Pr
 
 /** Commits `ops` only if all names are as expected. Throws FileChanged otherwise. */
 export async function commitExpected(
-  { core, signal }: VfsContext,
+  { core, caller, signal }: VfsContext,
   ops: readonly Op[],
   expected: readonly Expectation[],
   uploads: Pick<CommitOptions, 'uploadedAt'> = {},
@@ -130,7 +130,7 @@ export async function commitExpected(
     if (version !== undefined) preconditions.push({ body: { $case: 'inode', value: { ino, version } } });
   }
   try {
-    return await core.commit(ops, { preconditions, signal, ...uploads });
+    return await core.commit(ops, { preconditions, signal, uid: caller.uid, ...uploads });
   } catch (thrown) {
     throw thrown instanceof PreconditionFailed ? new FileChanged({ cause: thrown }) : thrown;
   }

@@ -106,7 +106,7 @@ function addHandle({ core, caller }: VfsContext, state: InodeState, flags: numbe
     state,
     append: (flags & O_APPEND) !== 0,
     writable: (flags & O_ACCMODE) !== O_RDONLY,
-    unprivileged: caller.uid !== 0,
+    uid: caller.uid,
     readAhead: new ReadAhead(blockSizeBytes, readAheadBlocksMax),
     errorSeen: state.errorSequence,
     locksLost: false,

@@ -28,14 +28,14 @@ export async function rename(ctx: VfsContext, from: Entry, to: Entry, flags: num
     flags: flags & ~RENAME_WHITEOUT,
   });
   if ((flags & RENAME_WHITEOUT) === 0) {
-    await core.commit([move], { signal });
+    await core.commit([move], { signal, uid: ctx.caller.uid });
     return;
   }
   if ((flags & RENAME_EXCHANGE) !== 0) {
     throw new FsError('EINVAL', 'RENAME_EXCHANGE and RENAME_WHITEOUT exclude each other');
   }
   try {
-    await core.commit([move, whiteout(ctx, from)], { signal });
+    await core.commit([move, whiteout(ctx, from)], { signal, uid: ctx.caller.uid });
   } catch (error) {
     // EEXIST means that the old name still exists after the rename. That is so only if both names
     // are links to one file. Then rename(2) does nothing.

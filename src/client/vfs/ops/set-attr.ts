@@ -17,7 +17,7 @@ import { touchedAttr } from './make.ts';
  * committed first or together with it.
  */
 export async function setattr(
-  { core, writeBack, signal }: VfsContext,
+  { core, writeBack, caller, signal }: VfsContext,
   ino: Ino,
   request: SetAttrRequest,
 ): Promise<Attr> {
@@ -33,6 +33,7 @@ export async function setattr(
   const isJudged = (request.uid ?? request.gid) !== undefined && needsCredit(core);
   if (state && isJudged) await interruptible(writeBack.flush(state, { ahead: true }), signal);
   else if (state && (mustFollowData(state, request) || savesRoundTrip(core, state, request))) {
+    state.writer = caller.uid;
     const extra = [op.setAttr(change)];
     const flushed = writeBack.flush(state, { extra, ...(size === undefined ? {} : { truncateTo: size }) });
     await interruptible(flushed, signal);
@@ -40,7 +41,7 @@ export async function setattr(
   }
   const undo = state?.precedeWrites({ mtime: change.mtime, setsMode: change.mode !== undefined });
   try {
-    const ok = await core.commit([op.setAttr(change)], { signal });
+    const ok = await core.commit([op.setAttr(change)], { signal, uid: caller.uid });
     return await core.view(touchedAttr(ok, ino), signal);
   } catch (thrown) {
     undo?.();

@@ -79,7 +79,8 @@ function copyIn(
 ): number {
   const { state } = file;
   const mtime = core.meta.now();
-  const clear = file.unprivileged && withoutSuidSgid(state.attr.mode) !== state.attr.mode;
+  state.writer = file.uid;
+  const clear = file.uid !== 0 && withoutSuidSgid(state.attr.mode) !== state.attr.mode;
   if (append) {
     const end = state.size();
     state.append(data, mtime, clear);

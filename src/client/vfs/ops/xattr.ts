@@ -49,7 +49,7 @@ export async function listxattr({ core, signal }: VfsContext, ino: Ino): Promise
 }
 
 export async function setxattr(
-  { core, signal }: VfsContext,
+  { core, caller, signal }: VfsContext,
   ino: Ino,
   name: Uint8Array,
   value: Uint8Array,
@@ -57,14 +57,18 @@ export async function setxattr(
 ): Promise<void> {
   checkName(name);
   if (value.length > XATTR_VALUE_BYTES_MAX) throw new FsError('E2BIG', 'attribute value');
-  await core.commit([op.setXattr({ ino, name, value, flags, clearSgid })], { signal });
+  await core.commit([op.setXattr({ ino, name, value, flags, clearSgid })], { signal, uid: caller.uid });
 }
 
-export async function removexattr({ core, signal }: VfsContext, ino: Ino, name: Uint8Array): Promise<void> {
+export async function removexattr(
+  { core, caller, signal }: VfsContext,
+  ino: Ino,
+  name: Uint8Array,
+): Promise<void> {
   checkName(name);
   const acl = aclKindOf(name);
   // For every file of a tree, setfacl(1) also removes access lists that do not exist. That needs no
   // commit.
   if (acl !== undefined && !hasAcl(await core.meta.getattr(ino, signal), acl)) return;
-  await core.commit([op.removeXattr(ino, name)], { signal });
+  await core.commit([op.removeXattr(ino, name)], { signal, uid: caller.uid });
 }

@@ -9,6 +9,7 @@ import { checkBlocks, checkChunkIndex } from './content.ts';
 import type { OnFinding } from './finding.ts';
 import { checkGrants } from './grants.ts';
 import { checkPast, checkSnapshots } from './history.ts';
+import { checkJournal } from './journal.ts';
 import { type Scratch, ScratchWriter } from './scratch.ts';
 import { checkSessions } from './sessions.ts';
 import { rowsOf } from './streams.ts';
@@ -44,6 +45,7 @@ export async function checkNamespace(
   await checkSnapshots(source, { pastRows, heldBytes }, onFinding);
   const sessions = await checkSessions(source, scratch, writer, onFinding);
   await checkGrants(source, onFinding);
+  await checkJournal(source, onFinding);
   await checkUsage(source, scratch, writer, onFinding);
   // These rows only have to be decodable.
   for await (const _ of rowsOf(source, TABLE.blockNode, BLOCK_NODE, onFinding));

@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { ChangesPage, ReadChanges } from "./journal.ts";
 import {
   Attr,
   BlockCopy,
@@ -79,6 +80,7 @@ export interface MetaRequest {
     | { $case: "listSnapshots"; value: ListSnapshots }
     | { $case: "changeSnapshots"; value: ChangeSnapshots }
     | { $case: "getGuard"; value: GetGuard }
+    | { $case: "readChanges"; value: ReadChanges }
     | { $case: "getUsage"; value: GetUsage }
     | { $case: "listQuotas"; value: ListQuotas }
     | { $case: "changeQuota"; value: ChangeQuota }
@@ -144,6 +146,7 @@ export interface MetaReply {
     | { $case: "listSnapshots"; value: SnapshotList }
     | { $case: "changeSnapshots"; value: ChangeSnapshotsReply }
     | { $case: "getGuard"; value: GuardReply }
+    | { $case: "readChanges"; value: ChangesPage }
     | { $case: "getUsage"; value: UsageReply }
     | { $case: "listQuotas"; value: QuotaList }
     | { $case: "changeQuota"; value: QuotaStatus }
@@ -1006,6 +1009,9 @@ export const MetaRequest: MessageFns<MetaRequest> = {
       case "getGuard":
         GetGuard.encode(message.body.value, writer.uint32(666).fork()).join();
         break;
+      case "readChanges":
+        ReadChanges.encode(message.body.value, writer.uint32(882).fork()).join();
+        break;
       case "getUsage":
         GetUsage.encode(message.body.value, writer.uint32(962).fork()).join();
         break;
@@ -1270,6 +1276,14 @@ export const MetaRequest: MessageFns<MetaRequest> = {
             message.body = { $case: "getGuard", value: GetGuard.decode(reader, reader.uint32()) };
             continue;
           }
+          case 110: {
+            if (tag !== 882) {
+              break;
+            }
+
+            message.body = { $case: "readChanges", value: ReadChanges.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 120: {
             if (tag !== 962) {
               break;
@@ -1440,6 +1454,9 @@ export const MetaReply: MessageFns<MetaReply> = {
         break;
       case "getGuard":
         GuardReply.encode(message.body.value, writer.uint32(666).fork()).join();
+        break;
+      case "readChanges":
+        ChangesPage.encode(message.body.value, writer.uint32(882).fork()).join();
         break;
       case "getUsage":
         UsageReply.encode(message.body.value, writer.uint32(962).fork()).join();
@@ -1770,6 +1787,14 @@ export const MetaReply: MessageFns<MetaReply> = {
             }
 
             message.body = { $case: "getGuard", value: GuardReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 110: {
+            if (tag !== 882) {
+              break;
+            }
+
+            message.body = { $case: "readChanges", value: ChangesPage.decode(reader, reader.uint32()) };
             continue;
           }
           case 120: {

@@ -410,7 +410,11 @@ export interface Commit {
     | boolean
     | undefined;
   /** The commit is refused with EDQUOT and this reason. Only the leader sets this. Needs level 3. */
-  overQuota?: string | undefined;
+  overQuota?:
+    | string
+    | undefined;
+  /** of the calling process, for the journal; from level 3 on */
+  uid?: number | undefined;
 }
 
 /**
@@ -454,7 +458,11 @@ export interface Change {
   time: Time | undefined;
   ops: Op[];
   /** as in Commit */
-  uploadedAt?: number | undefined;
+  uploadedAt?:
+    | number
+    | undefined;
+  /** as in Commit */
+  uid?: number | undefined;
 }
 
 /** An inode after the commit. */
@@ -642,6 +650,7 @@ export interface Command {
     | { $case: "removeRetention"; value: RemoveRetention }
     | { $case: "notePurge"; value: NotePurge }
     | { $case: "movePack"; value: MovePack }
+    | { $case: "dropJournal"; value: DropJournal }
     | undefined;
 }
 
@@ -718,6 +727,13 @@ export interface Tick {
 
 export interface DropMoments {
   moments: number[];
+}
+
+/** Deletes rows of the journal that are older than all moments. */
+export interface DropJournal {
+  indexes: number[];
+  /** their author rows */
+  sessions: number[];
 }
 
 /** For how long the past of a directory is kept. */
@@ -848,7 +864,11 @@ export interface OpenSession {
   nonce: Uint8Array;
   /** host:pid:mount point, for people */
   client: string;
-  time: Time | undefined;
+  time:
+    | Time
+    | undefined;
+  /** of a client with a key of its own; from level 3 on */
+  keyName?: string | undefined;
 }
 
 /** Gives directories, and from level 2 on regular files, to a session. Those that have gone or belong to a session already are passed over. */
@@ -3640,6 +3660,7 @@ function createBaseCommit(): Commit {
     after: undefined,
     delegatesFiles: undefined,
     overQuota: undefined,
+    uid: undefined,
   };
 }
 
@@ -3674,6 +3695,9 @@ export const Commit: MessageFns<Commit> = {
     }
     if (message.overQuota !== undefined) {
       writer.uint32(322).string(message.overQuota);
+    }
+    if (message.uid !== undefined) {
+      writer.uint32(168).uint32(message.uid);
     }
     return writer;
   },
@@ -3769,6 +3793,14 @@ export const Commit: MessageFns<Commit> = {
             }
 
             message.overQuota = reader.string();
+            continue;
+          }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.uid = reader.uint32();
             continue;
           }
         }
@@ -4045,7 +4077,7 @@ export const Batch: MessageFns<Batch> = {
 };
 
 function createBaseChange(): Change {
-  return { time: undefined, ops: [], uploadedAt: undefined };
+  return { time: undefined, ops: [], uploadedAt: undefined, uid: undefined };
 }
 
 export const Change: MessageFns<Change> = {
@@ -4058,6 +4090,9 @@ export const Change: MessageFns<Change> = {
     }
     if (message.uploadedAt !== undefined) {
       writer.uint32(24).uint64(message.uploadedAt);
+    }
+    if (message.uid !== undefined) {
+      writer.uint32(32).uint32(message.uid);
     }
     return writer;
   },
@@ -4097,6 +4132,14 @@ export const Change: MessageFns<Change> = {
             }
 
             message.uploadedAt = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.uid = reader.uint32();
             continue;
           }
         }
@@ -5381,6 +5424,9 @@ export const Command: MessageFns<Command> = {
       case "movePack":
         MovePack.encode(message.body.value, writer.uint32(458).fork()).join();
         break;
+      case "dropJournal":
+        DropJournal.encode(message.body.value, writer.uint32(402).fork()).join();
+        break;
     }
     return writer;
   },
@@ -5676,6 +5722,14 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "movePack", value: MovePack.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 50: {
+            if (tag !== 402) {
+              break;
+            }
+
+            message.body = { $case: "dropJournal", value: DropJournal.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -6272,6 +6326,91 @@ export const DropMoments: MessageFns<DropMoments> = {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
                 message.moments.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDropJournal(): DropJournal {
+  return { indexes: [], sessions: [] };
+}
+
+export const DropJournal: MessageFns<DropJournal> = {
+  encode(message: DropJournal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.indexes.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.indexes) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.sessions.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.sessions) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DropJournal {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDropJournal();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.indexes.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.indexes.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 2: {
+            if (tag === 16) {
+              message.sessions.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.sessions.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -7315,7 +7454,7 @@ export const StateVerdict: MessageFns<StateVerdict> = {
 };
 
 function createBaseOpenSession(): OpenSession {
-  return { nonce: new Uint8Array(0), client: "", time: undefined };
+  return { nonce: new Uint8Array(0), client: "", time: undefined, keyName: undefined };
 }
 
 export const OpenSession: MessageFns<OpenSession> = {
@@ -7328,6 +7467,9 @@ export const OpenSession: MessageFns<OpenSession> = {
     }
     if (message.time !== undefined) {
       Time.encode(message.time, writer.uint32(26).fork()).join();
+    }
+    if (message.keyName !== undefined) {
+      writer.uint32(34).string(message.keyName);
     }
     return writer;
   },
@@ -7367,6 +7509,14 @@ export const OpenSession: MessageFns<OpenSession> = {
             }
 
             message.time = Time.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.keyName = reader.string();
             continue;
           }
         }

@@ -155,6 +155,8 @@ export interface SessionRow {
   version: number;
   /** bit b is set if bucket b of the session's locked inodes has a row */
   lockBuckets: number;
+  /** as in OpenSession */
+  keyName?: string | undefined;
 }
 
 export interface NonceRow {
@@ -253,6 +255,8 @@ export interface HistoryRow {
     | undefined;
   /** the times of the moments from this index on never go back */
   orderedFrom: number;
+  /** keys and values of the journal rows and the author rows */
+  journalBytes?: number | undefined;
 }
 
 export interface RetentionsRow {
@@ -265,6 +269,12 @@ export interface Stamp {
   born: number;
   /** inodes only: the moment for which the inode was copied last */
   kept: number;
+  /** Inodes only: commit index of the last event in the journal that stands for later changes too. */
+  noted?:
+    | number
+    | undefined;
+  /** that event does not stand for the content */
+  notedAttributes?: boolean | undefined;
 }
 
 /** A reference of the past of one file to a block. */
@@ -1151,6 +1161,7 @@ function createBaseSessionRow(): SessionRow {
     nextSequence: 0,
     version: 0,
     lockBuckets: 0,
+    keyName: undefined,
   };
 }
 
@@ -1176,6 +1187,9 @@ export const SessionRow: MessageFns<SessionRow> = {
     }
     if (message.lockBuckets !== 0) {
       writer.uint32(80).uint32(message.lockBuckets);
+    }
+    if (message.keyName !== undefined) {
+      writer.uint32(90).string(message.keyName);
     }
     return writer;
   },
@@ -1247,6 +1261,14 @@ export const SessionRow: MessageFns<SessionRow> = {
             }
 
             message.lockBuckets = reader.uint32();
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.keyName = reader.string();
             continue;
           }
         }
@@ -1895,6 +1917,7 @@ function createBaseHistoryRow(): HistoryRow {
     moments: 0,
     newest: undefined,
     orderedFrom: 0,
+    journalBytes: undefined,
   };
 }
 
@@ -1929,6 +1952,9 @@ export const HistoryRow: MessageFns<HistoryRow> = {
     }
     if (message.orderedFrom !== 0) {
       writer.uint32(80).uint64(message.orderedFrom);
+    }
+    if (message.journalBytes !== undefined) {
+      writer.uint32(160).uint64(message.journalBytes);
     }
     return writer;
   },
@@ -2026,6 +2052,14 @@ export const HistoryRow: MessageFns<HistoryRow> = {
             message.orderedFrom = longToNumber(reader.uint64());
             continue;
           }
+          case 20: {
+            if (tag !== 160) {
+              break;
+            }
+
+            message.journalBytes = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2086,7 +2120,7 @@ export const RetentionsRow: MessageFns<RetentionsRow> = {
 };
 
 function createBaseStamp(): Stamp {
-  return { born: 0, kept: 0 };
+  return { born: 0, kept: 0, noted: undefined, notedAttributes: undefined };
 }
 
 export const Stamp: MessageFns<Stamp> = {
@@ -2096,6 +2130,12 @@ export const Stamp: MessageFns<Stamp> = {
     }
     if (message.kept !== 0) {
       writer.uint32(808).uint64(message.kept);
+    }
+    if (message.noted !== undefined) {
+      writer.uint32(880).uint64(message.noted);
+    }
+    if (message.notedAttributes !== undefined) {
+      writer.uint32(888).bool(message.notedAttributes);
     }
     return writer;
   },
@@ -2127,6 +2167,22 @@ export const Stamp: MessageFns<Stamp> = {
             }
 
             message.kept = longToNumber(reader.uint64());
+            continue;
+          }
+          case 110: {
+            if (tag !== 880) {
+              break;
+            }
+
+            message.noted = longToNumber(reader.uint64());
+            continue;
+          }
+          case 111: {
+            if (tag !== 888) {
+              break;
+            }
+
+            message.notedAttributes = reader.bool();
             continue;
           }
         }

@@ -50,6 +50,8 @@ export interface UnsentChange {
   copied: Chunk[];
   ok: CommitOk | undefined;
   underLock: boolean;
+  /** as in Commit */
+  uid?: number | undefined;
 }
 
 export interface UnsentName {
@@ -231,6 +233,7 @@ function createBaseUnsentChange(): UnsentChange {
     copied: [],
     ok: undefined,
     underLock: false,
+    uid: undefined,
   };
 }
 
@@ -268,6 +271,9 @@ export const UnsentChange: MessageFns<UnsentChange> = {
     }
     if (message.underLock !== false) {
       writer.uint32(88).bool(message.underLock);
+    }
+    if (message.uid !== undefined) {
+      writer.uint32(96).uint32(message.uid);
     }
     return writer;
   },
@@ -371,6 +377,14 @@ export const UnsentChange: MessageFns<UnsentChange> = {
             }
 
             message.underLock = reader.bool();
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.uid = reader.uint32();
             continue;
           }
         }

@@ -2,6 +2,7 @@ import { equalBytes } from '../../../base/bytes.ts';
 import { errnoName, FsError } from '../../../base/errno.ts';
 import { SESSION_NONCE_BYTES, SESSION_TTL_MS } from '../../../base/limits.ts';
 import { type Mismatch, relationOf, stampOf } from '../../../core/namespace/identity.ts';
+import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
 import type { Principal } from '../../../core/rules/access.ts';
 import type { Hello, HelloReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
@@ -121,10 +122,12 @@ async function openSession(
   if (hello.nonce.length !== SESSION_NONCE_BYTES) {
     throw new FsError('EINVAL', `a nonce has ${SESSION_NONCE_BYTES} bytes`);
   }
+  const hasKey = principal?.role === 'client' && levelOf(await ctx.cluster()) >= LEVEL.history;
+  const key = hasKey && { keyName: principal.name };
   ctx.lead.sessions.checkRoom(principal);
   const { outcome } = await proposeCommand(ctx.replica, {
     $case: 'openSession',
-    value: { nonce: hello.nonce, client: hello.client, time: clusterTime(ctx.timers) },
+    value: { nonce: hello.nonce, client: hello.client, time: clusterTime(ctx.timers), ...key },
   });
   const body = outcome.result.body;
   if (body?.$case === 'rejected') throw new FsError(errnoName(body.value.errno), body.value.detail);

@@ -23,6 +23,7 @@ import { listXattr } from './list-xattr.ts';
 import { lockWait } from './lock-wait.ts';
 import { lookup } from './lookup.ts';
 import { readAt } from './read-at.ts';
+import { readChanges } from './read-changes.ts';
 import { readDir } from './read-dir.ts';
 import { readPoint } from './read-point.ts';
 import { reconcileBlocks } from './reconcile-blocks.ts';
@@ -79,6 +80,7 @@ const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: 
   readAt: { needs: 'session', run: readAt },
   listSnapshots: { needs: 'session', run: listSnapshots },
   getGuard: { needs: 'session', run: getGuard },
+  readChanges: { needs: 'session', run: readChanges },
   changeSnapshots: { needs: 'session', run: changeSnapshots },
   getUsage: { needs: 'session', run: getUsage },
   listQuotas: { needs: 'session', run: listQuotas },

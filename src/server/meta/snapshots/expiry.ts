@@ -4,6 +4,7 @@ import { readCluster } from '../../../core/namespace/read.ts';
 import { type Shortage, shortageOf } from '../../../core/space/history.ts';
 import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
 import type { HistoryRow } from '../../../gen/ringfs/v1/rows.ts';
+import type { Pruner } from '../journal/pruner.ts';
 import { availableBytes } from '../leader/capacity.ts';
 import {
   EXPIRY_CHECK_MS,
@@ -24,6 +25,7 @@ export interface ExpiryComponents extends ChoreComponents {
   readonly catalog: Catalog;
   readonly ticker: Ticker;
   readonly sweeper: Sweeper;
+  readonly pruner: Pruner;
   readonly nodes: () => Promise<readonly BlockNodeState[]>;
   readonly roomBytes: () => number;
 }
@@ -98,7 +100,7 @@ export class Expiry {
       { moments: dropped, keptSeconds: Math.floor(keepMs / 1000) },
       'history gives way: space is short',
     );
-    await sweeper.sweepNow();
+    await Promise.all([sweeper.sweepNow(), this.#c.pruner.wake()]);
     const freed = Math.max(0, totals.heldBytes - (await catalog.read()).totals.heldBytes);
     this.#freeing = { bytes: this.#freeing.bytes + freed, untilMs: timers.nowMs() + HISTORY_FREEING_MS };
   }
@@ -123,7 +125,10 @@ export class Expiry {
     for (let dropped = 0; ; ) {
       const moments = (await listMoments(replica.state, range)).map((moment) => moment.index);
       signal.throwIfAborted();
-      if (moments.length === 0) return dropped;
+      if (moments.length === 0) {
+        if (dropped > 0) void this.#c.pruner.wake();
+        return dropped;
+      }
       dropped += (await proposeCommand(replica, { $case: 'dropMoments', value: { moments } })).outcome.value;
     }
   }

@@ -10,6 +10,8 @@ import type { Command, DeleteSnapshot, Schedule, Snapshot } from '../../../gen/r
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { directoryAt } from '../directory-at.ts';
+import { Pruner } from '../journal/pruner.ts';
+import { Watches } from '../journal/watches.ts';
 import type { DelegationTable } from '../leader/delegation-table.ts';
 import { flushHolders } from '../leader/flush-holders.ts';
 import type { LeaseTable } from '../leader/leases.ts';
@@ -60,6 +62,8 @@ export class Snapshots {
   readonly ticker: Ticker;
   readonly history: History;
   readonly purge: Purge;
+  readonly watches: Watches;
+  readonly pruner: Pruner;
   readonly #c: SnapshotsComponents;
   /** A request that is sent again joins the first one, which may wait for a silent mount. */
   readonly #taking = new Map<string, Promise<Snapshot>>();
@@ -74,12 +78,16 @@ export class Snapshots {
     this.scopes = new Scopes(replica.state);
     const roomBytes = (): number => lead.space.roomBytes;
     const shared = { ...components, signal: lead.signal, catalog: this.catalog, roomBytes };
-    this.ticker = new Ticker({ ...shared, noticedIndex: () => lead.noticedIndex });
+    const onTick = (): void => this.watches.ticked();
+    this.ticker = new Ticker({ ...shared, noticedIndex: () => lead.noticedIndex, onTick });
+    this.watches = new Watches({ ...shared, ticker: this.ticker });
+    this.pruner = new Pruner(shared);
     this.sweeper = new Sweeper({ ...shared, scopes: this.scopes, ticker: this.ticker });
     this.history = new History({
       ...shared,
       ticker: this.ticker,
       sweeper: this.sweeper,
+      pruner: this.pruner,
       prepareChange: () => this.#checkLevel(LEVEL.history, 'history needs').then(() => flushHolders(this.#c)),
     });
     this.purge = new Purge({
@@ -97,6 +105,7 @@ export class Snapshots {
 
   start(): void {
     this.sweeper.wake();
+    void this.pruner.wake();
     void this.scheduler.wake();
   }
 

@@ -81,9 +81,9 @@ export class Sweeper {
   }
 
   /** An estimate of the bytes in the rows that history keeps. */
-  historyBytes({ pastRows, moments }: HistoryRow): number {
-    if (moments === 0) return 0;
-    return this.#left.historyBytes + Math.max(0, pastRows - this.#left.rows) * PAST_ROW_BYTES;
+  historyBytes({ pastRows, moments, journalBytes = 0 }: HistoryRow): number {
+    if (moments === 0) return journalBytes;
+    return journalBytes + this.#left.historyBytes + Math.max(0, pastRows - this.#left.rows) * PAST_ROW_BYTES;
   }
 
   async #consider(): Promise<boolean> {

@@ -9,6 +9,8 @@ export interface TickerComponents extends ChoreComponents {
   readonly replica: Replica;
   /** The last command for which `changed` has been called if it changed the tree. */
   readonly noticedIndex: () => number;
+  /** Called when reads see a new moment. */
+  readonly onTick: () => void;
   /** For more metadata. */
   readonly roomBytes: () => number;
 }
@@ -103,7 +105,7 @@ export class Ticker {
     const quiet = { quietIndex: noticedIndex(), quietSince: lastTime };
     const value = { time: timers.wallTime(), elapsedMs: this.elapsedMs(), ...quiet };
     this.#newest = proposeCommand(replica, { $case: 'tick', value }).then(({ outcome }) => outcome.value);
-    this.#newest.catch((error: unknown) => {
+    this.#newest.then(this.#c.onTick, (error: unknown) => {
       if (!isTransient(error)) logger.error({ err: error }, 'a moment of history was not made');
       this.changed();
     });

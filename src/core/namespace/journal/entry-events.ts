@@ -1,0 +1,65 @@
+import { EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
+import { EventKind, type JournalEvent } from '../../../gen/ringfs/v1/journal.ts';
+import type { Dentry, EntryEdit } from '../../../gen/ringfs/v1/namespace.ts';
+
+const NO_DIRECTORIES: JournalEvent['directories'] = [];
+
+/** An event without a name. */
+export const newEvent = (kind: EventKind, ino: number, type: number, uid?: number): JournalEvent => ({
+  kind,
+  ino,
+  type,
+  parent: 0,
+  name: EMPTY_BYTES,
+  fromParent: 0,
+  fromName: EMPTY_BYTES,
+  replaced: 0,
+  replacedType: 0,
+  directories: NO_DIRECTORIES,
+  uid,
+});
+
+/**
+ * The events for the entry edits of one change. Two edits that follow each other can be one event,
+ * whichever operations have made them.
+ */
+export function entryEvents(edits: readonly EntryEdit[], uid: number | undefined): JournalEvent[] {
+  const events: JournalEvent[] = [];
+  const add = (
+    kind: EventKind,
+    at: EntryEdit,
+    subject: Dentry,
+    replaced?: Dentry,
+    from?: EntryEdit,
+  ): void => {
+    const event = newEvent(kind, subject.ino, subject.type, uid);
+    event.parent = at.parent;
+    event.name = at.name;
+    event.fromParent = from?.parent ?? 0;
+    event.fromName = from?.name ?? EMPTY_BYTES;
+    event.replaced = replaced?.ino ?? 0;
+    event.replacedType = replaced?.type ?? 0;
+    events.push(event);
+  };
+  for (let at = 0; at < edits.length; at++) {
+    const edit = edits[at]!;
+    const next = edits[at + 1];
+    const { before, after } = edit;
+    if (before !== undefined && after === undefined && next?.after !== undefined && isSameName(edit, next)) {
+      if (before.ino !== next.after.ino) add(EventKind.ADD, next, next.after, before);
+      at++;
+    } else if (before !== undefined && next?.after?.ino === before.ino && isGivenBack(edit, next)) {
+      add(after === undefined ? EventKind.MOVE : EventKind.EXCHANGE, next, before, next.before, edit);
+      at++;
+    } else if (after !== undefined) add(EventKind.ADD, edit, after, before);
+    else if (before !== undefined) add(EventKind.REMOVE, edit, before);
+  }
+  return events;
+}
+
+const isSameName = (a: EntryEdit, b: EntryEdit): boolean =>
+  a.parent === b.parent && equalBytes(a.name, b.name);
+
+/** The first name is left empty, or gets what the second one had. */
+const isGivenBack = ({ after }: EntryEdit, { before }: EntryEdit): boolean =>
+  after === undefined || after.ino === before?.ino;

@@ -1,0 +1,44 @@
+import type { DropJournal } from '../../../gen/ringfs/v1/namespace.ts';
+import type { SessionRow } from '../../../gen/ringfs/v1/rows.ts';
+import { historyOf } from '../history/totals.ts';
+import { done } from '../outcome.ts';
+import { AUTHOR } from '../rows.ts';
+import type { ApplyOutcome, Rows } from '../types.ts';
+import { authorKey, journalKey } from './keys.ts';
+import { addToJournal, isJournaling } from './totals.ts';
+
+/** Keeps the name of a session that ends, if journal rows may refer to it. */
+export function keepAuthor(rows: Rows, session: number, row: SessionRow): void {
+  if (row.nextSequence === 1 || !isJournaling(historyOf(rows))) return;
+  const key = authorKey(session);
+  const value = AUTHOR.encode({ client: row.client, keyName: row.keyName ?? '', last: row.version });
+  rows.knownAbsent(key);
+  rows.put(key, value);
+  addToJournal(rows, key.length + value.length);
+}
+
+/**
+ * Deletes rows of the journal. The value is their number.
+ *
+ * The leader has found them older than all moments. That stays true, because a new moment is later.
+ */
+export function dropJournal(rows: Rows, index: number, command: DropJournal): ApplyOutcome {
+  const keys = droppedKeys(command);
+  rows.require(keys);
+  let count = 0;
+  let bytes = 0;
+  for (const key of keys) {
+    const value = rows.get(key);
+    if (value === undefined) continue;
+    rows.del(key);
+    count++;
+    bytes += key.length + value.length;
+  }
+  if (count > 0) addToJournal(rows, -bytes);
+  return done(index, count);
+}
+
+export const droppedKeys = ({ indexes, sessions }: DropJournal): Uint8Array[] => [
+  ...indexes.map(journalKey),
+  ...sessions.map(authorKey),
+];

@@ -1,0 +1,13 @@
+import type { ChangesPage, ReadChanges } from '../../../gen/ringfs/v1/journal.ts';
+import type { SessionContext } from '../context.ts';
+
+/** One page of the changes of a path. It may wait for them. */
+export async function readChanges(ctx: SessionContext, request: ReadChanges): Promise<ChangesPage> {
+  const { replica, lead, rights } = ctx;
+  await replica.readBarrier();
+  const page = await lead.snapshots.watches.read(request, rights);
+  // A reader may look at a changed file through another client, whose cache must be recalled.
+  if (page.changes.length > 0) await Promise.all([lead.leases.allSettled(0), lead.gracePeriod.wait()]);
+  lead.check();
+  return page;
+}

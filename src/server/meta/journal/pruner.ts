@@ -1,0 +1,53 @@
+import { readHistory } from '../../../core/namespace/history/read.ts';
+import { expiredRows } from '../../../core/namespace/journal/expired.ts';
+import { proposeCommand } from '../propose.ts';
+import type { Replica } from '../replica.ts';
+import { Chore, type ChoreComponents } from '../snapshots/chore.ts';
+
+/** After a failure. Otherwise only dropped moments begin a pass. */
+const RETRY_MS = 10_000;
+/** After each command it pauses so many times as long, and leaves the log to the clients. */
+const PAUSE_FACTOR = 2;
+
+export interface PrunerComponents extends ChoreComponents {
+  readonly replica: Replica;
+}
+
+/** Deletes the rows of the journal that are older than all moments. */
+export class Pruner {
+  readonly #c: PrunerComponents;
+  readonly #chore: Chore;
+  /** No row is below this index. A scan from the start would pass all deleted keys. */
+  #prunedUpTo = 0;
+
+  constructor(components: PrunerComponents) {
+    this.#c = components;
+    this.#chore = new Chore(components, {
+      intervalMs: RETRY_MS,
+      failure: 'old rows of the journal could not be removed',
+      run: () => this.#prune().then(() => false),
+    });
+  }
+
+  /** Resolves after a pass that has begun after the call. Never rejects. */
+  wake(): Promise<void> {
+    return this.#chore.wake();
+  }
+
+  async #prune(): Promise<void> {
+    const { replica, timers, signal } = this.#c;
+    if (((await readHistory(replica.state)).journalBytes ?? 0) === 0) return;
+    const commands = expiredRows(replica.state, replica.appliedIndex(), this.#prunedUpTo);
+    for (;;) {
+      const startMs = timers.nowMs();
+      const { done, value } = await commands.next();
+      signal.throwIfAborted();
+      if (done === true) {
+        this.#prunedUpTo = value;
+        return;
+      }
+      await proposeCommand(replica, { $case: 'dropJournal', value });
+      await timers.sleep(Math.min(PAUSE_FACTOR * (timers.nowMs() - startMs), RETRY_MS), signal);
+    }
+  }
+}
