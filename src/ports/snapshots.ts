@@ -1,4 +1,5 @@
 import type { Ino } from '../base/ids.ts';
+import type { TimeSpan } from '../gen/ringfs/v1/meta.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from './meta-service.ts';
 
@@ -24,12 +25,17 @@ export interface SnapshotFilter {
   readonly ino?: Ino | undefined;
 }
 
+export interface PastOfDirectory {
+  readonly snapshots: readonly Snapshot[];
+  /** The times that history has. Undefined: the cluster keeps none. */
+  readonly kept?: TimeSpan | undefined;
+}
+
 /** The snapshots that a client may read. Every method throws FsError. */
 export interface SnapshotService {
   /** By name. Empty if the servers are of a release without snapshots. */
   list(filter?: SnapshotFilter, signal?: AbortSignal): Promise<readonly Snapshot[]>;
-  /** Whether a snapshot or history has this directory. */
-  hasPast(directory: Ino, signal?: AbortSignal): Promise<boolean>;
+  pastOf(directory: Ino, signal?: AbortSignal): Promise<PastOfDirectory>;
   open(snapshot: Snapshot): PastService;
   /** The number that an inode of the present has in snapshots. */
   numberOf(ino: Ino): Ino;

@@ -47,7 +47,10 @@ class Mount {
     before: (mount: Mount) => Op[] = () => [],
   ): Promise<void> {
     const mount = new Mount();
-    await mount.cluster.timers.resolve(mount.#fill(before).then(() => test(mount)));
+    await mount.cluster.timers.resolve(
+      mount.#fill(before).then(() => test(mount)),
+      700_000,
+    );
   }
 
   async #fill(before: (mount: Mount) => Op[]): Promise<void> {
@@ -114,6 +117,37 @@ describe('.snapshots', () => {
       await assert.rejects(mount.stat('a/d/.snapshots/none'), { code: 'ENOENT' });
       const real = await mount.made(op.mkdir(mount.inos.d, '.snapshots'));
       assert.equal((await mount.stat('a/d/.snapshots')).ino, real);
+    }));
+
+  it('lists times of history since the directory was made, and has each of them', () =>
+    Mount.run(async (mount) => {
+      await mount.meta.snapshots.changeRetention({ path: '/', keepSeconds: 86_400, force: false });
+      const listed = async (path: string) => {
+        const ino = (await mount.stat(`${path}/.snapshots`)).ino as Ino;
+        const entries = await mount.fs.readdir(ROOT, ino, await mount.fs.opendir(ROOT, ino), 2, 99, false);
+        return entries.map(({ name }) => text(name));
+      };
+      await mount.cluster.timers.sleep(600_000);
+      await mount.made(op.mkdir(ROOT_INO, 'young'));
+      assert.deepEqual(await listed('young'), []);
+      const [time, ...more] = await listed('a');
+      assert.deepEqual(more, []);
+      assert.match(time!, /^\d{4}-\d\d-\d\dT\d\d\.\d0Z$/);
+      assert.equal(await mount.read(`a/.snapshots/${time}/d/f`, USER), 'old');
+    }));
+
+  it('keeps the moment of a relative time while that is used', () =>
+    Mount.run(async (mount) => {
+      const { timers } = mount.cluster;
+      await mount.meta.snapshots.changeRetention({ path: '/', keepSeconds: 86_400, force: false });
+      await timers.sleep(5_000);
+      await mount.made(op.write(mount.inos.f, [op.inline(0, 'new')]));
+      const texts: string[] = [];
+      for (const pauseMs of [0, 6_000, 6_000, 11_000]) {
+        await timers.sleep(pauseMs);
+        texts.push(await mount.read('a/.snapshots/-2s/d/f', USER));
+      }
+      assert.deepEqual(texts, ['old', 'old', 'old', 'new']);
     }));
 
   it('frees a snapshot when the kernel has forgotten its inodes', () =>

@@ -14,7 +14,12 @@ import type {
   SnapshotList,
 } from '../../../gen/ringfs/v1/meta.ts';
 import type { Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
-import type { PastService, SnapshotFilter, SnapshotService } from '../../../ports/snapshots.ts';
+import type {
+  PastOfDirectory,
+  PastService,
+  SnapshotFilter,
+  SnapshotService,
+} from '../../../ports/snapshots.ts';
 import type { ClientState } from '../client-state.ts';
 import { isUnknownRequest, withoutRepeatedCode } from '../connection/request-errors.ts';
 import { PastTree } from './past-tree.ts';
@@ -66,9 +71,8 @@ export class SnapshotClient implements SnapshotService {
     throw new FsError('EOPNOTSUPP', 'this key has a path, or the leader is of a RingFS without history');
   }
 
-  async hasPast(ino: Ino, signal?: AbortSignal): Promise<boolean> {
-    const { snapshots, keepsHistory } = await this.overview({ ino }, signal);
-    return keepsHistory === true || snapshots.length > 0;
+  pastOf(ino: Ino, signal?: AbortSignal): Promise<PastOfDirectory> {
+    return this.overview({ ino }, signal);
   }
 
   /** A snapshot by its name, or a moment of history by a time or `@INDEX`. Throws ENOENT. */

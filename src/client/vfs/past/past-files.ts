@@ -89,7 +89,8 @@ export class PastFiles {
   async enter(ctx: OpContext, parent: Ino): Promise<Attr> {
     const attr = await this.#c.present.getattr(ctx, parent);
     const directory = attr.ino as Ino;
-    if (!(await this.#c.snapshots.hasPast(directory, ctx.signal))) throw new FsError('ENOENT');
+    const { snapshots, kept } = await this.#c.snapshots.pastOf(directory, ctx.signal);
+    if (snapshots.length === 0 && kept === undefined) throw new FsError('ENOENT');
     const key = `${directory}`;
     const place = this.#places.get(key) ?? { key, directory };
     return this.#referred(place, this.#listAttr(place, attr));
@@ -151,12 +152,12 @@ export class PastFiles {
       const { files } = await this.#admit(ctx, place, ino);
       return this.#add({ files, ino, handle: await files.opendir(ctx, ino) });
     }
-    const snapshots = await this.#c.snapshots.list({ ino: place.directory }, ctx.signal);
+    const names = await this.#names.list(await this.#c.present.getattr(ctx, place.directory), ctx);
     if (this.#openLists >= OPEN_LISTS_MAX) {
       throw new FsError('ENFILE', 'too many lists of snapshots are open');
     }
     this.#openLists++;
-    return this.#add({ names: ['.', '..', ...snapshots.map(({ name }) => name)] });
+    return this.#add({ names: ['.', '..', ...names] });
   }
 
   /** The file system of an open file or directory, and its inode and handle there. */

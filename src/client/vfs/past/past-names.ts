@@ -1,6 +1,8 @@
+import { DAY, HOUR } from '../../../base/duration.ts';
 import type { Ino } from '../../../base/ids.ts';
+import { utcText } from '../../../base/instant.ts';
 import { LruMap } from '../../../base/lru-map.ts';
-import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { OpContext } from '../../../ports/file-system.ts';
 import type { SnapshotService } from '../../../ports/snapshots.ts';
@@ -8,6 +10,15 @@ import type { SnapshotService } from '../../../ports/snapshots.ts';
 /** A relative time keeps its moment until it has not been used for this long. */
 const HELD_MS = 10_000;
 const HELD_NAMES_MAX = 256;
+
+/** Listed times: their distance in seconds, and their number. */
+const LISTED = [
+  [600, 6],
+  [HOUR, 24],
+  [DAY, 366],
+] as const;
+/** A new directory is in a moment after this time. */
+const BIRTH_SECONDS = 5;
 
 interface Held {
   /** The name `@INDEX` of the moment. */
@@ -27,6 +38,20 @@ export class PastNames {
   constructor(snapshots: SnapshotService, clock: Clock) {
     this.#snapshots = snapshots;
     this.#clock = clock;
+  }
+
+  /** The snapshots of a directory, and the times of history that have all its files. */
+  async list({ ino, btimeSec }: Attr, { signal }: OpContext): Promise<string[]> {
+    const { snapshots, kept } = await this.#snapshots.pastOf(ino as Ino, signal);
+    const names = new Set(snapshots.map(({ name }) => name));
+    const fromSec = Math.max(kept?.fromSec ?? Number.POSITIVE_INFINITY, btimeSec + BIRTH_SECONDS);
+    for (const [step, count] of LISTED) {
+      const last = Math.floor((kept?.toSec ?? 0) / step) * step;
+      for (let sec = last; sec >= fromSec && sec > last - count * step; sec -= step) {
+        names.add(`${utcText({ sec }).slice(0, 16).replace(':', '.')}Z`);
+      }
+    }
+    return [...names];
   }
 
   /** Undefined: no such snapshot has the directory. Throws FsError. */

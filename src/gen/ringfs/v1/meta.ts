@@ -796,8 +796,13 @@ export interface SnapshotList {
   history?:
     | HistoryStatus
     | undefined;
-  /** this one is in every page, and for every client */
-  keepsHistory?: boolean | undefined;
+  /** with `ino` and without `name`: the times that this client may name; absent: no history */
+  kept?: TimeSpan | undefined;
+}
+
+export interface TimeSpan {
+  fromSec: number;
+  toSec: number;
 }
 
 export interface HistoryStatus {
@@ -6568,15 +6573,7 @@ export const ListSnapshots: MessageFns<ListSnapshots> = {
 };
 
 function createBaseSnapshotList(): SnapshotList {
-  return {
-    snapshots: [],
-    end: false,
-    schedules: [],
-    pastRows: 0,
-    heldBytes: 0,
-    history: undefined,
-    keepsHistory: undefined,
-  };
+  return { snapshots: [], end: false, schedules: [], pastRows: 0, heldBytes: 0, history: undefined, kept: undefined };
 }
 
 export const SnapshotList: MessageFns<SnapshotList> = {
@@ -6599,8 +6596,8 @@ export const SnapshotList: MessageFns<SnapshotList> = {
     if (message.history !== undefined) {
       HistoryStatus.encode(message.history, writer.uint32(50).fork()).join();
     }
-    if (message.keepsHistory !== undefined) {
-      writer.uint32(56).bool(message.keepsHistory);
+    if (message.kept !== undefined) {
+      TimeSpan.encode(message.kept, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -6667,11 +6664,68 @@ export const SnapshotList: MessageFns<SnapshotList> = {
             continue;
           }
           case 7: {
-            if (tag !== 56) {
+            if (tag !== 58) {
               break;
             }
 
-            message.keepsHistory = reader.bool();
+            message.kept = TimeSpan.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseTimeSpan(): TimeSpan {
+  return { fromSec: 0, toSec: 0 };
+}
+
+export const TimeSpan: MessageFns<TimeSpan> = {
+  encode(message: TimeSpan, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.fromSec !== 0) {
+      writer.uint32(8).int64(message.fromSec);
+    }
+    if (message.toSec !== 0) {
+      writer.uint32(16).int64(message.toSec);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TimeSpan {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTimeSpan();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.fromSec = longToNumber(reader.int64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.toSec = longToNumber(reader.int64());
             continue;
           }
         }

@@ -2,7 +2,7 @@ import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { snapshotOfMoment } from '../../../core/namespace/history/moments.ts';
 import { parseWhen } from '../../../core/namespace/history/when.ts';
-import type { ListSnapshots, SnapshotList } from '../../../gen/ringfs/v1/meta.ts';
+import type { ListSnapshots, SnapshotList, TimeSpan } from '../../../gen/ringfs/v1/meta.ts';
 import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
 import { SNAPSHOTS_PER_REPLY_MAX } from '../limits.ts';
@@ -31,11 +31,12 @@ export async function listSnapshots(ctx: SessionContext, request: ListSnapshots)
     if (shown === undefined) throw new FsError('ENOENT', 'that moment is before this key or this directory');
     snapshots.push(shown);
   }
+  const isOfDirectory = request.ino !== undefined && request.name === undefined;
+  const kept = isOfDirectory && totals.keepSeconds > 0 ? await keptFor(ctx) : undefined;
   lead.check();
-  const keepsHistory = totals.keepSeconds > 0;
   const isPlain = request.after === '' && request.name === undefined && request.ino === undefined;
   if (!isPlain || rights?.subtree !== undefined) {
-    return { snapshots, end, keepsHistory, schedules: [], pastRows: 0, heldBytes: 0 };
+    return { snapshots, end, kept, schedules: [], pastRows: 0, heldBytes: 0 };
   }
   return {
     snapshots,
@@ -44,8 +45,14 @@ export async function listSnapshots(ctx: SessionContext, request: ListSnapshots)
     pastRows: totals.pastRows,
     heldBytes: totals.heldBytes,
     history: await lead.history.status(),
-    keepsHistory,
   };
+}
+
+async function keptFor({ lead, rights }: SessionContext): Promise<TimeSpan> {
+  const { fromSec, toSec } = await lead.history.span();
+  const addedSec = rights?.subtree === undefined ? 0 : (rights.added?.sec ?? 0);
+  // The first moment of a client comes within a second of its key.
+  return { fromSec: Math.max(fromSec, addedSec + 3), toSec };
 }
 
 /** A client with a path learns nothing of what is outside. */

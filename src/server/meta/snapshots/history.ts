@@ -5,7 +5,7 @@ import { momentAfter, momentAt, readMoment } from '../../../core/namespace/histo
 import { readHistory } from '../../../core/namespace/history/read.ts';
 import type { When } from '../../../core/namespace/history/when.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
-import type { ChangeRetention, HistoryStatus } from '../../../gen/ringfs/v1/meta.ts';
+import type { ChangeRetention, HistoryStatus, TimeSpan } from '../../../gen/ringfs/v1/meta.ts';
 import type { Moment, Retention } from '../../../gen/ringfs/v1/namespace.ts';
 import { directoryAt } from '../directory-at.ts';
 import { CLOCK_SKEW_MS_MAX } from '../limits.ts';
@@ -58,6 +58,12 @@ export class History {
     const { newest } = await readHistory(replica.state);
     if (newest?.time === undefined || !isBefore(time, newest.time)) await this.cut();
     return (await momentAt(replica.state, time)) ?? (await this.#notKept('that time is not kept'));
+  }
+
+  /** The whole seconds that name a moment. None if `fromSec` is after `toSec`. */
+  async span(): Promise<TimeSpan> {
+    const toSec = this.#c.timers.wallTime().sec;
+    return { fromSec: ((await this.#oldestByTime())?.time?.sec ?? toSec) + 1, toSec };
   }
 
   async status(): Promise<HistoryStatus> {
@@ -123,9 +129,13 @@ export class History {
     return 0;
   }
 
-  async #notKept(problem: string): Promise<never> {
+  async #oldestByTime(): Promise<Moment | undefined> {
     const { state } = this.#c.replica;
-    const oldest = await momentAfter(state, Math.max(0, (await readHistory(state)).orderedFrom - 1));
+    return await momentAfter(state, Math.max(0, (await readHistory(state)).orderedFrom - 1));
+  }
+
+  async #notKept(problem: string): Promise<never> {
+    const oldest = await this.#oldestByTime();
     if (oldest?.time === undefined) {
       throw new FsError('ENOENT', 'the cluster keeps no history');
     }

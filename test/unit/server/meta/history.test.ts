@@ -228,7 +228,7 @@ describe('history', () => {
       await site.made(op.mkfile(ROOT_INO, 'f'));
       await assert.rejects(site.retain('/', DAY), { code: 'EOPNOTSUPP', message: /cluster upgrade/ });
       await assert.rejects(site.at('-0s'), { code: 'ENOENT', message: /keeps no history/ });
-      assert.equal(await site.admin.snapshots.hasPast(ROOT_INO), false);
+      assert.equal((await site.admin.snapshots.pastOf(ROOT_INO)).kept, undefined);
       assert.equal(site.cluster.machine.store.scanSync(tableRange(TABLE.history)).length, 0);
     }, LEVEL.epochs));
 
