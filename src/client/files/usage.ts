@@ -30,7 +30,7 @@ export interface UsageOptions extends CallOptions {
   readonly all?: boolean | undefined;
   /** Called with the number of entries seen so far, if the tree is walked. */
   readonly onProgress?: ((entries: number) => void) | undefined;
-  /** Called if so many mounts did not send their last changes within 10 s. */
+  /** Called if so many mounts did not send their last changes within 3 s. */
   readonly onSilentClients?: ((count: number) => void) | undefined;
 }
 

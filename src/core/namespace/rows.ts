@@ -36,6 +36,7 @@ import {
   XattrNamesRow,
   XattrRow,
 } from '../../gen/ringfs/v1/rows.ts';
+import { DirectoryUsageRow, Quota, Usage, UsageQueueRow, UsageStateRow } from '../../gen/ringfs/v1/usage.ts';
 import type { RowCodec } from './types.ts';
 
 /**
@@ -126,3 +127,8 @@ export const LOCKED_INODES: RowCodec<LockedInodesRow> = codec(LockedInodesRow);
 export const DELEGATION: RowCodec<DelegationRow> = codec(DelegationRow);
 export const SESSION_GRANTS: RowCodec<SessionGrantsRow> = codec(SessionGrantsRow);
 export const LOCK_WAITER: RowCodec<LockWaiterRow> = codec(LockWaiterRow);
+export const USAGE_STATE: RowCodec<UsageStateRow> = codec(UsageStateRow);
+export const DIRECTORY_USAGE: RowCodec<DirectoryUsageRow> = codec(DirectoryUsageRow);
+export const USAGE_QUEUE: RowCodec<UsageQueueRow> = codec(UsageQueueRow);
+export const QUOTA: RowCodec<Quota> = codec(Quota);
+export const OWNER_USAGE: RowCodec<Usage> = codec(Usage);

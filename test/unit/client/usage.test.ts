@@ -56,6 +56,19 @@ describe('the usage of a directory', () => {
       assert.deepEqual([bytes, files, directories, listings(), questions()], [1110, 4, 4, 0, 1]);
     }));
 
+  it('tells of a mount that does not answer, and does not wait for the end of its session', () =>
+    MountScene.run(async (scene) => {
+      const [silent, reader] = [await scene.mount('silent'), await scene.mount('reader')];
+      await plant(silent.files);
+      await silent.busyIn('/c');
+      const files = await reader.files.below('/a/b');
+      await files.stat('/');
+      silent.meta.abandon();
+      const told: number[] = [];
+      const { bytes } = await files.usage('/', { onSilentClients: (count) => told.push(count) });
+      assert.deepEqual([bytes, told], [100, [1]]);
+    }));
+
   it('is the same for each directory as that of a walk', () =>
     MountScene.run(async (scene) => {
       const { files } = await scene.mount('m');

@@ -36,9 +36,14 @@ export async function checkNamespace(
   onFinding: OnFinding,
 ): Promise<NamespaceSums> {
   const writer = new ScratchWriter(scratch);
-  await sortLinks(source, writer, onFinding);
-  const sums = await checkInodes(source, scratch, writer, onFinding);
-  await checkReachable(scratch, writer, onFinding);
+  let treeFindings = 0;
+  const onTreeFinding: OnFinding = (finding) => {
+    treeFindings++;
+    onFinding(finding);
+  };
+  await sortLinks(source, writer, onTreeFinding);
+  const sums = await checkInodes(source, scratch, writer, onTreeFinding);
+  await checkReachable(scratch, writer, onTreeFinding);
   await checkChunkIndex(source, scratch, onFinding);
   const pastRows = await checkPast(source, writer, onFinding);
   const { blocks, blockBytes, heldBytes } = await checkBlocks(source, scratch, writer, onFinding);
@@ -46,7 +51,8 @@ export async function checkNamespace(
   const sessions = await checkSessions(source, scratch, writer, onFinding);
   await checkGrants(source, onFinding);
   await checkJournal(source, onFinding);
-  await checkUsage(source, scratch, writer, onFinding);
+  // A recount of damaged inodes would only repeat their findings.
+  if (treeFindings === 0) await checkUsage(source, scratch, writer, onFinding);
   // These rows only have to be decodable.
   for await (const _ of rowsOf(source, TABLE.blockNode, BLOCK_NODE, onFinding));
   for await (const _ of rowsOf(source, TABLE.clients, CLIENTS, onFinding));

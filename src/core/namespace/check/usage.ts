@@ -2,18 +2,10 @@ import { ROOT_INO } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { QuotaKind, type Usage, type UsageStateRow } from '../../../gen/ringfs/v1/usage.ts';
 import { readU64, TABLE } from '../keys.ts';
-import { ATTR } from '../rows.ts';
+import { ATTR, DIRECTORY_USAGE, OWNER_USAGE, QUOTA, USAGE_QUEUE, USAGE_STATE } from '../rows.ts';
 import type { RowSource } from '../types.ts';
 import { Charges, isZero, noUsage, plus } from '../usage/charge.ts';
-import {
-  DIRECTORY_USAGE,
-  isCounted,
-  OWNER_USAGE,
-  QUOTA,
-  queueLength,
-  USAGE_QUEUE,
-  USAGE_STATE,
-} from '../usage/tables.ts';
+import { isCounted, queueLength } from '../usage/tables.ts';
 import type { OnFinding } from './finding.ts';
 import { type Scratch, type ScratchWriter, scratchKey, TAG, tagRange } from './scratch.ts';
 import { fold, join, type Keyed, rowsOf, taggedRows } from './streams.ts';

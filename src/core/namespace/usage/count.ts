@@ -4,11 +4,11 @@ import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { type CountInodes, UsageStateRow } from '../../../gen/ringfs/v1/usage.ts';
 import { COUNTERS_KEY, inodeKey } from '../keys.ts';
 import { done } from '../outcome.ts';
-import { ATTR, COUNTERS } from '../rows.ts';
+import { ATTR, COUNTERS, USAGE_STATE } from '../rows.ts';
 import type { ApplyOutcome, Rows } from '../types.ts';
 import { Charges } from './charge.ts';
 import { Sums } from './sums.ts';
-import { directoryUsageKey, isCounted, queueLength, USAGE_STATE, USAGE_STATE_KEY } from './tables.ts';
+import { directoryUsageKey, isCounted, queueLength, USAGE_STATE_KEY } from './tables.ts';
 
 /**
  * Counts usage once for each command. Nothing is counted without the row of the state, which exists

@@ -2,18 +2,10 @@ import { isDirectory } from '../../../base/posix.ts';
 import { type Quota, type QuotaId, QuotaKind } from '../../../gen/ringfs/v1/usage.ts';
 import { inodeKey } from '../keys.ts';
 import { done, refused } from '../outcome.ts';
-import { ATTR } from '../rows.ts';
+import { ATTR, DIRECTORY_USAGE, QUOTA, USAGE_STATE } from '../rows.ts';
 import type { ApplyOutcome, Rows } from '../types.ts';
 import { Sums } from './sums.ts';
-import {
-  DIRECTORY_USAGE,
-  directoryUsageKey,
-  isAllCounted,
-  QUOTA,
-  quotaKey,
-  USAGE_STATE,
-  USAGE_STATE_KEY,
-} from './tables.ts';
+import { directoryUsageKey, isAllCounted, quotaKey, USAGE_STATE_KEY } from './tables.ts';
 
 /** The leader keeps all quotas in memory. */
 const QUOTAS_MAX = 100_000;

@@ -1,18 +1,10 @@
 import type { CountInodes, Quota, QuotaId, Usage, UsageStateRow } from '../../../gen/ringfs/v1/usage.ts';
 import { inodeKey, numberOfKey, TABLE, tableRange } from '../keys.ts';
 import { listGrants } from '../read.ts';
+import { DIRECTORY_USAGE, OWNER_USAGE, QUOTA, USAGE_STATE } from '../rows.ts';
 import type { RowSource } from '../types.ts';
 import { noUsage } from './charge.ts';
-import {
-  DIRECTORY_USAGE,
-  directoryUsageKey,
-  OWNER_USAGE,
-  ownerUsageKey,
-  QUOTA,
-  quotaKey,
-  USAGE_STATE,
-  USAGE_STATE_KEY,
-} from './tables.ts';
+import { directoryUsageKey, ownerUsageKey, quotaKey, USAGE_STATE_KEY } from './tables.ts';
 
 /** Inodes that one CountInodes names. */
 const INODES_PER_COUNT_MAX = 1024;

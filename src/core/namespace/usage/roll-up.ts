@@ -1,19 +1,11 @@
 import type { RollUp } from '../../../gen/ringfs/v1/usage.ts';
 import { inodeKey } from '../keys.ts';
 import { done, refused } from '../outcome.ts';
-import { ATTR } from '../rows.ts';
+import { ATTR, DIRECTORY_USAGE, USAGE_QUEUE, USAGE_STATE } from '../rows.ts';
 import type { ApplyOutcome, Rows } from '../types.ts';
 import { noUsage, plus } from './charge.ts';
 import { Sums } from './sums.ts';
-import {
-  DIRECTORY_USAGE,
-  directoryUsageKey,
-  queueLength,
-  USAGE_QUEUE,
-  USAGE_STATE,
-  USAGE_STATE_KEY,
-  usageQueueKey,
-} from './tables.ts';
+import { directoryUsageKey, queueLength, USAGE_STATE_KEY, usageQueueKey } from './tables.ts';
 
 /** Reports of one command. Each reads and writes a few rows, and no other command runs meanwhile. */
 export const REPORTS_PER_ROLL_UP_MAX = 1024;

@@ -1,18 +1,9 @@
 import { ROOT_INO } from '../../../base/ids.ts';
 import { type Quota, QuotaKind, type Usage, type UsageStateRow } from '../../../gen/ringfs/v1/usage.ts';
+import { DIRECTORY_USAGE, OWNER_USAGE, USAGE_QUEUE, USAGE_STATE } from '../rows.ts';
 import type { Rows } from '../types.ts';
 import { type Charges, isZero, noUsage, plus } from './charge.ts';
-import {
-  DIRECTORY_USAGE,
-  directoryUsageKey,
-  OWNER_USAGE,
-  ownerUsageKey,
-  quotaKey,
-  USAGE_QUEUE,
-  USAGE_STATE,
-  USAGE_STATE_KEY,
-  usageQueueKey,
-} from './tables.ts';
+import { directoryUsageKey, ownerUsageKey, quotaKey, USAGE_STATE_KEY, usageQueueKey } from './tables.ts';
 
 const NONE: Usage = noUsage();
 

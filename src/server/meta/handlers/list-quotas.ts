@@ -13,6 +13,7 @@ import { InodePaths } from '../inode-paths.ts';
 import { flushHolders } from '../leader/flush-holders.ts';
 import { usedOf } from '../usage/account.ts';
 import { checkCounted } from './change-quota.ts';
+import { USAGE_FLUSH_MS_MAX } from './get-usage.ts';
 
 const PAGE_QUOTAS = 256;
 
@@ -20,7 +21,7 @@ const PAGE_QUOTAS = 256;
 export async function listQuotas(ctx: SessionContext, { of, after }: ListQuotas): Promise<QuotaList> {
   const { lead, replica, rights } = ctx;
   await checkCounted(ctx);
-  if (after === undefined) await flushHolders(ctx);
+  if (after === undefined) await flushHolders(ctx, USAGE_FLUSH_MS_MAX);
   const quotas = await (of === undefined ? page(ctx, after) : applyingTo(ctx, of));
   const usages = await lead.usage.usagesOf(quotas);
   const paths = new InodePaths(replica.state, rights?.subtree?.ino);

@@ -19,6 +19,7 @@ function filled(codec: RowCodec<object>, value: number): object {
     'uid',
     'gid',
     'rdev',
+    'kind',
     'type',
     'index',
     'length',

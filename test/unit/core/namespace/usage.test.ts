@@ -5,16 +5,14 @@ import { isDirectory } from '../../../../src/base/posix.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
 import { TABLE, tableRange } from '../../../../src/core/namespace/keys.ts';
 import { LEVEL, rowsVersionOf } from '../../../../src/core/namespace/level.ts';
-import { ATTR } from '../../../../src/core/namespace/rows.ts';
+import { ATTR, DIRECTORY_USAGE, OWNER_USAGE } from '../../../../src/core/namespace/rows.ts';
 import type { ApplyOutcome } from '../../../../src/core/namespace/types.ts';
 import { noUsage, userId } from '../../../../src/core/namespace/usage/charge.ts';
 import { nextCount, readUsageState } from '../../../../src/core/namespace/usage/read.ts';
 import { REPORTS_PER_ROLL_UP_MAX } from '../../../../src/core/namespace/usage/roll-up.ts';
 import {
-  DIRECTORY_USAGE,
   directoryUsageKey,
   isAllCounted,
-  OWNER_USAGE,
   ownerUsageKey,
 } from '../../../../src/core/namespace/usage/tables.ts';
 import type { Attr, Command } from '../../../../src/gen/ringfs/v1/namespace.ts';

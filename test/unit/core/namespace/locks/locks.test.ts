@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { F_RDLCK, F_UNLCK, F_WRLCK } from '../../../../../src/base/posix.ts';
+import { TABLE, tableRange } from '../../../../../src/core/namespace/keys.ts';
 import { LOCK_WAITERS_PER_INODE_MAX } from '../../../../../src/core/namespace/limits.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../../../src/core/namespace/locks/ranges.ts';
 import { conflictingLock } from '../../../../../src/core/namespace/ops/lock.ts';
@@ -74,7 +75,8 @@ class LockFixture extends NamespaceFixture {
   }
 
   lockRows(): number {
-    return this.machine.store.scanSync({ gte: Uint8Array.of(0x60), lt: Uint8Array.of(0x70) }).length;
+    const tables = [TABLE.lock, TABLE.lockedInodes, TABLE.lockWaiter];
+    return tables.flatMap((table) => this.machine.store.scanSync(tableRange(table))).length;
   }
 }
 

@@ -171,5 +171,6 @@ test('access lists are deleted with their inode', () => {
   fs.ok(setAcl(d, DEFAULT, EXTENDED), setAcl(d, ACCESS, EXTENDED));
   fs.ok(rmdir(1, 'd'));
   fs.machine.apply({ body: { $case: 'reapOrphans', value: { inos: [d], chunksMax: 1 } } });
+  fs.machine.apply({ body: { $case: 'rollUp', value: { wanted: [] } } });
   assert.equal(fs.rowsOfTree().length, before);
 });
