@@ -119,7 +119,7 @@ export class Compaction {
     if (segments.includes(writer.active ?? 0)) await writer.seal();
     for (const segment of segments) {
       if (this.#abort.signal.aborted) return;
-      if (this.#mayRewrite(segment, await store.space())) await this.#rewrite(segment, false);
+      if (this.#mayRewrite(segment, await store.space())) await this.#rewrite(segment, true);
       await this.#removeDead(false);
     }
   }

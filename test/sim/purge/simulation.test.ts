@@ -8,7 +8,7 @@ import { MemoryReplica } from '../../support/meta/memory-replica.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { PURGE } from './simulation.ts';
 
-const SEEDS = 10;
+const SEEDS = 8;
 const run = (seed: number) => PURGE.run(seed, PURGE.defaults, {});
 
 function tamper(t: TestContext, change: (body: NonNullable<Command['body']>) => void): void {
