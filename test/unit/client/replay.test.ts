@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { FsError } from '../../../src/base/errno.ts';
+import type { Ino } from '../../../src/base/ids.ts';
 import { SESSION_TTL_MS } from '../../../src/base/limits.ts';
 import { BATCH_DELAY_MS } from '../../../src/client/limits.ts';
+import type { Vfs } from '../../../src/client/vfs/vfs.ts';
+import type { SetAttrRequest } from '../../../src/ports/file-system.ts';
 import {
   AFTER_EVERY_KIND,
   all,
@@ -159,6 +162,55 @@ for (const ending of ['delegation', 'session']) {
     }
   });
 }
+
+describe('a step whose answer was lost with the session', () => {
+  const TAG = bytes('user.a');
+  const onFile =
+    (work: (vfs: Vfs, ino: Ino) => Promise<unknown>): Work =>
+    async (mount) =>
+      work(mount.vfs, await mount.ino('d/f'));
+  const set = (request: SetAttrRequest): Work => onFile((vfs, ino) => vfs.setattr(ROOT, ino, request));
+  const STEPS: Record<string, Work> = {
+    chmod: set({ mode: 0o604 }),
+    chown: set({ uid: 7, gid: 8 }),
+    utimes: set({ mtime: 'now', atime: 'now' }),
+    'a change of the ctime': set({ ctime: { sec: 5, nsec: 6 } }),
+    setxattr: onFile((vfs, ino) => vfs.setxattr(ROOT, ino, TAG, bytes('A'), { flags: 0 })),
+    truncate: set({ size: 1 }),
+    write: patch('d/f', 1, 'A'),
+    append: append('d/f', 'A'),
+  };
+
+  async function replayInDoubt(scene: Scene, others: Work, isApplied: boolean): Promise<void> {
+    await scene.expire();
+    await scene.run(others(scene.b));
+    const isLost = scene.loseAnswer(1, isApplied);
+    scene.cluster.network.heal();
+    await scene.cluster.timers.until(isLost, 60_000, 'the first step');
+    await scene.expire();
+    await scene.heal();
+  }
+
+  for (const [what, step] of Object.entries(STEPS)) {
+    it(`takes effect once: ${what}`, async () => {
+      for (const isApplied of [true, false]) {
+        const scene = await Scene.begin();
+        const answered = await scene.run(step(scene.a).then(() => scene.a.stat('d/f')));
+        scene.cut();
+        await replayInDoubt(scene, look, isApplied);
+        assert.deepEqual(await scene.run(scene.b.stat('d/f')), answered);
+      }
+    });
+
+    it(`does not hide the earlier chmod of another mount from later steps: ${what}`, async () => {
+      const scene = await Scene.begin();
+      await scene.cutOff(all(step, set({ mode: 0o600 })));
+      await replayInDoubt(scene, set({ mode: 0o640 }), true);
+      assert.equal((await scene.run(scene.b.stat('d/f'))).mode & 0o777, 0o640);
+      assert.ok(scene.a.meta.stats().conflicts > 0);
+    });
+  }
+});
 
 describe('a conflict', () => {
   it('is in the log, and fails the next fsync of the file and the next change in its directory', async () => {

@@ -129,11 +129,12 @@ async function commitRepeatable(tree: ReplayTree, ino: number, op: OpBody, time:
   await untilDone(async () => {
     const now = await tree.find(ino);
     if (now === undefined) return false;
-    const isOwnDoubt = now.version - 1 === beforeDoubt?.version && now.ctimeNsec === time.nsec;
-    if (isOwnDoubt) tree.versions.set(now);
+    if (now.version - 1 === beforeDoubt?.version && now.ctimeNsec === time.nsec) {
+      tree.versions.changed(beforeDoubt, now);
+    }
     if (!tree.versions.hasOwnContent(now)) return false;
     const outcome = await tree.commit({ ops: [op], time, preconditions: [hasVersion(now)] });
-    if (outcome === 'doubt') beforeDoubt = now;
+    beforeDoubt = outcome === 'doubt' ? now : undefined;
     return typeof outcome !== 'string';
   });
 }

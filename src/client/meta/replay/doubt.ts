@@ -22,14 +22,15 @@ export async function wasApplied(
     if (since === 0) return true;
     // Versions never go back.
     if (now.version < after.version) return false;
-    if (now.version === after.version) {
-      return now.ctimeSec === after.ctimeSec && now.ctimeNsec === after.ctimeNsec;
-    }
+    if (now.version === after.version) return hasSameCtime(now, after);
     if (after.dataVersion <= since || now.dataVersion > after.dataVersion) continue;
     return now.dataVersion === after.dataVersion && hasSameContent(now, after);
   }
   return undefined;
 }
+
+export const hasSameCtime = (a: Attr, b: Attr): boolean =>
+  a.ctimeSec === b.ctimeSec && a.ctimeNsec === b.ctimeNsec;
 
 /** An mtime has the nanoseconds of the write, so another client does not hit upon the same one. */
 export const hasSameContent = (a: Attr, b: Attr): boolean =>

@@ -8,9 +8,9 @@ import type { Attr, SetAttr } from '../../../gen/ringfs/v1/namespace.ts';
 import { REPLAY_TRIES_MAX } from '../../limits.ts';
 import { hasVersion } from './cluster-access.ts';
 import { ConflictCopies, copyByExtents } from './conflict-copies.ts';
-import { hasSameContent } from './doubt.ts';
+import { hasSameContent, hasSameCtime } from './doubt.ts';
 import { type ReplayTree, untilDone } from './replay-tree.ts';
-import { type Base, changesContent, type InodeStep, type OpBody, type Place } from './steps.ts';
+import { type Base, changesContent, type InodeOp, type InodeStep, type Place } from './steps.ts';
 
 export interface InodeStepsHooks {
   /** The name that the inode had when the present step was answered, if a later change tells it. */
@@ -91,7 +91,9 @@ export class InodeSteps {
       const preconditions = [now, ...sources].map(hasVersion);
       const outcome = await tree.commit({ ops, time: change.time, preconditions, uploadedAt }, change.blocks);
       if (typeof outcome !== 'string') return true;
-      const applied = outcome === 'doubt' && hasContent && (await this.#wasApplied(step, now));
+      if (outcome === 'changed') continue;
+      const sent = { ...step, ops };
+      const applied = await (hasContent ? this.#hasWritten(sent, now) : this.#hasSetAttributes(sent, now));
       if (applied !== false) return applied === true;
     }
     if (!hasContent) this.#hooks.onRefused(step);
@@ -127,24 +129,37 @@ export class InodeSteps {
   }
 
   /** Whether a commit in doubt has changed the content. Undefined if it cannot be told. */
-  async #wasApplied({ change, ino, ops }: InodeStep, before: Attr): Promise<boolean | undefined> {
+  async #hasWritten(step: InodeStep, before: Attr): Promise<boolean | undefined> {
     const { versions } = this.#tree;
-    const now = await this.#tree.find(ino);
+    const now = await this.#tree.find(step.ino);
     if (now?.dataVersion === before.dataVersion) return false;
-    const after = change.footprint.ok.touched.find(({ attr }) => attr?.ino === ino)?.attr;
-    if (now === undefined || after === undefined || now.dataVersion > before.version + ops.length) {
-      return undefined;
-    }
+    const after = answeredAttr(step);
+    const version = before.version + step.ops.length;
+    if (now === undefined || after === undefined || now.dataVersion > version) return undefined;
     const isOwn = versions.hasOwnContent(before);
     if (!hasSameContent(now, isOwn ? after : { ...after, size: now.size })) return undefined;
-    if (isOwn) versions.set({ ...now, version: before.version + ops.length });
+    versions.changed(before, { ...now, version });
+    return true;
+  }
+
+  /**
+   * Whether a commit in doubt has changed the attributes. False also if it cannot be told. The step
+   * is then compared with the changes of other clients again.
+   */
+  async #hasSetAttributes(step: InodeStep, before: Attr): Promise<boolean> {
+    const now = await this.#tree.find(step.ino);
+    const after = answeredAttr(step);
+    if (now === undefined || after === undefined || !hasSameCtime(now, after)) return false;
+    // A compaction raises both versions, and keeps the ctime.
+    if (now.version === before.version || now.dataVersion !== before.dataVersion) return false;
+    this.#tree.versions.changed(before, now);
     return true;
   }
 
   /** The operations without the attributes that another client has changed too. */
-  async #withoutConflicts(step: InodeStep, now: Attr): Promise<OpBody[]> {
+  async #withoutConflicts(step: InodeStep, now: Attr): Promise<InodeOp[]> {
     const before = step.change.footprint.attrs.find(({ ino }) => ino === step.ino) ?? now;
-    const ops: OpBody[] = [];
+    const ops: InodeOp[] = [];
     let refused = false;
     for (const op of step.ops) {
       switch (op.$case) {
@@ -188,6 +203,9 @@ export class InodeSteps {
     }
   }
 }
+
+const answeredAttr = ({ change, ino }: InodeStep): Attr | undefined =>
+  change.footprint.ok.touched.find(({ attr }) => attr?.ino === ino)?.attr;
 
 const isSame = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
   a === null || b === null ? a === b : equalBytes(a, b);

@@ -1,6 +1,8 @@
 import { isRegular } from '../../../base/posix.ts';
 import type { Attr, CommitOk } from '../../../gen/ringfs/v1/namespace.ts';
 
+type Versions = Pick<Attr, 'version' | 'dataVersion'>;
+
 /** No inode has this version. */
 const DIVERGED = -1;
 
@@ -9,7 +11,7 @@ const DIVERGED = -1;
  * changed it.
  */
 export class OwnVersions {
-  readonly #versions = new Map<number, Pick<Attr, 'version' | 'dataVersion'>>();
+  readonly #versions = new Map<number, Versions>();
 
   /** The first change that has read an inode saw it as the cluster had it. */
   read(attrs: readonly Attr[]): void {
@@ -22,13 +24,19 @@ export class OwnVersions {
 
   committed({ touched }: CommitOk): void {
     for (const { attr, previousVersion, previousDataVersion } of touched) {
-      const own = attr && this.#versions.get(attr.ino);
-      if (attr === undefined || own === undefined) continue;
-      this.#versions.set(attr.ino, {
-        version: previousVersion === own.version ? attr.version : DIVERGED,
-        dataVersion: previousDataVersion === own.dataVersion ? attr.dataVersion : DIVERGED,
-      });
+      if (attr === undefined) continue;
+      this.changed({ version: previousVersion, dataVersion: previousDataVersion }, attr);
     }
+  }
+
+  /** A commit of the replay has changed the inode. Earlier changes of other clients stay known. */
+  changed(before: Versions, after: Attr): void {
+    const own = this.#versions.get(after.ino);
+    if (own === undefined) return;
+    this.#versions.set(after.ino, {
+      version: before.version === own.version ? after.version : DIVERGED,
+      dataVersion: before.dataVersion === own.dataVersion ? after.dataVersion : DIVERGED,
+    });
   }
 
   isUnchanged({ ino, version }: Attr): boolean {
