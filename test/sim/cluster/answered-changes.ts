@@ -20,12 +20,19 @@ interface AheadChange {
 interface Touch {
   readonly client: string;
   readonly at: number;
+  /** The number in the cluster. */
+  readonly ino: number;
+  readonly made: boolean;
   readonly wrote: boolean;
+  readonly removed: boolean;
 }
 
 const CONFLICT = '(conflict of';
 
-/** An inode keeps its time of birth when a replay gives it another number. */
+/**
+ * An inode keeps its time of birth when a replay gives it another number. Two callers of one client
+ * can make inodes at the same instant, so only the number proves that two inodes are the same.
+ */
 const identityOf = ({ btimeSec, btimeNsec }: Attr): string => `${btimeSec}.${btimeNsec}`;
 const kindsOf = (ops: readonly Op[]): string => ops.map(({ body }) => body?.$case).join('+');
 /** Tells apart the changes that two callers of one client make at the same instant. */
@@ -104,19 +111,35 @@ export class AnsweredChanges {
     // Another caller of the client may have changed other names at the same virtual time.
     const names = ops.flatMap(namesOf).join('/');
     const isSame = (other: string): boolean => other === names || `${other}${names}`.includes(CONFLICT);
-    const earlier = change.applied.find((each) => each.inodes[0] === inodes[0] && isSame(each.names));
-    const isOnce = kindsOf(ops) === 'appendExtents' || !this.#isTouchedByOthers(change, inodes.slice(0, 1));
-    if (earlier !== undefined && isOnce) this.#world.fail(new Violation('replayed-twice', key));
+    const earlier = change.applied.findLast((each) => each.inodes[0] === inodes[0] && isSame(each.names));
+    if (earlier !== undefined) {
+      const mayRepeat =
+        kindsOf(ops) === 'appendExtents'
+          ? this.#isMadeAgain(client, touched?.[0]?.attr, earlier.at)
+          : this.#isTouchedByOthers(change, inodes.slice(0, 1));
+      if (!mayRepeat) this.#world.fail(new Violation('replayed-twice', key));
+    }
     change.applied.push({ at, inodes, names });
     return change;
   }
 
+  /** Whether `attr` is of a file that `client` has made anew, after another client had deleted it. */
+  #isMadeAgain(client: string, attr: Attr | undefined, since: number): boolean {
+    if (attr === undefined) return false;
+    const touches = (this.#touches.get(identityOf(attr)) ?? []).filter(({ at }) => at > since);
+    const madeAt = touches.find(({ ino, made }) => made && ino === attr.ino)?.at ?? 0;
+    return touches.some((each) => each.removed && each.client !== client && each.at < madeAt);
+  }
+
   #touched(client: string, touched: readonly TouchedInode[]): void {
-    for (const { attr, previousDataVersion } of touched) {
+    for (const { attr, previousVersion, previousDataVersion, removed } of touched) {
       const inode = identityOf(attr!);
       const wrote = isRegular(attr!) && attr!.dataVersion !== previousDataVersion;
       if (!this.#touches.has(inode)) this.#touches.set(inode, []);
-      this.#touches.get(inode)?.push({ client, at: this.#world.moment(), wrote });
+      const at = this.#world.moment();
+      this.#touches
+        .get(inode)
+        ?.push({ client, at, ino: attr!.ino, made: previousVersion === 0, wrote, removed });
     }
   }
 
@@ -126,20 +149,18 @@ export class AnsweredChanges {
     const hit = touched.filter(
       ({ attr, removed, previousDataVersion }) => removed || attr?.dataVersion !== previousDataVersion,
     );
-    const inodes = hit.map(({ attr }) => identityOf(attr!));
-    if (!this.#isTouchedByOthers(change, inodes, true)) return;
+    const isWrittenByOthers = ({ attr }: TouchedInode): boolean =>
+      this.#touchesByOthers(change, identityOf(attr!)).some(({ ino, wrote }) => wrote && ino === attr!.ino);
+    if (!hit.some(isWrittenByOthers)) return;
     this.#world.fail(new Violation('overwritten', `${change.key} destroys what another client has written`));
   }
 
-  #isTouchedByOthers(
-    { client, answeredAt }: AheadChange,
-    inodes: readonly string[],
-    onlyWrites = false,
-  ): boolean {
-    const touches = inodes.flatMap((inode) => this.#touches.get(inode) ?? []);
-    return touches.some(
-      (each) => each.client !== client && each.at > answeredAt && (each.wrote || !onlyWrites),
-    );
+  #isTouchedByOthers(change: AheadChange, inodes: readonly string[]): boolean {
+    return inodes.some((inode) => this.#touchesByOthers(change, inode).length > 0);
+  }
+
+  #touchesByOthers({ client, answeredAt }: AheadChange, inode: string): Touch[] {
+    return (this.#touches.get(inode) ?? []).filter((each) => each.client !== client && each.at > answeredAt);
   }
 
   answered(client: string, ops: readonly Op[], touched: readonly TouchedInode[], calledAt: number): void {
