@@ -163,6 +163,57 @@ for (const ending of ['delegation', 'session']) {
   });
 }
 
+describe('a replay that removes one of two names of a file', () => {
+  const REMOVALS: [what: string, removal: Work][] = [
+    ['by unlink', rm('d/l')],
+    ['by a rename onto it', mv('d/g', 'd/l')],
+  ];
+  async function linked(): Promise<Scene> {
+    const scene = await Scene.begin();
+    await scene.run(scene.a.ln('d/f', 'd/l'));
+    await scene.run(scene.a.meta.durable());
+    return scene;
+  }
+  const contents = async (scene: Scene): Promise<string[]> => Object.values(await scene.run(scene.b.tree()));
+
+  for (const [what, removal] of REMOVALS) {
+    it(`${what} keeps the conflict copy that stands for both`, async () => {
+      const scene = await linked();
+      await scene.cutOff(all(put('d/f', 'A'), removal));
+      await scene.run(scene.b.put('d/f', 'B'));
+      await scene.heal();
+      assert.deepEqual(new Set(await contents(scene)), new Set(['A', 'B', 'other']));
+    });
+
+    it(`${what} keeps the file if another mount has removed the other name`, async () => {
+      const scene = await linked();
+      await scene.cutOff(removal);
+      await scene.run(scene.b.rm('d/f'));
+      await scene.heal();
+      assert.deepEqual((await contents(scene)).sort(), ['old', 'other']);
+      assert.equal(scene.a.meta.stats().conflicts, 1);
+    });
+  }
+
+  it('keeps the file if the batch was applied, and another mount has moved the file to that name', async () => {
+    const scene = await linked();
+    await scene.run(scene.a.rm('d/l'));
+    await scene.cluster.timers.until(scene.loseAnswer(1), 2 * BATCH_DELAY_MS, 'the batch');
+    await scene.expire();
+    await scene.run(scene.b.mv('d/f', 'd/l'));
+    await scene.heal();
+    await scene.check({ 'd/l': 'old', 'd/g': 'other' }, 1);
+  });
+
+  it('removes the file if it removes the other name too', async () => {
+    const scene = await linked();
+    await scene.cutOff(all(rm('d/l'), rm('d/f')));
+    await scene.run(look(scene.b));
+    await scene.heal();
+    await scene.check({ 'd/g': 'other' });
+  });
+});
+
 describe('a step whose answer was lost with the session', () => {
   const TAG = bytes('user.a');
   const onFile =
@@ -172,9 +223,9 @@ describe('a step whose answer was lost with the session', () => {
   const set = (request: SetAttrRequest): Work => onFile((vfs, ino) => vfs.setattr(ROOT, ino, request));
   const STEPS: Record<string, Work> = {
     chmod: set({ mode: 0o604 }),
-    chown: set({ uid: 7, gid: 8 }),
+    chown: set({ uid: 7 }),
     utimes: set({ mtime: 'now', atime: 'now' }),
-    'a change of the ctime': set({ ctime: { sec: 5, nsec: 6 } }),
+    'utimes with a ctime': set({ atime: 'now', ctime: { sec: 5, nsec: 6 } }),
     setxattr: onFile((vfs, ino) => vfs.setxattr(ROOT, ino, TAG, bytes('A'), { flags: 0 })),
     truncate: set({ size: 1 }),
     write: patch('d/f', 1, 'A'),
@@ -202,12 +253,22 @@ describe('a step whose answer was lost with the session', () => {
       }
     });
 
-    it(`does not hide the earlier chmod of another mount from later steps: ${what}`, async () => {
+    it(`is not repeated as part of a batch, if the file has moved since: ${what}`, async () => {
       const scene = await Scene.begin();
-      await scene.cutOff(all(step, set({ mode: 0o600 })));
-      await replayInDoubt(scene, set({ mode: 0o640 }), true);
-      assert.equal((await scene.run(scene.b.stat('d/f'))).mode & 0o777, 0o640);
-      assert.ok(scene.a.meta.stats().conflicts > 0);
+      await scene.run(step(scene.a));
+      await scene.cluster.timers.until(scene.loseAnswer(1), 2 * BATCH_DELAY_MS, 'the batch');
+      await scene.expire();
+      const moved = await scene.run(scene.b.mv('d/f', 'm').then(() => scene.b.stat('m')));
+      await scene.heal();
+      assert.deepEqual(await scene.run(scene.b.stat('m')), moved);
+    });
+
+    it(`does not hide the earlier chgrp of another mount from later steps: ${what}`, async () => {
+      const scene = await Scene.begin();
+      await scene.cutOff(all(step, set({ gid: 8 })));
+      await replayInDoubt(scene, set({ gid: 9 }), true);
+      assert.equal((await scene.run(scene.b.stat('d/f'))).gid, 9);
+      assert.equal(scene.a.meta.stats().conflicts, 1);
     });
   }
 });

@@ -1,16 +1,23 @@
 import { unreachable } from '../../../base/assert.ts';
 import { equalBytes } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
-import { F_WRLCK } from '../../../base/posix.ts';
+import { F_WRLCK, S_IFMT, withoutSuidSgid } from '../../../base/posix.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../core/namespace/locks/ranges.ts';
 import { contentChangedBy } from '../../../core/namespace/operations.ts';
-import type { Attr, SetAttr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Attr, SetAttr, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import { REPLAY_TRIES_MAX } from '../../limits.ts';
 import { hasVersion } from './cluster-access.ts';
 import { ConflictCopies, copyByExtents } from './conflict-copies.ts';
 import { hasSameContent, hasSameCtime } from './doubt.ts';
 import { type ReplayTree, untilDone } from './replay-tree.ts';
-import { type Base, changesContent, type InodeOp, type InodeStep, type Place } from './steps.ts';
+import {
+  answeredAttr,
+  type Base,
+  changesContent,
+  type InodeOp,
+  type InodeStep,
+  type Place,
+} from './steps.ts';
 
 export interface InodeStepsHooks {
   /** The name that the inode had when the present step was answered, if a later change tells it. */
@@ -133,7 +140,7 @@ export class InodeSteps {
     const { versions } = this.#tree;
     const now = await this.#tree.find(step.ino);
     if (now?.dataVersion === before.dataVersion) return false;
-    const after = answeredAttr(step);
+    const after = answeredAttr(step.change, step.ino);
     const version = before.version + step.ops.length;
     if (now === undefined || after === undefined || now.dataVersion > version) return undefined;
     const isOwn = versions.hasOwnContent(before);
@@ -148,7 +155,7 @@ export class InodeSteps {
    */
   async #hasSetAttributes(step: InodeStep, before: Attr): Promise<boolean> {
     const now = await this.#tree.find(step.ino);
-    const after = answeredAttr(step);
+    const after = answeredAttr(step.change, step.ino);
     if (now === undefined || after === undefined || !hasSameCtime(now, after)) return false;
     // A compaction raises both versions, and keeps the ctime.
     if (now.version === before.version || now.dataVersion !== before.dataVersion) return false;
@@ -156,7 +163,7 @@ export class InodeSteps {
     return true;
   }
 
-  /** The operations without the attributes that another client has changed too. */
+  /** The operations without attributes that are set already, or that another client has changed. */
   async #withoutConflicts(step: InodeStep, now: Attr): Promise<InodeOp[]> {
     const before = step.change.footprint.attrs.find(({ ino }) => ino === step.ino) ?? now;
     const ops: InodeOp[] = [];
@@ -168,7 +175,7 @@ export class InodeSteps {
           const value = { ...op.value, ...Object.fromEntries(taken.map((field) => [field, undefined])) };
           if (!this.#tree.versions.hasOwnContent(now)) value.mtime = undefined;
           refused ||= taken.length > 0;
-          ops.push({ $case: 'setAttr', value });
+          if (!hasValues(now, value)) ops.push({ $case: 'setAttr', value });
           break;
         }
         case 'setXattr':
@@ -204,11 +211,24 @@ export class InodeSteps {
   }
 }
 
-const answeredAttr = ({ change, ino }: InodeStep): Attr | undefined =>
-  change.footprint.ok.touched.find(({ attr }) => attr?.ino === ino)?.attr;
-
 const isSame = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
   a === null || b === null ? a === b : equalBytes(a, b);
+
+/** Whether `wanted` would change nothing but the ctime. */
+function hasValues(now: Attr, wanted: SetAttr): boolean {
+  const { uid = now.uid, gid = now.gid } = wanted;
+  const mode = (now.mode & S_IFMT) | ((wanted.mode ?? now.mode) & 0o7777);
+  const isTime = (time: Time | undefined, sec: number, nsec: number): boolean =>
+    time === undefined || (time.sec === sec && time.nsec === nsec);
+  return (
+    wanted.size === undefined &&
+    (wanted.clearSuidSgid ? withoutSuidSgid(mode) : mode) === now.mode &&
+    uid === now.uid &&
+    gid === now.gid &&
+    isTime(wanted.atime, now.atimeSec, now.atimeNsec) &&
+    isTime(wanted.mtime, now.mtimeSec, now.mtimeNsec)
+  );
+}
 
 /** The fields of `wanted` to which another client has given a third value. */
 function takenFields(wanted: SetAttr, before: Attr, now: Attr): ('mode' | 'uid' | 'gid')[] {

@@ -2,7 +2,7 @@ import { isDirectory, RENAME_EXCHANGE } from '../../../base/posix.ts';
 import type { Attr, MakeNode, Precondition, Rename } from '../../../gen/ringfs/v1/namespace.ts';
 import { hasVersion, leadsTo } from './cluster-access.ts';
 import { type ReplayTree, untilDone } from './replay-tree.ts';
-import type { NameOp, NameStep, Place } from './steps.ts';
+import { answeredAttr, type NameOp, type NameStep, type Place } from './steps.ts';
 
 /** `again`: the step must be planned anew. `refused`: it would undo the work of another client. */
 type Result = 'done' | 'again' | 'refused';
@@ -69,15 +69,19 @@ async function remove(
   const found = await tree.locate(op.value, ino);
   if (found === undefined) return tree.isOldEpoch || (await tree.entry(op.value)) ? 'refused' : 'done';
   const { place, attr } = found;
-  if (!mayRemove(tree, attr)) return 'refused';
+  if (!mayRemove(tree, step, attr)) return 'refused';
   const removal = { ...op, value: { parent: place.parent, name: place.name } };
   if (!(await commitName(tree, step, removal, [leadsTo(place, ino), hasVersion(attr)]))) return 'again';
   if (place !== op.value) tree.homes.delete(ino);
   return 'done';
 }
 
-const mayRemove = (tree: ReplayTree, attr: Attr): boolean =>
-  isDirectory(attr) ? attr.size === 0 : tree.versions.hasOwnContent(attr);
+function mayRemove(tree: ReplayTree, { change }: NameStep, attr: Attr): boolean {
+  if (isDirectory(attr)) return attr.size === 0;
+  // The program has kept another name. That one may be gone by now, and a conflict copy lacks it.
+  const wouldDelete = attr.nlink === 1 && (answeredAttr(change, attr.ino)?.nlink ?? 0) > 0;
+  return !wouldDelete && tree.versions.hasOwnContent(attr);
+}
 
 const targetOf = ({ newParent, newName }: Rename): Place => ({ parent: newParent, name: newName });
 
@@ -93,7 +97,7 @@ async function move(tree: ReplayTree, step: NameStep, rename: Rename): Promise<R
   const source = await tree.locate(rename, ino);
   if (source === undefined) return (await tree.entry(wanted))?.ino === ino ? 'done' : 'refused';
   const old = replaced === 0 ? undefined : await tree.locate(wanted, replaced);
-  const target = old !== undefined && mayRemove(tree, old.attr) ? old : undefined;
+  const target = old !== undefined && mayRemove(tree, step, old.attr) ? old : undefined;
   const place = target?.place ?? (await tree.freePlace(wanted, source.attr));
   const preconditions = [leadsTo(source.place, ino), leadsTo(place, target?.attr.ino ?? 0)];
   if (target !== undefined) preconditions.push(hasVersion(target.attr));

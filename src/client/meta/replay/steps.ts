@@ -72,6 +72,10 @@ export const placeKey = ({ parent, name }: Place): string => `${parent}/${toBina
 
 export const changesContent = (body: OpBody): boolean => contentChangedBy({ body }) !== undefined;
 
+/** The inode as the answer to the change has shown it. Undefined if the change did not touch it. */
+export const answeredAttr = ({ footprint }: AnsweredChange, ino: number): Attr | undefined =>
+  footprint.ok.touched.find(({ attr }) => attr?.ino === ino)?.attr;
+
 const isNameOp = (op: OpBody): op is NameOp => hasSubject(op, 'names');
 
 /** Divides a change into the parts that a replay commits one by one. */
