@@ -22,7 +22,7 @@ export interface QuotaInfo {
   readonly type: 'directory' | 'user' | 'group';
   /** The inode number of the directory, the uid or the gid. */
   readonly id: number;
-  /** Of a directory. Null for others, and if it lies in directories that are too large to search. */
+  /** Of a directory. Null for others, and if the directories above are too large to search. */
   readonly path: string | null;
   /** Null: no limit. */
   readonly bytes: number | null;
@@ -66,8 +66,9 @@ export class Quotas {
     { force = false, signal }: CallOptions & { readonly force?: boolean | undefined } = {},
   ): Promise<QuotaInfo> {
     const [bytes, files] = [limitOf('bytes', limits.bytes), limitOf('files', limits.files)];
-    if (bytes === undefined && files === undefined)
+    if (bytes === undefined && files === undefined) {
       throw new FsError('EINVAL', 'name a limit of bytes or of files');
+    }
     const change = { target: await this.#idOf(target, signal), bytes, files, force };
     const status = await this.#meta.quotas.change(change, signal);
     return infoOf({

@@ -22,6 +22,6 @@ export interface CreditService {
   trySpend(growth: Growth): boolean;
   /** Resolves when `trySpend` would succeed. Throws FsError EDQUOT. */
   obtain(growth: Growth, signal?: AbortSignal): Promise<void>;
-  /** `flush` commits all written data, and resolves with false if some is left. It never rejects. */
+  /** `flush` commits all written data, and resolves with false if some is left. Never rejects. */
   onRecall(flush: () => Promise<boolean>): void;
 }

@@ -1,6 +1,6 @@
 /**
- * The time of `du` for a large tree, right after a change at its bottom. Then four clients that work
- * ahead fill one quota. The files have 100 bytes each, in directories of 1,000.
+ * The time of `du` for a large tree, right after a change at its bottom. Then four clients that
+ * work ahead fill one quota. The files have 100 bytes each, in directories of 1,000.
  *
  *     node dist/test/bench/usage.js [--files 100000] [--quota-mib 256] [--base-port 33000]
  */
@@ -79,8 +79,9 @@ async function writeUntilRefused(vfs: Vfs, parent: Ino, name: string): Promise<n
     const { attr, handle } = await vfs.create(ROOT, directory, op.bytes(`f${written}`), 0o644, O_RDWR);
     const ino = attr.ino as Ino;
     try {
-      for (let i = 0; i < WRITES_PER_FILE; i++)
+      for (let i = 0; i < WRITES_PER_FILE; i++) {
         written += await vfs.write(ROOT, ino, handle, i * WRITE_BYTES, data);
+      }
     } catch (error) {
       if (error instanceof FsError && error.code === 'EDQUOT') return written;
       throw error;

@@ -47,7 +47,7 @@ interface Top {
 
 const SLASH = Uint8Array.of(0x2f);
 
-/** Yields each directory after what is below it. It walks only if the cluster's sums cannot serve. */
+/** Yields each directory after what is below it. It walks only if the sums cannot serve. */
 export async function* usagesBelow(
   source: UsageSource,
   top: Top,

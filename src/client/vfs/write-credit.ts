@@ -44,8 +44,9 @@ async function newBytes(
   let bytes = 0;
   for (const { from, to } of gaps) {
     bytes += to - from;
-    for (const { extents } of chunks)
+    for (const { extents } of chunks) {
       for (const extent of extentsIn(extents, from, to)) bytes -= extent.length;
+    }
   }
   return bytes;
 }

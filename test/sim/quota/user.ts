@@ -85,8 +85,9 @@ export class User {
 
   async #rewrite(): Promise<void> {
     const { ino } = this.#pick(this.#files);
-    if (this.#random.below(3) === 0)
+    if (this.#random.below(3) === 0) {
       await this.mount.vfs.setattr(this.#ctx, ino, { size: this.#random.below(2000) });
+    }
     const { handle } = await this.mount.vfs.open(this.#ctx, ino, O_RDWR);
     await this.#write(ino, handle, 3, () => this.#random.below(5000));
   }

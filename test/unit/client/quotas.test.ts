@@ -63,8 +63,9 @@ describe('a quota of a directory', () => {
     'counts files of all types, which a mount still makes ahead with few requests',
     limited({ files: 300 }, async ({ scene, a, q }) => {
       const [requests, before] = [scene.cluster.count('wantCredit'), a.meta.stats().changesAhead];
-      for (let i = 0; i < 100; i++)
+      for (let i = 0; i < 100; i++) {
         await a.put((await a.vfs.mkdir(ROOT, q, bytes(`d${i}`), 0o755)).ino as Ino, 'f', 1);
+      }
       assert.deepEqual([a.meta.stats().changesAhead - before, requests() <= 12], [300, true]);
       for (let i = 0; i < 100; i++) await a.vfs.symlink(ROOT, q, bytes(`l${i}`), bytes('x'));
       await assert.rejects(a.put(q, 'more', 0), EDQUOT);
@@ -193,6 +194,23 @@ describe('a quota of a directory', () => {
       timers.after(5_000, () => network.heal());
       await assert.rejects(a.put(q, 'more', 500), EDQUOT);
       await away.vfs.fsync(ROOT, attr.ino as Ino, handle, false);
+    }),
+  );
+
+  it(
+    'judges a hard link from outside, because the removal of the first name is never refused',
+    limited({ bytes: 1000 }, async ({ a, q }) => {
+      const outside = await a.busyIn('/');
+      await a.put(outside, 'large', 1001);
+      await a.put(outside, 'fits', 1000);
+      await a.put(q, 'empty', 0);
+      await assert.rejects(a.files.link('/large', '/q/large'), EDQUOT);
+      await a.files.link('/large', '/again');
+      await assert.rejects(a.files.rename('/again', '/q/large'), EDQUOT);
+      await a.files.link('/fits', '/q/fits');
+      await a.files.remove('/fits');
+      await a.files.link('/q/fits', '/q/second');
+      await assert.rejects(a.put(q, 'more', 1), EDQUOT);
     }),
   );
 });

@@ -47,13 +47,14 @@ async function measure(
   for await (const usage of usages) {
     const bytes = apparent ? usage.apparentBytes : usage.bytes;
     if (list === undefined) await write(lineOf(usage.path, bytes, flags));
-    else
+    else {
       await list.add({
         path: treePathText(usage.path),
         bytes,
         files: usage.files,
         directories: usage.directories,
       });
+    }
   }
 }
 

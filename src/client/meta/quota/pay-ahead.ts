@@ -2,16 +2,20 @@ import { FsError } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { isCreated } from '../../../core/namespace/change-set.ts';
 import type { ChangeSet } from '../../../core/namespace/types.ts';
-import { chargedDirectory } from '../../../core/namespace/usage/charge.ts';
+import { chargedDirectory, guestsOf } from '../../../core/namespace/usage/charge.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Growth } from '../../../ports/credit.ts';
 import type { Credit } from './credit.ts';
+
+/** An inode gets a name in another directory. */
+type Shift = readonly [attr: Attr, from: number, to: number];
 
 /**
  * Spends credit for a change that is about to be answered ahead of the cluster. Returns the growth
  * for which credit is missing, or `cluster` if only the leader can judge the change.
  */
-export function payAhead(credit: Credit, { inodes, before }: ChangeSet): 'paid' | 'cluster' | Growth {
+export function payAhead(credit: Credit, changes: ChangeSet): 'paid' | 'cluster' | Growth {
+  const { inodes, before } = changes;
   const made = new Map<number, number>();
   /** The leader does not know the directories that this change makes. */
   const placeOf = (attr: Attr): number => {
@@ -22,6 +26,9 @@ export function payAhead(credit: Credit, { inodes, before }: ChangeSet): 'paid' 
     if (isCreated(inode) && isDirectory(inode.attr)) made.set(inode.attr.ino, placeOf(inode.attr));
   }
   const growths: Growth[] = [];
+  const shifts = guestsOf(changes).map(
+    ({ attr, directory }): Shift => [attr, placeOf(attr), made.get(directory) ?? directory],
+  );
   for (const [i, { attr }] of inodes.entries()) {
     const old = before[i];
     const { uid, gid, allocatedBytes } = attr;
@@ -32,15 +39,16 @@ export function payAhead(credit: Credit, { inodes, before }: ChangeSet): 'paid' 
     }
     // A removal needs no room. A directory also loses a link with each subdirectory.
     if (attr.nlink === 0 ? old.nlink > 0 : attr.nlink < old.nlink && !isDirectory(attr)) continue;
-    if (placeOf(old) !== whole.directory) {
-      const [from, to] = [credit.scopeOf(placeOf(old)), credit.scopeOf(whole.directory)];
-      const unknown = from === undefined ? placeOf(old) : whole.directory;
-      if (from === undefined || to === undefined) return { ...whole, directory: unknown, bytes: 0, files: 0 };
-      if (from.join() !== to.join()) return 'cluster';
-    }
+    if (placeOf(old) !== whole.directory) shifts.push([attr, placeOf(old), whole.directory]);
     if (uid !== old.uid || gid !== old.gid) growths.push({ ...whole, directory: 0 });
     const bytes = allocatedBytes - old.allocatedBytes;
     if (bytes > 0) growths.push({ ...whole, bytes, files: 0 });
+  }
+  for (const [{ uid, gid }, ...directories] of shifts) {
+    const unknown = directories.find((directory) => credit.scopeOf(directory) === undefined);
+    if (unknown !== undefined) return { directory: unknown, uid, gid, bytes: 0, files: 0 };
+    const [from, to] = directories.map((directory) => credit.scopeOf(directory)!.join());
+    if (from !== to) return 'cluster';
   }
   // What is spent before a failure comes back with the next recall.
   const unpaid = growths.find((growth) => !credit.trySpend(growth));

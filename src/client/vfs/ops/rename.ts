@@ -19,8 +19,9 @@ export async function rename(ctx: VfsContext, from: Entry, to: Entry, flags: num
   const { core, signal } = ctx;
   checkName(from.name);
   checkName(to.name);
-  if (from.parent !== to.parent && needsCredit(core))
+  if (from.parent !== to.parent && needsCredit(core)) {
     await flushMoved(ctx, (flags & RENAME_EXCHANGE) === 0 ? [from] : [from, to]);
+  }
   const move = op.rename({
     ...from,
     newParent: to.parent,

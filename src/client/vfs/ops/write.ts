@@ -10,8 +10,8 @@ import { needsCredit, payForWrite, tryPayForWrite } from '../write-credit.ts';
  * write(2): copies the bytes into the file's dirty data. If an earlier flush has failed, throws its
  * error once and copies nothing. So it does with EDQUOT.
  *
- * Pages that the kernel writes back are taken after such a failure, because the kernel would drop them. The
- * error stays for the next call of a program.
+ * Pages that the kernel writes back are taken after such a failure, because the kernel would drop
+ * them. The error stays for the next call of a program.
  */
 export async function write(
   ctx: VfsContext,

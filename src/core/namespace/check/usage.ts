@@ -114,12 +114,14 @@ async function sortQuotas(
   let count = 0;
   for await (const { value } of rowsOf(source, TABLE.quota, QUOTA, onFinding)) {
     count++;
-    if (value.kind === QuotaKind.DIRECTORY)
+    if (value.kind === QuotaKind.DIRECTORY) {
       await writer.put(scratchKey(TAG.quota, [value.id]), Uint8Array.of(1));
+    }
   }
   const counted = state?.quotas ?? 0;
-  if (count !== counted)
+  if (count !== counted) {
     onFinding({ check: 'quota', detail: `${counted} quotas are counted, and ${count} have rows` });
+  }
 }
 
 async function* totals(scratch: Scratch, tag: number): AsyncIterableIterator<Keyed<Usage>> {

@@ -71,6 +71,22 @@ export const isZero = (u: Usage): boolean =>
 /** The sum of the sizes of the files, with their holes. */
 export const apparentBytes = ({ sizeLow, sizeHigh }: Usage): number => sizeHigh * SIZE_UNIT_BYTES + sizeLow;
 
+/**
+ * The files that have got a name in `directory`, and count in another one. They come to count there
+ * by a removal, which nothing may refuse. So quotas judge the new name.
+ */
+export function guestsOf({
+  inodes,
+  edits,
+}: ChangeSet): { readonly attr: Attr; readonly directory: number }[] {
+  const files = inodes.filter(({ attr }) => attr.parent === 0 && attr.nlink > 1);
+  return files.flatMap(({ attr }) =>
+    edits.entries
+      .filter(({ parent, after }) => after?.ino === attr.ino && parent !== chargedDirectory(attr))
+      .map(({ parent }) => ({ attr, directory: parent })),
+  );
+}
+
 /** A directory that has left its parent. `to` is 0 if it was removed. */
 export interface Move {
   readonly ino: number;

@@ -18,7 +18,7 @@ export function subjectOf({ kind, id }: QuotaId): string {
   return `${kind === QuotaKind.USER ? 'user' : 'group'} ${id}`;
 }
 
-/** Writes or deletes the row of a quota. The state machine refuses no change for it; the leader does. */
+/** Writes or deletes the row of a quota. Only the leader refuses changes for it. */
 export function setQuota(rows: Rows, index: number, quota: Quota): ApplyOutcome {
   const state = rows.read(USAGE_STATE_KEY, USAGE_STATE);
   if (!isAllCounted(state)) return refused(index, 'EBUSY', 'usage is not counted yet');

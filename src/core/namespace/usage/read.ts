@@ -14,7 +14,7 @@ export async function readUsageState(source: RowSource): Promise<UsageStateRow |
   return bytes && USAGE_STATE.decode(bytes);
 }
 
-/** The sums of directories, and the state at the same moment. They are exact if its queue is empty. */
+/** The sums of directories, and the state at the same moment. Exact if its queue is empty. */
 export async function readSums(
   source: RowSource,
   directories: readonly number[],

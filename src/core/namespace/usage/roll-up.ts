@@ -7,7 +7,7 @@ import { noUsage, plus } from './charge.ts';
 import { Sums } from './sums.ts';
 import { directoryUsageKey, queueLength, USAGE_STATE_KEY, usageQueueKey } from './tables.ts';
 
-/** Reports of one command. Each reads and writes a few rows, and no other command runs meanwhile. */
+/** Reports of one command. Each changes a few rows, and no other command runs meanwhile. */
 export const REPORTS_PER_ROLL_UP_MAX = 1024;
 
 /**

@@ -26,8 +26,8 @@ export async function checkCounted({ replica }: SessionContext): Promise<void> {
 }
 
 /**
- * Sets, changes or removes a quota. Only for administrators. Throws FsError EDQUOT for a limit below
- * the usage, ENOENT, ENOTDIR, and what `checkCounted` throws.
+ * Sets, changes or removes a quota. Only for administrators. Throws FsError EDQUOT for a limit
+ * below the usage, ENOENT, ENOTDIR, and what `checkCounted` throws.
  */
 export async function changeQuota(ctx: SessionContext, request: ChangeQuota): Promise<QuotaStatus> {
   const { lead, replica, noteDone } = ctx;

@@ -94,8 +94,9 @@ function propose(
   command: Uint8Array,
 ): Promise<Applied> {
   const isFree = !ctx.lead.quotas.isEnforcing || answered === true || credited === true;
-  if (isFree || changes.$case === 'batch' || !needsQuota(changes.value.ops))
+  if (isFree || changes.$case === 'batch' || !needsQuota(changes.value.ops)) {
     return ctx.replica.proposeAndRead(command);
+  }
   return proposeWithinQuotas(ctx, changes.value, command);
 }
 

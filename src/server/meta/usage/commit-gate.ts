@@ -1,7 +1,7 @@
 import { FsError } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import type { ChangeSet } from '../../../core/namespace/types.ts';
-import { Charges } from '../../../core/namespace/usage/charge.ts';
+import { Charges, chargedDirectory, guestsOf } from '../../../core/namespace/usage/charge.ts';
 import type { Commit } from '../../../gen/ringfs/v1/namespace.ts';
 import type { LeaderContext } from '../context.ts';
 import { proposeCommand } from '../propose.ts';
@@ -94,6 +94,16 @@ async function needsOf({ lead }: LeaderContext, changes: ChangeSet, isFreezing: 
   };
   for (const [owner, usage] of owners) add(table.ofOwner(owner), amountOf(usage));
   for (const [directory, usage] of directories) add(await table.over(directory, parents), amountOf(usage));
+  for (const { attr, directory } of guestsOf(changes)) {
+    const [home, other] = [
+      await table.over(chargedDirectory(attr), parents),
+      await table.over(directory, parents),
+    ];
+    add(
+      other.filter((account) => !home.includes(account)),
+      { bytes: attr.allocatedBytes, files: 1 },
+    );
+  }
   for (const { ino, from, to } of moves) {
     if (to === 0) continue;
     const [before, after] = [await table.over(from), await table.over(to, parents)];

@@ -16,8 +16,8 @@ interface Holder {
 }
 
 /**
- * The credit that sessions hold, for one term. It stays taken until its holder has committed what it
- * has spent, or its session ends. The end of a connection is not enough.
+ * The credit that sessions hold, for one term. It stays taken until its holder has committed what
+ * it has spent, or its session ends. The end of a connection is not enough.
  */
 export class CreditHolders {
   readonly #timers: Timers;
@@ -65,8 +65,9 @@ export class CreditHolders {
     const { link, takesCredit } = this.#sessions.get(session) ?? {};
     if (link === undefined || takesCredit !== true) return;
     const holder = this.#holder(session);
-    if (holder.recall !== undefined && holder.recall.round > holder.toldIn)
+    if (holder.recall !== undefined && holder.recall.round > holder.toldIn) {
       return await holder.recall.done.promise;
+    }
     const done = deferred();
     // The answer to this recall covers an earlier one.
     void done.promise.then(holder.recall?.done.resolve);

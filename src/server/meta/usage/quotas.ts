@@ -83,8 +83,8 @@ export class Quotas {
   }
 
   /**
-   * Calls `take` in a turn of the event loop in which the needs that `find` has returned last can be
-   * given out. `isFreezing`: the caller runs inside `freeze`. Throws FsError EDQUOT, EAGAIN.
+   * Calls `take` in a turn of the event loop in which the last result of `find` can be given
+   * out. `isFreezing`: the caller runs inside `freeze`. Throws FsError EDQUOT, EAGAIN.
    */
   async whenFits<T>(find: () => Promise<Needs>, take: (needs: Needs) => T, isFreezing = false): Promise<T> {
     const { timers, lead } = this.#c;
