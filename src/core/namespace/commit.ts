@@ -40,7 +40,7 @@ function execute(
   const { time, ops } = commit;
   const invalid = (detail: string) => ({ result: rejectedResult(index, 'EINVAL', detail) });
   const resultOf = (body: CommitResult['body']) => ({ result: { index, body } });
-  if (commit.overQuota !== undefined) return { result: rejectedResult(index, 'EDQUOT', commit.overQuota) };
+  if (commit.refusal !== undefined) return resultOf(commit.refusal.body);
   if (time === undefined) return invalid('a commit has a time');
   if (ops.length > OPS_PER_COMMIT_MAX) return invalid('too many ops');
   const ctx = new CommitContext(rows, index, time, commit.session);

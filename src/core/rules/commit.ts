@@ -158,7 +158,7 @@ const fields: Rule<Commit> = message({
   uploadedAt: optional(logIndex),
   after: optional(upTo(SEQUENCE_MAX)),
   delegatesFiles: setByLeader,
-  overQuota: setByLeader,
+  refusal: setByLeader,
   uid: free,
 });
 

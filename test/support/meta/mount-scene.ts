@@ -107,7 +107,9 @@ export class MountScene {
 
   /** Raises the level, and resolves when all inodes are counted. */
   async upgrade(): Promise<void> {
-    await proposeCommand(this.cluster.leader!.replica, { $case: 'raiseLevel', value: { level: LEVEL_MAX } });
+    const command = { $case: 'raiseLevel', value: { level: LEVEL_MAX } } as const;
+    // The leader may change meanwhile.
+    while (!(await proposeCommand(this.cluster.leader!.replica, command).catch(() => false)));
     while (!isAllCounted(await this.usageState())) await this.cluster.timers.sleep(5);
   }
 }

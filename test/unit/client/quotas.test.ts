@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
+import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../../src/base/limits.ts';
 import { O_RDWR } from '../../../src/base/posix.ts';
 import { LEVEL } from '../../../src/core/namespace/level.ts';
 import { type QuotaLimits, Quotas } from '../../../src/library/quotas.ts';
@@ -170,12 +171,14 @@ describe('a quota of a directory', () => {
     }));
 
   it(
-    'gets the credit of a dead mount back with its session, and refuses nothing meanwhile',
+    'gets the credit of a dead mount back, and refuses nothing meanwhile',
     limited({ bytes: 1000 }, async ({ scene, a, q }) => {
       const dying = await scene.mount('dying', { worksAhead: false });
       await dying.put(q, 'small', 1);
       dying.meta.abandon();
+      const startMs = scene.cluster.timers.nowMs();
       await a.put(q, 'rest', 999);
+      assert.ok(scene.cluster.timers.nowMs() - startMs < CLIENT_OPERATION_TIMEOUT_MS_DEFAULT / 2);
     }),
   );
 

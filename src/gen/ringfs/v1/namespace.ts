@@ -409,9 +409,9 @@ export interface Commit {
   delegatesFiles?:
     | boolean
     | undefined;
-  /** The commit is refused with EDQUOT and this reason. Only the leader sets this. Needs level 3. */
-  overQuota?:
-    | string
+  /** The commit has no effect, and gets this answer. Only the leader sets this. Needs level 3. */
+  refusal?:
+    | CommitResult
     | undefined;
   /** of the calling process, for the journal; from level 3 on */
   uid?: number | undefined;
@@ -3659,7 +3659,7 @@ function createBaseCommit(): Commit {
     uploadedAt: undefined,
     after: undefined,
     delegatesFiles: undefined,
-    overQuota: undefined,
+    refusal: undefined,
     uid: undefined,
   };
 }
@@ -3693,8 +3693,8 @@ export const Commit: MessageFns<Commit> = {
     if (message.delegatesFiles !== undefined) {
       writer.uint32(160).bool(message.delegatesFiles);
     }
-    if (message.overQuota !== undefined) {
-      writer.uint32(322).string(message.overQuota);
+    if (message.refusal !== undefined) {
+      CommitResult.encode(message.refusal, writer.uint32(330).fork()).join();
     }
     if (message.uid !== undefined) {
       writer.uint32(168).uint32(message.uid);
@@ -3787,12 +3787,12 @@ export const Commit: MessageFns<Commit> = {
             message.delegatesFiles = reader.bool();
             continue;
           }
-          case 40: {
-            if (tag !== 322) {
+          case 41: {
+            if (tag !== 330) {
               break;
             }
 
-            message.overQuota = reader.string();
+            message.refusal = CommitResult.decode(reader, reader.uint32());
             continue;
           }
           case 21: {

@@ -1,8 +1,9 @@
 import { FsError } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';
-import type { ChangeSet } from '../../../core/namespace/types.ts';
+import { rejectedResult } from '../../../core/namespace/outcome.ts';
+import type { ApplyOutcome, ChangeSet } from '../../../core/namespace/types.ts';
 import { Charges, chargedDirectory, guestsOf } from '../../../core/namespace/usage/charge.ts';
-import type { Commit } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Commit, CommitResult } from '../../../gen/ringfs/v1/namespace.ts';
 import type { LeaderContext } from '../context.ts';
 import { proposeCommand } from '../propose.ts';
 import type { Applied } from '../replica.ts';
@@ -21,6 +22,15 @@ const PATIENCE_MS = 30_000;
 /** The commit moves a directory into other quotas. */
 class CrossesQuotas extends Error {}
 
+/** The dry run has changed nothing. */
+class NoEffect extends Error {
+  readonly outcome: ApplyOutcome;
+  constructor(outcome: ApplyOutcome) {
+    super('the commit has no effect');
+    this.outcome = outcome;
+  }
+}
+
 /**
  * Proposes a commit that no credit covers, if the quotas have room for it. Otherwise it proposes
  * the refusal, so that every copy of the commit gets the same answer. Throws FsError EAGAIN.
@@ -31,35 +41,49 @@ export async function proposeWithinQuotas(
   command: Uint8Array,
 ): Promise<Applied> {
   const { lead, replica, timers } = ctx;
-  let outcome = await dryRun(replica, commit);
-  for (let waits = 0; outcome.result.body?.$case === 'outOfOrder' && waits < BATCH_WAITS_MAX; waits++) {
-    await timers.sleep(BATCH_WAIT_MS, lead.signal);
-    outcome = await dryRun(replica, commit);
-  }
-  lead.check();
-  const { changes, result } = outcome;
-  // These answers are not recorded, so they need no entry of the log.
-  if (result.body?.$case === 'outOfOrder' || result.body?.$case === 'delegated') {
+  const refuse = (refusal: CommitResult): Promise<Applied> => {
+    lead.check();
+    return proposeCommand(replica, {
+      $case: 'commit',
+      value: { ...commit, preconditions: [], ops: [], refusal },
+    });
+  };
+  const endMs = timers.nowMs() + PATIENCE_MS;
+  try {
+    return await admit(ctx, commit, command);
+  } catch (error) {
+    if (error instanceof FsError) {
+      const isFinal = error.code === 'EDQUOT' || (error.code === 'EAGAIN' && timers.nowMs() >= endMs);
+      if (isFinal) return await refuse(rejectedResult(0, 'EDQUOT', error.reason));
+    }
+    if (!(error instanceof NoEffect)) throw error;
+    const { outcome } = error;
+    const { body } = outcome.result;
+    // The commit itself might succeed at its place in the log, without room.
+    if (body?.$case !== 'outOfOrder' && body?.$case !== 'delegated') return await refuse(outcome.result);
+    // These answers are not recorded, so they need no entry of the log.
     return {
       index: replica.appliedIndex(),
       term: lead.term,
-      outcome: { ...outcome, result: { ...result, index: 0 } },
+      outcome: { ...outcome, result: { index: 0, body } },
     };
-  }
-  if (changes === undefined) return await replica.proposeAndRead(command);
-  const endMs = timers.nowMs() + PATIENCE_MS;
-  try {
-    return await admit(ctx, changes, command);
-  } catch (error) {
-    if (!(error instanceof FsError)) throw error;
-    if (error.code !== 'EDQUOT' && !(error.code === 'EAGAIN' && timers.nowMs() >= endMs)) throw error;
-    const value = { ...commit, preconditions: [], ops: [], overQuota: error.reason };
-    return await proposeCommand(replica, { $case: 'commit', value });
   }
 }
 
-async function admit(ctx: LeaderContext, changes: ChangeSet, command: Uint8Array): Promise<Applied> {
+/** What the commit would do now, after the batch before it. Throws NoEffect. */
+async function changesOf({ lead, replica, timers }: LeaderContext, commit: Commit): Promise<ChangeSet> {
+  for (let waits = 0; ; waits++) {
+    const outcome = await dryRun(replica, commit);
+    if (outcome.changes !== undefined) return outcome.changes;
+    if (outcome.result.body?.$case !== 'outOfOrder' || waits === BATCH_WAITS_MAX) throw new NoEffect(outcome);
+    await timers.sleep(BATCH_WAIT_MS, lead.signal);
+  }
+}
+
+async function admit(ctx: LeaderContext, commit: Commit, command: Uint8Array): Promise<Applied> {
   const { quotas } = ctx.lead;
+  const find = async (isFreezing: boolean): Promise<Needs> =>
+    await needsOf(ctx, await changesOf(ctx, commit), isFreezing);
   const propose = async (needs: Needs): Promise<Applied> => {
     for (const [account, need] of needs) account.take(need);
     try {
@@ -69,14 +93,14 @@ async function admit(ctx: LeaderContext, changes: ChangeSet, command: Uint8Array
     }
   };
   try {
-    return await quotas.whenFits(() => needsOf(ctx, changes, false), propose);
+    return await quotas.whenFits(() => find(false), propose);
   } catch (error) {
     if (!(error instanceof CrossesQuotas)) throw error;
   }
   return await quotas.freeze(async () => {
     // Clients have spent credit inside the directory, and remember its quotas.
     await quotas.holders.recall(quotas.holders.sessions);
-    return await quotas.whenFits(() => needsOf(ctx, changes, true), propose, true);
+    return await quotas.whenFits(() => find(true), propose, true);
   });
 }
 

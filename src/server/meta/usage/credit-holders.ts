@@ -17,7 +17,7 @@ interface Holder {
 
 /**
  * The credit that sessions hold, for one term. It stays taken until its holder has committed what
- * it has spent, or its session ends. The end of a connection is not enough.
+ * it has spent, or has long been silent. The end of a connection is not enough.
  */
 export class CreditHolders {
   readonly #timers: Timers;
@@ -93,10 +93,15 @@ export class CreditHolders {
     this.#holders.get(session)?.recall?.done.resolve();
   }
 
-  expired(session: number): void {
-    this.detached(session);
+  /** Gives the room of a silent client to others. What it has spent may still arrive. */
+  revoke(session: number): void {
     const holder = this.#holders.get(session);
     if (holder !== undefined) settle(holder, Number.POSITIVE_INFINITY);
+  }
+
+  expired(session: number): void {
+    this.detached(session);
+    this.revoke(session);
     this.#holders.delete(session);
   }
 

@@ -7,7 +7,7 @@ import type { CreditReply, WantCredit } from '../../../gen/ringfs/v1/usage.ts';
 import { type FlushComponents, flushHolders } from '../leader/flush-holders.ts';
 import type { GracePeriod } from '../leader/grace-period.ts';
 import type { Session } from '../leader/sessions.ts';
-import { ORPHAN_ROUND_INTERVAL_MS } from '../limits.ts';
+import { DELEGATION_PATIENCE_MS, ORPHAN_ROUND_INTERVAL_MS } from '../limits.ts';
 import type { Account, Amount, Needs } from './account.ts';
 import { CreditHolders } from './credit-holders.ts';
 import { QuotaTable, type QuotaTableComponents } from './quota-table.ts';
@@ -113,6 +113,10 @@ export class Quotas {
 
   async #makeRoom(accounts: readonly Account[]): Promise<void> {
     const { timers, lead } = this.#c;
+    const isSilent = (id: number): boolean =>
+      timers.nowMs() - (lead.sessions.get(id)?.lastContactMs ?? 0) >= DELEGATION_PATIENCE_MS;
+    // Its session would outlast the patience of the programs that wait.
+    for (const id of this.holders.holding(accounts).filter(isSilent)) this.holders.revoke(id);
     const sessions = this.holders.holding(accounts);
     await this.holders.recall(sessions);
     // Commits under way have the room, or a client that cannot answer.

@@ -52,6 +52,26 @@ describe('quotas at the leader', () => {
     assert.deepEqual(fixture.audited.filter(({ action }) => action === 'quota.set').length, 4);
   });
 
+  it('let no commit pass that fails in the dry run, and would succeed behind another one', async () => {
+    const { fixture, admin, ino, limit } = await scene();
+    const full = await ino(op.mkdir(ROOT_INO, 'full'));
+    await ino(op.mkfile(ROOT_INO, 'a'));
+    await limit(directory(full), 0);
+    await ino(op.mkdir(ROOT_INO, 'warm'));
+    fixture.replica.hold();
+    const commits = [
+      admin.commit([op.rename(ROOT_INO, 'a', ROOT_INO, 'b')]),
+      admin.commit([op.rename(ROOT_INO, 'b', full, 'b')], { ackedBelow: 1 }),
+    ];
+    await fixture.timers.until(() => fixture.replica.held === 2, 1_000, 'two proposals');
+    fixture.replica.release();
+    const results = await fixture.timers.resolve(Promise.all(commits));
+    assert.deepEqual(
+      results.map(({ body }) => body?.$case),
+      ['ok', 'rejected'],
+    );
+  });
+
   it('give each copy of a refused commit the same answer, also after the limit has risen', async () => {
     const { fixture, admin, limit } = await scene();
     await limit(directory(ROOT_INO), 0);
