@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type CacheToken, MetaCache } from '../../../src/client/meta/cache/meta-cache.ts';
 import type { AnsweredChangeSet } from '../../../src/core/namespace/change-set.ts';
-import type { Attr, ContentEdit, Edits, EntryEdit } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { Attr, ContentEdit, Edits, EntryEdit, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { fakeAttr } from '../../support/meta/fake-meta.ts';
-import { bytes, setAttr, unlink } from '../../support/namespace/namespace-ops.ts';
+import { bytes, link, mkdir, rename, rmdir, setAttr, unlink } from '../../support/namespace/namespace-ops.ts';
 
 const DIR = 1;
 const FILE = 7;
@@ -193,6 +193,31 @@ describe('the cache of leased metadata', () => {
       assert.equal(cache.attr(8)?.version, 1);
     });
   }
+
+  it('gives no answer if a later commit may overtake one in progress, and give its name to another inode', () => {
+    const OTHER = 8;
+    const isKnown = (first: Op, later: Op): boolean => {
+      const cache = known();
+      cache.putAttr(cache.token(), { attr: fakeAttr(OTHER, { version: 1 }), leased: true });
+      const done = cache.changing([first]);
+      cache.changing([later])();
+      const attr = cache.attr(OTHER);
+      done();
+      assert.equal(cache.attr(OTHER)?.version, 1);
+      return attr !== undefined;
+    };
+    for (const first of [
+      unlink(DIR, 'n'),
+      rmdir(DIR, 'n'),
+      rename(DIR, 'f', DIR, 'n'),
+      rename(DIR, 'n', DIR, 'x'),
+    ]) {
+      for (const later of [mkdir(DIR, 'n'), link(OTHER, DIR, 'n'), rename(DIR, 'y', DIR, 'n')]) {
+        assert.equal(isKnown(first, later), false, `${later.body?.$case} behind ${first.body?.$case}`);
+      }
+      assert.equal(isKnown(first, mkdir(DIR, 'other')), true);
+    }
+  });
 
   it('follows the writes of this client in the layouts that it knows, or that they replace', () => {
     const cache = known();

@@ -14,6 +14,8 @@ interface Commit {
   readonly inos: number[];
   /** Directories whose cached entries have told some of these inodes. */
   readonly directories: readonly number[];
+  /** The entries that it names. */
+  readonly names: readonly string[];
 }
 
 /** The inodes that the unanswered commits of this client may change. */
@@ -38,7 +40,11 @@ export class CommitsInFlight {
       // Another commit in flight may change this entry first.
       return this.#names.has(`${parent}/${toBinary(name)}`) ? undefined : entry(parent, name);
     });
-    const commit = { inos: [...(inos ?? [ALL])], directories };
+    // This commit overtakes one that waits for a recall. The name may then lead to another inode.
+    if (names.some((name) => this.#names.has(name))) {
+      this.#widen((earlier) => earlier.names.some((name) => names.includes(name)));
+    }
+    const commit = { inos: [...(inos ?? [ALL])], directories, names };
     if (inos !== undefined && directories.length > 0) this.#dependent.add(commit);
     for (const ino of commit.inos) count(this.#inos, ino, 1);
     for (const name of names) count(this.#names, name, 1);
@@ -54,8 +60,13 @@ export class CommitsInFlight {
    * a commit is applied. So such a commit may change any inode.
    */
   distrust(isChanged: (directory: number) => boolean): void {
+    if (this.#dependent.size > 0) this.#widen(({ directories }) => directories.some(isChanged));
+  }
+
+  /** From now on, these commits may change any inode. */
+  #widen(isUncertain: (commit: Commit) => boolean): void {
     for (const commit of this.#dependent) {
-      if (!commit.directories.some(isChanged)) continue;
+      if (!isUncertain(commit)) continue;
       this.#dependent.delete(commit);
       commit.inos.push(ALL);
       count(this.#inos, ALL, 1);
