@@ -101,7 +101,7 @@ export class ClusterChecks {
   readonly #states = new Map<number, { readonly sum: string; readonly by: string }>();
   /** Indexes of entries without a command. They have no outcome, so the oracle learns of them late. */
   readonly #withoutCommand = new Set<number>();
-  readonly #delegations: DelegationCheck;
+  readonly delegations: DelegationCheck;
   /** The highest version of each inode in the answers to commits. */
   readonly #versions = new Map<number, number>();
   readonly #ahead = new Map<number, { readonly version: number; readonly untilMs: number }>();
@@ -109,7 +109,7 @@ export class ClusterChecks {
   constructor(world: SimWorld) {
     this.#world = world;
     this.changes = new AnsweredChanges(world);
-    this.#delegations = new DelegationCheck(world);
+    this.delegations = new DelegationCheck(world);
   }
 
   get committedIndex(): number {
@@ -207,7 +207,7 @@ export class ClusterChecks {
       if (known === undefined) {
         this.#outcomes.set(index, what);
         this.#onFirstOutcome(id, index, outcome, log);
-        this.#delegations.applied(index, outcome);
+        this.delegations.applied(index, outcome);
       } else if (known !== what) {
         this.#world.fail(new Violation('outcome', `${id} got another outcome from entry ${index}`));
       }

@@ -129,6 +129,9 @@ export class SimClient {
         worksAhead: this.#random.next() < world.options.workingAhead,
       },
     );
+    components.checks.delegations.watch(
+      (session, ino) => this.client.stats().session === session && this.client.mayKeepNames(ino as Ino),
+    );
     this.client.onLoss(() => {
       components.checks.changes.conflictReported(name);
       this.#doubt();

@@ -7,43 +7,47 @@ import { DelegationCheck } from './delegation-check.ts';
 import type { SimWorld } from './world.ts';
 
 const [HOLDER, OTHER] = [4, 3];
-const [SOURCE, TARGET, MOVED, CHILD] = [2, 3, 10, 11];
+const [PARENT, ELSEWHERE, COVERED] = [2, 3, 10];
 
-/** HOLDER makes MOVED under the delegation of SOURCE, gets it delegated, and makes CHILD in it. */
-function history({ moves }: { readonly moves: boolean }) {
+/** HOLDER has two delegations, and has made COVERED under one. `claims`: it still counts on that. */
+function history({ claims }: { readonly claims: boolean }) {
   const violations: string[] = [];
   const world = { fail: ({ message }: Violation) => violations.push(message) };
   const check = new DelegationCheck(world as unknown as SimWorld);
+  check.watch((session, ino) => claims && session === HOLDER && ino === COVERED);
   let index = 0;
   const apply = (session: number, $case: string, more: object): void =>
     check.applied(++index, { session, result: { body: { $case } }, ...more } as ApplyOutcome);
-  const change = (ino: number, parent: number, previousVersion: number): object => ({
-    changes: { inodes: [{ attr: { ino, parent, mode: S_IFDIR }, previousVersion }] },
-  });
-  const grant = (ino: number): void =>
-    apply(0, 'ok', { granted: { session: HOLDER, delegations: [{ ino }], files: [] } });
-  grant(SOURCE);
-  grant(TARGET);
-  apply(HOLDER, 'batch', change(MOVED, SOURCE, 0));
-  if (moves) apply(HOLDER, 'batch', change(MOVED, TARGET, 1));
-  grant(MOVED);
-  apply(HOLDER, 'batch', change(CHILD, MOVED, 0));
-  /** Whether the check objects if OTHER changes CHILD after these delegations have ended. */
-  return (...ended: number[]): boolean => {
-    for (const ino of ended) apply(HOLDER, 'batch', { givenBack: [ino] });
-    apply(OTHER, 'ok', change(CHILD, MOVED, 1));
-    return violations.length > 0;
+  const change = (session: number, $case: string, previousVersion = 1): void => {
+    const attr = { ino: COVERED, parent: PARENT, mode: S_IFDIR };
+    apply(session, $case, { changes: { inodes: [{ attr, previousVersion }] } });
   };
+  const delegations = [{ ino: PARENT }, { ino: ELSEWHERE }];
+  apply(0, 'ok', { granted: { session: HOLDER, delegations, files: [] } });
+  change(HOLDER, 'batch', 0);
+  return { violations, change, giveBack: (ino: number) => apply(HOLDER, 'batch', { givenBack: [ino] }) };
 }
 
-test('a cover below a moved directory ends with the last delegation on its new path', () => {
-  assert.equal(history({ moves: true })(TARGET, MOVED), false);
-  assert.equal(history({ moves: true })(MOVED, TARGET), false);
-  assert.equal(history({ moves: true })(TARGET), true);
-  assert.equal(history({ moves: true })(MOVED), true);
+test('another client may change a covered directory only after the cover has ended', () => {
+  for (const [ended, claims, isAllowed] of [
+    [undefined, false, false],
+    [ELSEWHERE, true, false],
+    [ELSEWHERE, false, true],
+    [PARENT, true, true],
+  ] as const) {
+    const { violations, change, giveBack } = history({ claims });
+    if (ended !== undefined) giveBack(ended);
+    change(OTHER, 'ok');
+    assert.equal(violations.length, isAllowed ? 0 : 1, `${ended} has ended, claimed: ${claims}`);
+  }
 });
 
-test('a cover that has not moved outlives the delegation of its parent', () => {
-  assert.equal(history({ moves: false })(TARGET, MOVED), true);
-  assert.equal(history({ moves: false })(SOURCE, MOVED), false);
+test('no batch may rely on a cover after another client has changed the directory', () => {
+  const { violations, change, giveBack } = history({ claims: false });
+  giveBack(ELSEWHERE);
+  change(HOLDER, 'batch');
+  change(OTHER, 'ok');
+  assert.equal(violations.length, 0);
+  change(HOLDER, 'batch');
+  assert.match(violations.join(), /without a delegation/);
 });

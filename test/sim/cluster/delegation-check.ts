@@ -1,5 +1,4 @@
 import { isDirectory } from '../../../src/base/posix.ts';
-import type { ChangedInode } from '../../../src/core/namespace/types.ts';
 import type { Applied } from '../../../src/server/meta/replica.ts';
 import { Violation } from '../harness/world.ts';
 import type { SimWorld } from './world.ts';
@@ -8,6 +7,9 @@ interface Grant {
   readonly session: number;
   ended: boolean;
 }
+
+/** Whether a client has this session, and would answer a change of the directory by itself. */
+type Claims = (session: number, directory: number) => boolean;
 
 /**
  * A batch may change a directory only if its session holds the delegation of this directory, or one
@@ -18,15 +20,17 @@ export class DelegationCheck {
   /** The last grant of each directory and file. */
   readonly #grants = new Map<number, Grant>();
   /** For each directory that a batch has made: the grants of its parent at that time. */
-  readonly #covers = new Map<number, readonly Grant[]>();
-  /** The present parent of each directory that has changed, and those that have changed it. */
-  readonly #parents = new Map<number, number>();
-  readonly #moved = new Set<number>();
-  /** Directories that have lost their covers by a move. Those made in them have the same covers. */
-  readonly #cut = new Set<number>();
+  readonly #covers = new Map<number, { readonly grants: readonly Grant[]; readonly since: number }>();
+  /** For each session, the last index at which one of its delegations has ended. */
+  readonly #givenBackAt = new Map<number, number>();
+  readonly #claims: Claims[] = [];
 
   constructor(world: SimWorld) {
     this.#world = world;
+  }
+
+  watch(client: Claims): void {
+    this.#claims.push(client);
   }
 
   /** Must be called once for each entry, in the order of the log. */
@@ -37,7 +41,9 @@ export class DelegationCheck {
     const directories = inodes.filter(({ attr }) => isDirectory(attr));
     const made = directories.filter(({ previousVersion }) => previousVersion === 0);
     const parents = new Map(made.map(({ attr }) => [attr.ino, attr.parent]));
-    for (const ino of parents.keys()) this.#covers.set(ino, this.#grantsOver(ino, parents));
+    for (const ino of parents.keys()) {
+      this.#covers.set(ino, { grants: this.#grantsOver(ino, parents), since: index });
+    }
     for (const { attr } of directories) {
       if (this.#grantsOver(attr.ino, parents).some((grant) => grant.session === session)) continue;
       const message = `batch ${index} of session ${session} changed directory ${attr.ino} without a delegation`;
@@ -49,43 +55,31 @@ export class DelegationCheck {
       const message = `entry ${index} of session ${session} changed file ${attr.ino} of session ${grant.session}`;
       this.#world.fail(new Violation('delegation', message));
     }
-    for (const { attr } of changes?.inodes ?? []) {
-      if (this.#covers.get(attr.ino)?.some((cover) => !cover.ended && cover.session !== session) !== true) {
-        continue;
-      }
-      const message = `entry ${index} of session ${session} changed directory ${attr.ino} under another's cover`;
-      this.#world.fail(new Violation('delegation', message));
-    }
-    this.#follow(changes?.inodes ?? [], givenBack);
+    for (const { attr } of changes?.inodes ?? []) this.#checkCover(index, session, attr.ino);
     for (const ino of givenBack) {
       const grant = this.#grants.get(ino);
-      if (grant !== undefined) grant.ended = true;
+      if (grant === undefined) continue;
+      grant.ended = true;
+      this.#givenBackAt.set(grant.session, index);
     }
     for (const { ino } of granted ? [...granted.delegations, ...granted.files] : []) {
       this.#grants.set(ino, { session: granted!.session, ended: false });
     }
   }
 
-  /** A cover that has moved lasts only while its new place is delegated. */
-  #follow(inodes: readonly ChangedInode[], givenBack: readonly number[]): void {
-    for (const { attr } of inodes.filter((inode) => isDirectory(inode.attr))) {
-      if ((this.#parents.get(attr.ino) ?? attr.parent) !== attr.parent) this.#moved.add(attr.ino);
-      this.#parents.set(attr.ino, attr.parent);
-    }
-    const isCovered = (ino: number): boolean => this.#covers.get(ino)?.some(({ ended }) => !ended) === true;
-    const isHeld = (ino: number): boolean =>
-      this.#grants.get(ino)?.ended === false && !givenBack.includes(ino);
-    const isCut = (ino: number, hasMoved: boolean): boolean => {
-      if (!isCovered(ino)) return false;
-      const [parent, moved] = [this.#parents.get(ino)!, hasMoved || this.#moved.has(ino)];
-      if (isHeld(parent)) return false;
-      return isCovered(parent) ? isCut(parent, moved) : moved || this.#cut.has(parent);
-    };
-    if (givenBack.length === 0 && inodes.length === 0) return;
-    for (const ino of [...this.#covers.keys()].filter((each) => isCut(each, false))) {
-      this.#covers.delete(ino);
-      this.#cut.add(ino);
-    }
+  /**
+   * The end of another delegation ends a cover too if their groups are joined. The log does not
+   * show all joins, so the holder is asked then. A later batch must not rely on the cover.
+   */
+  #checkCover(index: number, session: number, ino: number): void {
+    const cover = this.#covers.get(ino);
+    const holder = cover?.grants.find(({ ended }) => !ended)?.session;
+    if (cover === undefined || holder === undefined || holder === session) return;
+    this.#covers.delete(ino);
+    const mayHaveEnded = (this.#givenBackAt.get(holder) ?? 0) >= cover.since;
+    if (mayHaveEnded && !this.#claims.some((claims) => claims(holder, ino))) return;
+    const message = `entry ${index} of session ${session} changed directory ${ino} under another's cover`;
+    this.#world.fail(new Violation('delegation', message));
   }
 
   /** The grants that apply to a directory now. `parents` has the new directories of this batch. */
@@ -93,6 +87,6 @@ export class DelegationCheck {
     const parent = parents.get(ino);
     if (parent !== undefined) return this.#grantsOver(parent, parents);
     const own = this.#grants.get(ino);
-    return [...(own ? [own] : []), ...(this.#covers.get(ino) ?? [])].filter(({ ended }) => !ended);
+    return [...(own ? [own] : []), ...(this.#covers.get(ino)?.grants ?? [])].filter(({ ended }) => !ended);
   }
 }
