@@ -18,6 +18,8 @@ export interface MountDescription {
   readonly driver: string;
   /** host:port of the metadata servers that the mount knows now. */
   readonly addresses: readonly string[];
+  /** Absent if the mount is of an earlier release. */
+  readonly clusterId?: string | undefined;
   /** Absolute. Absent if the cluster has no keys. */
   readonly keyFile?: string | undefined;
   /** Absolute. Absent if the log goes to standard error. */

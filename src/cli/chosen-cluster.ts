@@ -25,12 +25,12 @@ export function dataOfMountHere(): string | undefined {
 }
 
 /**
- * Completes what the user has named. In a mount of the same user, its process tells the servers and
- * the key. Throws CliError.
+ * Completes what the user has named. If `directory` is in a mount of the same user, its process
+ * tells the servers and the key. Throws CliError.
  */
-export async function chosenCluster(named: ChosenCluster): Promise<ChosenCluster> {
+export async function chosenCluster(named: ChosenCluster, directory = process.cwd()): Promise<ChosenCluster> {
   const { servers, data, key } = named;
-  const mount = namesNoCluster(named) ? ringfsMountOf(process.cwd()) : undefined;
+  const mount = namesNoCluster(named) ? ringfsMountOf(directory) : undefined;
   const told = mount !== undefined && isOwnMount(mount) ? await describeMount(mount) : undefined;
   if (told !== undefined) {
     return { servers: told.addresses, key: key ?? process.env[KEY_VARIABLE] ?? told.keyFile };

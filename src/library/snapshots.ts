@@ -1,15 +1,17 @@
-import { randomBytes } from 'node:crypto';
 import { posix } from 'node:path';
-import { FsError } from '../base/errno.ts';
 import { msOfInstant } from '../base/instant.ts';
 import type { CallOptions } from '../client/files/call-options.ts';
-import { failedAt } from '../client/files/failed-at.ts';
-import { attrAt, resolve } from '../client/files/resolve.ts';
-import { type FilePath, pathText, rootedPath, treePath } from '../client/files/tree-path.ts';
-import { restore } from '../client/vfs/restore/restore.ts';
+import { named, namesOf, pastOf } from '../client/files/history/past.ts';
+import {
+  type CopyingOptions,
+  type GapOptions,
+  type Restored,
+  Restoring,
+} from '../client/files/history/restoring.ts';
+import { type FilePath, treePath } from '../client/files/tree-path.ts';
 import type { RestoreSums } from '../client/vfs/restore/tree-builder.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
-import type { Entry } from '../ports/file-system.ts';
+import { historyComponents } from './history.ts';
 import type { TreeClient } from './tree-client.ts';
 
 export type { RestoreSums };
@@ -28,12 +30,11 @@ export interface SnapshotInfo {
   readonly purged: boolean;
 }
 
-export interface RestoreOptions extends CallOptions {
+export interface RestoreOptions extends CopyingOptions, GapOptions {
   /** What to restore. It begins at the directory of the snapshot. Default: all of it. */
   readonly path?: FilePath | undefined;
   /** The path of the copy, which must not exist. Default: the path that the source had. */
   readonly to?: FilePath | undefined;
-  readonly onProgress?: (sums: RestoreSums) => void;
 }
 
 export const snapshotInfo = ({
@@ -99,36 +100,19 @@ export class Snapshots {
    * The copy appears at once when it is complete, and no content is sent. It replaces nothing: an
    * existing target gives EEXIST.
    */
-  async restore(name: string, options: RestoreOptions = {}): Promise<RestoreSums & { readonly to: string }> {
-    const { meta: present, tree } = this.#client;
-    const { path = '/', signal, onProgress } = options;
-    if (tree !== present) throw new FsError('EROFS', 'this connection shows a snapshot');
-    const snapshot = await present.snapshots.find(name, signal);
-    const past = present.snapshots.open(snapshot);
-    const source = await attrAt({ meta: past }, path, false, signal);
-    const to = options.to ?? Buffer.concat([rootedPath(snapshot.path), rootedPath(path)]);
-    const target = await this.#freeEntry(to, signal).catch(failedAt(to, signal));
-    const staging = {
-      ...this.#owner,
-      name: Buffer.from(`.ringfs-restore-${randomBytes(6).toString('hex')}`),
-    };
-    const components = { past, present, signal, onProgress };
-    const { files, directories, bytes } = await restore(components, source, target, staging).catch(
-      failedAt(to, signal),
-    );
-    return { files, directories, bytes, to: pathText(to) };
-  }
-
-  async #freeEntry(path: FilePath, signal: AbortSignal | undefined): Promise<Entry> {
-    const { entry, attr } = await resolve(
-      { meta: this.#client.meta },
-      treePath(path),
-      { followLast: false },
-      signal,
-    );
-    if (entry === undefined || attr !== undefined) {
-      throw new FsError('EEXIST', 'it exists, and a restore replaces nothing');
-    }
-    return entry;
+  async restore(name: string, options: RestoreOptions = {}): Promise<Restored> {
+    const { path = '/', to, signal, onProgress, skipMissing } = options;
+    const components = historyComponents(this.#client, this.#owner);
+    const restoring = new Restoring(components, { signal, onProgress, skipMissing });
+    const snapshot = await components.snapshots.find(name, signal);
+    const above = treePath(snapshot.path).names;
+    return await named(path, options, async (below) => {
+      const target = to === undefined ? undefined : await namesOf(to);
+      return await restoring.restore(
+        pastOf(components, snapshot, above.length),
+        [...above, ...below],
+        target,
+      );
+    });
   }
 }

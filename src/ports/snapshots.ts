@@ -36,6 +36,8 @@ export interface SnapshotService {
   /** By name. Empty if the servers are of a release without snapshots. */
   list(filter?: SnapshotFilter, signal?: AbortSignal): Promise<readonly Snapshot[]>;
   pastOf(directory: Ino, signal?: AbortSignal): Promise<PastOfDirectory>;
+  /** By its name, or by a time or `@INDEX`. Throws ENOENT. */
+  find(name: string, signal?: AbortSignal): Promise<Snapshot>;
   open(snapshot: Snapshot): PastService;
   /** The number that an inode of the present has in snapshots. */
   numberOf(ino: Ino): Ino;

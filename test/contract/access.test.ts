@@ -65,6 +65,8 @@ const META: Readonly<Record<MetaCase, string>> = {
   returnCredit: 'sca',
   changeQuota: 'a',
   getGuard: 'sca',
+  readVersions: 'sca',
+  holdTree: 'sca',
   readChanges: 'sca',
   changeSnapshots: 'a',
   blockNodeReport: 's',

@@ -55,6 +55,11 @@ const TREE_PATHS: Readonly<Record<string, 'all' | 'first' | 'later'>> = {
   find: 'all',
   cp: 'all',
   mv: 'all',
+  history: 'all',
+  diff: 'all',
+  restore: 'all',
+  undelete: 'all',
+  clone: 'all',
   get: 'first',
   put: 'later',
 };

@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
 import { instantOfMs, utcText } from '../../base/instant.ts';
+import { GapsError } from '../../client/vfs/restore/survey.ts';
 import { nameProblem } from '../../core/namespace/history/snapshots.ts';
 import { SCHEDULE_NAME_LENGTH_MAX } from '../../core/namespace/limits.ts';
 import { oldestFirst, type SnapshotInfo, Snapshots } from '../../library/snapshots.ts';
@@ -10,6 +11,8 @@ import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
 import { type Hints, NEEDS_KEY, PATHS, report, withHints } from './files/hints.ts';
 import type { FileFlags } from './files/session.ts';
+import { copying, reportCopy, sumsText } from './history/restore.ts';
+import { withHint } from './history/session.ts';
 
 const SEE_LIST = 'see: ringfs snapshot list';
 
@@ -94,17 +97,20 @@ const cellsOf = ({ name, path, taken, silentClients, purged }: SnapshotInfo): st
 export async function runRestore(
   name: string,
   path: string | undefined,
-  flags: FileFlags & { readonly to?: string },
+  flags: FileFlags & { readonly to?: string; readonly skipMissing?: boolean },
 ): Promise<void> {
   const hints = {
     EEXIST: 'move it aside, or name another place with --to',
     ENOENT: `the source is below the directory of the snapshot, and the directory of the copy must exist; ${SEE_LIST}`,
   };
   await withSnapshots(flags, hints, async (snapshots) => {
-    const restored = await snapshots.restore(name, { path, to: flags.to });
-    const { files, directories, bytes, to } = restored;
-    const sums = `${numbered(files, 'file')}, ${numbered(directories, 'directory', 'directories')}, ${formatBytes(bytes)}`;
-    report(flags, restored, `restored ${to}: ${sums}`);
+    const { to, skipMissing } = flags;
+    const done = await copying((options) =>
+      snapshots.restore(name, { ...options, path, to, skipMissing }),
+    ).catch((error: unknown) => {
+      throw error instanceof GapsError ? withHint(error, {}) : error;
+    });
+    reportCopy(flags, done, `restored ${done.to}: ${sumsText(done)}`);
   });
 }
 

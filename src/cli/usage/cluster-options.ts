@@ -3,6 +3,7 @@ import { CLUSTER_FLAGS, leadingOptions } from '../../base/leading-options.ts';
 import { DEFAULT_DATA, SERVERS_VARIABLE } from '../../daemon/cluster-choice.ts';
 import { KEY_VARIABLE } from '../../text/settings.ts';
 import type { ChosenCluster } from '../chosen-cluster.ts';
+import { WITH_MOUNT_PATHS } from './history.ts';
 
 /** --servers, --data and --key, with which every command names a cluster. */
 
@@ -48,7 +49,10 @@ export async function chooseCluster(_root: Command, command: Command): Promise<v
     import('../chosen-cluster.ts'),
     import('../../daemon/keys.ts'),
   ]);
-  const chosen = await chosenCluster({ servers, data: flags.data, key: flags.key });
+  const chosen = await chosenCluster(
+    { servers, data: flags.data, key: flags.key },
+    await mountNamedBy(command),
+  );
   if (servers === undefined && chosen.servers !== undefined) {
     command.setOptionValue('servers', chosen.servers);
   }
@@ -60,6 +64,13 @@ export async function chooseCluster(_root: Command, command: Command): Promise<v
     import('../find-servers.ts'),
   ]);
   await checkClientKey(addressesFor(chosen));
+}
+
+/** The mount point into which the first argument leads, if the command takes such paths. */
+async function mountNamedBy(command: Command): Promise<string | undefined> {
+  if (command.parent?.parent !== null || !WITH_MOUNT_PATHS.includes(command.name())) return undefined;
+  const { mountPathOf } = await import('../mount-paths.ts');
+  return (await mountPathOf(command.processedArgs[0]))?.mount.mountPoint;
 }
 
 /** `ringfs status HOST:PORT`. Other arguments that make a list are paths. */

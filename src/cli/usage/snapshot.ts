@@ -40,6 +40,7 @@ export function addSnapshot(root: Command): void {
     .argument('<name>', 'snapshot')
     .argument('[path]', 'below the directory of the snapshot (default: all of it)')
     .option('--to <path>', 'where the copy shall be (default: where the source was)')
+    .option('--skip-missing', 'leave out files that a purge has taken; by default they are an error')
     .addHelpText('after', RESTORE_HELP)
     .action(lazily(commands.snapshot, (module) => module.runRestore));
   add('delete')

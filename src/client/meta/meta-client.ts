@@ -35,6 +35,7 @@ import { isUnknownRequest } from './connection/request-errors.ts';
 import { MetaReads } from './meta-reads.ts';
 import type { MetaClientComponents, MetaClientOptions } from './options.ts';
 import { SnapshotClient } from './past/snapshot-client.ts';
+import { VersionClient } from './past/version-client.ts';
 import { QuotaClient } from './quota/quota-client.ts';
 import { readChanges } from './read-changes.ts';
 import type { ReplayReport } from './replay/replay.ts';
@@ -59,6 +60,7 @@ export class MetaClient extends MetaReads implements MetaService {
   /** The leader gets them with each ping, for `ringfs status`. */
   counts: (() => ClientCounts) | undefined;
   readonly snapshots: SnapshotClient;
+  readonly versions: VersionClient;
   readonly quotas: QuotaClient;
   readonly credit: CreditService;
   #commitCount = 0;
@@ -70,6 +72,7 @@ export class MetaClient extends MetaReads implements MetaService {
     this.#c = components;
     this.#state = state;
     this.snapshots = new SnapshotClient(state, components.random);
+    this.versions = new VersionClient(state, components.random);
     this.quotas = new QuotaClient(state);
     this.credit = state.credit;
     state.leader.start();

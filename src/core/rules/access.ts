@@ -83,6 +83,9 @@ export const META_ACCESS: Table<MetaCase> = {
   readAt: ALL,
   listSnapshots: ALL,
   getGuard: ALL,
+  readVersions: ALL,
+  // Its handler refuses a client that may only read.
+  holdTree: ALL,
   readChanges: ALL,
   getUsage: ALL,
   listQuotas: ALL,

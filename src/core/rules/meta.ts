@@ -55,6 +55,7 @@ import {
   textUpTo,
   upTo,
 } from './rule.ts';
+import { holdTree, readVersions } from './versions.ts';
 
 /**
  * Requests of clients and block nodes to the metadata service. The content of a commit has its own
@@ -155,6 +156,8 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     upTo: upTo(ChangesUpTo.NOW),
     notBefore: optional(message({ sec: free, nsec: free })),
   }),
+  readVersions,
+  holdTree,
   changeSnapshots: message({
     change: required(
       oneOf<NonNullable<ChangeSnapshots['change']>>({

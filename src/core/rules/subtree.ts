@@ -68,6 +68,9 @@ const READ: Table<RequestBody, readonly number[]> = {
   readAt: none,
   listSnapshots: none,
   getGuard: none,
+  // These begin at the directory of the client.
+  readVersions: none,
+  holdTree: none,
   // Its handler judges the place of each change at its time.
   readChanges: none,
   // Only servers or administrators may send these.

@@ -26,6 +26,7 @@ export function describer(
     pid: process.pid,
     driver,
     addresses: meta.servers.addresses,
+    clusterId: client.clusterId,
     ...files,
     problem: problemOf(client),
     counters: { vfs: vfs.stats(), meta: meta.stats(), blocks: blocks.stats(), memory: process.memoryUsage() },

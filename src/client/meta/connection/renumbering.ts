@@ -12,7 +12,13 @@ const INO_FIELDS: ReadonlySet<string> = new Set([
 ]);
 
 /** Messages about snapshots, which have the numbers of the cluster. */
-const OF_THE_PAST: ReadonlySet<unknown> = new Set(['readAt', 'getGuard', 'listSnapshots']);
+const OF_THE_PAST: ReadonlySet<unknown> = new Set([
+  'readAt',
+  'getGuard',
+  'listSnapshots',
+  'readVersions',
+  'holdTree',
+]);
 
 /**
  * The inodes that have one number in this client and another one in the cluster.

@@ -34,7 +34,13 @@ export async function pageOf(
   limit: number,
   signal: AbortSignal | undefined,
 ): Promise<{ readonly entries: readonly TreeEntry[]; readonly end: boolean }> {
-  const { entries, end } = await tree.readdir(ino as Ino, after, limit, true, signal);
+  const { entries, end } = await tree
+    .readdir(ino as Ino, after, limit, true, signal)
+    .catch((error: unknown) => {
+      // A directory of the present was empty when it was removed.
+      if (tree.isPast === true || asFsError(error).code !== 'ESTALE') throw error;
+      return { entries: [], end: true };
+    });
   if (tree.isPast === true || entries.every(({ attr }) => attr !== undefined)) return { entries, end };
   // The present leaves out the attributes that another mount is changing.
   const complete = async (entry: DirEntry): Promise<TreeEntry[]> => {

@@ -1,8 +1,7 @@
-import { EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
-import { FsError } from '../../../base/errno.ts';
-import type { Ino } from '../../../base/ids.ts';
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { CHUNK_SIZE_BYTES } from '../../../base/limits.ts';
 import { isDirectory, S_IFDIR, S_ISGID } from '../../../base/posix.ts';
+import { isStagingName } from '../../../core/namespace/versions/staging-name.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { pairedEntries, pathBelow, type TreeEntry } from './entries.ts';
 import { SMALL_FILE_EXTENTS_MAX } from './op-queue.ts';
@@ -40,7 +39,7 @@ export async function fillIn(
   const { past, present, signal, path = EMPTY_BYTES, onProgress } = components;
   const top = { old, now, path };
   const survey = new Survey(past, signal);
-  await compare(components, top, stagingName.name, {
+  await compare(components, top, {
     async lacks(pair, entries) {
       for (const entry of entries) await survey.add(entry, pathBelow(pair.path, entry.name));
     },
@@ -49,7 +48,7 @@ export async function fillIn(
   const staging = new Staging(present, now, stagingName, signal);
   const { queue } = staging;
   const onCopied = (sums: RestoreSums): void => onProgress?.(sums, survey.entries);
-  const builder = new TreeBuilder({ ...components, onCopied, survivorOf: survivorIn(components) }, queue);
+  const builder = new TreeBuilder({ ...components, onCopied }, queue);
   let topAsBefore = false;
   const visitor: Visitor = {
     async lacks(pair, entries) {
@@ -62,7 +61,7 @@ export async function fillIn(
     },
   };
   await staging.during(async () => {
-    if (survey.entries > 0) await compare(components, top, stagingName.name, visitor);
+    if (survey.entries > 0) await compare(components, top, visitor);
     // The staging directory changes the times of the top one.
     const last = [...staging.removal(), ...(topAsBefore ? [withTimes(now.ino, old)] : [])];
     for (const op of last) await queue.add(() => op);
@@ -73,12 +72,7 @@ export async function fillIn(
 }
 
 /** Visits the directories that both trees have, each after those below it. */
-async function compare(
-  c: RestoreComponents,
-  pair: Pair,
-  ignored: Uint8Array,
-  visitor: Visitor,
-): Promise<void> {
+async function compare(c: RestoreComponents, pair: Pair, visitor: Visitor): Promise<void> {
   const lacking: TreeEntry[] = [];
   let hasOthers = false;
   let hasLacked = false;
@@ -87,15 +81,11 @@ async function compare(
     { tree: c.present, ino: pair.now.ino },
   ] as const;
   for await (const [old, now] of pairedEntries(...sides, c.signal)) {
-    if (old === undefined) hasOthers ||= !equalBytes(now!.name, ignored);
+    if (isStagingName((old ?? now)!.name)) continue;
+    if (old === undefined) hasOthers = true;
     else if (now === undefined) lacking.push(old);
     else if (old.type === S_IFDIR && now.type === S_IFDIR) {
-      await compare(
-        c,
-        { old: old.attr!, now: now.attr!, path: pathBelow(pair.path, old.name) },
-        ignored,
-        visitor,
-      );
+      await compare(c, { old: old.attr!, now: now.attr!, path: pathBelow(pair.path, old.name) }, visitor);
     }
     hasLacked ||= now === undefined;
     if (lacking.length === PAGE_ENTRIES) await visitor.lacks(pair, lacking.splice(0));
@@ -128,16 +118,3 @@ function isSmall(attr: Attr, { firstChunk }: SourceEntry): boolean {
     (firstChunk !== undefined && firstChunk.extents.length <= SMALL_FILE_EXTENTS_MAX)
   );
 }
-
-/** A hard link of which another name was not removed gets its names back, unless it has changed. */
-const survivorIn =
-  ({ present, signal }: RestoreComponents) =>
-  async ({ ino, dataVersion }: Attr): Promise<number | undefined> => {
-    try {
-      const now = await present.getattr(ino as Ino, signal);
-      return now.nlink > 0 && now.dataVersion === dataVersion ? ino : undefined;
-    } catch (error) {
-      if (error instanceof FsError && error.code === 'ESTALE') return undefined;
-      throw error;
-    }
-  };

@@ -2,15 +2,12 @@ import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { fileType, RENAME_NOREPLACE } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Entry } from '../../../ports/file-system.ts';
-import type { MetaService } from '../../../ports/meta-service.ts';
 import * as op from '../op.ts';
 import { Staging, type StagingName } from './staging.ts';
 import { type Gaps, GapsError, Survey } from './survey.ts';
 import { type Ancestor, type BuilderComponents, type RestoreSums, TreeBuilder } from './tree-builder.ts';
 
-export interface RestoreComponents
-  extends Pick<BuilderComponents, 'past' | 'squash' | 'signal' | 'skipMissing'> {
-  readonly present: MetaService;
+export interface RestoreComponents extends Omit<BuilderComponents, 'onCopied'> {
   /** Of the source, for the list of gaps. */
   readonly path?: Uint8Array;
   /** `total` is the number of all files and directories. */
@@ -56,7 +53,9 @@ export async function restore(
   await staging.during(async () => {
     await builder.copy(source, await staging.directory(), ancestors);
     await staging.queue.flush();
-    await present.commit([...clearing, staging.moveOut(name, parent), ...staging.removal()]);
+    await present.commit([...clearing, staging.moveOut(name, parent), ...staging.removal()], {
+      uid: stagingName.uid,
+    });
   });
   await present.durable();
   return { ...builder.sums, skipped: survey.gaps };

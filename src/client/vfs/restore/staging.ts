@@ -32,7 +32,7 @@ export class Staging {
     // A commit is not interrupted, because its outcome would be unknown.
     this.queue = new OpQueue(async (ops) => {
       signal?.throwIfAborted();
-      return await present.commit(ops).catch((error: unknown) => {
+      return await present.commit(ops, { uid: own.uid }).catch((error: unknown) => {
         throw error instanceof BlocksMissing
           ? new FsError('ESTALE', 'that past was deleted meanwhile')
           : error;
@@ -75,7 +75,7 @@ export class Staging {
 
   async #discard(): Promise<void> {
     const present = this.#present;
-    const queue = new OpQueue((ops) => present.commit(ops));
+    const queue = new OpQueue((ops) => present.commit(ops, { uid: this.#own.uid }));
     const remove = async (parent: number, name: Uint8Array, ino: number): Promise<void> => {
       for await (const entry of entriesOf({ tree: present, ino })) {
         if (entry.type === S_IFDIR) await remove(ino, entry.name, entry.ino);

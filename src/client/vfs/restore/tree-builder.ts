@@ -21,14 +21,15 @@ export interface RestoreSums {
 
 export interface BuilderComponents {
   readonly past: MetaService;
+  readonly present: MetaService;
   /** The owner of all copies, for a client whose key has one. */
   readonly squash?: Owner | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Leaves out the files of which history has not kept the version. */
   readonly skipMissing?: boolean | undefined;
   readonly onCopied: (sums: RestoreSums) => void;
-  /** The inode of the present that shall get a name, in place of a copy of a hard link. */
-  readonly survivorOf?: ((attr: Attr) => Promise<number | undefined>) | undefined;
+  /** A hard link that still has another name gets its names back, unless it has changed. */
+  readonly relinks?: boolean | undefined;
 }
 
 /** A directory of the past, of which only one entry is wanted. */
@@ -91,8 +92,20 @@ export class TreeBuilder {
 
   async #copyOf(attr: Attr): Promise<NewInode | undefined> {
     if (isDirectory(attr) || attr.nlink === 1) return undefined;
-    const survivor = this.#linked.has(attr.ino) ? undefined : await this.#c.survivorOf?.(attr);
-    return survivor === undefined ? this.#linked.get(attr.ino) : { ino: survivor };
+    if (!this.#linked.has(attr.ino) && this.#c.relinks === true && (await this.#survives(attr))) {
+      this.#linked.set(attr.ino, { ino: attr.ino });
+    }
+    return this.#linked.get(attr.ino);
+  }
+
+  async #survives({ ino, nlink, dataVersion }: Attr): Promise<boolean> {
+    try {
+      const now = await this.#c.present.getattr(ino as Ino, this.#c.signal);
+      return now.nlink > 0 && now.nlink < nlink && now.dataVersion === dataVersion;
+    } catch (error) {
+      if (error instanceof FsError && error.code === 'ESTALE') return false;
+      throw error;
+    }
   }
 
   async #make(attr: Attr, parent: NewInode, name: Uint8Array): Promise<NewInode> {

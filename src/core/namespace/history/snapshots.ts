@@ -25,6 +25,15 @@ export function nameProblem(name: string, lengthMax = SNAPSHOT_NAME_LENGTH_MAX):
     : 'a name has letters, digits and . _ + -, and begins with a letter or a digit';
 }
 
+const SESSION_PREFIX = 'session:';
+
+/** The `schedule` of a snapshot that ends with a session. No real schedule can have this name. */
+export const scheduleOfSession = (session: number): string => `${SESSION_PREFIX}${session}`;
+
+/** Undefined if the snapshot stays until it is deleted. */
+export const sessionOf = ({ schedule }: Snapshot): number | undefined =>
+  schedule.startsWith(SESSION_PREFIX) ? Number(schedule.slice(SESSION_PREFIX.length)) : undefined;
+
 /** The value is the moment of the snapshot. */
 export function createSnapshot(rows: Rows, index: number, snapshot: Snapshot): ApplyOutcome {
   const { name, root, request } = snapshot;

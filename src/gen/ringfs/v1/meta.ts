@@ -44,6 +44,7 @@ import {
   UsageReply,
   WantCredit,
 } from "./usage.ts";
+import { HoldTree, HoldTreeReply, ReadVersions, ReadVersionsReply } from "./versions.ts";
 
 export const protobufPackage = "ringfs.v1";
 
@@ -80,6 +81,8 @@ export interface MetaRequest {
     | { $case: "listSnapshots"; value: ListSnapshots }
     | { $case: "changeSnapshots"; value: ChangeSnapshots }
     | { $case: "getGuard"; value: GetGuard }
+    | { $case: "readVersions"; value: ReadVersions }
+    | { $case: "holdTree"; value: HoldTree }
     | { $case: "readChanges"; value: ReadChanges }
     | { $case: "getUsage"; value: GetUsage }
     | { $case: "listQuotas"; value: ListQuotas }
@@ -146,6 +149,8 @@ export interface MetaReply {
     | { $case: "listSnapshots"; value: SnapshotList }
     | { $case: "changeSnapshots"; value: ChangeSnapshotsReply }
     | { $case: "getGuard"; value: GuardReply }
+    | { $case: "readVersions"; value: ReadVersionsReply }
+    | { $case: "holdTree"; value: HoldTreeReply }
     | { $case: "readChanges"; value: ChangesPage }
     | { $case: "getUsage"; value: UsageReply }
     | { $case: "listQuotas"; value: QuotaList }
@@ -1014,6 +1019,12 @@ export const MetaRequest: MessageFns<MetaRequest> = {
       case "getGuard":
         GetGuard.encode(message.body.value, writer.uint32(666).fork()).join();
         break;
+      case "readVersions":
+        ReadVersions.encode(message.body.value, writer.uint32(1042).fork()).join();
+        break;
+      case "holdTree":
+        HoldTree.encode(message.body.value, writer.uint32(1050).fork()).join();
+        break;
       case "readChanges":
         ReadChanges.encode(message.body.value, writer.uint32(882).fork()).join();
         break;
@@ -1281,6 +1292,22 @@ export const MetaRequest: MessageFns<MetaRequest> = {
             message.body = { $case: "getGuard", value: GetGuard.decode(reader, reader.uint32()) };
             continue;
           }
+          case 130: {
+            if (tag !== 1042) {
+              break;
+            }
+
+            message.body = { $case: "readVersions", value: ReadVersions.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 131: {
+            if (tag !== 1050) {
+              break;
+            }
+
+            message.body = { $case: "holdTree", value: HoldTree.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 110: {
             if (tag !== 882) {
               break;
@@ -1459,6 +1486,12 @@ export const MetaReply: MessageFns<MetaReply> = {
         break;
       case "getGuard":
         GuardReply.encode(message.body.value, writer.uint32(666).fork()).join();
+        break;
+      case "readVersions":
+        ReadVersionsReply.encode(message.body.value, writer.uint32(1042).fork()).join();
+        break;
+      case "holdTree":
+        HoldTreeReply.encode(message.body.value, writer.uint32(1050).fork()).join();
         break;
       case "readChanges":
         ChangesPage.encode(message.body.value, writer.uint32(882).fork()).join();
@@ -1792,6 +1825,22 @@ export const MetaReply: MessageFns<MetaReply> = {
             }
 
             message.body = { $case: "getGuard", value: GuardReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 130: {
+            if (tag !== 1042) {
+              break;
+            }
+
+            message.body = { $case: "readVersions", value: ReadVersionsReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 131: {
+            if (tag !== 1050) {
+              break;
+            }
+
+            message.body = { $case: "holdTree", value: HoldTreeReply.decode(reader, reader.uint32()) };
             continue;
           }
           case 110: {

@@ -15,6 +15,7 @@ import { getUsage } from './get-usage.ts';
 import { getXattr } from './get-xattr.ts';
 import { getXattrs } from './get-xattrs.ts';
 import { goodbye } from './goodbye.ts';
+import { holdTree } from './hold-tree.ts';
 import { knownBlocks } from './known-blocks.ts';
 import { looked, reclaim } from './lending.ts';
 import { listQuotas } from './list-quotas.ts';
@@ -26,6 +27,7 @@ import { readAt } from './read-at.ts';
 import { readChanges } from './read-changes.ts';
 import { readDir } from './read-dir.ts';
 import { readPoint } from './read-point.ts';
+import { readVersions } from './read-versions.ts';
 import { reconcileBlocks } from './reconcile-blocks.ts';
 import { statFs } from './stat-fs.ts';
 import { topology } from './topology.ts';
@@ -80,6 +82,8 @@ const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: 
   readAt: { needs: 'session', run: readAt },
   listSnapshots: { needs: 'session', run: listSnapshots },
   getGuard: { needs: 'session', run: getGuard },
+  readVersions: { needs: 'session', run: readVersions },
+  holdTree: { needs: 'session', run: holdTree },
   readChanges: { needs: 'session', run: readChanges },
   changeSnapshots: { needs: 'session', run: changeSnapshots },
   getUsage: { needs: 'session', run: getUsage },

@@ -25,6 +25,7 @@ import type { Replica } from '../replica.ts';
 import { Catalog } from './catalog.ts';
 import { History } from './history.ts';
 import { Scheduler } from './scheduler.ts';
+import { SessionSnapshots } from './session-snapshots.ts';
 import { Sweeper } from './sweeper.ts';
 import { Ticker } from './ticker.ts';
 
@@ -59,6 +60,7 @@ export class Snapshots {
   readonly scopes: Scopes;
   readonly sweeper: Sweeper;
   readonly scheduler: Scheduler;
+  readonly ofSessions: SessionSnapshots;
   readonly ticker: Ticker;
   readonly history: History;
   readonly purge: Purge;
@@ -101,11 +103,18 @@ export class Snapshots {
         this.take({ name, path, root, schedule, request: EMPTY_BYTES, strict: false }),
       remove: (snapshot) => this.delete(snapshot),
     });
+    this.ofSessions = new SessionSnapshots({
+      ...shared,
+      state: replica.state,
+      take: (wanted) => this.take({ ...wanted, strict: false }),
+      remove: (snapshot) => this.delete(snapshot),
+    });
   }
 
   start(): void {
     this.sweeper.wake();
     void this.pruner.wake();
+    this.ofSessions.wake();
     void this.scheduler.wake();
   }
 

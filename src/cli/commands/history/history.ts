@@ -1,0 +1,114 @@
+import type { DeletedFile, FileVersion } from '../../../client/files/history/versions.ts';
+import { CliError } from '../../../text/cli-error.ts';
+import { formatBytes, numbered, plainTable, printJson, write } from '../../../text/output.ts';
+import { printable, warn } from '../../../text/terminal-text.ts';
+import { fileJson, timeText } from '../files/file-format.ts';
+import { treePathText } from '../files/paths.ts';
+import type { FileFlags } from '../files/session.ts';
+import { quoted, withHistory } from './session.ts';
+
+/** Of a directory, people want the deleted names. Each change of an entry is a version of it. */
+const DIRECTORY_VERSIONS_DEFAULT = 10;
+const LIMIT_DEFAULT = 50;
+/** Deleted names come in their order. So many are read to find the newest ones. */
+const DELETED_READ_MIN = 2_000;
+
+export async function runHistory(
+  typed: string,
+  flags: FileFlags & { readonly limit?: number },
+): Promise<void> {
+  await withHistory(flags, {}, async ({ history, treePath }) => {
+    const path = treePathText(await treePath(typed));
+    const limit = flags.limit ?? LIMIT_DEFAULT;
+    const all = await first(history.versions(path), limit + 1);
+    if (all.length === 0) {
+      throw new CliError(
+        printable(`${path}: it does not exist, and neither history nor a snapshot has it`),
+        'a path is one of the tree, or of a mount; for the time that history keeps, see: ringfs retention',
+      );
+    }
+    const isDirectory = all[0]?.type === 'directory';
+    const versions = all.slice(0, isDirectory ? (flags.limit ?? DIRECTORY_VERSIONS_DEFAULT) : limit);
+    const lost = isDirectory ? await first(history.deleted(path), Math.max(limit + 1, DELETED_READ_MIN)) : [];
+    const deleted = lost.toSorted((a, b) => Number(b.time ?? 0) - Number(a.time ?? 0)).slice(0, limit);
+    const more = all.length > versions.length || lost.length > deleted.length;
+    if (flags.json === true) {
+      const ofName = (each: DeletedFile) => ({ path: each.pathText, ...versionJson(each.pathText, each) });
+      printJson({
+        path,
+        versions: versions.map((each) => versionJson(path, each)),
+        deleted: deleted.map(ofName),
+        more,
+      });
+      return;
+    }
+    await write(`${historyLines(typed, versions, deleted).join('\n')}\n`);
+    if (more) warn('there is more; see it with a higher --limit');
+  });
+}
+
+async function first<T>(items: AsyncIterable<T>, count: number): Promise<T[]> {
+  const taken: T[] = [];
+  for await (const item of items) if (taken.push(item) === count) break;
+  return taken;
+}
+
+function versionJson(path: string, version: FileVersion): object {
+  const { event, type, time = null, at = null, snapshots, current, info } = version;
+  const { client = null, key = null, uid = null } = version;
+  return {
+    event,
+    type,
+    time,
+    client,
+    key,
+    uid,
+    at,
+    snapshots,
+    current,
+    file: info ? fileJson(path, info) : null,
+  };
+}
+
+/** The commands have the path as the user has typed it. */
+export function historyLines(
+  typed: string,
+  versions: readonly FileVersion[],
+  deleted: readonly DeletedFile[],
+): string[] {
+  const exists = versions[0]?.current === true;
+  const path = quoted(typed);
+  const commandFor = ({ event, current, at }: FileVersion, place: number): string => {
+    if (current) return '';
+    if (event !== 'version') return place === 0 && at !== undefined ? `ringfs undelete ${path}` : '';
+    return `ringfs restore ${path} --at ${at}${exists ? ' --replace' : ''}`;
+  };
+  const rows = versions.map((each, place) => [...cellsOf(each), whatOf(each), commandFor(each, place)]);
+  const lines = [...plainTable(['when', 'who', 'size', 'what', 'to get it back'], rows)];
+  if (deleted.length > 0) {
+    const lost = deleted.map((each) => [
+      ...cellsOf(each),
+      `${each.event} ${each.name}${each.type === 'directory' ? '/' : ''}`,
+      each.at === undefined
+        ? 'not kept'
+        : `ringfs undelete ${quoted(`${typed.replace(/\/+$/, '')}/${each.name}`)}`,
+    ]);
+    lines.push('', ...plainTable(['when', 'who', 'size', 'gone from it', 'to get it back'], lost));
+  }
+  return lines.map((line) => line.trimEnd());
+}
+
+function cellsOf({ event, type, time, info, uid, key, client }: FileVersion): string[] {
+  const who = [uid === undefined ? undefined : `uid ${uid}`, key, client].filter(
+    (part) => part !== undefined,
+  );
+  const entries = event === 'version' ? numbered(info?.size ?? 0, 'entry', 'entries') : '';
+  const size = type === 'directory' ? entries : info === undefined ? '' : formatBytes(info.size);
+  return [time === undefined ? '?' : timeText(time), who.join(', ') || '?', size];
+}
+
+function whatOf({ event, current, snapshots, info }: FileVersion): string {
+  if (event !== 'version') return info === undefined ? `${event}, last version not kept` : event;
+  const more = snapshots.length > 1 ? ` and ${snapshots.length - 1} more` : '';
+  return `${current ? 'current' : 'version'}${snapshots.length === 0 ? '' : `, in ${snapshots[0]}${more}`}`;
+}

@@ -1,0 +1,83 @@
+import { FsError } from '../../../base/errno.ts';
+import type { History } from '../../../client/files/history/history.ts';
+import { GapsError } from '../../../client/vfs/restore/survey.ts';
+import { historyOf } from '../../../library/history.ts';
+import { KeyRefused } from '../../../ports/key-refused.ts';
+import { CliError } from '../../../text/cli-error.ts';
+import { printable } from '../../../text/terminal-text.ts';
+import { describeMount, isOwnMount } from '../../local-mounts.ts';
+import { inodeOfAnchor, type MountPath, mountPathOf } from '../../mount-paths.ts';
+import type { Hints } from '../files/hints.ts';
+import { type FileFlags, type Session, withFiles } from '../files/session.ts';
+
+export interface HistorySession {
+  readonly history: History;
+  /** The path of the tree for an argument. Throws CliError. */
+  treePath(typed: string): Promise<string>;
+}
+
+/** Gaps that an error names. The option --json of a run with --skip-missing has more. */
+const GAPS_SHOWN_MAX = 20;
+
+/** Runs `work` with the past of the user's cluster. Throws CliError. */
+export function withHistory(
+  flags: FileFlags,
+  hints: Hints,
+  work: (session: HistorySession) => Promise<void>,
+): Promise<void> {
+  // Here --at names the source, and the connection shows the present.
+  const { at: _, ...ofCluster } = flags;
+  return withFiles(ofCluster, async (session) => {
+    const treePath = async (typed: string): Promise<string> => {
+      const found = await mountPathOf(typed);
+      if (found !== undefined) await checkSameTree(session, found);
+      return found?.path ?? typed;
+    };
+    try {
+      await work({ history: historyOf(session.client, session.owner), treePath });
+    } catch (error) {
+      throw withHint(error, hints);
+    }
+  });
+}
+
+/** The mount may be of another cluster, of a key with another path, or of a snapshot. */
+async function checkSameTree({ client, files }: Session, found: MountPath): Promise<void> {
+  const { mount, anchor } = found;
+  const told = isOwnMount(mount) ? await describeMount(mount) : undefined;
+  const ino = await inodeOfAnchor(found);
+  const own = await files.stat(anchor.path).catch((error: unknown) => {
+    if (error instanceof FsError && (error.code === 'ENOENT' || error.code === 'ENOTDIR')) return undefined;
+    throw error;
+  });
+  const isOfCluster = (told?.clusterId ?? client.clusterId) === client.clusterId;
+  // libfuse gives 32 bits of the number.
+  if (isOfCluster && own !== undefined && (ino === undefined || own.ino >>> 0 === ino >>> 0)) return;
+  throw new CliError(
+    printable(`${anchor.local} is not ${anchor.path} of the cluster and the key that this command uses`),
+    'name the servers and the key of that mount, or write a path of the tree with two slashes: //PATH',
+  );
+}
+
+export function withHint(error: unknown, hints: Hints): unknown {
+  if (!(error instanceof FsError) || error.code === 'ETIMEDOUT' || error instanceof KeyRefused) return error;
+  const message = printable(`${error.path === undefined ? '' : `${error.path}: `}${error.reason}`);
+  if (!(error instanceof GapsError)) return new CliError(message, hints[error.code]);
+  const isAll = error.gaps.paths[0] === error.path;
+  if (isAll) return new CliError(message, hints.ENODATA);
+  const advice = 'choose another time, or leave them out with --skip-missing';
+  return new CliError([`${message}:`, ...gapLines(error.gaps)].join('\n  '), advice);
+}
+
+export function gapLines({ count, paths }: GapsError['gaps']): string[] {
+  const more = count > GAPS_SHOWN_MAX ? [`and ${count - GAPS_SHOWN_MAX} more`] : [];
+  return [...paths.slice(0, GAPS_SHOWN_MAX).map(printable), ...more];
+}
+
+/** A path as an argument of a command that the user can copy into a shell. */
+export function quoted(path: string): string {
+  const word = path.startsWith('-') ? `./${path}` : path;
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+export const seeHistory = (typed: string): string => printable(`see: ringfs history ${quoted(typed)}`);

@@ -1,0 +1,39 @@
+import { realpath, stat } from 'node:fs/promises';
+import path from 'node:path';
+import type { MountEntry } from '../../mount/mount-point.ts';
+import { ringfsMountOf } from './local-mounts.ts';
+
+/** For commands that take a path of the tree, or one that leads into a mount of this machine. */
+
+export interface MountPath {
+  readonly mount: MountEntry;
+  /** From the root of the mounted tree. */
+  readonly path: string;
+  /** The nearest directory above it that exists, on this machine and in the tree. */
+  readonly anchor: { readonly local: string; readonly path: string };
+}
+
+/** Undefined if the path leads into no mount. With two slashes at its start it never does. */
+export async function mountPathOf(typed: string, mounts?: string): Promise<MountPath | undefined> {
+  if (typed.startsWith('//')) return undefined;
+  const absolute = path.resolve(typed);
+  const above = await nearestAbove(absolute);
+  const local = path.join(above.real, path.relative(above.named, absolute));
+  const mount = ringfsMountOf(local, mounts);
+  if (mount === undefined) return undefined;
+  const inTree = (each: string): string => path.join(mount.root, path.relative(mount.mountPoint, each));
+  const anchor = local === mount.mountPoint ? local : above.real;
+  return { mount, path: inTree(local), anchor: { local: anchor, path: inTree(anchor) } };
+}
+
+/** The last name is not resolved, because it may be a symbolic link whose past is wanted. */
+async function nearestAbove(absolute: string): Promise<{ readonly named: string; readonly real: string }> {
+  for (let named = path.dirname(absolute); ; named = path.dirname(named)) {
+    const real = await realpath(named).catch(() => undefined);
+    if (real !== undefined || named === '/') return { named, real: real ?? named };
+  }
+}
+
+/** Undefined if the mount does not answer. */
+export const inodeOfAnchor = async ({ anchor }: MountPath): Promise<number | undefined> =>
+  (await stat(anchor.local).catch(() => undefined))?.ino;

@@ -1,0 +1,79 @@
+import type { Command } from 'commander';
+import { integer } from '../../text/values.ts';
+import { askingLeader, lazily } from './common.ts';
+
+const LIMIT_MAX = 1_000_000;
+
+/** These commands also take paths that lead into a mount. The first argument is one. */
+export const WITH_MOUNT_PATHS: readonly string[] = ['history', 'diff', 'restore', 'undelete', 'clone'];
+
+const PATHS_HELP = `
+A path that leads into a RingFS mount of this machine means the file there. Any other path is one of
+the tree, whose root is /. So is a path that begins with two slashes.`;
+
+const WHEN_HELP = `
+WHEN is the name of a snapshot, an age such as -2h, a time such as 2026-01-31T17:00 (UTC) or
+2026-01-31T18:00+01:00, or a moment such as @1234, as ringfs history shows it.`;
+
+const COPY_HELP = `
+The copy has the old owners, modes, times, extended attributes and hard links. It shares the stored
+blocks, and appears at once when it is complete.`;
+
+const UNDELETE_HELP = `
+A tree comes back as it was before the last run of removals in it, with the directories above it. If
+the directory still exists, it gets what it lacks, at any depth. Nothing is replaced.`;
+
+const REPLACE = 'if the target exists, rename it to NAME.replaced-TIME in the same step';
+const SKIP_MISSING = 'leave out files whose version history has not kept; by default they are an error';
+
+export function addHistory(root: Command): void {
+  const add = (usage: string, description: string, ...help: string[]): Command =>
+    askingLeader(root.command(usage), 'give up when no server answers for this time')
+      .description(description)
+      .addHelpText('after', [...help, PATHS_HELP].join('\n'));
+  add('history <path>', 'list the versions of a file, and what a directory has lost')
+    .option('-n, --limit <n>', 'lines of each list (default: 50)', integer(1, LIMIT_MAX))
+    .action(
+      lazily(
+        () => import('../commands/history/history.ts'),
+        (module) => module.runHistory,
+      ),
+    );
+  add('diff <path>', 'show what was added, removed, changed and renamed between two times', WHEN_HELP)
+    .requiredOption('--from <when>', 'the first time')
+    .option('--to <when>', 'the second time (default: the present)')
+    .action(
+      lazily(
+        () => import('../commands/history/diff.ts'),
+        (module) => module.runDiff,
+      ),
+    );
+  add('restore <path>', 'bring back a file or a directory as it was', COPY_HELP, WHEN_HELP)
+    .requiredOption('--at <when>', 'a snapshot or a time')
+    .option('--to <path>', 'where the copy shall be (default: where the source was)')
+    .option('--replace', REPLACE)
+    .option('--skip-missing', SKIP_MISSING)
+    .action(
+      lazily(
+        () => import('../commands/history/restore.ts'),
+        (module) => module.runRestore,
+      ),
+    );
+  add('undelete <path>', 'bring back a deleted file, or what rm -r has removed', UNDELETE_HELP, WHEN_HELP)
+    .option('--at <when>', 'bring back what was there at this time')
+    .option('--skip-missing', SKIP_MISSING)
+    .action(
+      lazily(
+        () => import('../commands/history/restore.ts'),
+        (module) => module.runUndelete,
+      ),
+    );
+  add('clone <source> <target>', 'copy a file or a directory as it is at one moment', COPY_HELP)
+    .option('--replace', REPLACE)
+    .action(
+      lazily(
+        () => import('../commands/history/restore.ts'),
+        (module) => module.runClone,
+      ),
+    );
+}

@@ -1,0 +1,32 @@
+import type { Ino } from '../../../base/ids.ts';
+import type { Instant } from '../../../base/instant.ts';
+import type { Random } from '../../../base/random.ts';
+import type { Owner } from '../../../gen/ringfs/v1/namespace.ts';
+import type { BlockService } from '../../../ports/block-service.ts';
+import type { MetaService } from '../../../ports/meta-service.ts';
+import type { SnapshotService } from '../../../ports/snapshots.ts';
+import type { VersionService } from '../../../ports/versions.ts';
+
+export interface HistoryComponents {
+  readonly present: MetaService;
+  readonly snapshots: SnapshotService;
+  readonly versions: VersionService;
+  /** Only a comparison reads blocks. */
+  readonly blocks: BlockService;
+  readonly random: Random;
+  /** Of the staging directories. */
+  readonly owner: Owner;
+  /** The owner of all copies, if the key of the client has one. */
+  readonly squash: Owner | undefined;
+  /** Why the client can change nothing. Undefined: it can. */
+  readonly readOnly: string | undefined;
+  readonly visitor?: Visitor | undefined;
+}
+
+/** Someone whom a gateway serves, with a key for a directory. */
+export interface Visitor {
+  /** Paths begin here. */
+  readonly root: Ino;
+  /** When the key was made. Nothing from before that is shown. */
+  readonly added: Instant | undefined;
+}

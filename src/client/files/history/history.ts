@@ -1,0 +1,156 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
+import { ROOT_INO } from '../../../base/ids.ts';
+import { fileType } from '../../../base/posix.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { CallOptions } from '../call-options.ts';
+import { failedAt } from '../failed-at.ts';
+import { type FilePath, treePath } from '../tree-path.ts';
+import { type Difference, type Placed, TreeComparison } from './compare-trees.ts';
+import type { HistoryComponents, Visitor } from './components.ts';
+import {
+  attrIn,
+  attrInPast,
+  bytesOfNames,
+  type Names,
+  named,
+  namesOf,
+  openPast,
+  presentOf,
+  type When,
+} from './past.ts';
+import {
+  type CopyingOptions,
+  type GapOptions,
+  type ReplaceOptions,
+  type Restored,
+  Restoring,
+} from './restoring.ts';
+import { type DeletedFile, deletedIn, type FileVersion, versionsOf } from './versions.ts';
+
+export interface DiffOptions extends CallOptions {
+  readonly from: When;
+  /** Default: the present. */
+  readonly to?: When | undefined;
+}
+
+export interface RestoreAtOptions extends CopyingOptions, GapOptions, ReplaceOptions {
+  readonly at: When;
+  /** The path of the copy. Default: that of the source. */
+  readonly to?: FilePath | undefined;
+}
+
+export interface UndeleteOptions extends CopyingOptions, GapOptions {
+  /** Default: the moment before the last run of removals, else the last snapshot with the path. */
+  readonly at?: When | undefined;
+}
+
+export interface CloneOptions extends CopyingOptions, ReplaceOptions {}
+
+/**
+ * The past of files, from history and from snapshots. All paths are those of the tree. A copy has
+ * the old owners, modes, times, extended attributes and hard links, and no content is sent. Every
+ * method throws FsError. Those that copy throw GapsError before they change anything.
+ */
+export class History {
+  readonly #c: HistoryComponents;
+
+  /** @internal */
+  constructor(components: HistoryComponents) {
+    this.#c = components;
+  }
+
+  /**
+   * The past as a key for a directory has it. With `squash`, all copies get that owner.
+   * @internal
+   */
+  forVisitor(visitor: Visitor, squash = this.#c.squash): History {
+    const { versions, snapshots } = this.#c;
+    const asked = { root: snapshots.numberOf(visitor.root), added: visitor.added };
+    const isConfined = visitor.root !== ROOT_INO;
+    return new History({
+      ...this.#c,
+      squash,
+      ...(isConfined && { visitor, versions: versions.forVisitor(asked) }),
+    });
+  }
+
+  /**
+   * The versions of all files that had this path, and their deletions. Newest first. Symbolic links
+   * on the way are not followed.
+   */
+  async *versions(path: FilePath, { signal }: CallOptions = {}): AsyncGenerator<FileVersion, void> {
+    try {
+      yield* versionsOf(this.#c, treePath(path).names, signal);
+    } catch (thrown) {
+      failedAt(path, signal)(thrown);
+    }
+  }
+
+  /** The names that a directory had in history, and has no more. In the order of the names. */
+  async *deleted(directory: FilePath, { signal }: CallOptions = {}): AsyncGenerator<DeletedFile, void> {
+    try {
+      yield* deletedIn(this.#c, treePath(directory).names, signal);
+    } catch (thrown) {
+      failedAt(directory, signal)(thrown);
+    }
+  }
+
+  /** What differs at and below a path, in the order of the paths. Throws ENOENT. */
+  diff(path: FilePath, options: DiffOptions): Promise<Difference[]> {
+    return named(path, options, (names) => this.#diff(names, options));
+  }
+
+  /**
+   * Copies a file or a tree as it was. The copy appears at once. Throws EEXIST if the target
+   * exists, unless `replace` is set.
+   */
+  restore(path: FilePath, options: RestoreAtOptions): Promise<Restored> {
+    const { at, to, signal } = options;
+    return named(path, options, async (names) => {
+      const restoring = new Restoring(this.#c, options);
+      const target = to === undefined ? undefined : await namesOf(to);
+      return await restoring.restore(await openPast(this.#c, at, names, signal), names, target);
+    });
+  }
+
+  /**
+   * Brings back a deleted file or tree, with the directories above it. A directory that exists
+   * gets what it lacks, at any depth. Nothing that exists is replaced.
+   */
+  undelete(path: FilePath, options: UndeleteOptions = {}): Promise<Restored> {
+    return named(path, options, (names) => new Restoring(this.#c, options).undelete(names, options.at));
+  }
+
+  /** Copies a file or a tree as it is at one moment. It needs no history. Throws EEXIST. */
+  clone(source: FilePath, target: FilePath, options: CloneOptions = {}): Promise<Restored> {
+    return named(source, options, async (names) =>
+      new Restoring(this.#c, options).clone(names, await namesOf(target)),
+    );
+  }
+
+  async #diff(names: Names, { from, to, signal }: DiffOptions): Promise<Difference[]> {
+    const { present, versions, blocks } = this.#c;
+    const first = await openPast(this.#c, from, names, signal);
+    const second = to === undefined ? undefined : await openPast(this.#c, to, names, signal);
+    const moments = [first.snapshot.moment, second?.snapshot.moment ?? Number.POSITIVE_INFINITY];
+    const changed = await versions.changed(Math.min(...moments), second && Math.max(...moments), signal);
+    const before = await attrInPast(first, names, signal);
+    const after = await (second === undefined
+      ? attrIn(presentOf(this.#c), names, signal)
+      : attrInPast(second, names, signal));
+    if (before === undefined && after === undefined) throw new FsError('ENOENT', 'it exists at neither time');
+    const top = (attr: Attr | undefined): Placed | undefined =>
+      attr && {
+        name: EMPTY_BYTES,
+        ino: attr.ino,
+        type: fileType(attr),
+        attr,
+        parent: 0,
+        path: bytesOfNames(names),
+      };
+    const trees = { first: first.meta, second: second?.meta ?? present, blocks, signal };
+    const mayDiffer = (ino: number): boolean => changed?.has(ino) ?? true;
+    return await new TreeComparison({ ...trees, mayDiffer }).run(top(before), top(after));
+  }
+}

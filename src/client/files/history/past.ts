@@ -1,0 +1,155 @@
+import { concatBytes, equalBytes } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { isBefore } from '../../../base/instant.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import { sessionOf } from '../../../core/namespace/history/snapshots.ts';
+import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type { MetaService } from '../../../ports/meta-service.ts';
+import type { CallOptions } from '../call-options.ts';
+import { failedAt } from '../failed-at.ts';
+import { textOf } from '../file-info.ts';
+import { resolve } from '../resolve.ts';
+import { clientRoot } from '../tree.ts';
+import { type FilePath, splitNames, treePath } from '../tree-path.ts';
+import type { HistoryComponents } from './components.ts';
+
+/** The name of a snapshot, a time such as `2026-01-31T17:00` (UTC) or `-2h`, or `@INDEX`. */
+export type When = string | Date;
+
+export type Names = readonly Uint8Array[];
+
+const SLASH = Uint8Array.of(0x2f);
+export const bytesOfNames = (names: Names): Uint8Array => concatBytes(names.flatMap((name) => [SLASH, name]));
+export const textOfNames = (names: Names): string => textOf(bytesOfNames(names)) || '/';
+
+/** Runs `work` with the names of a path. Errors that name no other path name this one. */
+export async function named<T>(
+  path: FilePath,
+  { signal }: CallOptions,
+  work: (names: Names) => Promise<T>,
+): Promise<T> {
+  try {
+    return await work(treePath(path).names);
+  } catch (thrown) {
+    return failedAt(path, signal)(thrown);
+  }
+}
+
+export const namesOf = (path: FilePath): Promise<Names> => named(path, {}, async (names) => names);
+
+/** A tree, and the directory at which paths begin. */
+export interface Rooted {
+  readonly meta: MetaService;
+  readonly root: Ino;
+}
+
+/** A snapshot or a moment, in which a path of the tree is wanted. */
+export interface Past extends Rooted {
+  readonly snapshot: Snapshot;
+  /** So many names of the path lead to `root`. */
+  readonly depth: number;
+}
+
+export const presentOf = ({ present, visitor }: HistoryComponents): Rooted => ({
+  meta: present,
+  root: visitor?.root ?? clientRoot(present),
+});
+
+/** Throws ENOENT if there is no such snapshot or moment, or if the path is outside it. */
+export async function openPast(
+  c: HistoryComponents,
+  at: When,
+  names: Names,
+  signal: AbortSignal | undefined,
+): Promise<Past> {
+  if (at instanceof Date && Number.isNaN(at.getTime())) throw new FsError('EINVAL', 'the date is invalid');
+  const name = at instanceof Date ? at.toISOString() : at;
+  const [snapshot] =
+    c.visitor === undefined ? [await c.snapshots.find(name, signal)] : await listed(c, name, signal);
+  if (snapshot === undefined) throw new FsError('ENOENT', `there is no snapshot or moment ${name}`);
+  const depth = depthIn(snapshot, names) ?? (await directoriesOn(c, names, signal)).indexOf(snapshot.root);
+  if (depth < 0) throw new FsError('ENOENT', `the snapshot ${snapshot.name} has only ${snapshot.path}`);
+  return pastOf(c, snapshot, depth);
+}
+
+/** The snapshots of the directories on a path, newest first. */
+export async function* snapshotsOn(
+  c: HistoryComponents,
+  names: Names,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Past, void> {
+  const all = (await listed(c, undefined, signal)).filter((snapshot) => sessionOf(snapshot) === undefined);
+  const directories = all.length === 0 ? [] : await directoriesOn(c, names, signal);
+  for (const snapshot of all.sort((a, b) => b.moment - a.moment)) {
+    const depth = depthIn(snapshot, names) ?? directories.indexOf(snapshot.root);
+    if (depth >= 0) yield pastOf(c, snapshot, depth);
+  }
+}
+
+export const pastOf = ({ snapshots }: HistoryComponents, snapshot: Snapshot, depth: number): Past => ({
+  snapshot,
+  depth,
+  meta: snapshots.open(snapshot),
+  root: snapshot.root as Ino,
+});
+
+/** A visitor gets them as the leader shows them to a client with a path. */
+async function listed(
+  { snapshots, visitor }: HistoryComponents,
+  name: string | undefined,
+  signal: AbortSignal | undefined,
+): Promise<readonly Snapshot[]> {
+  const all = await snapshots.list({ name, ino: visitor?.root }, signal);
+  if (visitor === undefined) return all;
+  const { added, root } = visitor;
+  return all
+    .filter(({ time }) => time !== undefined && (added === undefined || !isBefore(time, added)))
+    .map((snapshot) => ({ ...snapshot, root: snapshots.numberOf(root), path: '/' }));
+}
+
+function depthIn({ path }: Snapshot, names: Names): number | undefined {
+  const own = splitNames(new TextEncoder().encode(path));
+  const fits = own.length <= names.length && own.every((name, at) => equalBytes(name, names[at]!));
+  return fits ? own.length : undefined;
+}
+
+/** The directories that a path passes now, from the root on. That of a snapshot may be renamed. */
+async function directoriesOn(
+  c: HistoryComponents,
+  names: Names,
+  signal: AbortSignal | undefined,
+): Promise<number[]> {
+  const { present, snapshots } = c;
+  const inos = [presentOf(c).root];
+  for (const name of names) {
+    const attr = await present.lookup(inos.at(-1)!, name, signal);
+    if (attr === undefined || !isDirectory(attr)) break;
+    inos.push(attr.ino as Ino);
+  }
+  return inos.map((ino) => snapshots.numberOf(ino));
+}
+
+/** Undefined if the path leads nowhere. Throws ENODATA for a gap. */
+export async function attrIn(
+  tree: Rooted,
+  names: Names,
+  signal: AbortSignal | undefined,
+  followLast = false,
+): Promise<Attr | undefined> {
+  try {
+    return (await resolve(tree, { names, directory: false }, { followLast }, signal)).attr;
+  } catch (error) {
+    if (error instanceof FsError && (error.code === 'ENOENT' || error.code === 'ENOTDIR')) return undefined;
+    throw error;
+  }
+}
+
+/** `attrIn` for a path of the tree. */
+export async function attrInPast(
+  past: Past,
+  names: Names,
+  signal: AbortSignal | undefined,
+): Promise<Attr | undefined> {
+  return names.length < past.depth ? undefined : await attrIn(past, names.slice(past.depth), signal);
+}

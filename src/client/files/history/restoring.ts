@@ -1,0 +1,247 @@
+import { concatBytes, toHex } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { msOfInstant } from '../../../base/instant.ts';
+import { NAME_BYTES_MAX } from '../../../base/limits.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import { momentName } from '../../../core/namespace/history/moments.ts';
+import { STAGING_PREFIX } from '../../../core/namespace/versions/staging-name.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import { fillIn } from '../../vfs/restore/fill-in.ts';
+import {
+  type RestoreComponents,
+  type RestoreOutcome,
+  type RestoreTarget,
+  restore,
+} from '../../vfs/restore/restore.ts';
+import type { StagingName } from '../../vfs/restore/staging.ts';
+import { GapsError } from '../../vfs/restore/survey.ts';
+import type { Ancestor, RestoreSums } from '../../vfs/restore/tree-builder.ts';
+import type { CallOptions } from '../call-options.ts';
+import { failedAt } from '../failed-at.ts';
+import { find, resolve } from '../resolve.ts';
+import type { HistoryComponents } from './components.ts';
+import {
+  attrIn,
+  attrInPast,
+  bytesOfNames,
+  type Names,
+  openPast,
+  type Past,
+  pastOf,
+  presentOf,
+  textOfNames,
+  type When,
+} from './past.ts';
+import { versionsOf } from './versions.ts';
+
+export interface CopyingOptions extends CallOptions {
+  /** `total` is the number of all files and directories that will be copied. */
+  readonly onProgress?: ((sums: RestoreSums, total: number) => void) | undefined;
+}
+
+export interface GapOptions {
+  /** Leaves out the files whose version history has not kept, instead of throwing GapsError. */
+  readonly skipMissing?: boolean | undefined;
+}
+
+export interface ReplaceOptions {
+  /** An existing target gets another name, in the commit in which the copy takes its place. */
+  readonly replace?: boolean | undefined;
+}
+
+export interface Restored extends RestoreOutcome {
+  /** The path of the copy. */
+  readonly to: string;
+  /** The moment or the snapshot that was copied, and its time. A clone has no name for it. */
+  readonly at: string | undefined;
+  readonly time: Date;
+  /** The path that the replaced file or directory has now. */
+  readonly replaced: string | undefined;
+}
+
+type Options = CopyingOptions & GapOptions & ReplaceOptions;
+
+const encoder = new TextEncoder();
+const STAGING_RANDOM_BYTES = 6;
+
+/** One restore, undelete or clone. The methods throw FsError. */
+export class Restoring {
+  readonly #c: HistoryComponents;
+  readonly #options: Options;
+  readonly #signal: AbortSignal | undefined;
+  readonly #staging: StagingName;
+
+  /** Throws EROFS. */
+  constructor(components: HistoryComponents, options: Options) {
+    const { readOnly, squash, owner, random } = components;
+    if (readOnly !== undefined) throw new FsError('EROFS', readOnly);
+    this.#c = components;
+    this.#options = options;
+    this.#signal = options.signal;
+    const name = encoder.encode(`${STAGING_PREFIX}${toHex(random.bytes(STAGING_RANDOM_BYTES))}`);
+    this.#staging = { ...(squash ?? owner), name };
+  }
+
+  /** Without `to`, missing directories above the path come back too. */
+  async restore(past: Past, names: Names, to: Names | undefined): Promise<Restored> {
+    return await this.#copy(past, await this.#source(past, names), names, to);
+  }
+
+  async undelete(names: Names, at: When | undefined): Promise<Restored> {
+    const now = await attrIn(presentOf(this.#c), names, this.#signal);
+    if (now !== undefined && !isDirectory(now)) throw new FsError('EEXIST', 'it exists');
+    const past = await openPast(this.#c, at ?? (await this.#beforeRemoval(names, now)), names, this.#signal);
+    const old = await this.#source(past, names);
+    if (now === undefined) return await this.#copy(past, old, names, undefined, true);
+    if (!isDirectory(old)) throw new FsError('EEXIST', 'a directory has its name now');
+    const outcome = await fillIn(this.#components(past, names, true), old, now, this.#staging);
+    return restored(outcome, past, names, undefined);
+  }
+
+  async clone(names: Names, to: Names): Promise<Restored> {
+    const { snapshots, versions } = this.#c;
+    const signal = this.#signal;
+    const { entry, attr } = await find(
+      presentOf(this.#c),
+      { names, directory: false },
+      { followLast: false },
+      signal,
+    );
+    await this.#freeEntry(to);
+    const [ino, path] = isDirectory(attr) ? [attr.ino as Ino, names] : [entry!.parent, names.slice(0, -1)];
+    const directory = { ino: snapshots.numberOf(ino), path: textOfNames(path) };
+    const copy = async (snapshot: Past['snapshot']): Promise<Restored> => {
+      const past = pastOf(this.#c, snapshot, 0);
+      const source = isDirectory(attr)
+        ? await past.meta.getattr(directory.ino, signal)
+        : await past.meta.lookup(directory.ino, entry!.name, signal);
+      if (source === undefined) throw new FsError('ENOENT');
+      return { ...(await this.#copy(past, source, names, to)), at: undefined };
+    };
+    return await versions.holding(directory, copy, signal);
+  }
+
+  async #beforeRemoval(names: Names, now: Attr | undefined): Promise<string> {
+    const moment = await this.#c.versions.beforeRemoval(names, this.#signal);
+    if (moment !== undefined) return momentName(moment);
+    if (now !== undefined) throw new FsError('EEXIST', 'it exists, and history has no recent removal in it');
+    for await (const { at, info, event } of versionsOf(this.#c, names, this.#signal)) {
+      if (at !== undefined) return at;
+      // An older version would pass for the deleted one.
+      if (event !== 'version' && info === undefined)
+        throw new FsError('ENODATA', 'its last version was not kept');
+    }
+    throw new FsError('ENOENT', 'neither history nor a snapshot has it');
+  }
+
+  async #source(past: Past, names: Names): Promise<Attr> {
+    const attr = await attrInPast(past, names, this.#signal).catch((error: unknown) => {
+      if (!(error instanceof FsError) || error.code !== 'ENODATA') throw error;
+      const path = textOfNames(names);
+      throw new GapsError({ count: 1, paths: [path] }, path);
+    });
+    if (attr === undefined) throw new FsError('ENOENT', `it did not exist at ${past.snapshot.name}`);
+    return attr;
+  }
+
+  async #copy(
+    past: Past,
+    source: Attr,
+    names: Names,
+    to: Names | undefined,
+    undeletes = false,
+  ): Promise<Restored> {
+    const path = to ?? names;
+    const target =
+      (to === undefined && (await this.#withAncestors(past, names))) || (await this.#freeEntry(path));
+    const outcome = await restore(
+      this.#components(past, names, undeletes),
+      source,
+      target,
+      this.#staging,
+    ).catch(failedAt(textOfNames(path), this.#signal));
+    return restored(outcome, past, path, target.aside);
+  }
+
+  #components({ meta }: Past, names: Names, undeletes: boolean): RestoreComponents {
+    const { present, squash, visitor } = this.#c;
+    const { signal, skipMissing, onProgress } = this.#options;
+    const path = bytesOfNames(names);
+    // The other name of a hard link may be outside the directory of a visitor by now.
+    const relinks = undeletes && visitor === undefined;
+    return { past: meta, present, squash, signal, skipMissing, onProgress, path, relinks };
+  }
+
+  async #freeEntry(names: Names): Promise<RestoreTarget> {
+    const path = textOfNames(names);
+    const tree = presentOf(this.#c);
+    const { entry, attr } = await resolve(
+      tree,
+      { names, directory: false },
+      { followLast: false },
+      this.#signal,
+    ).catch((error: unknown) => {
+      const lacksParent = error instanceof FsError && error.code === 'ENOENT';
+      return failedAt(
+        path,
+        this.#signal,
+      )(lacksParent ? new FsError('ENOENT', 'its directory does not exist') : error);
+    });
+    if (entry !== undefined && attr === undefined) return entry;
+    if (this.#options.replace !== true) throw new FsError('EEXIST', 'it exists', { path });
+    if (entry === undefined) throw new FsError('EBUSY', 'the root cannot be replaced', { path });
+    return { ...entry, aside: await this.#asideName(entry) };
+  }
+
+  /** `NAME.replaced-TIME`, with a number if that is taken. */
+  async #asideName({ parent, name }: RestoreTarget): Promise<Uint8Array> {
+    const { present } = this.#c;
+    const time = new Date(present.now().sec * 1000).toISOString().slice(0, 19).replaceAll(':', '.');
+    for (let count = 1; ; count++) {
+      const suffix = encoder.encode(`.replaced-${time}Z${count === 1 ? '' : `-${count}`}`);
+      const aside = concatBytes([wholeCharacters(name, NAME_BYTES_MAX - suffix.length), suffix]);
+      if ((await present.lookup(parent, aside, this.#signal)) === undefined) return aside;
+    }
+  }
+
+  /** Undefined if the directory of the path exists, or if the past lacks a missing one. */
+  async #withAncestors(past: Past, names: Names): Promise<RestoreTarget | undefined> {
+    const ancestors: Ancestor[] = [];
+    for (let depth = names.length - 1; depth >= 0; depth--) {
+      const above = names.slice(0, depth);
+      const now = await attrIn(presentOf(this.#c), above, this.#signal, true);
+      if (now !== undefined) {
+        const isUsable = ancestors.length > 0 && isDirectory(now);
+        return isUsable ? { parent: now.ino as Ino, name: names[depth]!, ancestors } : undefined;
+      }
+      const attr = await attrInPast(past, above, this.#signal);
+      if (attr === undefined || !isDirectory(attr)) return undefined;
+      ancestors.unshift({ attr, child: names[depth]! });
+    }
+    return undefined;
+  }
+}
+
+function restored(
+  outcome: RestoreOutcome,
+  { snapshot }: Past,
+  to: Names,
+  aside: Uint8Array | undefined,
+): Restored {
+  const { sec = 0, nsec = 0 } = snapshot.time ?? {};
+  return {
+    ...outcome,
+    to: textOfNames(to),
+    at: snapshot.name,
+    time: new Date(msOfInstant({ sec, nsec })),
+    replaced: aside && textOfNames([...to.slice(0, -1), aside]),
+  };
+}
+
+/** At most so many bytes of a name. A character of UTF-8 is not cut. */
+function wholeCharacters(name: Uint8Array, bytesMax: number): Uint8Array {
+  let end = Math.min(name.length, bytesMax);
+  while (end > 0 && ((name[end] ?? 0) & 0xc0) === 0x80) end--;
+  return name.subarray(0, end);
+}

@@ -1,0 +1,105 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import type { Random } from '../../../base/random.ts';
+import { SNAPSHOT_REQUEST_BYTES } from '../../../core/namespace/limits.ts';
+import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type {
+  HoldTree,
+  PathEvent,
+  ReadVersions,
+  ReadVersionsReply,
+  Visitor,
+} from '../../../gen/ringfs/v1/versions.ts';
+import type { VersionService } from '../../../ports/versions.ts';
+import type { ClientState } from '../client-state.ts';
+import { isUnknownRequest, withoutRepeatedCode } from '../connection/request-errors.ts';
+
+type Names = readonly Uint8Array[];
+type Question = NonNullable<ReadVersions['question']>;
+type Answer<Case> = Extract<NonNullable<ReadVersionsReply['answer']>, { $case: Case }>['value'];
+
+function explained(error: unknown): never {
+  if (!isUnknownRequest(error)) throw withoutRepeatedCode(error);
+  throw new FsError('EOPNOTSUPP', 'the leader is of a release without history; upgrade the servers');
+}
+
+export class VersionClient implements VersionService {
+  readonly #state: ClientState;
+  readonly #random: Random;
+  readonly #visitor: Visitor | undefined;
+
+  constructor(state: ClientState, random: Random, visitor?: Visitor) {
+    this.#state = state;
+    this.#random = random;
+    this.#visitor = visitor;
+  }
+
+  forVisitor(visitor: Visitor): VersionService {
+    return new VersionClient(this.#state, this.#random, visitor);
+  }
+
+  async *versions(names: Names, signal?: AbortSignal): AsyncIterable<PathEvent> {
+    let before: number | undefined;
+    do {
+      const page = await this.#ask(names, { $case: 'versions', value: { before } }, signal);
+      yield* page.events;
+      before = page.next;
+    } while (before !== undefined);
+  }
+
+  async *deleted(names: Names, signal?: AbortSignal): AsyncIterable<PathEvent> {
+    for (let after: Uint8Array | undefined = EMPTY_BYTES; after !== undefined; ) {
+      const page: Answer<'deleted'> = await this.#ask(names, { $case: 'deleted', value: { after } }, signal);
+      yield* page.events;
+      after = page.next;
+    }
+  }
+
+  async beforeRemoval(names: Names, signal?: AbortSignal): Promise<number | undefined> {
+    return (await this.#ask(names, { $case: 'removal', value: {} }, signal)).moment || undefined;
+  }
+
+  async changed(
+    from: number,
+    to: number | undefined,
+    signal?: AbortSignal,
+  ): Promise<Set<number> | undefined> {
+    const { known, directories } = await this.#ask([], { $case: 'changed', value: { from, to } }, signal);
+    return known ? new Set(directories) : undefined;
+  }
+
+  async holding<T>(
+    directory: { readonly ino: Ino; readonly path: string },
+    work: (snapshot: Snapshot) => Promise<T>,
+    signal?: AbortSignal,
+  ): Promise<T> {
+    const request = this.#random.bytes(SNAPSHOT_REQUEST_BYTES);
+    try {
+      const snapshot = await this.#hold({ ...directory, request }, signal);
+      if (snapshot === undefined) throw new FsError('EIO', 'a reply has no snapshot');
+      return await work(snapshot);
+    } finally {
+      // After a failure, the snapshot ends with the session.
+      await this.#hold({ request, ino: 0, path: '' }).catch(() => undefined);
+    }
+  }
+
+  async #hold(request: HoldTree, signal?: AbortSignal): Promise<Snapshot | undefined> {
+    const deadline = this.#state.deadline('clone', signal);
+    return (await this.#state.requests.ask('holdTree', request, deadline).catch(explained)).value.snapshot;
+  }
+
+  async #ask<Q extends Question>(
+    names: Names,
+    question: Q,
+    signal?: AbortSignal,
+  ): Promise<Answer<Q['$case']>> {
+    const deadline = this.#state.deadline('history', signal);
+    const request = { names: [...names], question, visitor: this.#visitor };
+    const { answer } = (await this.#state.requests.ask('readVersions', request, deadline).catch(explained))
+      .value;
+    if (answer?.$case !== question.$case) throw new FsError('EIO', 'a reply does not fit its request');
+    return answer.value as Answer<Q['$case']>;
+  }
+}

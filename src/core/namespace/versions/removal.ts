@@ -1,0 +1,115 @@
+import { S_IFDIR } from '../../../base/posix.ts';
+import { EventKind, type JournalEvent } from '../../../gen/ringfs/v1/journal.ts';
+import type { Moment } from '../../../gen/ringfs/v1/namespace.ts';
+import { momentAfter } from '../history/moments.ts';
+import { journalRows } from '../journal/read.ts';
+import { END, type PathSpan, spansOf } from './path-spans.ts';
+import { type Reader, readableBefore } from './reader.ts';
+import { isStagingName } from './staging-name.ts';
+
+/** `rm -rf` stalls for less than this, also while the leader changes. */
+export const REMOVAL_PAUSE_MS_MAX = 5_000;
+/** The search for the last removal gives up after some seconds: so many events and moments. */
+const SEARCH_STEPS_MAX = 1_000_000;
+const STEPS_PER_MOMENT = 25;
+
+/** What happened below a directory between a moment and the next one. */
+interface Interval {
+  readonly from: Moment;
+  /** Of names that the first moment has. */
+  removals: number;
+  /** All other changes. */
+  others: number;
+  readonly removers: Set<number>;
+  /** Events in the whole tree. */
+  events: number;
+}
+
+/**
+ * The last moment before the last run of removals at a path. The path has a directory, or had one.
+ *
+ * A run is a series of intervals between moments. Going back, it takes in an interval in which one
+ * of its sessions has removed more than was otherwise changed. It ends at other changes, and at a
+ * long pause. So it neither loses what was written before `rm -rf`, nor follows a program that
+ * makes and removes temporary files all the time.
+ */
+export async function momentBeforeRemoval(
+  reader: Reader,
+  names: readonly Uint8Array[],
+): Promise<Moment | undefined> {
+  for await (const span of spansOf(reader.source, reader.root, names)) {
+    if (span.type !== S_IFDIR) return undefined;
+    const last = await lastRemoval(reader, span);
+    if (last !== undefined) return await beginningOf(reader, span, last);
+    // A directory without removals may have been made in the place of the wanted one.
+  }
+  return undefined;
+}
+
+async function lastRemoval(reader: Reader, span: PathSpan): Promise<Interval | undefined> {
+  let steps = 0;
+  for await (const interval of intervalsOf(reader, span, span.died)) {
+    if (interval.removals > 0 || span.died !== END) return interval;
+    steps += interval.events + STEPS_PER_MOMENT;
+    if (steps > SEARCH_STEPS_MAX) break;
+  }
+  return undefined;
+}
+
+async function beginningOf(reader: Reader, span: PathSpan, last: Interval): Promise<Moment> {
+  const removers = new Set(last.removers);
+  let first = last.from;
+  // A moment follows its changes within a second, while the one before them may be much older.
+  let closing = (await momentAfter(reader.source, first.index)) ?? first;
+  let to = first;
+  for await (const interval of last.removals === 0 ? [] : intervalsOf(reader, span, first.index)) {
+    if (closing.elapsedMs - to.elapsedMs > REMOVAL_PAUSE_MS_MAX) break;
+    const { from, removals, others } = interval;
+    if (removals + others > 0) {
+      if (removals <= others || ![...interval.removers].some((session) => removers.has(session))) break;
+      for (const session of interval.removers) removers.add(session);
+      [first, closing] = [from, to];
+    }
+    to = from;
+  }
+  return first;
+}
+
+/** The intervals that begin in a span and before `before`, newest first. */
+async function* intervalsOf(reader: Reader, span: PathSpan, before: number): AsyncIterable<Interval> {
+  let to = before === span.died && before !== END ? before + 1 : before;
+  for (let from = await readableBefore(reader, before); from !== undefined && from.index > span.born; ) {
+    yield await intervalOf(reader, span.ino, from, to);
+    to = from.index;
+    from = await readableBefore(reader, to);
+  }
+}
+
+async function intervalOf(reader: Reader, root: number, from: Moment, to: number): Promise<Interval> {
+  const interval: Interval = { from, removals: 0, others: 0, removers: new Set(), events: 0 };
+  const inside = new Map<number, boolean>([[0, false]]);
+  const added = new Set<number>();
+  await reader.pause();
+  for await (const { session, events } of journalRows(reader.source, from.index, to)) {
+    interval.events += events.length;
+    for (const event of events) {
+      if (isStagingName(event.name)) continue;
+      const parent = directoryOf(event);
+      if (!inside.has(parent)) {
+        inside.set(parent, await reader.scopes.has({ moment: from.index, root }, parent, false));
+      }
+      const isRemoval = event.kind === EventKind.REMOVE;
+      if (!inside.get(parent) && !(isRemoval && event.ino === root)) continue;
+      if (event.kind === EventKind.ADD) added.add(event.ino);
+      if (!isRemoval) interval.others++;
+      else if (!added.has(event.ino)) {
+        interval.removals++;
+        interval.removers.add(session);
+      }
+    }
+    await reader.pause();
+  }
+  return interval;
+}
+
+const directoryOf = ({ parent, directories }: JournalEvent): number => parent || (directories[0]?.ino ?? 0);

@@ -1,0 +1,43 @@
+import { NAME_BYTES_MAX } from '../../base/limits.ts';
+import type { HoldTree, ReadVersions } from '../../gen/ringfs/v1/versions.ts';
+import { SNAPSHOT_REQUEST_BYTES } from '../namespace/limits.ts';
+import { logIndex, nothing } from './fields.ts';
+import { PATH_LENGTH_MAX } from './limits.ts';
+import {
+  bytesOf,
+  bytesUpTo,
+  free,
+  judgedLater,
+  listOf,
+  message,
+  oneOf,
+  optional,
+  type Rule,
+  required,
+  textUpTo,
+} from './rule.ts';
+
+/** Requests about the past of a path. */
+
+const name = bytesUpTo(NAME_BYTES_MAX);
+/** A search keeps a scan open for each name. */
+const NAMES_MAX = 512;
+
+export const readVersions: Rule<ReadVersions> = message({
+  names: listOf(name, NAMES_MAX),
+  question: required(
+    oneOf<NonNullable<ReadVersions['question']>>({
+      versions: message({ before: optional(logIndex) }),
+      deleted: message({ after: name }),
+      removal: nothing,
+      changed: message({ from: logIndex, to: optional(logIndex) }),
+    }),
+  ),
+  visitor: optional(message({ root: judgedLater, added: optional(message({ sec: free, nsec: free })) })),
+});
+
+export const holdTree: Rule<HoldTree> = message({
+  request: bytesOf(SNAPSHOT_REQUEST_BYTES),
+  ino: judgedLater,
+  path: textUpTo(PATH_LENGTH_MAX),
+});

@@ -1,0 +1,32 @@
+import type { Ino } from '../base/ids.ts';
+import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
+import type { PathEvent, Visitor } from '../gen/ringfs/v1/versions.ts';
+
+type Names = readonly Uint8Array[];
+
+/**
+ * The past of paths, as far as a client may read it. proto/ringfs/v1/versions.proto has the
+ * details. Every method throws FsError, EOPNOTSUPP if the servers are too old.
+ */
+export interface VersionService {
+  /** The versions that history has, and the present one. Newest first. */
+  versions(names: Names, signal?: AbortSignal): AsyncIterable<PathEvent>;
+  /** The names that a directory has lost, in their order. */
+  deleted(names: Names, signal?: AbortSignal): AsyncIterable<PathEvent>;
+  /** The moment before the last run of removals in a directory. */
+  beforeRemoval(names: Names, signal?: AbortSignal): Promise<number | undefined>;
+  /** The directories of `from` with changes below them. Undefined: any may have some. */
+  changed(
+    from: number,
+    to: number | undefined,
+    signal?: AbortSignal,
+  ): Promise<ReadonlySet<number> | undefined>;
+  /** The same questions, with the answers that a key for a directory would get. */
+  forVisitor(visitor: Visitor): VersionService;
+  /** Runs `work` with a new snapshot of a directory, and deletes that afterwards. */
+  holding<T>(
+    directory: { readonly ino: Ino; readonly path: string },
+    work: (snapshot: Snapshot) => Promise<T>,
+    signal?: AbortSignal,
+  ): Promise<T>;
+}

@@ -1,0 +1,22 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import type { HoldTree, HoldTreeReply } from '../../../gen/ringfs/v1/versions.ts';
+import { AccessError } from '../access-error.ts';
+import type { SessionContext } from '../context.ts';
+
+/** Throws AccessError for a client that may only read, and what the methods of SessionSnapshots throw. */
+export async function holdTree(
+  { lead, rights, session }: SessionContext,
+  { request, ino, path }: HoldTree,
+): Promise<HoldTreeReply> {
+  if (rights?.readOnly === true) throw new AccessError('EROFS', `client ${rights.name} may only read`);
+  const { ofSessions } = lead.snapshots;
+  if (ino === 0) {
+    await ofSessions.release(session.id, request);
+    return { snapshot: undefined };
+  }
+  // A client with a path reads only snapshots that have its whole directory.
+  const { subtree } = rights ?? {};
+  const snapshot = await ofSessions.take(session.id, request, subtree ?? { ino, path });
+  const shown = { ...snapshot, request: EMPTY_BYTES };
+  return { snapshot: subtree === undefined ? shown : { ...shown, path: '/', silentClients: [] } };
+}

@@ -1,0 +1,109 @@
+import { FsError } from '../../../base/errno.ts';
+import { ROOT_INO } from '../../../base/ids.ts';
+import { isBefore } from '../../../base/instant.ts';
+import { snapshotOfMoment } from '../../../core/namespace/history/moments.ts';
+import { shownAuthor } from '../../../core/namespace/journal/read.ts';
+import { changedDirectories } from '../../../core/namespace/versions/changed.ts';
+import { listDeleted } from '../../../core/namespace/versions/deleted.ts';
+import { END } from '../../../core/namespace/versions/path-spans.ts';
+import type { Reader } from '../../../core/namespace/versions/reader.ts';
+import { momentBeforeRemoval } from '../../../core/namespace/versions/removal.ts';
+import { listVersions } from '../../../core/namespace/versions/versions.ts';
+import type { ReadVersions, ReadVersionsReply, Visitor } from '../../../gen/ringfs/v1/versions.ts';
+import type { SessionContext } from '../context.ts';
+import { flushHolders } from '../leader/flush-holders.ts';
+import { checkInside } from '../permission.ts';
+import { scopeOf } from '../snapshots/scope-of.ts';
+
+/** A search lets other work run after this time. */
+const TURN_MS = 5;
+/** A mount that sleeps must not hold up a question for long. */
+const FLUSH_MS_MAX = 2_000;
+
+/** Answers a question about the past of a path. Throws FsError ESTALE if a moment is not kept. */
+export async function readVersions(ctx: SessionContext, request: ReadVersions): Promise<ReadVersionsReply> {
+  const { replica, lead } = ctx;
+  const question = request.question!;
+  await replica.readBarrier();
+  if (asksAboutNow(question)) {
+    // A mount may have answered the `rm` that the user asks about, and not sent it yet.
+    await flushHolders(ctx, FLUSH_MS_MAX);
+    if (question.$case !== 'changed') await lead.history.cut();
+  }
+  const answer = await answerTo(await asVisitor(ctx, request.visitor), request.names, question);
+  await lead.leases.allSettled(0);
+  lead.check();
+  return { answer };
+}
+
+/** Narrows the rights of the client. Throws FsError ESTALE for a directory outside its own. */
+async function asVisitor(ctx: SessionContext, visitor: Visitor | undefined): Promise<SessionContext> {
+  if (visitor === undefined) return ctx;
+  const { root: ino, added } = visitor;
+  await checkInside(ctx, [ino]);
+  const own = ctx.rights?.subtree === undefined ? undefined : ctx.rights.added;
+  const isOlder = own !== undefined && (added === undefined || isBefore(added, own));
+  // No key has this name, so the visitor is told the name of no client.
+  const rights = {
+    name: '/',
+    keyId: '',
+    readOnly: true,
+    subtree: { ino, path: '' },
+    added: isOlder ? own : added,
+  };
+  return { ...ctx, rights: ino === ROOT_INO ? ctx.rights : rights };
+}
+
+type Question = NonNullable<ReadVersions['question']>;
+
+function asksAboutNow({ $case, value }: Question): boolean {
+  if ($case === 'versions') return value.before === undefined;
+  if ($case === 'deleted') return value.after.length === 0;
+  return $case === 'removal' || value.to === undefined;
+}
+
+async function answerTo(
+  ctx: SessionContext,
+  names: readonly Uint8Array[],
+  { $case, value }: Question,
+): Promise<ReadVersionsReply['answer']> {
+  const reader = readerOf(ctx);
+  switch ($case) {
+    case 'versions':
+      return { $case, value: await listVersions(reader, names, value.before) };
+    case 'deleted':
+      return { $case, value: await listDeleted(reader, names, value.after) };
+    case 'removal':
+      return { $case, value: { moment: (await momentBeforeRemoval(reader, names))?.index ?? 0 } };
+    case 'changed': {
+      await requireReadable(ctx, value.from);
+      const directories = await changedDirectories(reader, value.from, value.to ?? END);
+      await requireReadable(ctx, value.from);
+      return { $case, value: { known: directories !== undefined, directories: directories ?? [] } };
+    }
+  }
+}
+
+async function requireReadable(ctx: SessionContext, moment: number): Promise<void> {
+  const snapshot = await ctx.lead.snapshots.catalog.at(moment);
+  if (snapshot === undefined || (await scopeOf(ctx, snapshot)) === undefined) {
+    throw new FsError('ESTALE', `the moment @${moment} is no longer kept`);
+  }
+}
+
+function readerOf(ctx: SessionContext): Reader {
+  const { replica, lead, rights, timers } = ctx;
+  let turnEndMs = timers.nowMs() + TURN_MS;
+  const nextTurn = async (): Promise<void> => {
+    await timers.sleep(0, lead.signal);
+    turnEndMs = timers.nowMs() + TURN_MS;
+  };
+  return {
+    source: replica.state,
+    scopes: lead.snapshots.scopes,
+    root: rights?.subtree?.ino ?? ROOT_INO,
+    mayRead: async (moment) => (await scopeOf(ctx, snapshotOfMoment(moment))) !== undefined,
+    shown: (author) => shownAuthor(author, rights),
+    pause: () => (timers.nowMs() < turnEndMs ? undefined : nextTurn()),
+  };
+}

@@ -1,0 +1,263 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { RELATIVE_INO_MAX } from '../../../src/core/namespace/limits.ts';
+import { ACL_DEFAULT_NAME, formatAcl } from '../../../src/core/namespace/posix-acl.ts';
+import { REMOVAL_PAUSE_MS_MAX } from '../../../src/core/namespace/versions/removal.ts';
+import { SWEEP_CHECK_MS } from '../../../src/server/meta/limits.ts';
+import { HistorySite } from '../../support/meta/history-site.ts';
+import { acl } from '../../support/namespace/acls.ts';
+import * as op from '../../support/namespace/namespace-ops.ts';
+
+const TREE = ['/p/', '/p/d/', '/p/d/a', '/p/d/b', '/p/d/sub/', '/p/d/sub/c', '/p/d/z'];
+
+const pathsOf = async (site: HistorySite, path: string): Promise<string[]> => [
+  ...(await site.tree(path)).keys(),
+];
+
+/** For `onProgress`: does something while a copy is under way. */
+const atFile =
+  (count: number, action: () => unknown) =>
+  ({ files }: { readonly files: number }): void => {
+    if (files === count) void action();
+  };
+
+/** Makes files with one block each. */
+async function fill(site: HistorySite, directory: string, count: number): Promise<void> {
+  const parent = await site.ino(directory);
+  const ops = (i: number) => [
+    op.mkfile(parent, `f${i}`),
+    op.write(RELATIVE_INO_MAX - 2 * i, [op.block(0, 9, i + 1)]),
+  ];
+  await site.commit(...Array.from({ length: count }, (_, i) => ops(i)).flat());
+}
+
+describe('a restore', () => {
+  it('needs few requests, and refers to the old blocks', () =>
+    HistorySite.run(async (site) => {
+      await site.make('/d/');
+      await fill(site, '/d', 500);
+      const [at, before] = [await site.later(), await site.tree('/d')];
+      const counts = ['readAt', 'commit'].map((request) => site.cluster.count(request));
+      const { files, directories, bytes } = await site.history.restore('/d', { at, to: '/copy' });
+      const [reads, commits] = counts.map((count) => count());
+      assert.ok(reads! <= 16 && commits! <= 6, `${reads} reads, ${commits} commits`);
+      assert.deepEqual([files, directories, bytes, await site.tree('/copy')], [500, 1, 4500, before]);
+    }));
+
+  it('replaces only if told to, in one commit, and keeps what it has replaced', () =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE);
+      const [at, old] = [await site.later(), await site.tree('/p/d')];
+      await site.write('/p/d/a', 'changed');
+      const [whole, changed] = [await site.tree('/'), await site.tree('/p/d')];
+      await assert.rejects(site.history.restore('/p/d', { at }), { code: 'EEXIST', path: '/p/d' });
+      await assert.rejects(site.history.restore('/', { at, replace: true }), { code: 'EBUSY' });
+      await assert.rejects(site.history.restore('/p/d', { at, to: '/no/d' }), {
+        code: 'ENOENT',
+        path: '/no/d',
+      });
+      await assert.rejects(site.history.restore('/p/none', { at }), {
+        code: 'ENOENT',
+        message: /did not exist at @/,
+      });
+      assert.deepEqual(await site.tree('/'), whole);
+
+      const { replaced } = await site.history.restore('/p/d', { at, replace: true });
+      assert.match(replaced!, /^\/p\/d\.replaced-\d{4}-.*Z$/);
+      assert.deepEqual([await site.tree('/p/d'), await site.tree(replaced!)], [old, changed]);
+      const { proposed } = site.cluster.leader!.replica;
+      const last = proposed.findLast(({ body }) => body?.$case === 'commit')!.body;
+      assert.deepEqual(last?.$case === 'commit' && last.value.ops.map(({ body }) => body?.$case), [
+        'rename',
+        'rename',
+        'removeDir',
+      ]);
+      const undone = await site.history.clone(replaced!, '/p/d', { replace: true });
+      assert.notEqual(undone.replaced, replaced);
+      assert.deepEqual(await site.tree('/p/d'), changed);
+    }));
+
+  it('refuses gaps before it changes anything, and leaves them out if told to', () =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE);
+      await site.retain('/p/d/sub', 0);
+      const at = await site.later();
+      await site.remove('/p/d');
+      await site.later(3 * SWEEP_CHECK_MS);
+      const commits = site.cluster.count('commit');
+      const gaps = { count: 1, paths: ['/p/d/sub/c'] };
+      await assert.rejects(site.history.restore('/p/d', { at }), { code: 'ENODATA', gaps });
+      await assert.rejects(site.history.restore('/p/d/sub/c', { at, skipMissing: true }), {
+        code: 'ENODATA',
+        gaps,
+      });
+      await assert.rejects(site.history.undelete('/p'), { code: 'ENODATA', gaps });
+      await assert.rejects(site.history.undelete('/p/d/sub/c'), { code: 'ENODATA' });
+      assert.equal(commits(), 0);
+      assert.deepEqual((await site.history.undelete('/p', { skipMissing: true })).skipped, gaps);
+      assert.deepEqual(await pathsOf(site, '/p/d'), ['', '/a', '/b', '/sub', '/z']);
+    }));
+
+  it('leaves nothing behind if it is stopped, or if its target appears meanwhile', () =>
+    HistorySite.run(async (site) => {
+      await site.make('/d/');
+      await fill(site, '/d', 300);
+      const at = await site.later();
+      const stop = new AbortController();
+      const onProgress = atFile(200, () => stop.abort(new Error('stop')));
+      await assert.rejects(
+        site.history.restore('/d', { at, to: '/copy', onProgress, signal: stop.signal }),
+        /stop/,
+      );
+      assert.equal((await site.attr('/'))?.size, 1);
+      const race = atFile(1, () => site.commit(op.mkdir(1, 'copy')));
+      await assert.rejects(site.history.restore('/d', { at, to: '/copy', onProgress: race }), {
+        code: 'EEXIST',
+      });
+      assert.deepEqual([(await site.attr('/'))?.size, await pathsOf(site, '/copy')], [2, ['']]);
+    }));
+
+  it('finds a path in a snapshot whose directory was renamed', () =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE);
+      await site.admin.snapshots.take('s', '/p/d', false);
+      await site.move('/p', '/q');
+      await site.remove('/q/d/sub');
+      await site.history.restore('/q/d/sub/c', { at: 's' });
+      assert.equal(await site.text('/q/d/sub/c'), '/p/d/sub/c');
+    }, false));
+});
+
+describe('an undelete', () => {
+  it('goes back over a slow removal and a new leader, but not over what was before it', () =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE, '/p/d/long-ago', '/p/d/by-another');
+      await site.later();
+      await site.remove('/p/d/long-ago');
+      await site.later(REMOVAL_PAUSE_MS_MAX + 2_000);
+      await site.admin.commit([op.unlink(...(await site.entry('/p/d/by-another')))]);
+      await site.later();
+      const before = await site.tree('/p');
+      await site.remove('/p/d', 1_200, 2);
+      site.cluster.elect(1);
+      await site.remove('/p', 1_200);
+      await site.history.undelete('/p');
+      assert.deepEqual(await site.tree('/p'), before);
+      assert.equal((await site.history.undelete('/p')).files, 0);
+    }));
+
+  it('loses nothing that was written beside temporary files, just before', () =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE, '/p/d/tmp0');
+      for (let i = 0; i < 5; i++) {
+        await site.remove(`/p/d/tmp${i}`);
+        await site.write(`/p/d/tmp${i + 1}`, 'x');
+        await site.write('/p/d/a', `version ${i}`);
+        await site.later(1_500);
+      }
+      const before = await site.tree('/p/d');
+      await site.remove('/p/d', 400);
+      await site.history.undelete('/p/d');
+      assert.deepEqual(await site.tree('/p/d'), before);
+    }));
+
+  it('brings back the directories above, and later the rest of them', () =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE);
+      await site.commit(op.setAttr(await site.ino('/p/d'), { uid: 5, mode: 0o750 }));
+      await site.later();
+      const before = await site.tree('/p');
+      await site.remove('/p', 700);
+      await site.history.undelete('/p/d/sub/c');
+      assert.deepEqual(await pathsOf(site, '/p'), ['', '/d', '/d/sub', '/d/sub/c']);
+      const { uid, mode } = (await site.attr('/p/d'))!;
+      assert.deepEqual([uid, mode], [5, op.DIR | 0o750]);
+      await site.history.undelete('/p');
+      assert.deepEqual(await site.tree('/p'), before);
+      await assert.rejects(site.history.undelete('/p/d/a'), { code: 'EEXIST' });
+      await assert.rejects(site.history.undelete('/p/never'), { code: 'ENOENT' });
+    }));
+
+  it('keeps all that is there, and lets nothing inherit from its new place', () =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE);
+      const d = await site.ino('/p/d');
+      const inherited = formatAcl(acl('u::rwx,u:7:r--,g::r-x,m::r-x,o::---'));
+      await site.commit(
+        op.setAttr(d, { mode: 0o2755, gid: 9 }),
+        op.setXattr(d, op.text(ACL_DEFAULT_NAME), inherited),
+      );
+      await site.later();
+      const before = await site.tree('/p/d');
+      await site.remove('/p/d', 0, 4);
+      await site.later();
+      await site.write('/p/d/a', 'newer');
+      await site.write('/p/d/z', 'made again');
+      await site.later(60_000);
+      assert.equal((await site.history.undelete('/p')).files, 2);
+      const now = await site.tree('/p/d');
+      for (const path of ['/b', '/sub', '/sub/c']) assert.deepEqual(now.get(path), before.get(path));
+      assert.deepEqual(
+        [await site.text('/p/d/a'), await site.text('/p/d/z'), now.size],
+        ['newer', 'made again', 6],
+      );
+    }));
+
+  it('fills an emptied directory in few commits, each with whole files', () =>
+    HistorySite.run(async (site) => {
+      await site.make('/d/');
+      await fill(site, '/d', 400);
+      await site.later();
+      const [d, before] = [await site.ino('/d'), await site.tree('/d')];
+      await site.commit(...Array.from({ length: 400 }, (_, i) => op.unlink(d, `f${i}`)));
+      const { proposed } = site.cluster.leader!.replica;
+      const { length } = proposed;
+      await site.history.undelete('/d');
+      const commits = proposed
+        .slice(length)
+        .flatMap(({ body }) => (body?.$case === 'commit' ? [body.value.ops] : []));
+      assert.deepEqual(
+        commits.map(([first]) => first?.body?.$case),
+        ['makeNode', 'makeNode', 'makeNode', 'makeNode'],
+      );
+      assert.deepEqual(await site.tree('/d'), before);
+    }));
+});
+
+describe('a clone', () => {
+  it('is of one moment, needs no history, and leaves no snapshot', () =>
+    HistorySite.run(async (site) => {
+      await site.make('/d/', '/d/last');
+      await fill(site, '/d', 300);
+      const before = await site.tree('/d');
+      const onProgress = atFile(1, () => site.write('/d/last', 'changed'));
+      await site.history.clone('/d', '/d/copy', { onProgress });
+      assert.deepEqual([await site.tree('/d/copy'), await site.text('/d/last')], [before, 'changed']);
+      await site.history.clone('/d/last', '/file');
+      assert.equal(await site.text('/file'), 'changed');
+      await assert.rejects(site.history.clone('/d', '/file'), { code: 'EEXIST', path: '/file' });
+      await assert.rejects(site.history.clone('/none', '/x'), { code: 'ENOENT', path: '/none' });
+      assert.deepEqual(await site.admin.snapshots.list(), []);
+    }, false));
+
+  it('has its snapshot deleted after its session, also by a new leader', () =>
+    HistorySite.run(async (site) => {
+      await site.admin.snapshots.take('clone-by-hand', '/', false);
+      const client = site.cluster.client('killed');
+      await new Promise((held) => {
+        void client.versions.holding(
+          { ino: 1 as never, path: '/' },
+          (snapshot) => new Promise(() => held(snapshot)),
+        );
+      });
+      await site.cluster.timers.sleep(60_000);
+      assert.equal((await site.admin.snapshots.list()).length, 2);
+      client.abandon();
+      site.cluster.elect(1);
+      await site.cluster.timers.sleep(90_000);
+      assert.deepEqual(
+        (await site.admin.snapshots.list()).map(({ name }) => name),
+        ['clone-by-hand'],
+      );
+    }, false));
+});
