@@ -31,8 +31,8 @@ export async function erase(known: Servers): Promise<Erasure> {
   const { index, openFiles, packsLeft, nodesLeft } = await eraseGarbage(known);
   const { servers } = await clusterReport(known);
   const problems = await Promise.all(
-    servers.map(({ address, health }) =>
-      health === 'down' ? 'it does not answer' : eraseFiles(address, index),
+    servers.map(async ({ address, health }) =>
+      health === 'down' ? 'it does not answer' : await eraseFiles(address, index),
     ),
   );
   const names = servers.map(({ id, address }) => id || address);

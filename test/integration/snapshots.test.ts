@@ -130,8 +130,9 @@ describe('snapshots of a real cluster', () => {
     const others = Array.from({ length: 8 }, () => randomBytes(9_000));
     mkdirSync(cluster.path('s/keys'));
     for (const [at, content] of others.entries()) writeFileSync(cluster.path(`s/${at}`), content);
-    for (const [at, content] of contents.slice(1).entries())
+    for (const [at, content] of contents.slice(1).entries()) {
       writeFileSync(cluster.path(`s/keys/${at}`), content);
+    }
     writeFileSync(cluster.path('s/keys/small'), contents[0]!, { flush: true });
     ok('snapshot', 'create', '/s', 'keys');
     const stored = (): boolean[] => {

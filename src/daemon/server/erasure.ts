@@ -36,8 +36,9 @@ async function eraseFiles({ meta, block, timers }: Parts, index: number): Promis
   if (meta !== undefined) {
     const { replica } = meta;
     for (let sinceMs = timers.nowMs(); replica.appliedIndex() < index; ) {
-      if (timers.nowMs() > sinceMs + CATCH_UP_SILENCE_MS)
+      if (timers.nowMs() > sinceMs + CATCH_UP_SILENCE_MS) {
         throw new Error('its metadata is behind the leader');
+      }
       const before = replica.appliedIndex();
       await timers.sleep(CATCH_UP_POLL_MS);
       if (replica.appliedIndex() > before) sinceMs = timers.nowMs();

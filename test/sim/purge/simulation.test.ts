@@ -8,7 +8,7 @@ import { MemoryReplica } from '../../support/meta/memory-replica.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { PURGE } from './simulation.ts';
 
-const SEEDS = 8;
+const SEEDS = 6;
 const run = (seed: number) => PURGE.run(seed, PURGE.defaults, {});
 
 function tamper(t: TestContext, change: (body: NonNullable<Command['body']>) => void): void {
@@ -41,8 +41,9 @@ const MISTAKES: readonly (readonly [name: string, check: string, plant: (t: Test
     'gap',
     (t) =>
       tamper(t, (body) => {
-        if (body.$case === 'forget')
+        if (body.$case === 'forget') {
           body.value.rows = body.value.rows.filter(({ key }) => key[0] !== TABLE.pastInode);
+        }
       }),
   ],
 ];

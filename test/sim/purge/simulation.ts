@@ -121,8 +121,9 @@ class PurgeRun {
   async #fillDirectory(): Promise<void> {
     const directory = `d${this.#directories++}`;
     const parent = (await this.#vfs.mkdir(ROOT, ROOT_INO, bytes(directory), 0o755)).ino as Ino;
-    for (let i = 4 + this.#random.below(8); i > 0; i--)
+    for (let i = 4 + this.#random.below(8); i > 0; i--) {
       await this.#write({ directory, parent, name: `f${i}` });
+    }
   }
 
   async #write(place: Omit<File, 'ino' | 'content'>, known?: Ino): Promise<void> {
@@ -181,8 +182,9 @@ class PurgeRun {
     for (const file of this.#former.filter(isHit)) this.#purged.add(file);
     this.#former = this.#former.filter((file) => !isHit(file));
     this.counts.purges++;
-    if (this.#random.below(2) === 0)
+    if (this.#random.below(2) === 0) {
       await Promise.all([this.#erase(), this.#keep().then(() => this.#change())]);
+    }
   }
 
   async #mayElect(withinMs: number): Promise<void> {

@@ -100,8 +100,9 @@ export class SnapshotClient implements SnapshotService {
   }
 
   async delete({ name, moment }: Snapshot, signal?: AbortSignal): Promise<void> {
-    if (name === momentName(moment))
+    if (name === momentName(moment)) {
       throw new FsError('EINVAL', `${name} is a moment of history, not a snapshot`);
+    }
     await this.#change({ $case: 'delete', value: { name, moment } }, signal);
   }
 

@@ -43,9 +43,9 @@ export function unionOf(pieces: readonly Piece[]): Piece[] {
   const union: { blockOffset: number; length: number }[] = [];
   for (const { blockOffset, length } of pieces.toSorted((a, b) => a.blockOffset - b.blockOffset)) {
     const last = union.at(-1);
-    if (last === undefined || last.blockOffset + last.length < blockOffset)
+    if (last === undefined || last.blockOffset + last.length < blockOffset) {
       union.push({ blockOffset, length });
-    else last.length = Math.max(last.length, blockOffset + length - last.blockOffset);
+    } else last.length = Math.max(last.length, blockOffset + length - last.blockOffset);
   }
   return union;
 }

@@ -35,11 +35,14 @@ export class BlockPieces {
   }
 }
 
-/** Up to `limit` inodes outside of `files` that keep some of the pieces. It reads all chunks. */
+/**
+ * Up to `limit` inodes that keep some of the pieces. Of `files`, only the present content of the
+ * file `present` counts. It reads all chunks.
+ */
 export async function sharersOf(
   source: RowSource,
   pieces: BlockPieces,
-  files: ReadonlySet<number>,
+  { files, present }: { readonly files: ReadonlySet<number>; readonly present: number | undefined },
   limit: number,
 ): Promise<Set<number>> {
   const sharers = new Set<number>();
@@ -47,7 +50,8 @@ export async function sharersOf(
   for await (const page of allChunks(source)) {
     for (const [key, value] of page) {
       const ino = numberOfKey(key);
-      if (files.has(ino) || sharers.has(ino)) continue;
+      const isPresent = ino === present && key[0] === TABLE.chunk;
+      if ((files.has(ino) && !isPresent) || sharers.has(ino)) continue;
       if (!extentsInBlocks(value).some((extent) => pieces.areKeptBy(extent))) continue;
       sharers.add(ino);
       if (sharers.size === limit) return sharers;

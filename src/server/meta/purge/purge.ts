@@ -1,4 +1,5 @@
 import { FsError } from '../../../base/errno.ts';
+import { NEVER } from '../../../core/namespace/history/horizons.ts';
 import { diedOfCopyKey } from '../../../core/namespace/history/keys.ts';
 import { covers, type Lifetime, lifetimeOf } from '../../../core/namespace/history/lifetime.ts';
 import { readRow } from '../../../core/namespace/history/read.ts';
@@ -68,14 +69,17 @@ export class Purge {
     for (const ino of files) {
       const live = await readRow(state, inodeKey(ino), ATTR);
       const before = plan.versions;
+      const upTo = await this.#presentSince(ino);
       for await (const [key, value] of rowsOfInode(state, TABLE.pastInode, ino)) {
+        if (diedOfCopyKey(key) > upTo) break;
         plan.versions++;
         plan.bytes += ATTR.decode(value).size;
         await this.#addSnapshotsWith(lifetimeOf(key, value), snapshots, gapped);
       }
       plan.files += Number(plan.versions > before);
       for (const table of live?.nlink === 0 ? [TABLE.chunk, TABLE.pastChunk] : [TABLE.pastChunk]) {
-        for await (const [, value] of rowsOfInode(state, table, ino)) {
+        for await (const [key, value] of rowsOfInode(state, table, ino)) {
+          if (table === TABLE.pastChunk && diedOfCopyKey(key) > upTo) continue;
           for (const extent of extentsInBlocks(value)) pieces.add(extent);
         }
       }
@@ -85,7 +89,7 @@ export class Purge {
       }
     }
     const sharers: string[] = [];
-    for (const ino of await sharersOf(state, pieces, new Set(files), PLAN_NAMES_MAX)) {
+    for (const ino of await sharersOf(state, pieces, { files: new Set(files), present }, PLAN_NAMES_MAX)) {
       sharers.push(await this.#nameOf(ino));
     }
     const names = [...gapped].map(({ name }) => name);
@@ -100,7 +104,7 @@ export class Purge {
     // The reaper copies the content of an orphan into the past.
     const openFiles = await untilReaped(replica.state, this.#c, files);
     // A row that dies later may belong to a version that this purge does not see.
-    const upTo = replica.appliedIndex();
+    const index = replica.appliedIndex();
     const { snapshots } = await catalog.read();
     const noted = new Set(snapshots.filter(({ purged }) => purged));
     const gapped = new Set(noted);
@@ -114,6 +118,7 @@ export class Purge {
       if (rows.length > 0) await proposeOrFail(replica, { $case: 'forget', value: { rows: rows.splice(0) } });
     };
     for (const ino of files) {
+      const upTo = Math.min(index, await this.#presentSince(ino));
       for (const table of TABLES_OF_FILE) {
         for await (const [key, value] of rowsOfInode(replica.state, table, ino)) {
           const lifetime = lifetimeOf(key, value);
@@ -135,6 +140,18 @@ export class Purge {
       throw new FsError('EBUSY', 'the file exists, and no other content of it is kept');
     }
     return found;
+  }
+
+  /** A repack copies a file without changing it. Such a copy shows the present, and stays. */
+  async #presentSince(ino: number): Promise<number> {
+    const { state } = this.#c.replica;
+    const live = await readRow(state, inodeKey(ino), ATTR);
+    if (live === undefined || live.nlink === 0) return NEVER;
+    for await (const [, value] of rowsOfInode(state, TABLE.pastInode, ino)) {
+      const { version, born = 0 } = ATTR.decode(value);
+      if (version === live.version) return born;
+    }
+    return NEVER;
   }
 
   async #hasOtherPast(ino: number): Promise<boolean> {

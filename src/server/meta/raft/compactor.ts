@@ -73,11 +73,12 @@ export class LogCompactor {
   consider(held: boolean): void {
     if (this.#running !== undefined) return;
     if (this.#moveIsDue()) this.#run(this.#move(), 'could not move the log to its own files');
-    else if (this.#due(held))
+    else if (this.#due(held)) {
       this.#run(
         this.#compact((applied) => this.#pointFor(applied)),
         'could not compact the log',
       );
+    }
   }
 
   #run(work: Promise<void>, failure: string): void {

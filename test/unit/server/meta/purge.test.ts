@@ -8,6 +8,7 @@ import { LEVEL } from '../../../../src/core/namespace/level.ts';
 import { allChunks, extentsInBlocks } from '../../../../src/core/namespace/purge/scans.ts';
 import type { Op, Snapshot } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { purge } from '../../../../src/library/purge.ts';
+import { proposeOrFail } from '../../../../src/server/meta/propose.ts';
 import { PackEraser } from '../../../../src/server/meta/purge/pack-eraser.ts';
 import { MemoryBlockService } from '../../../support/blocks/memory-block-service.ts';
 import { MetaCluster } from '../../../support/meta/meta-cluster.ts';
@@ -141,6 +142,27 @@ describe('purge', () => {
       open = [];
       await site.cluster.timers.sleep(60_000);
       assert.deepEqual([(await site.purge('/d/f')).remains, await site.stores('secret')], [[], false]);
+    }));
+
+  it('tells that the present file is a restored one, and keeps what a repack has copied of it', () =>
+    Site.run(async (site) => {
+      const { d, f, cluster } = site;
+      await site.made(op.write(f, [op.block(0, 100, 'b')]));
+      await site.moment();
+      const again = await site.made(op.unlink(d, 'f'), op.mkfile(d, 'f'));
+      await site.made(op.write(again, [op.block(0, 100, 'b'), op.packed(100, 10, 'p', 0, 50)]));
+      const past = site.admin.snapshots.open(await site.moment());
+      const ranges = [{ blockId: op.blockId('p'), blockOffset: 0, length: 10, newOffset: 0 }];
+      const value = {
+        blockId: op.blockId('q'),
+        blockLength: 10,
+        uploadedAt: 0,
+        files: [{ ino: again, ranges }],
+      };
+      assert.equal(await proposeOrFail(cluster.leader!.replica, { $case: 'repack', value }), 1);
+      const { versions, remains } = await site.purge('/d/f');
+      assert.deepEqual([versions, remains.length, remains[0]?.startsWith('/d/f shares')], [1, 1, true]);
+      assert.equal((await past.getChunks(again as Ino, 0, 1)).chunks[0]?.extents.length, 2);
     }));
 
   it('tells which files keep some of the content', () =>
