@@ -1,17 +1,20 @@
 /**
  * The time to take a snapshot of a large tree, to remove the tree beside it, and to restore it. The
  * files have 100 bytes each, in directories of 1,000. The same tree is also removed without a
- * snapshot.
+ * snapshot, and undeleted while the cluster still deletes its inodes. No server has blocks.
  *
  *     node dist/test/bench/snapshots.js [--files 20000] [--base-port 33000] [--directory DIR]
  */
+import assert from 'node:assert/strict';
 import { tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
 import { EMPTY_BYTES } from '../../src/base/bytes.ts';
 import { type Ino, ROOT_INO } from '../../src/base/ids.ts';
+import { History } from '../../src/client/files/history/history.ts';
 import type { MetaClient } from '../../src/client/meta/meta-client.ts';
 import { OpQueue } from '../../src/client/vfs/restore/op-queue.ts';
-import { restore } from '../../src/client/vfs/restore/restore.ts';
+import { systemRandom } from '../../src/io/os/system-random.ts';
+import { MemoryBlockService } from '../support/blocks/memory-block-service.ts';
 import * as op from '../support/namespace/namespace-ops.ts';
 import { until } from '../support/processes/test-cluster.ts';
 import { BenchServers, percentile, rounded } from './bench-servers.ts';
@@ -56,9 +59,17 @@ async function remove(meta: MetaClient): Promise<void> {
 async function measure(meta: MetaClient, files: number): Promise<object> {
   const perSecond = async (work: () => Promise<unknown>): Promise<number> =>
     Math.round((1000 * files) / (await msOf(work)));
+  const history = new History({
+    ...{ present: meta, snapshots: meta.snapshots, versions: meta.versions },
+    ...{ blocks: new MemoryBlockService(), random: systemRandom },
+    ...{ owner: { uid: 0, gid: 0 }, squash: undefined, readOnly: undefined },
+  });
   await fill(meta, files);
+  await meta.snapshots.find('-0s');
   const removedPerS = await perSecond(() => remove(meta));
-  await fill(meta, files);
+  const undeletedAtOncePerS = await perSecond(async () =>
+    assert.equal((await history.undelete('/tree')).files, files),
+  );
   const takeMs: number[] = [];
   for (let i = 0; i < SNAPSHOTS; i++) {
     takeMs.push(await msOf(() => meta.snapshots.take(`s${i}`, '/tree', true)));
@@ -66,14 +77,7 @@ async function measure(meta: MetaClient, files: number): Promise<object> {
   const removedBesideSnapshotPerS = await perSecond(() => remove(meta));
   // Otherwise the figure depends on how much of the removal's work is still to be done.
   await until('the orphans are deleted', async () => (await meta.statfs()).inodes === 1 || undefined);
-  const past = meta.snapshots.open(await meta.snapshots.find('s0'));
-  const [target, staging] = [
-    { parent: ROOT_INO, name: op.bytes('tree') },
-    { name: op.bytes('staging'), uid: 0, gid: 0 },
-  ];
-  const restoredPerS = await perSecond(async () =>
-    restore({ past, present: meta }, await past.getattr(past.root!), target, staging),
-  );
+  const restoredPerS = await perSecond(() => history.restore('/tree', { at: 's0' }));
   return {
     files,
     takeMs: rounded(
@@ -83,6 +87,7 @@ async function measure(meta: MetaClient, files: number): Promise<object> {
       ),
     ),
     removedPerS,
+    undeletedAtOncePerS,
     removedBesideSnapshotPerS,
     restoredPerS,
   };
