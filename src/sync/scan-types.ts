@@ -3,6 +3,7 @@ import type { LocalFolder, SkippedName } from '../ports/local-folder.ts';
 import type { SyncedTree } from './entries.ts';
 import type { IgnoreRules } from './ignore-rules.ts';
 import type { Trees } from './plan.ts';
+import type { RemoteTree } from './remote-tree.ts';
 
 export interface Scan extends Trees {
   /** These are in none of the trees, and neither is anything below them. */
@@ -25,6 +26,8 @@ export interface ScanSources {
   readonly local: LocalFolder;
   /** The directory of the cluster, twice. Undefined if it does not exist. */
   readonly remote: { readonly strict: Files; readonly followingLinks: Files } | undefined;
+  /** Listings of earlier scans that still hold. */
+  readonly kept?: RemoteTree | undefined;
   readonly synced: SyncedTree;
   /** Do not wait for the inner disks that the index knows. */
   readonly forgetDisks: boolean;

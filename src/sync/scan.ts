@@ -110,11 +110,13 @@ class Scanner {
   }
 
   async #visit(outside: Directory): Promise<void> {
-    const { local, remote } = this.#sources;
+    const { local, remote, kept } = this.#sources;
     const { path } = outside;
     const [here, there]: [Listing<LocalEntry>, Listing<RemoteEntry>] = await Promise.all([
       outside.here ? local.list(path) : new Map(),
-      outside.there && remote !== undefined ? listRemote(remote.strict, path) : new Map(),
+      outside.there && remote !== undefined
+        ? (kept?.list(remote.strict, path) ?? listRemote(remote.strict, path))
+        : new Map(),
     ]);
     const names = [...new Set([...here.keys(), ...there.keys()])];
     if (isGitDirectory(path, (name) => here.has(name) || there.has(name))) this.#repositories.add(path);

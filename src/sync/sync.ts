@@ -9,6 +9,7 @@ import { isGitObject, repositoryOf } from './git.ts';
 import { DELETIONS_REFUSED_MIN, ROUNDS_MAX } from './limits.ts';
 import { inOrder } from './order.ts';
 import { type Plan, plan, type Step } from './plan.ts';
+import type { RemoteTree } from './remote-tree.ts';
 import { type Conflict, Round, type RoundOptions } from './round.ts';
 import { scan } from './scan.ts';
 import type { Scan, ScanSources } from './scan-types.ts';
@@ -26,6 +27,8 @@ export interface SyncComponents {
   readonly local: LocalFolder;
   readonly index: PersistentMap<SyncedEntry>;
   readonly history: SyncHistory;
+  /** For a folder that is synced again and again. Without it, each scan walks the cluster. */
+  readonly kept?: RemoteTree | undefined;
   readonly clock: Pick<Clock, 'wallTime'>;
 }
 
@@ -90,9 +93,12 @@ export class FolderSync {
   }
 
   async #scan(remote: ScanSources['remote'], synced: SyncedTree): Promise<Scan> {
+    const { local, kept } = this.#c;
+    if (remote !== undefined) await kept?.refresh(remote.strict);
     return await scan({
-      local: this.#c.local,
+      local,
       remote,
+      kept,
       synced,
       forgetDisks: this.#options.forgetDisks === true,
     });
@@ -111,6 +117,8 @@ export class FolderSync {
       const prepared = await this.#prepare();
       if (prepared === undefined) continue;
       const { trees, next, round } = prepared;
+      // The journal can miss a file with names in very many directories.
+      for (const { path } of next.steps) this.#c.kept?.doubt(path);
       await round.run(next.steps);
       rounds.push(round);
       problems = [...trees.skipped, ...next.problems, ...round.problems];

@@ -11,6 +11,7 @@ import { STATE_DIRECTORY } from '../../ports/local-folder.ts';
 import type { SyncedEntry } from '../../sync/entries.ts';
 import { SyncRefused } from '../../sync/failures.ts';
 import { TRASH_DAYS } from '../../sync/limits.ts';
+import type { RemoteTree } from '../../sync/remote-tree.ts';
 import type { Scan } from '../../sync/scan-types.ts';
 import { FolderSync, type SyncOptions, type SyncResult } from '../../sync/sync.ts';
 import { SyncPartner } from './sync-partner.ts';
@@ -76,7 +77,10 @@ export class SyncedFolder {
     return this.#options.mountPoints().filter(near).join('\0');
   }
 
-  #open(onScan?: (scan: Scan) => void): {
+  #open(
+    onScan?: (scan: Scan) => void,
+    kept?: RemoteTree,
+  ): {
     sync: FolderSync;
     local: DiskFolder;
     index: FileMap<SyncedEntry>;
@@ -93,7 +97,7 @@ export class SyncedFolder {
     };
     const options = { ...this.#options, root: this.directory, host: hostname().split('.')[0] ?? '' };
     const sync = new FolderSync(
-      { files, local, index, history, clock },
+      { files, local, index, history, kept, clock },
       { ...options, ...(onScan && { onScan }) },
     );
     return { sync, local, index, trash };
@@ -108,7 +112,7 @@ export class SyncedFolder {
    * See FolderSync.run. Creates the directory of the cluster if it is missing. Also throws
    * DamagedMap, WrongPartner and LockHeld.
    */
-  async run(onScan?: (scan: Scan) => void): Promise<FolderResult> {
+  async run(onScan?: (scan: Scan) => void, kept?: RemoteTree): Promise<FolderResult> {
     if (this.directory !== '') await this.files.mkdir(this.directory, { parents: true });
     const mounts = this.mounts();
     this.#checkDisks(mounts);
@@ -117,7 +121,7 @@ export class SyncedFolder {
     const { sync, local, index, trash } = this.#open((scan) => {
       this.#checkDisks(mounts);
       onScan?.(scan);
-    });
+    }, kept);
     try {
       const result = await sync.run();
       await local.purgeTrash();

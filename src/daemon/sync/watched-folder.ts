@@ -3,6 +3,7 @@ import { deferred, raceAbort } from '../../base/async.ts';
 import { FolderWatcher } from '../../io/folder/folder-watcher.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { isIgnoredIn } from '../../sync/ignore-file.ts';
+import { RemoteTree } from '../../sync/remote-tree.ts';
 import type { Scan } from '../../sync/scan-types.ts';
 import { type Watched, type WatchListener, WatchLoop } from '../../sync/watch-loop.ts';
 import type { FolderResult, SyncedFolder } from './synced-folder.ts';
@@ -32,6 +33,7 @@ export async function watchFolder(
 
 class WatchedFolder implements Watched<FolderResult> {
   readonly #folder: SyncedFolder;
+  readonly #remote: RemoteTree;
   readonly #timers: SystemTimers;
   readonly #onWarning: (message: string) => void;
   readonly #closed = new AbortController();
@@ -45,6 +47,7 @@ class WatchedFolder implements Watched<FolderResult> {
 
   constructor(folder: SyncedFolder, timers: SystemTimers, onWarning: (message: string) => void) {
     this.#folder = folder;
+    this.#remote = new RemoteTree(folder.files, folder.directory, timers);
     this.#timers = timers;
     this.#onWarning = onWarning;
   }
@@ -54,13 +57,13 @@ class WatchedFolder implements Watched<FolderResult> {
       if (overtaken && this.#wanted !== undefined) return;
       const view = JSON.stringify([this.#mountChanges, patterns, skipped.map((name) => name.path)]);
       this.#wanted = { rules, view };
-    });
+    }, this.#remote);
   }
 
   async *remoteChanges(signal: AbortSignal): AsyncGenerator<{ readonly complete: boolean }, void> {
     // Before the first sync, the directory may be missing.
     await raceAbort(this.#synced.promise, signal, () => new Error('the watch was ended'));
-    yield* this.#folder.files.watch(this.#folder.directory, { signal });
+    yield* this.#remote.watch(signal);
   }
 
   /** Watches end with their disk, and there are none in ignored or unreadable directories. */

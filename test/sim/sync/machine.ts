@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { FsError } from '../../../src/base/errno.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { Files } from '../../../src/client/files/files.ts';
@@ -5,6 +6,7 @@ import type { LocalFolder } from '../../../src/ports/local-folder.ts';
 import type { PersistentMap } from '../../../src/ports/persistent-map.ts';
 import type { SyncedEntry } from '../../../src/sync/entries.ts';
 import { BadIgnoreFile } from '../../../src/sync/ignore-file.ts';
+import { RemoteTree } from '../../../src/sync/remote-tree.ts';
 import { FolderSync, type SyncResult } from '../../../src/sync/sync.ts';
 import type { Cluster } from '../../support/mount/vfs-fixture.ts';
 import { MemoryFolder } from '../../support/sync/memory-folder.ts';
@@ -16,6 +18,10 @@ export const ROOT_PATH = '/shared';
 export interface Servers {
   cluster: Cluster;
   epoch: number;
+  /** The syncs run on between their runs, and keep their listings. */
+  readonly watched: boolean;
+  /** A connection that outlives the runs. */
+  files?: Files;
   /** The process behind each client. */
   readonly processes: Map<unknown, Process>;
 }
@@ -37,11 +43,28 @@ export class Machine {
   readonly #random: Random;
   /** The epoch that the index describes. */
   #epoch = 0;
+  #kept: RemoteTree | undefined;
 
   constructor(name: string, servers: Servers, random: Random) {
     this.name = name;
     this.#servers = servers;
     this.#random = random;
+  }
+
+  /** Reads the journal once, as a sync does all the time beside its runs. */
+  async listen(): Promise<void> {
+    await this.#kept?.hasChanged(new AbortController().signal);
+  }
+
+  #remoteTree(): RemoteTree {
+    const servers = this.#servers;
+    const files = {
+      get changes() {
+        return servers.files!.changes;
+      },
+      watch: () => assert.fail('the scene decides when to sync'),
+    };
+    return new RemoteTree(files, ROOT_PATH, { wallTime: () => ({ sec: 0, nsec: 0 }) });
   }
 
   async sync(options: RunOptions): Promise<SyncResult | 'crashed' | 'refused'> {
@@ -58,8 +81,9 @@ export class Machine {
       },
     };
     const files = carelessFiles(new Files({ meta, files: vfs }, { uid: 0, gid: 0 }), options.mistake);
+    if (this.#servers.watched) this.#kept ??= this.#remoteTree();
     const sync = new FolderSync(
-      { files, local: process.guard(this.folder), index, history, clock: timers },
+      { files, local: process.guard(this.folder), index, history, kept: this.#kept, clock: timers },
       { root: ROOT_PATH, host: this.name, deleteMany: true },
     );
     try {
@@ -71,6 +95,7 @@ export class Machine {
     } finally {
       if (process.dead) {
         await settle();
+        this.#kept = undefined;
         this.index = index.afterCrash(this.#random);
       } else await vfs.close();
       // Without a crash, the kernel writes all names in time.

@@ -1,4 +1,5 @@
 import type { Files } from '../../../src/client/files/files.ts';
+import { ChangesUpTo } from '../../../src/gen/ringfs/v1/journal.ts';
 import type { LocalEntry, LocalFolder, Unsyncable } from '../../../src/ports/local-folder.ts';
 import type { MemoryFolder } from '../../support/sync/memory-folder.ts';
 
@@ -12,6 +13,8 @@ const CALM = {
   patterns: 0,
   disks: 0,
   errors: 0,
+  journal: 0,
+  expiries: 0,
 };
 
 /**
@@ -30,6 +33,9 @@ export const MISTAKES = {
   'stops-at-errors': ['exception', { ...CALM, errors: 0.6 }, 1],
   'follows-links': ['outside', { ...CALM, links: 0.3 }, 12],
   'reads-only-local-patterns': ['ignored', { ...CALM, patterns: 1 }, 4],
+  'misses-writes': ['equal', { ...CALM, journal: 1 }, 1],
+  'skips-expired-changes': ['equal', { ...CALM, journal: 1, expiries: 0.4 }, 1],
+  'waits-for-moments': ['equal', { ...CALM, journal: 1 }, 1],
 } as const;
 
 export type Mistake = keyof typeof MISTAKES;
@@ -51,6 +57,21 @@ export function carelessFiles(files: Files, mistake: Mistake | undefined): Files
   };
   if (mistake !== undefined) files.below = async (path) => careless(await below(path), String(path));
   return files;
+}
+
+export function carelessChanges({ changes }: Files, mistake: Mistake | undefined): void {
+  const page = changes.page.bind(changes);
+  changes.page = async (path, options) => {
+    const upTo = mistake === 'waits-for-moments' ? ChangesUpTo.UNSPECIFIED : options.upTo;
+    const found = await page(path, { ...options, upTo }).catch((thrown: unknown) => {
+      if (mistake !== 'skips-expired-changes') throw thrown;
+      return page(path, { ...options, since: '' });
+    });
+    return {
+      ...found,
+      changes: found.changes.filter(({ type }) => type !== 'modify' || mistake !== 'misses-writes'),
+    };
+  };
 }
 
 const withoutDisk = <E extends LocalEntry | Unsyncable>(entry: E): E => ({ ...entry, disk: undefined });

@@ -17,6 +17,10 @@ export const DEFAULTS = {
   disks: 0.08,
   /** The same for a file or directory that begins or ceases to fail. */
   errors: 0.1,
+  /** Share of the seeds with history. Their syncs keep listings, and read the journal. */
+  journal: 0.6,
+  /** Probability at each event that all cursors expire, or that history is off for a while. */
+  expiries: 0.06,
 };
 
 export type SyncSimOptions = Readonly<typeof DEFAULTS>;

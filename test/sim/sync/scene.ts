@@ -7,7 +7,7 @@ import type { MemoryFolder } from '../../support/sync/memory-folder.ts';
 import type { Counts } from '../harness/simulator.ts';
 import { Violation, type World } from '../harness/world.ts';
 import { Machine, ROOT_PATH, type Servers } from './machine.ts';
-import type { Mistake } from './mistakes.ts';
+import { carelessChanges, type Mistake } from './mistakes.ts';
 import type { SyncSimOptions } from './options.ts';
 import { OUTSIDE, SECRET, Users } from './users.ts';
 
@@ -15,6 +15,7 @@ import { OUTSIDE, SECRET, Users } from './users.ts';
 const CALLS_MAX = 80;
 /** Changes by users during one run. Each causes more calls, and so more changes. */
 const MEANWHILE_MAX = 5;
+const KEEP_SECONDS = 86_400;
 
 export interface StoredEntry {
   readonly type: string;
@@ -38,6 +39,7 @@ export class Scene {
     patterns: 0,
     unmounts: 0,
     errors: 0,
+    expiries: 0,
   };
   readonly world: World;
   readonly options: SyncSimOptions;
@@ -48,6 +50,8 @@ export class Scene {
   /** The content of the first machine's inner disk while that is not mounted. */
   unplugged: ReturnType<MemoryFolder['unmount']> | undefined;
   readonly #servers: Servers;
+  /** Of its own, so that the other events of a seed are the same without history. */
+  readonly #journalLuck: Random;
   #all!: Files;
   #shared!: Files;
 
@@ -57,7 +61,9 @@ export class Scene {
     this.mistake = mistake;
     this.users = new Users(world.random('users'));
     this.luck = world.random('events');
-    this.#servers = { cluster: this.#newCluster(), epoch: 0, processes: new Map() };
+    this.#journalLuck = world.random('journal');
+    const watched = this.#journalLuck.next() < options.journal;
+    this.#servers = { cluster: this.#newCluster(), epoch: 0, watched, processes: new Map() };
     this.machines = Array.from(
       { length: options.machines },
       (_, i) => new Machine(`m${i + 1}`, this.#servers, world.random(`crash ${i}`)),
@@ -73,6 +79,7 @@ export class Scene {
   async load(tree: StoredTree): Promise<void> {
     const { meta, vfs } = this.#servers.cluster.mount();
     this.#all = new Files({ meta, files: vfs }, { uid: 0, gid: 0 });
+    if (this.#servers.watched) this.#beginHistory();
     for (const directory of [ROOT_PATH, OUTSIDE]) await this.#all.mkdir(directory);
     this.#shared = await this.#all.below(ROOT_PATH, { followLinks: false });
     for (const [path, { type, mode, content }] of tree) {
@@ -80,6 +87,30 @@ export class Scene {
       else if (type === 'symlink') await this.#shared.symlink(content, path);
       else await this.#shared.write(path, content, { mode });
     }
+  }
+
+  #beginHistory(): void {
+    const { cluster, epoch } = this.#servers;
+    cluster.meta.machine.apply({
+      body: { $case: 'beginEpoch', value: { id: `epoch ${epoch}`, nextIno: 0 } },
+    });
+    cluster.meta.keepHistory(KEEP_SECONDS);
+    carelessChanges(this.#all, this.mistake);
+    this.#servers.files = this.#all;
+  }
+
+  /** What the leader and the watches of the syncs do beside the runs. */
+  async passTime(): Promise<void> {
+    const luck = this.#journalLuck;
+    const { cluster, watched } = this.#servers;
+    if (!watched) return;
+    if (luck.below(2) === 0) cluster.meta.tick();
+    if (luck.below(2) === 0) await this.machines[luck.below(this.machines.length)]!.listen();
+    if (luck.next() >= this.options.expiries) return;
+    cluster.meta.keepHistory(luck.below(3) === 0 ? 0 : KEEP_SECONDS);
+    await cluster.meta.dropMoments();
+    this.world.trace('cursors expire');
+    this.counts.expiries!++;
   }
 
   /** The new cluster uses the versions of the old one again, for other contents. */
@@ -123,6 +154,7 @@ export class Scene {
       if (left === 0 || luck.next() >= options.meanwhile) return;
       left--;
       await this.change(this.pick(this.machines));
+      await this.passTime();
     };
     const result = await machine.sync({ crashAt, meanwhile, mistake });
     counts.syncs!++;

@@ -20,14 +20,23 @@ describe('folders that are synced with a simulated cluster', () => {
       assert.equal(violation, undefined, `seed ${seed}: ${violation?.message}`);
       addCounts(total, counts);
     }
-    for (const name of ['crashes', 'conflicts', 'changes', 'restores', 'patterns', 'unmounts', 'errors']) {
+    for (const name of [
+      'crashes',
+      'conflicts',
+      'changes',
+      'restores',
+      'patterns',
+      'unmounts',
+      'errors',
+      'expiries',
+    ]) {
       assert.ok((total[name] ?? 0) > SEEDS / 2, `${name}: ${total[name]}`);
     }
   });
 
   it('pass with the seeds that have found a fault', async () => {
     for (const seed of FOUND) {
-      assert.equal((await runSync(seed, DEFAULTS)).violation, undefined, `seed ${seed}`);
+      assert.equal((await runSync(seed, { ...DEFAULTS, journal: 0 })).violation, undefined, `seed ${seed}`);
     }
   });
 

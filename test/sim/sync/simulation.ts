@@ -26,6 +26,7 @@ export async function runSync(
     for (let event = 0; event < options.events; event++) {
       await faults.strike();
       await act(scene);
+      await scene.passTime();
     }
     await checkProgress(scene);
     await faults.heal();

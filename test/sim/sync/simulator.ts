@@ -6,7 +6,7 @@ export const SYNC: Simulator = {
   description: 'folders that are synced with a cluster',
   defaults: DEFAULTS,
   profiles: { sync: {} },
-  faults: ['crashes', 'meanwhile', 'links', 'restores', 'patterns', 'disks', 'errors'],
+  faults: ['crashes', 'meanwhile', 'links', 'restores', 'patterns', 'disks', 'errors', 'expiries', 'journal'],
   sizes: [
     ['machines', [1, 2]],
     ['events', [2, 4, 6, 8, 12, 16, 20]],
@@ -18,6 +18,7 @@ export const SYNC: Simulator = {
     ['changes of patterns', 'patterns'],
     ['unmounts', 'unmounts'],
     ['failing paths', 'errors'],
+    ['expired cursors', 'expiries'],
     ['steps', 'steps'],
     ['conflicts', 'conflicts'],
     ['changes by users', 'changes'],

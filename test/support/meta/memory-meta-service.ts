@@ -1,12 +1,16 @@
 import { errnoName, FsError } from '../../../src/base/errno.ts';
 import type { BlockId, Ino } from '../../../src/base/ids.ts';
+import { ROOT_INO } from '../../../src/base/ids.ts';
 import { OPS_PER_COMMIT_MAX } from '../../../src/base/limits.ts';
 import { recallOf } from '../../../src/core/namespace/change-set.ts';
 import { FORMAT_VERSION } from '../../../src/core/namespace/cluster.ts';
+import { listMoments } from '../../../src/core/namespace/history/moments.ts';
+import { Feed } from '../../../src/core/namespace/journal/feed.ts';
 import { conflictingLock, requestOf } from '../../../src/core/namespace/ops/lock.ts';
 import * as read from '../../../src/core/namespace/read.ts';
 import { countsByBlock, referenceCounts } from '../../../src/core/namespace/read-reclaim.ts';
 import type { ApplyOutcome } from '../../../src/core/namespace/types.ts';
+import type { ChangesPage, ReadChanges } from '../../../src/gen/ringfs/v1/journal.ts';
 import type { DirEntry, StatFsReply } from '../../../src/gen/ringfs/v1/meta.ts';
 import type {
   Attr,
@@ -60,6 +64,7 @@ export function sharedMemoryMeta(options: SharedMemoryMetaOptions = {}): SharedM
  */
 export class SharedMemoryMeta {
   readonly machine = new NamespaceMachine();
+  readonly feed = new Feed(this.machine.store);
   readonly hooks: MemoryMetaHooks;
   readonly capacityBytes: number;
   readonly #clock: Pick<Clock, 'wallTime'> | undefined;
@@ -90,6 +95,26 @@ export class SharedMemoryMeta {
     if (this.#clock !== undefined) return this.#clock.wallTime();
     this.#ticks++;
     return { sec: 1_700_000_000 + Math.floor(this.#ticks / 1000), nsec: (this.#ticks % 1000) * 1_000_000 };
+  }
+
+  /** With history, only `tick` and readers of changes make moments. */
+  keepHistory(keepSeconds: number): void {
+    this.machine.apply({
+      body: { $case: 'setRetention', value: { root: ROOT_INO, path: '/', keepSeconds } },
+    });
+  }
+
+  /** Returns the new moment, or 0 without history. */
+  tick(): number {
+    const time = this.wallTime();
+    const value = { time, elapsedMs: 0, quietSince: time, quietIndex: 0 };
+    return this.machine.apply({ body: { $case: 'tick', value } }).value;
+  }
+
+  /** All cursors expire. */
+  async dropMoments(): Promise<void> {
+    const moments = (await listMoments(this.machine.store, { limit: 1e6 })).map(({ index }) => index);
+    this.machine.apply({ body: { $case: 'dropMoments', value: { moments } } });
   }
 
   openSession(name: string): number {
@@ -334,6 +359,13 @@ export class MemoryMetaService implements MetaService {
     return read.lockWaits(this.#shared.machine.store, this.#session, ino, ticket);
   }
 
+  /** Never waits for a change. */
+  async readChanges(request: ReadChanges, signal?: AbortSignal): Promise<ChangesPage> {
+    await this.#beforeRead('readChanges', signal);
+    const { feed } = this.#shared;
+    return await (request.cursor === '' ? feed.first(this.#shared.tick()) : feed.page(request));
+  }
+
   onLocks(listener: (event: LockEvent) => void): void {
     this.#lockListeners.push(listener);
   }
@@ -412,6 +444,7 @@ export class MemoryMetaService implements MetaService {
       preconditions: [...(options.preconditions ?? [])],
       ops: [...ops],
       uploadedAt: options.uploadedAt,
+      uid: options.uid,
     };
     this.commits.push(ops);
     const outcome = this.#shared.applyCommit({ body: { $case: 'commit', value } }, this);

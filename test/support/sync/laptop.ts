@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { Files } from '../../../src/client/files/files.ts';
 import type { SyncedEntry } from '../../../src/sync/entries.ts';
+import type { RemoteTree } from '../../../src/sync/remote-tree.ts';
 import { FolderSync, type SyncOptions } from '../../../src/sync/sync.ts';
 import { Cluster, type Mount } from '../mount/vfs-fixture.ts';
 import { MemoryFolder } from './memory-folder.ts';
@@ -12,6 +13,7 @@ export class Laptop {
   readonly index = new MemoryMap<SyncedEntry>();
   readonly mount: Mount;
   readonly files: Files;
+  kept: RemoteTree | undefined;
 
   constructor(cluster: Cluster) {
     this.mount = cluster.mount();
@@ -19,10 +21,10 @@ export class Laptop {
   }
 
   sync(options: Partial<SyncOptions> = {}): FolderSync {
-    const { files, folder: local, index } = this;
+    const { files, folder: local, index, kept } = this;
     const history = { continues: () => true, record: () => undefined };
     return new FolderSync(
-      { files, local, index, history, clock: this.mount.timers },
+      { files, local, index, history, kept, clock: this.mount.timers },
       { root: '/shared', host: 'laptop', ...options },
     );
   }
