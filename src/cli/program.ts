@@ -26,6 +26,7 @@ import { addSnapshot } from './usage/snapshot.ts';
 import { addSync } from './usage/sync.ts';
 import { addUp } from './usage/up.ts';
 import { addVersion } from './usage/version.ts';
+import { addWatch } from './usage/watch.ts';
 
 /** As if SIGPIPE had ended the process, like other programs in a pipeline. */
 const OUTPUT_CLOSED = 141;
@@ -56,6 +57,7 @@ export function program(): Command {
   addServer(root, version);
   addMount(root);
   addFiles(root);
+  addWatch(root);
   addSnapshot(root);
   addQuota(root);
   addRetention(root);

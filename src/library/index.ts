@@ -14,6 +14,7 @@ import { NoServersError, TreeClient } from './tree-client.ts';
 
 export type { ErrnoName } from '../base/errno.ts';
 export { FsError } from '../base/errno.ts';
+export type { Changes, FileChange, WatchChangesOptions } from '../client/files/changes.ts';
 export type { FileInfo, FileType } from '../client/files/file-info.ts';
 export {
   type CallOptions,

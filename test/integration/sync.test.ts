@@ -13,6 +13,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { createInterface } from 'node:readline';
 import { after, before, describe, it } from 'node:test';
 import {
   environment,
@@ -86,6 +87,28 @@ describe('ringfs sync', () => {
     sync('many', '/many');
     assert.match(sync('many', '/many'), /^0 changes/);
     sh(`diff -r --exclude .ringfs-sync ${folder('many')} ${cluster.path('many')}`);
+  });
+
+  it('shows the changes of a mount with ringfs watch, and goes on from a cursor', async () => {
+    const args = ['watch', '/seen', '--data', cluster.data];
+    const watching = spawn(process.execPath, [RINGFS_MAIN, ...args, '--json'], { env: environment() });
+    const exit = once(watching, 'close');
+    const lines: Record<string, unknown>[] = [];
+    createInterface(watching.stdout).on('line', (line) => lines.push(JSON.parse(line)));
+    await until('the watch has begun', () => lines.length === 1);
+    sh('mkdir -m 777 seen; setpriv --reuid 1234 touch seen/a', cluster.path(''));
+    await until('both changes are shown', () => lines.some(({ path }) => path === '/seen/a'));
+    watching.kill('SIGINT');
+    assert.deepEqual(await exit, [0, null]);
+    const { type, uid, client } = lines.find(({ path }) => path === '/seen/a')!;
+    assert.deepEqual([type, uid, String(client).endsWith(cluster.path(''))], ['create', 1234, true]);
+    assert.equal(ringfs('mv', '/seen/a', '/seen/b', '--data', cluster.data).status, 0);
+    const { stdout, stderr } = ringfs(...args, '--once', '--since', String(lines.at(-1)!['cursor']));
+    assert.match(stdout, /^[-\d :]+rename +\/seen\/a -> \/seen\/b {2}\(uid 0, .*:cli\)\n$/);
+    assert.match(stderr, /add: --since [-0-9a-f]+\n$/);
+    const refused = ringfs(...args, '--since', 'yesterday');
+    assert.deepEqual([refused.status, refused.stdout], [1, '']);
+    assert.match(refused.stderr, /this is no cursor\n +read the files anew/);
   });
 
   it('follows changes of both sides with --watch, and goes on after a guard has tripped', async () => {

@@ -51,6 +51,7 @@ export const commands = {
   sync: () => import('../commands/sync.ts'),
   umount: () => import('../commands/umount.ts'),
   up: () => import('../commands/up.ts'),
+  watch: () => import('../commands/files/watch.ts'),
   warmup: () => import('../commands/warmup.ts'),
 };
 

@@ -16,6 +16,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
     'mkdir',
     'du',
     'find',
+    'watch',
   ],
   'The past:': ['snapshot', 'retention', 'purge'],
   'Folders and other programs:': ['sync', 'conflicts', 'mcp'],

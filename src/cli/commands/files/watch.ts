@@ -1,0 +1,115 @@
+import { FsError } from '../../../base/errno.ts';
+import type { FileChange } from '../../../client/files/changes.ts';
+import type { Files } from '../../../client/files/files.ts';
+import { CliError } from '../../../text/cli-error.ts';
+import { write } from '../../../text/output.ts';
+import { jsonText, printable, warn } from '../../../text/terminal-text.ts';
+import { timeText } from './file-format.ts';
+import { type FileFlags, pathError, withFiles } from './session.ts';
+
+export interface WatchFlags extends FileFlags {
+  readonly since?: string;
+  readonly once?: boolean;
+}
+
+/** With --json, a quiet path gets a line with a newer cursor this often. */
+const CURSOR_INTERVAL_MS = 60_000;
+
+/** Without --once, ends when `stopped` resolves. Throws CliError. */
+export async function runWatch(
+  path: string,
+  flags: WatchFlags,
+  stopped: () => Promise<unknown>,
+): Promise<void> {
+  await withFiles(flags, async ({ files }) => {
+    const stop = new AbortController();
+    void stopped().then(() => stop.abort());
+    const output = new ChangeOutput(flags.json === true);
+    try {
+      await follow(files, path, flags, output, stop.signal);
+    } catch (thrown) {
+      if (thrown !== stop.signal.reason) throw withAdvice(path, thrown);
+    }
+    await output.end();
+    if (stop.signal.aborted && flags.once === true) throw new CliError('stopped before the last change');
+  });
+}
+
+async function follow(
+  files: Files,
+  path: string,
+  { since, once = false }: WatchFlags,
+  output: ChangeOutput,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!(await files.exists(path, { signal }))) warn(`${path} does not exist now; it is watched all the same`);
+  const onCursor = (cursor: string): Promise<void> => output.reached(cursor);
+  for await (const change of files.changes.watch(path, { since, follow: !once, onCursor, signal })) {
+    await output.add(change);
+  }
+}
+
+/** A refusal has its advice after a semicolon. */
+function withAdvice(path: string, thrown: unknown): unknown {
+  const [problem, advice] = thrown instanceof FsError ? thrown.reason.split('; ') : [];
+  if (problem === undefined || advice === undefined) return pathError(path, thrown);
+  return new CliError(printable(problem), printable(advice));
+}
+
+/** Prints changes, and cursors that come after all printed changes. */
+class ChangeOutput {
+  readonly #isJson: boolean;
+  #cursor: string | undefined;
+  #toldMs = Number.NEGATIVE_INFINITY;
+
+  constructor(isJson: boolean) {
+    this.#isJson = isJson;
+  }
+
+  async add(change: FileChange): Promise<void> {
+    await write(`${this.#isJson ? jsonText(changeJson(change)) : changeLine(change)}\n`);
+    this.#cursor = change.cursor;
+  }
+
+  async reached(cursor: string): Promise<void> {
+    this.#cursor = cursor;
+    if (this.#isJson && performance.now() - this.#toldMs >= CURSOR_INTERVAL_MS) await this.#tell();
+  }
+
+  async end(): Promise<void> {
+    if (this.#cursor === undefined) return;
+    if (this.#isJson) await this.#tell();
+    else warn(`to go on from here, add: --since ${this.#cursor}`);
+  }
+
+  async #tell(): Promise<void> {
+    this.#toldMs = performance.now();
+    await write(`${jsonText({ type: 'cursor', cursor: this.#cursor })}\n`);
+  }
+}
+
+function changeJson(change: FileChange): object {
+  const { type, pathText: path, fromText: from, fileType, ino, withEntries, time, cursor } = change;
+  const { client = null, key = null, uid = null } = change;
+  return { type, path, from, fileType, ino, withEntries, time, client, key, uid, cursor };
+}
+
+/** Names are masked also in a pipe, because a line feed in one would look like another change. */
+export function changeLine({
+  type,
+  pathText,
+  fromText,
+  fileType,
+  time,
+  client,
+  key,
+  uid,
+}: FileChange): string {
+  const end = fileType === 'directory' && pathText !== '/' ? '/' : '';
+  const from = fromText === undefined ? '' : `${fromText} ${type === 'exchange' ? '<->' : '->'} `;
+  const who = [uid === undefined ? undefined : `uid ${uid}`, key, client].filter(
+    (part) => part !== undefined,
+  );
+  const by = who.length === 0 ? '' : `  (${who.join(', ')})`;
+  return printable(`${timeText(time)}  ${type.padEnd(10)}  ${from}${pathText}${end}${by}`);
+}
