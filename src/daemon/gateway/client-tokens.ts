@@ -15,11 +15,12 @@ interface ClientTokensComponents {
   readonly list: () => Promise<readonly ClientState[]>;
 }
 
-const tokenRights = ({ name, readOnly, squash, subtree }: ClientRights): TokenRights => ({
+const tokenRights = ({ name, readOnly, squash, subtree, added }: ClientRights): TokenRights => ({
   name,
   readOnly,
   owner: squash,
   root: subtree?.ino as Ino | undefined,
+  ...(subtree && { added }),
 });
 
 /**

@@ -238,7 +238,7 @@ export class GatewayProcess implements MetricsSource {
       try {
         this.#client = await TreeClient.connect(components, options, this.#stopping.signal);
         const { meta, files } = this.#client;
-        this.#gateway.serve({ meta, files });
+        this.#gateway.serve({ meta, files }, this.#stopping.signal);
         this.#redis?.serve({ meta, files });
         const { signal } = this.#stopping;
         this.#tidying = Promise.all([

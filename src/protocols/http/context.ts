@@ -1,5 +1,6 @@
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
+import type { Instant } from '../../base/instant.ts';
 import type { Tree } from '../../client/files/tree.ts';
 import type { Caller } from '../../ports/file-system.ts';
 import type { Slots } from './slots.ts';
@@ -10,6 +11,8 @@ interface SharedState {
   readonly downloads: Slots;
   /** Undefined until the cluster is found. */
   tree: Tree | undefined;
+  /** Aborted when the gateway stops. */
+  stopping?: AbortSignal | undefined;
 }
 
 /** The client of a request. */
@@ -18,24 +21,28 @@ interface GatewayClient {
   readonly owner: { readonly uid: number; readonly gid: number };
   /** The directory at which paths begin. Undefined: that of the gateway. */
   readonly root?: Ino | undefined;
+  readonly added?: Instant | undefined;
 }
 
 /** What a request needs: the shared state, and the rights of its client. */
 export class GatewayContext {
   /** Owner of new files. */
   readonly caller: Caller;
+  /** The client is told no earlier change. */
+  readonly added: Instant | undefined;
   readonly #root: Ino | undefined;
   readonly #shared: SharedState;
 
-  constructor({ owner: { uid, gid }, root }: GatewayClient, shared: SharedState) {
+  constructor({ owner: { uid, gid }, root, added }: GatewayClient, shared: SharedState) {
+    this.added = added;
     this.caller = { uid, gid, pid: 0 };
     this.#root = root;
     this.#shared = shared;
   }
 
   /** The context of the requests of a client. */
-  of({ owner = this.caller, root = this.#root }: Partial<GatewayClient>): GatewayContext {
-    return new GatewayContext({ owner, root }, this.#shared);
+  of({ owner = this.caller, root = this.#root, added = this.added }: Partial<GatewayClient>): GatewayContext {
+    return new GatewayContext({ owner, root, added }, this.#shared);
   }
 
   get uploads(): Slots {
@@ -47,8 +54,13 @@ export class GatewayContext {
   }
 
   /** Undefined until the cluster is found. */
-  setTree(tree: Tree | undefined): void {
+  setTree(tree: Tree | undefined, stopping?: AbortSignal): void {
     this.#shared.tree = tree;
+    this.#shared.stopping = stopping;
+  }
+
+  get stopping(): AbortSignal | undefined {
+    return this.#shared.stopping;
   }
 
   /** Throws EAGAIN if the cluster is not found yet. */

@@ -12,6 +12,7 @@ import { hasToken, logIn, logOut, rightsOf, type TokenRights, type Tokens } from
 import { keepRemovingUploads } from './parts.ts';
 import { failureReply, json, numberOf } from './replies.ts';
 import { deleteFile, makeDirectory, renameFile } from './routes/change.ts';
+import { listChanges } from './routes/changes.ts';
 import { putFile } from './routes/put-file.ts';
 import { getFile, listDirectory, statFile } from './routes/read.ts';
 import { archiveTree, searchTree } from './routes/tree.ts';
@@ -108,9 +109,9 @@ export class Gateway implements HttpService {
     ];
   }
 
-  /** Sets the tree to serve. Undefined until the cluster is found. */
-  serve(tree: Tree | undefined): void {
-    this.context.setTree(tree);
+  /** Sets the tree to serve. Undefined until the cluster is found. `stopping` ends all waits. */
+  serve(tree: Tree | undefined, stopping?: AbortSignal): void {
+    this.context.setTree(tree, stopping);
   }
 
   /** Removes uploads that were given up, until `signal` is aborted. */
@@ -130,6 +131,7 @@ export class Gateway implements HttpService {
       route('/v1/files/', ['PUT'], putFile),
       route('/v1/files/', ['DELETE'], deleteFile),
       route('/v1/list/', ['GET', 'HEAD'], repeating(listDirectory)),
+      route('/v1/changes/', ['GET'], listChanges),
       route('/v1/stat/', ['GET', 'HEAD'], repeating(statFile)),
       route('/v1/mkdir/', ['POST'], makeDirectory),
       route('/v1/rename', ['POST'], renameFile),
@@ -168,8 +170,8 @@ export class Gateway implements HttpService {
   async #contextOf(request: HttpRequest): Promise<GatewayContext> {
     const { tokens } = this.#components;
     if (tokens === undefined) return this.context;
-    const { owner, root } = await this.#rightsOf(tokens, request);
-    return this.context.of({ ...(owner && { owner }), root });
+    const { owner, root, added } = await this.#rightsOf(tokens, request);
+    return this.context.of({ ...(owner && { owner }), root, added });
   }
 
   /** Notes a token that is refused. A browser without one is only asked to log in. */

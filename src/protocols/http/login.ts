@@ -1,4 +1,5 @@
 import type { Ino } from '../../base/ids.ts';
+import type { Instant } from '../../base/instant.ts';
 import type { HttpReply, HttpRequest } from '../../ports/http.ts';
 import { GatewayError } from './errors.ts';
 import { empty } from './replies.ts';
@@ -11,6 +12,8 @@ export interface TokenRights {
   readonly owner: { readonly uid: number; readonly gid: number } | undefined;
   /** The directory at which its paths begin. Undefined: that of the gateway. */
   readonly root: Ino | undefined;
+  /** With `root`: when the client was added. It is told no earlier change. */
+  readonly added?: Instant | undefined;
 }
 
 /** Knows the tokens of clients. */

@@ -74,6 +74,7 @@ const BY_GATEWAY_CODE: Readonly<Record<GatewayCode, S3Code>> = {
   FORBIDDEN: 'AccessDenied',
   NOT_FOUND: 'NoSuchKey',
   METHOD_NOT_ALLOWED: 'MethodNotAllowed',
+  CURSOR_EXPIRED: 'InvalidArgument',
   PRECONDITION_FAILED: 'PreconditionFailed',
   TOO_LARGE: 'EntityTooLarge',
   BAD_RANGE: 'InvalidRange',

@@ -2,6 +2,7 @@
 import { download, makeDirectory, moveTo, remove, rename } from './changes.js';
 import { byId, bytes, decodeText, make, messageOf, Refusal, say, update } from './dom.js';
 import { EntryTable } from './entry-table.js';
+import { FolderWatch } from './folder-watch.js';
 import { comparison, firstEntries } from './listing.js';
 import { startPreview } from './preview.js';
 import { search } from './search.js';
@@ -10,7 +11,7 @@ import { startUploads } from './uploads.js';
 /** @typedef {import('./listing.js').Entry} Entry */
 
 const PAGE_ENTRIES = 200;
-/** The folder is listed again this often, to show the changes of other clients. */
+/** The folder is listed again at most this often, to show the changes of other clients. */
 const FOLLOW_INTERVAL_MS = 2_000;
 /** The pause is at least this many times as long as the last listing, so that a large folder costs little. */
 const FOLLOW_PAUSE_FACTOR = 4;
@@ -29,6 +30,7 @@ let current = new AbortController();
 let followAtMs = Number.POSITIVE_INFINITY;
 /** Whether the message of the page is about a failed listing, and so ends with a good one. */
 let failed = false;
+const changes = new FolderWatch();
 /** @type {EntryTable} */
 let table;
 
@@ -70,6 +72,7 @@ async function load(kept) {
  */
 async function list(kept, signal) {
   const startMs = performance.now();
+  changes.listing();
   try {
     const { entries, total } = await firstEntries(folder, { order, count, kept, signal });
     if (signal.aborted) return;
@@ -103,8 +106,9 @@ function showFailure(error) {
 }
 
 function follow() {
-  if (document.hidden || byId('files').hidden || performance.now() < followAtMs) return;
-  load(table.kept);
+  const isShown = !document.hidden && !byId('files').hidden && searched === '';
+  changes.watch(isShown && !failed ? folder : undefined);
+  if (isShown && changes.isStale && performance.now() >= followAtMs) load(table.kept);
 }
 
 /** @param {AbortSignal} signal */
@@ -233,5 +237,7 @@ export function startFiles() {
     if (/** @type {HTMLInputElement} */ (event.target).value === '') restart();
   });
   byId('search-stop').addEventListener('click', () => current.abort());
+  // The timers of a hidden page run seldom.
+  document.addEventListener('visibilitychange', follow);
   setInterval(follow, FOLLOW_INTERVAL_MS / 4);
 }
