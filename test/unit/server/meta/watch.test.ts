@@ -6,6 +6,7 @@ import { changeLine } from '../../../../src/cli/commands/files/watch.ts';
 import type { FileChange } from '../../../../src/client/files/changes.ts';
 import type { Files } from '../../../../src/client/files/files.ts';
 import { readChanges } from '../../../../src/client/meta/read-changes.ts';
+import { decodeCommand } from '../../../../src/core/namespace/apply.ts';
 import { readHistory } from '../../../../src/core/namespace/history/read.ts';
 import { Feed } from '../../../../src/core/namespace/journal/feed.ts';
 import { authorKey } from '../../../../src/core/namespace/journal/keys.ts';
@@ -36,7 +37,7 @@ async function since(files: Files, path: string, cursor: string): Promise<FileCh
 async function withHistory(test: (scene: MountScene, admin: SceneMount, cursor: string) => Promise<void>) {
   const scene = new MountScene();
   const run = async (): Promise<void> => {
-    const admin = await scene.mount('admin', false);
+    const admin = await scene.mount('admin', { worksAhead: false });
     await admin.meta.snapshots.changeRetention({ path: '/', keepSeconds: DAY, force: false });
     await admin.files.mkdir('/w');
     await test(scene, admin, await admin.files.changes.cursor());
@@ -86,7 +87,7 @@ describe('the journal', () => {
       await mount.vfs.setattr(other, file, { size: 3 });
       await mount.vfs.rename(USER, directory, op.bytes('f'), directory, op.bytes('g'), 0);
       await mount.vfs.unlink(other, directory, op.bytes('g'));
-      assert.ok(mount.meta.stats().changesPending > 0);
+      assert.ok(mount.meta.stats().changesAhead >= 4);
       await mount.meta.close();
       const changes = await since(admin.files, '/w', cursor);
       assert.deepEqual(
@@ -112,13 +113,22 @@ describe('the journal', () => {
   it('goes with its moments, in commands of limited size, also after a change of the leader', () =>
     withHistory(async (scene, admin, cursor) => {
       const { cluster } = scene;
-      const mount = await scene.mount('gone', false);
+      const mount = await scene.mount('gone', { worksAhead: false });
       for (let i = 0; i < 1_100; i++) await mount.meta.commit([op.mkfile(ROOT_INO, `${i}`)]);
       await mount.meta.close();
+      const left: number[] = [];
+      const { replica } = cluster.leader!;
+      const propose = replica.propose.bind(replica);
+      replica.propose = async (command) => {
+        const applied = await propose(command);
+        if (decodeCommand(command).body?.$case !== 'dropJournal') return applied;
+        left.push(journalOf(scene).length);
+        cluster.elect(1);
+        return applied;
+      };
       await admin.meta.snapshots.changeRetention({ path: '/', keepSeconds: 0, force: true });
-      while (journalOf(scene).length > 1_100) await cluster.timers.sleep(0);
-      cluster.elect(1);
       await cluster.timers.sleep(60_000);
+      assert.deepEqual(left, [1_101 - 1_024]);
       await admin.files.mkdir('/unrecorded');
       assert.equal((await readHistory(cluster.machine.store)).journalBytes, 0);
       assert.deepEqual(
