@@ -11,6 +11,7 @@ import { CLUSTER_HELP, chooseCluster, withCommandFirst } from './usage/cluster-o
 import { addCompletion, addDiagnosis } from './usage/diagnosis.ts';
 import { addFiles } from './usage/files.ts';
 import { groupCommands } from './usage/help-groups.ts';
+import { addHistory } from './usage/history.ts';
 import { addInspection } from './usage/inspection.ts';
 import { addClient, addKey } from './usage/key.ts';
 import { expandHomeIn, expandHomeInKeyVariable, withDashes } from './usage/lenient.ts';
@@ -58,6 +59,7 @@ export function program(): Command {
   addMount(root);
   addFiles(root);
   addWatch(root);
+  addHistory(root);
   addSnapshot(root);
   addQuota(root);
   addRetention(root);

@@ -1,12 +1,14 @@
 import { hostname } from 'node:os';
 import { isAddress } from '../base/address.ts';
 import { Files } from '../client/files/files.ts';
+import type { History } from '../client/files/history/history.ts';
 import type { ClusterStamp } from '../gen/ringfs/v1/namespace.ts';
 import { createLogger, type LogLevel } from '../io/log/pino-logger.ts';
 import { keepAlive } from '../io/os/keep-alive.ts';
 import { ownClusterAt } from '../io/os/own-clusters.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { KeyRing } from '../io/tls/key-ring.ts';
+import { historyOf } from './history.ts';
 import { type PurgeInfo, type PurgeOptions, purge } from './purge.ts';
 import { Quotas } from './quotas.ts';
 import { Snapshots } from './snapshots.ts';
@@ -31,10 +33,23 @@ export {
 
 import { MIB } from '../base/limits.ts';
 
+export type { Aspect } from '../client/files/history/compare-files.ts';
+export type { Difference } from '../client/files/history/compare-trees.ts';
+export type {
+  CloneOptions,
+  DiffOptions,
+  History,
+  RestoreAtOptions,
+  UndeleteOptions,
+} from '../client/files/history/history.ts';
+export type { When } from '../client/files/history/past.ts';
+export type { Restored } from '../client/files/history/restoring.ts';
+export type { DeletedFile, FileVersion } from '../client/files/history/versions.ts';
 export type { OpenFile } from '../client/files/open-file.ts';
 export type { UsageInfo, UsageOptions } from '../client/files/usage.ts';
 export type { WalkOptions } from '../client/files/walk-tree.ts';
 export type { Xattrs } from '../client/files/xattrs.ts';
+export { type Gaps, GapsError } from '../client/vfs/restore/survey.ts';
 export { KeyError } from '../io/tls/key-error.ts';
 export type { Instant } from '../ports/clock.ts';
 export type { SetAttrRequest } from '../ports/file-system.ts';
@@ -80,6 +95,7 @@ export interface ConnectOptions {
 /** The files of a cluster, and the connection to it. Made by `connect`. */
 export class RingFs extends Files {
   readonly snapshots: Snapshots;
+  readonly history: History;
   readonly quotas: Quotas;
   readonly #client: TreeClient;
   readonly #release: () => void;
@@ -93,6 +109,7 @@ export class RingFs extends Files {
   ) {
     super({ meta: client.tree, files: client.files }, owner);
     this.snapshots = new Snapshots(client, owner);
+    this.history = historyOf(client, owner);
     this.quotas = new Quotas(client.meta);
     this.#client = client;
     this.#release = release;

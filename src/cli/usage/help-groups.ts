@@ -18,7 +18,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
     'find',
     'watch',
   ],
-  'The past:': ['snapshot', 'retention', 'purge'],
+  'The past:': ['history', 'diff', 'undelete', 'restore', 'clone', 'snapshot', 'retention', 'purge'],
   'Folders and other programs:': ['sync', 'conflicts', 'mcp'],
   'Watch and diagnose:': ['status', 'top', 'doctor', 'bench', 'sessions', 'profile', 'debug'],
   'Run a cluster:': ['server', 'cluster', 'node', 'key', 'client', 'quota'],

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { integer } from '../../text/values.ts';
-import { askingLeader, lazily } from './common.ts';
+import { askingLeader, commands, lazily } from './common.ts';
 
 const LIMIT_MAX = 1_000_000;
 
@@ -33,47 +33,22 @@ export function addHistory(root: Command): void {
       .addHelpText('after', [...help, PATHS_HELP].join('\n'));
   add('history <path>', 'list the versions of a file, and what a directory has lost')
     .option('-n, --limit <n>', 'lines of each list (default: 50)', integer(1, LIMIT_MAX))
-    .action(
-      lazily(
-        () => import('../commands/history/history.ts'),
-        (module) => module.runHistory,
-      ),
-    );
+    .action(lazily(commands.history, (module) => module.runHistory));
   add('diff <path>', 'show what was added, removed, changed and renamed between two times', WHEN_HELP)
     .requiredOption('--from <when>', 'the first time')
     .option('--to <when>', 'the second time (default: the present)')
-    .action(
-      lazily(
-        () => import('../commands/history/diff.ts'),
-        (module) => module.runDiff,
-      ),
-    );
+    .action(lazily(commands.diff, (module) => module.runDiff));
   add('restore <path>', 'bring back a file or a directory as it was', COPY_HELP, WHEN_HELP)
     .requiredOption('--at <when>', 'a snapshot or a time')
     .option('--to <path>', 'where the copy shall be (default: where the source was)')
     .option('--replace', REPLACE)
     .option('--skip-missing', SKIP_MISSING)
-    .action(
-      lazily(
-        () => import('../commands/history/restore.ts'),
-        (module) => module.runRestore,
-      ),
-    );
+    .action(lazily(commands.restore, (module) => module.runRestore));
   add('undelete <path>', 'bring back a deleted file, or what rm -r has removed', UNDELETE_HELP, WHEN_HELP)
     .option('--at <when>', 'bring back what was there at this time')
     .option('--skip-missing', SKIP_MISSING)
-    .action(
-      lazily(
-        () => import('../commands/history/restore.ts'),
-        (module) => module.runUndelete,
-      ),
-    );
+    .action(lazily(commands.restore, (module) => module.runUndelete));
   add('clone <source> <target>', 'copy a file or a directory as it is at one moment', COPY_HELP)
     .option('--replace', REPLACE)
-    .action(
-      lazily(
-        () => import('../commands/history/restore.ts'),
-        (module) => module.runClone,
-      ),
-    );
+    .action(lazily(commands.restore, (module) => module.runClone));
 }

@@ -2,10 +2,10 @@ import type { DeletedFile, FileVersion } from '../../../client/files/history/ver
 import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered, plainTable, printJson, write } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
-import { fileJson, timeText } from '../files/file-format.ts';
+import { fileJson } from '../files/file-format.ts';
 import { treePathText } from '../files/paths.ts';
 import type { FileFlags } from '../files/session.ts';
-import { quoted, withHistory } from './session.ts';
+import { quoted, whenText, withHistory } from './session.ts';
 
 /** Of a directory, people want the deleted names. Each change of an entry is a version of it. */
 const DIRECTORY_VERSIONS_DEFAULT = 10;
@@ -104,7 +104,7 @@ function cellsOf({ event, type, time, info, uid, key, client }: FileVersion): st
   );
   const entries = event === 'version' ? numbered(info?.size ?? 0, 'entry', 'entries') : '';
   const size = type === 'directory' ? entries : info === undefined ? '' : formatBytes(info.size);
-  return [time === undefined ? '?' : timeText(time), who.join(', ') || '?', size];
+  return [time === undefined ? '?' : whenText(time), who.join(', ') || '?', size];
 }
 
 function whatOf({ event, current, snapshots, info }: FileVersion): string {

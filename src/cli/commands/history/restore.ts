@@ -4,9 +4,8 @@ import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered, printJson } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
-import { timeText } from '../files/file-format.ts';
 import type { FileFlags } from '../files/session.ts';
-import { gapLines, seeHistory, withHistory } from './session.ts';
+import { gapLines, seeHistory, whenText, withHistory } from './session.ts';
 
 /** The commands that copy: restore, undelete and clone. */
 
@@ -91,7 +90,7 @@ export async function copying<T>(work: (options: CopyingOptions) => Promise<T>):
 export const sumsText = ({ files, directories, bytes }: RestoreSums): string =>
   `${numbered(files, 'file')}, ${numbered(directories, 'directory', 'directories')}, ${formatBytes(bytes)}`;
 
-const asOf = ({ time, at }: Restored): string => `as of ${timeText(time)} (${at})`;
+const asOf = ({ time, at }: Restored): string => `as of ${whenText(time)} (${at})`;
 
 export function reportCopy(flags: FileFlags, done: Restored, line: string): void {
   const { at = null, replaced, skipped } = done;

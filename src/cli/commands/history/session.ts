@@ -1,12 +1,15 @@
 import { FsError } from '../../../base/errno.ts';
 import type { History } from '../../../client/files/history/history.ts';
+import { NO_DIRECTORY } from '../../../client/files/history/restoring.ts';
 import { GapsError } from '../../../client/vfs/restore/survey.ts';
+import { WHEN_EXAMPLES } from '../../../core/namespace/history/when.ts';
 import { historyOf } from '../../../library/history.ts';
 import { KeyRefused } from '../../../ports/key-refused.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { describeMount, isOwnMount } from '../../local-mounts.ts';
 import { inodeOfAnchor, type MountPath, mountPathOf } from '../../mount-paths.ts';
+import { timeText } from '../files/file-format.ts';
 import type { Hints } from '../files/hints.ts';
 import { type FileFlags, type Session, withFiles } from '../files/session.ts';
 
@@ -62,6 +65,15 @@ async function checkSameTree({ client, files }: Session, found: MountPath): Prom
 export function withHint(error: unknown, hints: Hints): unknown {
   if (!(error instanceof FsError) || error.code === 'ETIMEDOUT' || error instanceof KeyRefused) return error;
   const message = printable(`${error.path === undefined ? '' : `${error.path}: `}${error.reason}`);
+  if (/^there is no snapshot [^;]*$/.test(error.reason)) {
+    return new CliError(message, `see: ringfs snapshot list; a time is written like ${WHEN_EXAMPLES}`);
+  }
+  if (error.reason === NO_DIRECTORY) {
+    return new CliError(
+      message,
+      'the copy is made in the cluster; for one on this machine, see: ringfs get --help',
+    );
+  }
   if (!(error instanceof GapsError)) return new CliError(message, hints[error.code]);
   const isAll = error.gaps.paths[0] === error.path;
   if (isAll) return new CliError(message, hints.ENODATA);
@@ -77,7 +89,19 @@ export function gapLines({ count, paths }: GapsError['gaps']): string[] {
 /** A path as an argument of a command that the user can copy into a shell. */
 export function quoted(path: string): string {
   const word = path.startsWith('-') ? `./${path}` : path;
+  if (printable(word) !== word) {
+    const escaped = (char: string): string =>
+      [...Buffer.from(char)].map((byte) => `\\x${byte.toString(16).padStart(2, '0')}`).join('');
+    return `$'${word.replace(/[^\w ./-]/gu, escaped)}'`;
+  }
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+/** In the zone of the user. It has the offset, because a time without one would be read as UTC. */
+export function whenText(time: Date): string {
+  const minutes = -time.getTimezoneOffset();
+  const offset = new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16);
+  return `${timeText(time)}${minutes === 0 ? '' : `${minutes < 0 ? '-' : '+'}${offset}`}`;
 }
 
 export const seeHistory = (typed: string): string => printable(`see: ringfs history ${quoted(typed)}`);

@@ -62,6 +62,9 @@ export interface Restored extends RestoreOutcome {
 
 type Options = CopyingOptions & GapOptions & ReplaceOptions;
 
+/** The reason of ENOENT for a target. */
+export const NO_DIRECTORY = 'its directory does not exist';
+
 const encoder = new TextEncoder();
 const STAGING_RANDOM_BYTES = 6;
 
@@ -183,10 +186,7 @@ export class Restoring {
       this.#signal,
     ).catch((error: unknown) => {
       const lacksParent = error instanceof FsError && error.code === 'ENOENT';
-      return failedAt(
-        path,
-        this.#signal,
-      )(lacksParent ? new FsError('ENOENT', 'its directory does not exist') : error);
+      return failedAt(path, this.#signal)(lacksParent ? new FsError('ENOENT', NO_DIRECTORY) : error);
     });
     if (entry !== undefined && attr === undefined) return entry;
     if (this.#options.replace !== true) throw new FsError('EEXIST', 'it exists', { path });
