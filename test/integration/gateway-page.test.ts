@@ -9,6 +9,7 @@ import axe from 'axe-core';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { gatewayAssets } from '../../src/daemon/gateway/gateway-assets.ts';
 import { GatewayFixture } from '../support/mount/gateway-fixture.ts';
+import { GatewayHistory } from '../support/mount/gateway-history.ts';
 import { freePorts, TestCluster } from '../support/processes/test-cluster.ts';
 
 /** The web page in a real browser, over a gateway with a cluster in memory. */
@@ -197,7 +198,7 @@ describe('the web page', () => {
     await fixture.otherWrites('rtl\u202etxt.exe', 'text');
     await show();
     await row('rtl[U+202E]txt.exe').getByRole('checkbox').check();
-    await page.getByRole('button', { name: 'Delete' }).click();
+    await page.getByRole('button', { name: 'Delete', exact: true }).click();
     await see('“rtl[U+202E]txt.exe” will be gone');
     await press('Escape');
     await row('rtl[U+202E]txt.exe').getByRole('link').click();
@@ -218,6 +219,54 @@ describe('the web page', () => {
     await page.getByRole('button', { name: 'Download' }).click();
     const zip = readFileSync(await (await download).path(), 'latin1');
     assert.ok(zip.includes('x/Report') && zip.includes('x/y/report') && !zip.includes('x/other'));
+  });
+
+  it('shows versions, deleted files and an earlier folder, and brings them back', async (t) => {
+    const history = await GatewayHistory.of(fixture);
+    t.after(() => history.stop());
+    const { files, meta } = history;
+    const button = (name: string | RegExp) => page.getByRole('button', { name, exact: true });
+    await files.write('/notes.txt', 'first draft');
+    await files.write('/<b>gone.txt', 'nearly lost');
+    await files.write('/sub/key', 'secret', { parents: true });
+    await meta.snapshots.take('monday', '/', false);
+    await history.moment();
+    await files.write('/notes.txt', 'second draft');
+    await files.remove('/<b>gone.txt');
+    await files.remove('/sub', { recursive: true });
+    await meta.snapshots.purge('/sub/key');
+    await show();
+
+    await row('notes.txt').getByRole('checkbox').check();
+    await button('Versions').click();
+    await button(/^Preview the version/)
+      .last()
+      .click();
+    await see('first draft');
+    await press('Escape');
+    await button(/^Restore the version/).click();
+    await page.locator('#ask-confirm').click();
+    await see('What had its name is now');
+    assert.equal(await files.readText('/notes.txt'), 'first draft');
+    await page.locator('#past-close').click();
+
+    await button('Deleted').click();
+    await button('Undelete <b>gone.txt').click();
+    await row('<b>gone.txt').waitFor();
+    await page.locator('#past-close').click();
+
+    await button('Earlier').click();
+    await page.getByRole('link', { name: 'monday' }).click();
+    await see('as it was at monday');
+    await row('sub').getByRole('checkbox').check();
+    assert.ok(await page.locator('#delete').isDisabled());
+    await button('Restore').click();
+    await button('Bring back the others').click();
+    await see('Restored “sub”');
+    await page.getByRole('link', { name: 'sub' }).click();
+    await row('key').getByText('not kept').waitFor();
+    await page.getByRole('link', { name: 'Back to the present' }).click();
+    await see('This folder is empty');
   });
 
   it('previews pictures, texts and PDFs, and runs no script of the tree', async () => {
@@ -268,6 +317,7 @@ it('the page of a real cluster shows a dead server, is accessible, and fits wide
       const page = await context.newPage();
       for (const [part, shown] of [
         ['', '#entries tr'],
+        ['#/?at=-0s', '.in-past #entries tr'],
         ['#cluster', '#nodes tr.down'],
       ] as const) {
         await page.goto(`http://127.0.0.1:${port}/${part}`);
@@ -287,6 +337,7 @@ it('the page of a real cluster shows a dead server, is accessible, and fits wide
         );
       }
       await page.locator('#summary', { hasText: 'Lacking copies1every block' }).waitFor();
+      await page.locator('#history', { hasText: 'History is kept for1 d' }).waitFor();
       assert.equal(await page.locator('#ring .arc.down').textContent(), 's3 is down');
       const shares = await page.locator('#nodes [data-label=Share]').allTextContents();
       assert.equal(Math.round(shares.reduce((sum, text) => sum + Number.parseFloat(text), 0)), 100);

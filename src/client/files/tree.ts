@@ -7,6 +7,7 @@ import type { WholeFiles } from '../../ports/whole-files.ts';
 export type TreeMeta = Pick<
   MetaService,
   | 'root'
+  | 'isPast'
   | 'lookup'
   | 'getattr'
   | 'readdir'

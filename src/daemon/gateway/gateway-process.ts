@@ -3,6 +3,7 @@ import { askForClients, ClusterClient } from '../../admin/cluster-client.ts';
 import { ClusterHistory } from '../../admin/health/cluster-history.ts';
 import { type ClusterReport, clusterReport } from '../../admin/health/cluster-report.ts';
 import { contactAdvice } from '../../admin/no-servers.ts';
+import { Vfs } from '../../client/vfs/vfs.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
 import { type Certificate, HttpServer } from '../../io/http/http-server.ts';
 import { AuditLog } from '../../io/log/audit-log.ts';
@@ -13,9 +14,11 @@ import { SocketOwners } from '../../io/tcp/socket-owners.ts';
 import { UserGate } from '../../io/tcp/user-gate.ts';
 import { KeyError } from '../../io/tls/key-error.ts';
 import type { KeyRing } from '../../io/tls/key-ring.ts';
+import { historyOf } from '../../library/history.ts';
 import { NoServersError, TreeClient } from '../../library/tree-client.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { Health, MetricFamily, MetricsSource } from '../../ports/metrics.ts';
+import type { GatewayPast } from '../../protocols/http/context.ts';
 import { Gateway } from '../../protocols/http/gateway.ts';
 import { gatewayMetrics } from '../../protocols/http/gateway-metrics.ts';
 import { redisMetrics } from '../../protocols/redis/redis-metrics.ts';
@@ -238,7 +241,7 @@ export class GatewayProcess implements MetricsSource {
       try {
         this.#client = await TreeClient.connect(components, options, this.#stopping.signal);
         const { meta, files } = this.#client;
-        this.#gateway.serve({ meta, files }, this.#stopping.signal);
+        this.#gateway.serve({ meta, files, past: this.#pastOf(this.#client) }, this.#stopping.signal);
         this.#redis?.serve({ meta, files });
         const { signal } = this.#stopping;
         this.#tidying = Promise.all([
@@ -261,6 +264,12 @@ export class GatewayProcess implements MetricsSource {
         await this.#timers.sleep(GATEWAY_RECONNECT_MS, this.#stopping.signal).catch(() => undefined);
       }
     }
+  }
+
+  #pastOf(client: TreeClient): GatewayPast {
+    const { uid, gid } = this.#options;
+    const components = { blocks: client.blocks, timers: this.#timers, logger: this.#logger };
+    return { history: historyOf(client, { uid, gid }), serve: (meta) => new Vfs({ ...components, meta }) };
   }
 
   async health(): Promise<Health> {

@@ -1,16 +1,30 @@
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import type { Instant } from '../../base/instant.ts';
-import type { Tree } from '../../client/files/tree.ts';
+import type { History } from '../../client/files/history/history.ts';
+import type { Names, Past } from '../../client/files/history/past.ts';
+import { clientRoot, type Tree } from '../../client/files/tree.ts';
 import type { Caller } from '../../ports/file-system.ts';
 import type { Slots } from './slots.ts';
+
+/** The past of the tree of a gateway. */
+export interface GatewayPast {
+  readonly history: History;
+  /** The files of a snapshot or a moment. */
+  readonly serve: (meta: Past['meta']) => Tree['files'];
+}
+
+export interface ServedTree extends Tree {
+  /** Undefined: only the present is served. */
+  readonly past?: GatewayPast;
+}
 
 /** State that all requests share. */
 interface SharedState {
   readonly uploads: Slots;
   readonly downloads: Slots;
   /** Undefined until the cluster is found. */
-  tree: Tree | undefined;
+  tree: ServedTree | undefined;
   /** Aborted when the gateway stops. */
   stopping?: AbortSignal | undefined;
 }
@@ -22,6 +36,8 @@ interface GatewayClient {
   /** The directory at which paths begin. Undefined: that of the gateway. */
   readonly root?: Ino | undefined;
   readonly added?: Instant | undefined;
+  /** Owner of all that it restores. Undefined: the old owners come back. */
+  readonly squash?: GatewayClient['owner'] | undefined;
 }
 
 /** What a request needs: the shared state, and the rights of its client. */
@@ -30,10 +46,19 @@ export class GatewayContext {
   readonly caller: Caller;
   /** The client is told no earlier change. */
   readonly added: Instant | undefined;
+  /** The path of the top directory of `tree`. It has names only for a snapshot. */
+  readonly top: Names;
   readonly #root: Ino | undefined;
+  readonly #squash: GatewayClient['squash'];
   readonly #shared: SharedState;
 
-  constructor({ owner: { uid, gid }, root, added }: GatewayClient, shared: SharedState) {
+  constructor(
+    { owner: { uid, gid }, root, added, squash }: GatewayClient,
+    shared: SharedState,
+    top: Names = [],
+  ) {
+    this.top = top;
+    this.#squash = squash;
     this.added = added;
     this.caller = { uid, gid, pid: 0 };
     this.#root = root;
@@ -41,8 +66,33 @@ export class GatewayContext {
   }
 
   /** The context of the requests of a client. */
-  of({ owner = this.caller, root = this.#root, added = this.added }: Partial<GatewayClient>): GatewayContext {
-    return new GatewayContext({ owner, root, added }, this.#shared);
+  of({
+    owner = this.caller,
+    root = this.#root,
+    added = this.added,
+    squash = this.#squash,
+  }: Partial<GatewayClient>): GatewayContext {
+    return new GatewayContext({ owner, root, added, squash }, this.#shared);
+  }
+
+  /** The context of a read of the past. `top` is the path of its directory. */
+  within({ meta, root }: Past, top: Names): GatewayContext {
+    const tree = { meta, files: this.#past.serve(meta) };
+    return new GatewayContext({ owner: this.caller, root }, { ...this.#shared, tree }, top);
+  }
+
+  /** The past as the client may see it. Throws EAGAIN, EOPNOTSUPP. */
+  get history(): History {
+    const { history } = this.#past;
+    if (this.#root === undefined && this.#squash === undefined) return history;
+    const root = this.#root ?? clientRoot(this.tree.meta);
+    return history.forVisitor({ root, added: this.added }, this.#squash);
+  }
+
+  get #past(): GatewayPast {
+    const { past }: ServedTree = this.tree;
+    if (past === undefined) throw new FsError('EOPNOTSUPP', 'this gateway serves only the present');
+    return past;
   }
 
   get uploads(): Slots {
@@ -54,7 +104,7 @@ export class GatewayContext {
   }
 
   /** Undefined until the cluster is found. */
-  setTree(tree: Tree | undefined, stopping?: AbortSignal): void {
+  setTree(tree: ServedTree | undefined, stopping?: AbortSignal): void {
     this.#shared.tree = tree;
     this.#shared.stopping = stopping;
   }

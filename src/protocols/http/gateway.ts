@@ -1,18 +1,19 @@
 import { FsError } from '../../base/errno.ts';
-import type { Tree } from '../../client/files/tree.ts';
 import type { Audit } from '../../ports/audit.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { HttpMethod, HttpReply, HttpRequest, HttpRoute, HttpService } from '../../ports/http.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { Health } from '../../ports/metrics.ts';
-import { GatewayContext } from './context.ts';
+import { GatewayContext, type ServedTree } from './context.ts';
 import { failureOf, GatewayError } from './errors.ts';
 import { checkOrigin } from './guard.ts';
 import { hasToken, logIn, logOut, rightsOf, type TokenRights, type Tokens } from './login.ts';
 import { keepRemovingUploads } from './parts.ts';
+import { alsoInPast, type Handler, onlyInPresent } from './past.ts';
 import { failureReply, json, numberOf } from './replies.ts';
 import { deleteFile, makeDirectory, renameFile } from './routes/change.ts';
 import { listChanges } from './routes/changes.ts';
+import { listDeleted, listSnapshots, listVersions, restorePath, undeletePath } from './routes/history.ts';
 import { putFile } from './routes/put-file.ts';
 import { getFile, listDirectory, statFile } from './routes/read.ts';
 import { archiveTree, searchTree } from './routes/tree.ts';
@@ -52,8 +53,6 @@ export interface GatewayOptions {
   readonly downloadsMax: number;
   readonly assets: readonly Asset[];
 }
-
-type Handler = (context: GatewayContext, request: HttpRequest) => Promise<HttpReply>;
 
 /**
  * The page may run its own scripts, connect to its own origin and show its files, and nothing else.
@@ -110,7 +109,7 @@ export class Gateway implements HttpService {
   }
 
   /** Sets the tree to serve. Undefined until the cluster is found. `stopping` ends all waits. */
-  serve(tree: Tree | undefined, stopping?: AbortSignal): void {
+  serve(tree: ServedTree | undefined, stopping?: AbortSignal): void {
     this.context.setTree(tree, stopping);
   }
 
@@ -121,22 +120,28 @@ export class Gateway implements HttpService {
   }
 
   #routes(): HttpRoute[] {
-    const route = (path: string, methods: readonly HttpMethod[], handler: Handler): HttpRoute => ({
+    const withAt = (path: string, methods: readonly HttpMethod[], handler: Handler): HttpRoute => ({
       path,
       methods,
       handle: async (request) => handler(await this.#contextOf(request), request),
     });
+    const route: typeof withAt = (path, methods, handler) => withAt(path, methods, onlyInPresent(handler));
     return [
-      route('/v1/files/', ['GET', 'HEAD'], repeating(getFile)),
+      withAt('/v1/files/', ['GET', 'HEAD'], alsoInPast(repeating(getFile))),
       route('/v1/files/', ['PUT'], putFile),
       route('/v1/files/', ['DELETE'], deleteFile),
-      route('/v1/list/', ['GET', 'HEAD'], repeating(listDirectory)),
+      withAt('/v1/list/', ['GET', 'HEAD'], alsoInPast(repeating(listDirectory))),
       route('/v1/changes/', ['GET'], listChanges),
-      route('/v1/stat/', ['GET', 'HEAD'], repeating(statFile)),
+      withAt('/v1/stat/', ['GET', 'HEAD'], alsoInPast(repeating(statFile))),
       route('/v1/mkdir/', ['POST'], makeDirectory),
       route('/v1/rename', ['POST'], renameFile),
       route('/v1/search/', ['GET'], repeating(searchTree)),
-      route('/v1/archive/', ['GET'], repeating(archiveTree)),
+      withAt('/v1/archive/', ['GET'], alsoInPast(repeating(archiveTree))),
+      route('/v1/history/', ['GET'], listVersions),
+      route('/v1/deleted/', ['GET'], listDeleted),
+      route('/v1/snapshots/', ['GET'], listSnapshots),
+      withAt('/v1/restore/', ['POST'], restorePath),
+      withAt('/v1/undelete/', ['POST'], undeletePath),
       route('/v1/uploads/', ['GET'], listUpload),
       route('/v1/uploads/', ['PUT'], putPart),
       route('/v1/uploads/', ['DELETE'], deleteUpload),
@@ -171,7 +176,7 @@ export class Gateway implements HttpService {
     const { tokens } = this.#components;
     if (tokens === undefined) return this.context;
     const { owner, root, added } = await this.#rightsOf(tokens, request);
-    return this.context.of({ ...(owner && { owner }), root, added });
+    return this.context.of({ ...(owner && { owner }), root, added, squash: owner });
   }
 
   /** Notes a token that is refused. A browser without one is only asked to log in. */

@@ -16,7 +16,9 @@ import {
   named,
   namesOf,
   openPast,
+  type Past,
   presentOf,
+  snapshotsOn,
   type When,
 } from './past.ts';
 import {
@@ -94,6 +96,22 @@ export class History {
     } catch (thrown) {
       failedAt(directory, signal)(thrown);
     }
+  }
+
+  /**
+   * The snapshot or moment in which to read a path. Throws ENOENT.
+   * @internal
+   */
+  open(at: When, names: Names, signal?: AbortSignal): Promise<Past> {
+    return openPast(this.#c, at, names, signal);
+  }
+
+  /**
+   * The snapshots of the directories on a path, newest first.
+   * @internal
+   */
+  snapshotsOn(names: Names, signal?: AbortSignal): AsyncIterable<Past> {
+    return snapshotsOn(this.#c, names, signal);
   }
 
   /** What differs at and below a path, in the order of the paths. Throws ENOENT. */

@@ -5,7 +5,7 @@ import { showFolder, startFiles } from './files.js';
 
 const HEALTH_INTERVAL_MS = 5_000;
 
-/** Shows the view that the address names: `#cluster`, or `#/path/of/a/folder/`. */
+/** Shows the view that the address names: `#cluster`, or `#/path/of/a/folder/?at=WHEN`. */
 function show() {
   const { hash } = location;
   const cluster = hash === '#cluster';
@@ -20,9 +20,13 @@ function show() {
   document.title = cluster ? 'Cluster – RingFS' : 'RingFS';
   watchCluster(cluster);
   if (cluster) return;
-  const path = hash.startsWith('#/') ? hash.slice(1) : '/';
-  byId('tab-files', HTMLAnchorElement).href = `#${path}`;
-  return showFolder(path.endsWith('/') ? path : `${path}/`);
+  const place = hash.startsWith('#/') ? hash.slice(1) : '/';
+  byId('tab-files', HTMLAnchorElement).href = `#${place}`;
+  const [path = '/', query] = place.split('?');
+  return showFolder(
+    path.endsWith('/') ? path : `${path}/`,
+    new URLSearchParams(query).get('at') ?? undefined,
+  );
 }
 
 /** Shows who is logged in. Without a login, the gateway does not know the address. */

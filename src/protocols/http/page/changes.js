@@ -1,5 +1,7 @@
 // @ts-check
 import { ask, decodeText, encodeText, make, messageOf, question, say, visible } from './dom.js';
+import { archiveUrl, fileUrl } from './listing.js';
+import { restore } from './past.js';
 
 /** @typedef {import('./listing.js').Entry} Entry */
 
@@ -118,6 +120,22 @@ export async function remove(entries, reload) {
 }
 
 /**
+ * Puts entries of the past in their places. Resolves with what has happened, for people.
+ * @param {Entry[]} entries
+ */
+export async function restoreAll(entries) {
+  /** @type {string[]} */
+  const done = [];
+  await forEach(
+    entries,
+    async (entry) => done.push(await restore(entry)),
+    async () => say(''),
+  );
+  const restored = done.filter((text) => text !== '');
+  return restored.length > 1 ? `Restored ${restored.length} entries.` : restored.join('');
+}
+
+/**
  * Saves one file as it is, and anything else as a ZIP file.
  * @param {Entry[]} entries
  * @param {string} folder
@@ -127,9 +145,9 @@ export function download(entries, folder) {
   if (first === undefined) return;
   const paths = entries.map(({ path }) => `path=${encodeURIComponent(path.slice(folder.length))}`);
   const single = entries.length === 1 ? first.type : '';
-  let href = `/v1/archive${folder}?${paths.join('&')}`;
-  if (single === 'file') href = `/v1/files${first.path}?download`;
-  if (single === 'directory') href = `/v1/archive${first.path}`;
+  let href = archiveUrl({ path: folder, at: first.at }, ...paths);
+  if (single === 'file') href = fileUrl(first, 'download');
+  if (single === 'directory') href = archiveUrl(first);
   if (href.length > ADDRESS_CHARACTERS_MAX) {
     say('These are too many entries for one download. Select fewer, or the folder that has them.');
     return;

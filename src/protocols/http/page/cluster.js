@@ -1,5 +1,6 @@
 // @ts-check
 import { showCharts, startCharts } from './charts.js';
+import { showHistory } from './cluster-history.js';
 import { eventRow, findingItem, mark, nodeRow, raftRow, serverRow, showRows } from './cluster-tables.js';
 import { ask, byId, bytes, make, messageOf, say, timeOf, update } from './dom.js';
 import { drawRing } from './ring.js';
@@ -16,7 +17,8 @@ import { drawRing } from './ring.js';
  * }} Ring
  * @typedef {{
  *   id: string, address: string, roles: string[], health: string, detail: string,
- *   raft: Raft | null, ring: Ring | null, uptimeMs?: number, rssBytes?: number, version?: string
+ *   raft: Raft | null, ring: Ring | null, uptimeMs?: number, rssBytes?: number, version?: string,
+ *   history?: import('./cluster-history.js').History
  * }} Server
  * @typedef {{ blocks: number, all: boolean, complete: boolean }} Lacking
  * @typedef {{
@@ -90,6 +92,7 @@ function showActivity(activity) {
   if (now === undefined) return;
   byId('as-of').textContent = `As of ${timeOf(reportAtUnixMs)}`;
   showSummary(report);
+  showHistory(servers.find(({ id }) => id === report.leader)?.history);
   showHealth(report.health);
   update(
     byId('findings'),

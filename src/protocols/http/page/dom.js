@@ -101,6 +101,10 @@ export function bytes(count) {
 export const timeOf = (unixMs) =>
   new Date(unixMs).toLocaleTimeString([], { timeStyle: 'medium', hourCycle: 'h23' });
 
+/** @param {string | number} time as `new Date` takes it */
+export const dateOf = (time) =>
+  new Date(time).toLocaleString([], { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' });
+
 /** A request that the gateway has refused, with the gateway's message. */
 export class Refusal extends Error {
   /**

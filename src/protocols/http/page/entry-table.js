@@ -1,6 +1,7 @@
 // @ts-check
 import { byId, bytes, decodeText, make } from './dom.js';
 import { iconOf } from './icons.js';
+import { fileUrl, folderHash } from './listing.js';
 import { preview } from './preview.js';
 import { focusRow, Selection } from './selection.js';
 
@@ -110,11 +111,12 @@ export class EntryTable {
     const box = make('input', { type: 'checkbox', 'aria-label': `Select ${entry.name}` });
     const element = known?.element ?? make('tr', {}, make('td', { class: 'box' }, box));
     const name = make('span', {}, this.#linkOf(entry), ...notesOf(entry, folder));
+    const isKept = entry.kept !== false;
     const cells = [
       make('th', { scope: 'row' }, make('span', { class: 'named' }, iconOf(entry), name)),
-      make('td', { class: 'number' }, sizeOf(entry)),
-      make('td', { class: 'when', title: entry.mtime }, TIME.format(new Date(entry.mtime))),
-      make('td', { class: 'mode' }, entry.mode),
+      make('td', { class: 'number' }, isKept ? sizeOf(entry) : 'not kept'),
+      make('td', { class: 'when', title: entry.mtime }, isKept ? TIME.format(new Date(entry.mtime)) : ''),
+      make('td', { class: 'mode' }, isKept ? entry.mode : ''),
     ];
     cells.forEach((cell, i) => {
       const shown = element.cells[i + 1];
@@ -130,10 +132,12 @@ export class EntryTable {
    * @param {Entry} entry
    */
   #linkOf(entry) {
-    const { path, name, type } = entry;
-    if (type === 'directory' || type === 'symlink') return make('a', { href: `#${path}/` }, name);
+    const { path, name, type, at } = entry;
+    if (entry.kept === false) return name;
+    if (type === 'directory' || type === 'symlink')
+      return make('a', { href: folderHash(`${path}/`, at) }, name);
     if (type !== 'file') return name;
-    const link = make('a', { href: `/v1/files${path}`, target: '_blank', rel: 'noopener' }, name);
+    const link = make('a', { href: fileUrl(entry), target: '_blank', rel: 'noopener' }, name);
     link.addEventListener('click', (event) => {
       if (event.ctrlKey || event.metaKey || event.shiftKey) return;
       event.preventDefault();

@@ -1,9 +1,10 @@
 // @ts-check
-import { download, makeDirectory, moveTo, remove, rename } from './changes.js';
-import { byId, bytes, decodeText, make, messageOf, Refusal, say, update } from './dom.js';
+import { download, makeDirectory, moveTo, remove, rename, restoreAll } from './changes.js';
+import { byId, bytes, decodeText, make, messageOf, Refusal, say, update, visible } from './dom.js';
 import { EntryTable } from './entry-table.js';
 import { FolderWatch } from './folder-watch.js';
-import { comparison, firstEntries } from './listing.js';
+import { comparison, fileUrl, firstEntries, folderHash } from './listing.js';
+import { chooseTime, showDeleted, showTime, showVersions, startPast } from './past.js';
 import { startPreview } from './preview.js';
 import { search } from './search.js';
 import { startUploads } from './uploads.js';
@@ -18,6 +19,8 @@ const FOLLOW_PAUSE_FACTOR = 4;
 
 /** Path of the shown folder, percent-encoded, with a slash at its end. */
 let folder = '/';
+/** The past that is shown. Undefined: the present. @type {string | undefined} */
+let at;
 /** The text of the search whose results are shown. Empty while the folder is shown. */
 let searched = '';
 /** @type {import('./listing.js').Order} */
@@ -34,9 +37,15 @@ const changes = new FolderWatch();
 /** @type {EntryTable} */
 let table;
 
-/** @param {string} path */
-export async function showFolder(path) {
+/**
+ * @param {string} path
+ * @param {string | undefined} when
+ */
+export async function showFolder(path, when) {
   folder = path;
+  at = when;
+  byId('then-said').textContent = '';
+  void showTime(folder, at);
   byId('search-input', HTMLInputElement).value = '';
   showCrumbs();
   await restart();
@@ -74,12 +83,13 @@ async function list(kept, signal) {
   const startMs = performance.now();
   changes.listing();
   try {
-    const { entries, total } = await firstEntries(folder, { order, count, kept, signal });
+    const { entries, total } = await firstEntries(folder, { order, count, kept, at, signal });
     if (signal.aborted) return;
     if (failed) say('');
     failed = false;
     table.show(entries, folder);
-    ended('This folder is empty. Drop files or folders here to upload them.', total);
+    const empty = 'This folder is empty. Drop files or folders here to upload them.';
+    ended(at === undefined ? empty : 'This folder was empty.', total);
   } catch (error) {
     if (signal.aborted || !showFailure(error)) return;
   }
@@ -94,7 +104,7 @@ async function list(kept, signal) {
 function showFailure(error) {
   const { code = '', status = 0 } = error instanceof Refusal ? error : {};
   if (code === 'ENOTDIR' && table.entries.length === 0 && !failed) {
-    location.replace(`/v1/files${folder.slice(0, -1)}`);
+    location.replace(fileUrl({ path: folder.slice(0, -1), at }));
     return false;
   }
   if (code === 'ENOENT' || code === 'ENOTDIR') table.show([], folder);
@@ -106,7 +116,7 @@ function showFailure(error) {
 }
 
 function follow() {
-  const isShown = !document.hidden && !byId('files').hidden && searched === '';
+  const isShown = !document.hidden && !byId('files').hidden && searched === '' && at === undefined;
   changes.watch(isShown && !failed ? folder : undefined);
   if (isShown && changes.isStale && performance.now() >= followAtMs) load(table.kept);
 }
@@ -157,9 +167,9 @@ function ended(nothing, total) {
 function showCrumbs() {
   const names = folder.split('/').filter((name) => name !== '');
   const links = names.map((name, i) =>
-    make('a', { href: `#/${names.slice(0, i + 1).join('/')}/` }, decodeText(name)),
+    make('a', { href: folderHash(`/${names.slice(0, i + 1).join('/')}/`, at) }, decodeText(name)),
   );
-  const all = [make('a', { href: '#/' }, 'All files'), ...links];
+  const all = [make('a', { href: folderHash('/', at) }, 'All files'), ...links];
   all.at(-1)?.setAttribute('aria-current', 'page');
   byId('crumbs').replaceChildren(...all);
 }
@@ -169,15 +179,27 @@ function showSelection() {
   const size = selected.reduce((sum, { type, size: one }) => sum + (type === 'file' ? one : 0), 0);
   const text = selected.length === 0 ? 'Nothing selected' : `${selected.length} selected`;
   update(byId('selected-count'), size === 0 ? text : `${text}, ${bytes(size)}`);
-  for (const button of ['download', 'rename', 'move', 'delete']) {
-    const usable = button === 'rename' ? selected.length === 1 : selected.length > 0;
-    byId(button, HTMLButtonElement).disabled = !usable;
-  }
+  const [one, some] = [selected.length === 1, selected.length > 0];
+  const kept = some && selected.every((entry) => entry.kept !== false);
+  const now = at === undefined;
+  const usable = {
+    download: kept,
+    versions: one && selected[0]?.type !== 'directory',
+    restore: kept && !now,
+    rename: one && now,
+    move: some && now,
+    delete: some && now,
+  };
+  for (const [id, is] of Object.entries(usable)) byId(id, HTMLButtonElement).disabled = !is;
 }
 
 function startActions() {
   const actions = {
     download: () => download(table.selected, folder),
+    versions: () => table.selected.slice(0, 1).map(showVersions),
+    restore: async () => update(byId('then-said'), visible(await restoreAll(table.selected))),
+    deleted: () => showDeleted(folder),
+    earlier: () => chooseTime(folder),
     rename: () => table.selected.slice(0, 1).map((entry) => rename(entry, refresh)),
     move: () => moveTo(table.selected, folder, refresh),
     delete: () => remove(table.selected, refresh),
@@ -222,6 +244,7 @@ export function startFiles() {
   startActions();
   startSorting();
   startPreview();
+  startPast(refresh);
   startUploads({ folder: () => folder, changed: refresh });
   byId('more').addEventListener('click', () => {
     count = table.entries.length + PAGE_ENTRIES;

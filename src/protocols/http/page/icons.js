@@ -35,6 +35,7 @@ const KINDS = {
   },
 };
 
+/** @typedef {Pick<import('./listing.js').Entry, 'name' | 'type'>} Named */
 /** @typedef {keyof typeof KINDS} Kind */
 
 const KIND_OF_ENDING = new Map(
@@ -44,7 +45,7 @@ const KIND_OF_ENDING = new Map(
 );
 
 /**
- * @param {import('./listing.js').Entry} entry
+ * @param {Named} entry
  * @returns {Kind}
  */
 function kindOf({ type, name }) {
@@ -53,7 +54,7 @@ function kindOf({ type, name }) {
   return KIND_OF_ENDING.get(/\.([^.]+)$/.exec(name)?.[1]?.toLowerCase() ?? '') ?? 'file';
 }
 
-/** @param {import('./listing.js').Entry} entry */
+/** @param {Named} entry */
 export function iconOf(entry) {
   const kind = kindOf(entry);
   const attributes = { class: `kind ${kind}`, viewBox: '0 0 20 20', 'aria-hidden': 'true' };

@@ -3,10 +3,11 @@
 import { ask } from './dom.js';
 
 /**
- * An entry of `/v1/list` or `/v1/search`. `path` is percent-encoded.
+ * An entry of `/v1/list` or `/v1/search`. `path` is percent-encoded. `at` names the past that it is
+ * of. If that version was not `kept`, it has only its name and its type.
  * @typedef {{
  *   path: string, name: string, encoded: string, type: string, size: number,
- *   mode: string, mtime: string, target?: string
+ *   mode: string, mtime: string, target?: string, at?: string | undefined, kept?: false
  * }} Entry
  * @typedef {{ column: string, reverse: boolean }} Order
  */
@@ -18,24 +19,52 @@ const SHIFT_ENTRIES_MAX = 2_048;
 /** Parts of uploads that have not ended (docs/reference/gateway.md). They are no files yet. */
 const UPLOADS = '/.uploads';
 
+/** @param {(string | undefined)[]} parameters */
+const queryOf = (...parameters) => {
+  const given = parameters.filter((parameter) => parameter !== undefined);
+  return given.length === 0 ? '' : `?${given.join('&')}`;
+};
+const atOf = (/** @type {string | undefined} */ at) => at && `at=${encodeURIComponent(at)}`;
+
+/**
+ * @param {Pick<Entry, 'path' | 'at'>} entry
+ * @param {string} [parameter]
+ */
+export const fileUrl = ({ path, at }, parameter) => `/v1/files${path}${queryOf(atOf(at), parameter)}`;
+
+/**
+ * @param {Pick<Entry, 'path' | 'at'>} folder
+ * @param {string[]} parameters
+ */
+export const archiveUrl = ({ path, at }, ...parameters) =>
+  `/v1/archive${path}${queryOf(atOf(at), ...parameters)}`;
+
+/**
+ * The address of a folder within the page.
+ * @param {string} folder
+ * @param {string} [at]
+ */
+export const folderHash = (folder, at) => `#${folder}${queryOf(atOf(at))}`;
+
 /**
  * The first `count` entries. The gateway sorts, because only it sees all entries of a large folder.
  * Further ones are included if new entries have pushed one of the paths `kept` beyond `count`.
  * @param {string} folder
- * @param {{ order: Order, count: number, kept: string[], signal: AbortSignal }} wanted
+ * @param {{ order: Order, count: number, kept: string[], at: string | undefined, signal: AbortSignal }} wanted
  * @returns {Promise<{ entries: Entry[], total: number }>}
  */
-export async function firstEntries(folder, { order, count, kept, signal }) {
+export async function firstEntries(folder, { order, count, kept, at, signal }) {
   /** An entry that changes between two requests can come twice. @type {Map<string, Entry>} */
   const found = new Map();
   const query = new URLSearchParams({ sort: order.column, reverse: String(order.reverse) });
+  if (at !== undefined) query.set('at', at);
   for (let limit = Math.min(count, REQUEST_ENTRIES); ; limit = REQUEST_ENTRIES) {
     query.set('limit', String(limit));
     /** @type {{ entries: Entry[], next: string | null, total: number }} */
     const { entries, next, total } = await ask(`/v1/list${folder}?${query}`, { signal });
     for (const entry of entries) {
       const path = `${folder}${entry.encoded}`;
-      found.set(path, { ...entry, path });
+      found.set(path, { ...entry, path, at });
     }
     const lacksKept = found.size < count + SHIFT_ENTRIES_MAX && kept.some((path) => !found.has(path));
     if (next !== null && (found.size < count || lacksKept)) {

@@ -1,5 +1,6 @@
 // @ts-check
-import { byId, bytes, make, messageOf, visible } from './dom.js';
+import { byId, bytes, dateOf, make, messageOf, visible } from './dom.js';
+import { fileUrl } from './listing.js';
 
 /** @typedef {import('./listing.js').Entry} Entry */
 
@@ -18,10 +19,10 @@ let loading = new AbortController();
  * @param {Entry} entry
  */
 export function preview(all, entry) {
-  files = all.filter(({ type }) => type === 'file');
+  files = all.filter(({ type, kept }) => type === 'file' && kept !== false);
   at = Math.max(
     0,
-    files.findIndex(({ path }) => path === entry.path),
+    files.findIndex((file) => file.path === entry.path && file.at === entry.at),
   );
   byId('preview', HTMLDialogElement).showModal();
   show();
@@ -40,11 +41,12 @@ async function show() {
   loading.abort();
   loading = new AbortController();
   const { signal } = loading;
-  const { name, path, size } = entry;
-  const url = `/v1/files${path}`;
+  const { name, size, mtime } = entry;
+  const url = fileUrl(entry);
+  const age = entry.at === undefined ? '' : `, of ${dateOf(mtime)}`;
   byId('preview-title').textContent = visible(name);
-  byId('preview-place').textContent = `${at + 1} of ${files.length}, ${bytes(size)}`;
-  byId('preview-save', HTMLAnchorElement).href = `${url}?download`;
+  byId('preview-place').textContent = `${at + 1} of ${files.length}, ${bytes(size)}${age}`;
+  byId('preview-save', HTMLAnchorElement).href = fileUrl(entry, 'download');
   byId('preview-open', HTMLAnchorElement).href = url;
   byId('preview-back', HTMLButtonElement).disabled = at === 0;
   byId('preview-next', HTMLButtonElement).disabled = at === files.length - 1;

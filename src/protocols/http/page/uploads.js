@@ -211,12 +211,14 @@ export function startUploads(view) {
   section.addEventListener('dragover', (event) => {
     if (event.dataTransfer?.types.includes('Files') !== true) return;
     event.preventDefault();
-    section.classList.add('dropping');
+    if (section.classList.contains('in-past')) event.dataTransfer.dropEffect = 'none';
+    else section.classList.add('dropping');
   });
   section.addEventListener('dragleave', () => section.classList.remove('dropping'));
   section.addEventListener('drop', async (event) => {
     event.preventDefault();
     section.classList.remove('dropping');
+    if (section.classList.contains('in-past')) return;
     if (event.dataTransfer !== null) await add(view.folder(), await dropped(event.dataTransfer));
   });
   addEventListener('beforeunload', (event) => {

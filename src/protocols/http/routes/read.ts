@@ -6,13 +6,13 @@ import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import { find } from '../../../client/files/resolve.ts';
-import { type ListingPosition, listEntries, withAttributes } from '../../../client/vfs/listing.ts';
+import { type ListingPosition, listEntries } from '../../../client/vfs/listing.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
 import { stateOf } from '../conditions.ts';
 import { type ContentReply, contentReply } from '../content-reply.ts';
 import type { GatewayContext } from '../context.ts';
-import { describe } from '../describe.ts';
+import { describe, describeListed, listedOf } from '../describe.ts';
 import { decodeName, encodeName, encodePath, parsePath } from '../path.ts';
 import { CONTENT_HEADERS, disposition, flagOf, json, numberOf } from '../replies.ts';
 import { sendFile } from '../send-file.ts';
@@ -68,15 +68,16 @@ export async function listDirectory(context: GatewayContext, request: HttpReques
   const limit = numberOf(query['limit'], 'limit', READDIR_ENTRIES_MAX, READDIR_ENTRIES_MAX);
   const from = query['sort'] === undefined ? positionOf(query['after']) : undefined;
   const { attr } = await find(context.tree, { ...path, directory: true }, { followLast: true }, signal);
+  const shown = encodePath([...context.top, ...path.names]);
   if (from === undefined) {
     const page = await sortedPage(context, attr.ino as Ino, limit, request);
-    const entries = page.entries.map((entry) => describe(entry.name, entry.attr));
-    return json(200, { path: encodePath(path.names), ...page, entries });
+    const entries = page.entries.map(describeListed);
+    return json(200, { path: shown, ...page, entries });
   }
   const { entries, end, next } = await listEntries(meta, attr.ino as Ino, from, limit, true, signal);
   return json(200, {
-    path: encodePath(path.names),
-    entries: (await withAttributes(meta, entries, signal)).map(({ name, attr }) => describe(name, attr)),
+    path: shown,
+    entries: (await listedOf(meta, entries, signal)).map(describeListed),
     next: end ? null : `${encodeName(next.after)}/${next.startVersion}`,
   });
 }
@@ -95,5 +96,6 @@ function positionOf(after: string | undefined): ListingPosition {
 export async function statFile(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
   const path = parsePath(request.rest);
   const { attr } = await find(context.tree, path, { followLast: false }, request.signal);
-  return json(200, { path: encodePath(path.names), ...describe(path.names.at(-1) ?? EMPTY_BYTES, attr) });
+  const names = [...context.top, ...path.names];
+  return json(200, { path: encodePath(names), ...describe(names.at(-1) ?? EMPTY_BYTES, attr) });
 }

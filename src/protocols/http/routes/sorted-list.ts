@@ -1,11 +1,14 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
-import { isDirectory } from '../../../base/posix.ts';
+import { S_IFDIR } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
-import { type ListedEntry, listAll } from '../../../client/vfs/listing.ts';
+import type { TreeMeta } from '../../../client/files/tree.ts';
+import { type ListingPosition, listEntries } from '../../../client/vfs/listing.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpRequest } from '../../../ports/http.ts';
 import type { GatewayContext } from '../context.ts';
+import { type Listed, listedOf } from '../describe.ts';
 import { GatewayError } from '../errors.ts';
 import { decodeName, encodeName } from '../path.ts';
 import { flagOf } from '../replies.ts';
@@ -35,7 +38,7 @@ interface Rank {
 }
 
 export interface SortedPage {
-  readonly entries: readonly ListedEntry[];
+  readonly entries: readonly Listed[];
   /** The `after` of the next page. Null at the end. */
   readonly next: string | null;
   /** Entries of the whole directory. */
@@ -55,17 +58,24 @@ export async function sortedPage(
   }
   const compare = comparison(flagOf(query['reverse'], 'reverse') ? -1 : 1);
   const after = query['after'] === undefined ? undefined : parseRank(query['after']);
-  let first: (Rank & ListedEntry)[] = [];
+  let first: (Rank & Listed)[] = [];
   let total = 0;
   const release = context.downloads.take();
   try {
-    for await (const part of listAll(context.tree.meta, ino, { limit: READDIR_ENTRIES_MAX, signal })) {
+    for await (const part of partsOf(context.tree.meta, ino, signal)) {
       total += part.length;
       // One entry more than the page shows whether there is a next page.
       const bound = first[limit];
-      for (const { name, attr } of part) {
-        const group = isDirectory(attr) ? 0 : 1;
-        const entry = { group, value: columnOf(attr), name, text: textOf(name), attr };
+      for (const { name, type, attr } of part) {
+        const group = type === S_IFDIR ? 0 : 1;
+        const entry = {
+          group,
+          value: attr === undefined ? 0 : columnOf(attr),
+          name,
+          text: textOf(name),
+          type,
+          attr,
+        };
         if (after !== undefined && compare(entry, after) <= 0) continue;
         if (bound === undefined || compare(entry, bound) < 0) first.push(entry);
       }
@@ -77,6 +87,15 @@ export async function sortedPage(
   const last = first.length > limit ? first[limit - 1] : undefined;
   const next = last === undefined ? null : `${encodeName(last.name)}/${last.group}/${last.value}`;
   return { entries: first.slice(0, limit), next, total };
+}
+
+async function* partsOf(meta: TreeMeta, ino: Ino, signal: AbortSignal): AsyncIterable<readonly Listed[]> {
+  let from: ListingPosition | undefined = { after: EMPTY_BYTES, startVersion: undefined };
+  while (from !== undefined) {
+    const { entries, next, end } = await listEntries(meta, ino, from, READDIR_ENTRIES_MAX, true, signal);
+    yield await listedOf(meta, entries, signal);
+    from = end ? undefined : next;
+  }
 }
 
 /** Two names can be equal for the collator. Their bytes decide then, so that pages lose none. */

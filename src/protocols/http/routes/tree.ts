@@ -85,7 +85,7 @@ export async function archiveTree(context: GatewayContext, request: HttpRequest)
   const { tree, caller } = context;
   const asked = new URLSearchParams(search).getAll('path').map((path) => parsePath(path).names);
   await find(tree, { names, directory: true }, { followLast: true }, signal);
-  const title = [names.at(-1) ?? encoder.encode('files'), encoder.encode('.zip')];
+  const title = [names.at(-1) ?? context.top.at(-1) ?? encoder.encode('files'), encoder.encode('.zip')];
   const headers = {
     'content-type': 'application/zip',
     'content-disposition': disposition(concatBytes(title)),

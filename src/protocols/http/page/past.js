@@ -1,0 +1,286 @@
+// @ts-check
+/** Dialogs about the past: the versions of a file, the deleted entries of a folder, and times. */
+import { ask, byId, bytes, dateOf, decodeText, make, messageOf, question, Refusal, visible } from './dom.js';
+import { iconOf } from './icons.js';
+import { fileUrl, folderHash } from './listing.js';
+import { preview } from './preview.js';
+
+/** @typedef {import('./listing.js').Entry} Entry */
+/**
+ * An item of `/v1/history` or `/v1/deleted`.
+ * @typedef {{
+ *   event: 'version' | 'deleted' | 'moved', type: string, time: string | null, at: string | null,
+ *   snapshots: string[], current: boolean, entry: Omit<Entry, 'path'> | null,
+ *   by: { client: string | null, key: string | null, uid: number | null }
+ * }} Version
+ * @typedef {Version & { name: string, encoded: string }} Deleted
+ * @typedef {{ rows: HTMLElement[], note: string, more?: () => void }} Content
+ */
+
+/** Shows the folder again. */
+let changed = async () => {};
+/** Ends the request of the dialog. */
+let loading = new AbortController();
+
+/**
+ * Opens the dialog, or fills it anew.
+ * @param {string} title
+ * @param {string[]} heads of the first two columns
+ * @param {(signal: AbortSignal) => Promise<Content>} load
+ */
+async function show(title, [first = '', second = ''], load) {
+  const dialog = byId('past', HTMLDialogElement);
+  const [rows, note, more] = [byId('past-rows'), byId('past-note'), byId('past-more')];
+  loading.abort();
+  loading = new AbortController();
+  const { signal } = loading;
+  byId('past-title').textContent = visible(title);
+  byId('past-first').textContent = first;
+  byId('past-second').textContent = second;
+  if (!dialog.open) {
+    rows.replaceChildren();
+    note.textContent = 'Loading …';
+    tell('');
+    dialog.showModal();
+  }
+  const content = await load(signal).catch((error) => ({
+    rows: [],
+    note: messageOf(error),
+    more: undefined,
+  }));
+  if (signal.aborted) return;
+  // The button that has the focus is about to go.
+  if (rows.contains(document.activeElement)) byId('past-close').focus();
+  rows.replaceChildren(...content.rows);
+  note.textContent = visible(content.note);
+  byId('past-table').hidden = content.rows.length === 0;
+  more.hidden = content.more === undefined;
+  more.onclick = content.more ?? null;
+}
+
+/** @param {string} text */
+function tell(text, isFailure = false) {
+  byId('past-said').textContent = visible(text);
+  byId('past-said').className = isFailure ? 'bad' : 'good';
+}
+
+/**
+ * Asks before it leaves out files that history has not kept. Undefined if the user declines.
+ * @param {string} url with a query
+ * @returns {Promise<{ replaced: string | null, skipped: { count: number } } | undefined>}
+ */
+async function bringBack(url, isFolder = false) {
+  try {
+    return await ask(url, { method: 'POST' });
+  } catch (error) {
+    if (!isFolder || !(error instanceof Refusal) || error.code !== 'ENODATA') throw error;
+    const title = 'Some files were not kept';
+    if (!(await question({ title, text: error.message, confirm: 'Bring back the others' }))) return undefined;
+    return await ask(`${url}&skipMissing`, { method: 'POST' });
+  }
+}
+
+/**
+ * Puts an entry of the past in its place. Resolves with what has happened, for people.
+ * @param {Entry} entry
+ */
+export async function restore({ path, name, type, at = '' }) {
+  const url = `/v1/restore${path}?at=${encodeURIComponent(at)}`;
+  const done = await bringBack(url, type === 'directory').catch(async (error) => {
+    if (!(error instanceof Refusal) || error.code !== 'EEXIST') throw error;
+    const text = `“${name}” exists. The present one stays beside the old one, under another name.`;
+    if (!(await question({ title: 'Restore?', text, confirm: 'Restore' }))) return undefined;
+    return await bringBack(`${url}&replace`, type === 'directory');
+  });
+  if (done === undefined) return '';
+  const aside = done.replaced?.split('/').at(-1);
+  return `Restored “${name}”.${aside === undefined ? '' : ` What had its name is now “${aside}”.`}`;
+}
+
+/**
+ * A button for a change. The dialog and the folder are loaded again after it.
+ * @param {string} text
+ * @param {string} what for a screen reader
+ * @param {() => Promise<string>} work
+ * @param {() => Promise<void>} reload
+ */
+function changeButton(text, what, work, reload) {
+  const click = async () => {
+    button.disabled = true;
+    await work().then(tell, (error) => tell(messageOf(error), true));
+    await Promise.all([byId('past', HTMLDialogElement).open && reload(), changed()]);
+  };
+  const attributes = { type: 'button', class: 'plain', 'aria-label': `${text} ${what}`, click };
+  const button = make('button', attributes, text);
+  return button;
+}
+
+/**
+ * The version as an entry that can be read.
+ * @param {Version} version
+ * @param {string} path
+ * @returns {Entry[]}
+ */
+function readable({ entry, at, current }, path) {
+  if (entry === null || (at === null && !current)) return [];
+  return [{ ...entry, path, at: current ? undefined : (at ?? undefined) }];
+}
+
+/**
+ * @param {Entry} entry
+ * @param {Entry[]} all among which the preview goes
+ * @param {string} what for a screen reader
+ */
+function lookButtons(entry, all, what) {
+  const plain = (/** @type {string} */ text) => ({ class: 'plain', 'aria-label': `${text} ${what}` });
+  if (entry.type === 'directory') {
+    return [make('a', { ...plain('Open'), href: folderHash(`${entry.path}/`, entry.at) }, 'Open')];
+  }
+  if (entry.type !== 'file') return [];
+  return [
+    make('button', { ...plain('Preview'), type: 'button', click: () => preview(all, entry) }, 'Preview'),
+    make('a', { ...plain('Download'), href: fileUrl(entry, 'download') }, 'Download'),
+  ];
+}
+
+/**
+ * @param {Version} version
+ * @param {(Node | string)[]} head
+ * @param {(Node | string)[]} second
+ * @param {Node[]} actions
+ */
+function rowOf({ entry, by: { client, key, uid } }, head, second, actions) {
+  const who = [key, uid === null ? null : `user ${uid}`].filter((part) => part !== null).join(', ');
+  return make(
+    'tr',
+    {},
+    make('th', { scope: 'row' }, ...head),
+    make('td', {}, ...second),
+    make('td', { class: 'number' }, entry?.type === 'file' ? bytes(entry.size) : '–'),
+    make('td', { class: 'who' }, who, make('span', { class: 'note' }, client ?? '')),
+    make('td', { class: 'acts' }, ...actions),
+  );
+}
+
+const timeOf = (/** @type {Version} */ { time }) => (time === null ? 'unknown time' : dateOf(time));
+const notKept = () => make('span', { class: 'note' }, 'not kept');
+
+/** @param {Pick<Entry, 'path' | 'name'>} file */
+export function showVersions(file) {
+  const reload = () => showVersions(file);
+  return show(`Versions of “${file.name}”`, ['When', 'What'], async (signal) => {
+    /** @type {{ versions: Version[], complete: boolean }} */
+    const { versions, complete } = await ask(`/v1/history${file.path}`, { signal });
+    const entries = versions.map((one) => (one.event === 'version' ? readable(one, file.path) : []));
+    const rows = versions.map((version, i) => {
+      const { event, current, snapshots } = version;
+      const what = `the version of ${timeOf(version)}`;
+      const actions = (entries[i] ?? []).flatMap((entry) => [
+        ...lookButtons(entry, entries.flat(), what),
+        ...(current ? [] : [changeButton('Restore', what, () => restore(entry), reload)]),
+      ]);
+      const kind = { version: current ? 'Present' : 'Version', deleted: 'Deleted', moved: 'Moved away' }[
+        event
+      ];
+      const pinned =
+        snapshots.length === 0 ? [] : [make('span', { class: 'note' }, `in ${snapshots.join(', ')}`)];
+      const isGap = event === 'version' && actions.length === 0;
+      return rowOf(version, [timeOf(version)], [kind, ...pinned], isGap ? [notKept()] : actions);
+    });
+    const none = rows.length === 0 ? 'Neither history nor a snapshot knows this file.' : '';
+    return { rows, note: complete ? none : `These are the newest ${rows.length}.` };
+  });
+}
+
+/**
+ * @param {string} folder
+ * @param {string} [after] the `next` of the page before
+ * @returns {Promise<void>}
+ */
+export function showDeleted(folder, after) {
+  const reload = () => showDeleted(folder, after);
+  return show(`Deleted from ${decodeText(folder)}`, ['Name', 'Deleted'], async (signal) => {
+    const query = after === undefined ? '' : `?after=${encodeURIComponent(after)}`;
+    /** @type {{ deleted: Deleted[], next: string | null }} */
+    const { deleted, next } = await ask(`/v1/deleted${folder}${query}`, { signal });
+    const entries = deleted.map((one) => readable(one, `${folder}${one.encoded}`));
+    const all = entries.flat();
+    const rows = deleted.map((one, i) => {
+      const { name, type, encoded, event } = one;
+      const path = `${folder}${encoded}`;
+      const undelete = async () => {
+        const done = await bringBack(`/v1/undelete${path}?`, type === 'directory');
+        return done === undefined ? '' : `“${name}” is back.`;
+      };
+      const versions = { type: 'button', class: 'plain', 'aria-label': `Versions of ${name}` };
+      const actions = [
+        ...(entries[i]?.flatMap((entry) => lookButtons(entry, all, name)) ?? []),
+        ...(type === 'directory'
+          ? []
+          : [make('button', { ...versions, click: () => showVersions({ path, name }) }, 'Versions')]),
+        entries[i]?.length === 1 ? changeButton('Undelete', name, undelete, reload) : notKept(),
+      ];
+      const moved = event === 'moved' ? [make('span', { class: 'note' }, 'moved away')] : [];
+      const head = make('span', { class: 'named' }, iconOf({ name, type }), make('span', {}, name));
+      return rowOf(one, [head], [timeOf(one), ...moved], actions);
+    });
+    const note = rows.length === 0 ? 'History knows of nothing that was deleted here.' : '';
+    return { rows, note, more: next === null ? undefined : () => showDeleted(folder, next) };
+  });
+}
+
+/** Lets the user choose a time or a snapshot. @param {string} folder */
+export async function chooseTime(folder) {
+  const input = byId('when-input', HTMLInputElement);
+  const local = (/** @type {number} */ ms) =>
+    new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+  input.value = local(Date.now() - 10 * 60_000);
+  byId('when-form').onsubmit = () => {
+    location.hash = folderHash(folder, new Date(input.value).toISOString());
+  };
+  byId('when-snapshots').replaceChildren();
+  byId('when', HTMLDialogElement).showModal();
+  /** @type {{ snapshots: { name: string, time: string }[] }} */
+  const { snapshots } = await ask(`/v1/snapshots${folder}`).catch(() => ({ snapshots: [] }));
+  const items = snapshots.map(({ name, time }) =>
+    make(
+      'li',
+      {},
+      make('a', { href: folderHash(folder, name) }, name),
+      make('span', { class: 'note' }, dateOf(time)),
+    ),
+  );
+  if (items.length === 0) return;
+  byId('when-snapshots').replaceChildren(make('p', {}, 'Or a snapshot:'), make('ul', {}, ...items));
+}
+
+/**
+ * Says above the list which time it shows.
+ * @param {string} folder
+ * @param {string | undefined} at
+ */
+export async function showTime(folder, at) {
+  byId('files').classList.toggle('in-past', at !== undefined);
+  if (at === undefined) return;
+  byId('then-leave', HTMLAnchorElement).href = folderHash(folder);
+  const text = byId('then-text');
+  const isTime = /^\d{4}-.*Z$/.test(at) && !Number.isNaN(Date.parse(at));
+  const said = visible(`This is the folder as it was at ${isTime ? dateOf(at) : at}`);
+  text.textContent = said;
+  if (isTime) return;
+  const url = `/v1/stat${folder}?at=${encodeURIComponent(at)}`;
+  const time = (await fetch(url, { method: 'HEAD' }).catch(() => undefined))?.headers.get('ringfs-at-time');
+  if (time && text.textContent === said) text.textContent = `${said}, ${dateOf(time)}`;
+}
+
+/** @param {() => Promise<void>} reload */
+export function startPast(reload) {
+  changed = reload;
+  const dialogs = [byId('past', HTMLDialogElement), byId('when', HTMLDialogElement)];
+  const close = () => {
+    for (const dialog of dialogs) dialog.close();
+  };
+  for (const id of ['past-close', 'when-cancel']) byId(id).addEventListener('click', close);
+  addEventListener('hashchange', close);
+  byId('past').addEventListener('close', () => loading.abort());
+}
