@@ -103,6 +103,25 @@ describe('snapshots of a real cluster', () => {
     rmSync(cluster.path('again'), { recursive: true });
   });
 
+  it('are not needed to undelete, compare and clone, with paths on the mount', async () => {
+    const tree = cluster.path('tree');
+    ok('restore', cluster.path('p'), '--at', 'first', '--to', tree);
+    const at = JSON.parse(ok('history', tree, '--json')).versions[0].at;
+    rmSync(tree, { recursive: true });
+    assert.equal((await library.history.undelete('/tree')).at, at);
+    assert.equal(differences(tree), '');
+    ok('clone', tree, '/clone');
+    // The question makes a moment, which has the clone too.
+    const from = (await library.history.versions('/tree').next()).value!.at!;
+    sh('rm big', cluster.path('clone'));
+    assert.match(ok('history', cluster.path('clone')), /deleted big +ringfs undelete \S+\/clone\/big\n/);
+    sh('mv sub moved', tree);
+    assert.equal(ok('diff', tree, '--from', from), 'renamed  /tree/sub/ -> /tree/moved/\n');
+    const { replaced } = JSON.parse(ok('restore', tree, '--at', at, '--replace', '--json'));
+    assert.equal(differences(tree), '');
+    for (const name of ['tree', 'clone', replaced]) rmSync(cluster.path(name), { recursive: true });
+  });
+
   it('have a database that opens, although it was being written', async () => {
     mkdirSync(cluster.path('db'));
     const writer = spawn('sqlite3', [cluster.path('db/t.db')], { stdio: ['pipe', 'pipe', 'inherit'] });
