@@ -11,6 +11,7 @@ import { KeyRing } from '../io/tls/key-ring.ts';
 import { historyOf } from './history.ts';
 import { type PurgeInfo, type PurgeOptions, purge } from './purge.ts';
 import { Quotas } from './quotas.ts';
+import { Retentions } from './retentions.ts';
 import { Snapshots } from './snapshots.ts';
 import { NoServersError, TreeClient } from './tree-client.ts';
 
@@ -30,6 +31,7 @@ export {
   type WatchEvent,
   type WriteFileOptions,
 } from '../client/files/files.ts';
+export type { HistoryInfo, RetentionOptions, Retentions } from './retentions.ts';
 
 import { MIB } from '../base/limits.ts';
 
@@ -95,6 +97,7 @@ export interface ConnectOptions {
 /** The files of a cluster, and the connection to it. Made by `connect`. */
 export class RingFs extends Files {
   readonly snapshots: Snapshots;
+  readonly retentions: Retentions;
   readonly history: History;
   readonly quotas: Quotas;
   readonly #client: TreeClient;
@@ -111,6 +114,7 @@ export class RingFs extends Files {
     this.snapshots = new Snapshots(client, owner);
     this.history = historyOf(client, owner);
     this.quotas = new Quotas(client.meta);
+    this.retentions = new Retentions(client);
     this.#client = client;
     this.#release = release;
   }
