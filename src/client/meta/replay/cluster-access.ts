@@ -39,6 +39,7 @@ export interface ReplayCommit {
   readonly time: Time;
   readonly preconditions?: readonly Precondition[];
   readonly uploadedAt?: number | undefined;
+  readonly uid?: number | undefined;
 }
 
 /**
@@ -151,11 +152,18 @@ export class ClusterAccess {
   }
 
   async #submit(commit: ReplayCommit): Promise<CommitResult | 'changed' | 'doubt'> {
-    const { time, preconditions = [], uploadedAt } = commit;
+    const { time, preconditions = [], uploadedAt, uid } = commit;
     const ops = commit.ops.map((body): Op => ({ body }));
     this.#checkEpoch();
     try {
-      return await this.port.submit({ ops, preconditions, uploadedAt, sameSession: true, replayedAt: time });
+      return await this.port.submit({
+        ops,
+        preconditions,
+        uploadedAt,
+        uid,
+        sameSession: true,
+        replayedAt: time,
+      });
     } catch (error) {
       if (error instanceof SessionEnded) return error.maybeApplied ? 'doubt' : 'changed';
       if (CHANGED.has(asFsError(error).code)) return 'changed';

@@ -96,7 +96,10 @@ export class InodeSteps {
       const ops = tree.versions.isUnchanged(now) ? step.ops : await this.#withoutConflicts(step, now);
       if (ops.length === 0) return true;
       const preconditions = [now, ...sources].map(hasVersion);
-      const outcome = await tree.commit({ ops, time: change.time, preconditions, uploadedAt }, change.blocks);
+      const outcome = await tree.commit(
+        { ops, time: change.time, uid: change.uid, preconditions, uploadedAt },
+        change.blocks,
+      );
       if (typeof outcome !== 'string') return true;
       if (outcome === 'changed') continue;
       const sent = { ...step, ops };

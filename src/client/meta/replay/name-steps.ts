@@ -133,7 +133,7 @@ async function commitName(
   preconditions: readonly Precondition[],
   named?: Place,
 ): Promise<boolean> {
-  const outcome = await tree.commit({ ops: [op], time: change.time, preconditions });
+  const outcome = await tree.commit({ ops: [op], time: change.time, uid: change.uid, preconditions });
   if (outcome !== 'doubt') return outcome !== 'changed';
   return named !== undefined && (await tree.entry(named))?.ino === ino;
 }

@@ -42,6 +42,7 @@ export interface AnsweredChange {
   readonly time: Time;
   readonly ops: readonly Op[];
   readonly uploadedAt: number | undefined;
+  readonly uid?: number | undefined;
   readonly blocks: KeptBlocks | undefined;
   readonly footprint: Footprint;
 }

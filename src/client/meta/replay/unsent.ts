@@ -33,12 +33,13 @@ export function strandedBatches({ batches }: UnsentChanges, { wasBegun, keep }: 
   }));
 }
 
-function toMessage({ time, ops, uploadedAt, blocks, footprint }: AnsweredChange): UnsentChange {
+function toMessage({ time, ops, uploadedAt, uid, blocks, footprint }: AnsweredChange): UnsentChange {
   const { attrs, entries, xattrs, bases, copied = [], ok, underLock } = footprint;
   return {
     time,
     ops: [...ops],
     uploadedAt,
+    uid,
     blocks: [...(blocks?.contents() ?? [])],
     attrs: [...attrs],
     entries: [...entries],
@@ -68,6 +69,7 @@ function fromMessage(change: UnsentChange, keep: Adoption['keep']): AnsweredChan
     time: time!,
     ops,
     uploadedAt,
+    uid: change.uid,
     blocks: blocks.length === 0 ? undefined : maybeUnstored(keep(blocks)),
     footprint: {
       attrs,

@@ -1,6 +1,7 @@
 import { toHex } from '../../../base/bytes.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { EventKind, type JournalEvent, type JournalRow } from '../../../gen/ringfs/v1/journal.ts';
+import { momentAfter } from '../history/moments.ts';
 import { readHistory } from '../history/read.ts';
 import { clientOf } from '../journal/read.ts';
 import { numberOfKey, TABLE, tableRange } from '../keys.ts';
@@ -14,11 +15,13 @@ const SESSIONS_REMEMBERED_MAX = 4_096;
 /** Checks the rows of the journal, the names of their sessions, and the total. */
 export async function checkJournal(source: RowSource, onFinding: OnFinding): Promise<void> {
   const sessions = new LruMap<number, true>(SESSIONS_REMEMBERED_MAX);
+  // Older rows only wait for their deletion.
+  const horizon = (await momentAfter(source, 0).catch(() => undefined))?.index ?? Number.POSITIVE_INFINITY;
   const checkRow = async (index: number, { session, events }: JournalRow): Promise<void> => {
     const report = (detail: string): void =>
       onFinding({ check: 'journal', detail: `the journal row ${index} ${detail}` });
     if (events.length === 0 || !events.every(isComplete)) report('has no event, or an incomplete one');
-    if (sessions.get(session) === true) return;
+    if (index < horizon || sessions.get(session) === true) return;
     sessions.set(session, true);
     if ((await clientOf(source, session)) === undefined) report(`lacks the name of its session ${session}`);
   };

@@ -1,5 +1,5 @@
 import type { DropJournal } from '../../../gen/ringfs/v1/namespace.ts';
-import type { SessionRow } from '../../../gen/ringfs/v1/rows.ts';
+import type { HistoryRow, SessionRow } from '../../../gen/ringfs/v1/rows.ts';
 import { historyOf } from '../history/totals.ts';
 import { done } from '../outcome.ts';
 import { AUTHOR } from '../rows.ts';
@@ -7,11 +7,21 @@ import type { ApplyOutcome, Rows } from '../types.ts';
 import { authorKey, journalKey } from './keys.ts';
 import { addToJournal, isJournaling } from './totals.ts';
 
-/** Keeps the name of a session that ends, if journal rows may refer to it. */
+/** The row that takes the place of a session. Undefined if no readable journal row can name it. */
+export function authorRow(
+  history: HistoryRow,
+  session: number,
+  { nextSequence, client, keyName = '', version }: SessionRow,
+): readonly [key: Uint8Array, value: Uint8Array] | undefined {
+  if (nextSequence === 1 || !isJournaling(history)) return undefined;
+  return [authorKey(session), AUTHOR.encode({ client, keyName, last: version })];
+}
+
+/** Keeps the name of a session that ends. */
 export function keepAuthor(rows: Rows, session: number, row: SessionRow): void {
-  if (row.nextSequence === 1 || !isJournaling(historyOf(rows))) return;
-  const key = authorKey(session);
-  const value = AUTHOR.encode({ client: row.client, keyName: row.keyName ?? '', last: row.version });
+  const author = authorRow(historyOf(rows), session, row);
+  if (author === undefined) return;
+  const [key, value] = author;
   rows.knownAbsent(key);
   rows.put(key, value);
   addToJournal(rows, key.length + value.length);

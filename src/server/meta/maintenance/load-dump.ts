@@ -17,6 +17,7 @@ import { META_FORMAT_VERSION, META_VERSIONS } from '../raft/recovery.ts';
 import { type Row, readHeader, readRows } from '../raft/snapshot-stream.ts';
 import { StateInstall } from '../raft/state-store.ts';
 import { damagedDump, MaintenanceError } from './errors.ts';
+import { SessionAuthors } from './session-authors.ts';
 
 export interface LoadOptions {
   readonly id: ServerId;
@@ -100,6 +101,7 @@ export async function loadDump(
   let rows = 0;
   let dropped = 0;
   let clients: readonly string[] = [];
+  const authors = new SessionAuthors();
   const restored = (row: Row): Row => {
     if (!equalBytes(row[0], CLIENTS_KEY)) return restoredRow(row, clusterId);
     const list = CLIENTS.decode(row[1]);
@@ -116,9 +118,13 @@ export async function loadDump(
         );
         rows += kept.length;
         dropped += batch.length - kept.length;
-        await install.write(kept.map(restored));
+        await install.write([
+          ...kept.filter((row) => !authors.holdsBack(row)).map(restored),
+          ...authors.of(batch),
+        ]);
       }),
     );
+    await install.write(authors.heldBack());
     await install.seal(meta);
   } finally {
     await kv.close();

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { ROOT_INO, type ServerId } from '../../../../../src/base/ids.ts';
 import { FORMAT_VERSION } from '../../../../../src/core/namespace/cluster.ts';
 import { RECOVERY_INO_GAP } from '../../../../../src/core/namespace/counters.ts';
+import { authorAt } from '../../../../../src/core/namespace/journal/read.ts';
 import { CLUSTER_KEY } from '../../../../../src/core/namespace/keys.ts';
 import { listSessions, lookup, readCluster, readCounters } from '../../../../../src/core/namespace/read.ts';
 import { CLUSTER } from '../../../../../src/core/namespace/rows.ts';
@@ -11,6 +12,7 @@ import { decodeDump } from '../../../../../src/server/meta/maintenance/dump-form
 import { Dumps } from '../../../../../src/server/meta/maintenance/dumps.ts';
 import { MaintenanceError } from '../../../../../src/server/meta/maintenance/errors.ts';
 import { loadDump } from '../../../../../src/server/meta/maintenance/load-dump.ts';
+import { proposeCommand } from '../../../../../src/server/meta/propose.ts';
 import { NotLeaderError } from '../../../../../src/server/meta/replica.ts';
 import { fileOf, inOrder, streamOf } from '../../../../support/meta/dumps.ts';
 import { namespaceFindings } from '../../../../support/namespace/namespace-findings.ts';
@@ -30,6 +32,13 @@ async function dumpOfRunning(): Promise<{ file: Uint8Array; index: number; nextI
   const cluster = new ReplicaCluster({ storage: async () => new MemoryMetaStorage() });
   await cluster.startAll();
   const leader = await cluster.elect();
+  const time = { sec: 1, nsec: 0 };
+  for (const body of [
+    { $case: 'setRetention', value: { root: ROOT_INO, path: '/', keepSeconds: 60 } },
+    { $case: 'tick', value: { time, elapsedMs: 0, quietSince: time, quietIndex: 0 } },
+  ] as const) {
+    await cluster.during(proposeCommand(leader, body), body.$case);
+  }
   const opened = await cluster.during(leader.propose(openSessionCommand(1)), 'a session');
   const session = opened.outcome.value;
   for (const [i, each] of NAMES.entries()) {
@@ -72,6 +81,7 @@ describe('a new cluster from a dump', () => {
     const leader = await cluster.elect();
     assert.ok(leader.appliedIndex() > index + RESTORE_INDEX_GAP);
     assert.deepEqual(await listSessions(leader.state), []);
+    assert.ok((await authorAt(leader.state, index))?.client, 'the journal still names its client');
     for (const each of NAMES) assert.ok((await lookup(leader.state, ROOT_INO, name(each))).attr, each);
     assert.equal((await lookup(leader.state, ROOT_INO, name('later'))).attr, undefined);
     const opened = await cluster.during(leader.propose(openSessionCommand(1)), 'a session');
