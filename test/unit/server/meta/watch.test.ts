@@ -39,7 +39,10 @@ async function withHistory(test: (scene: MountScene, admin: SceneMount, cursor: 
   const run = async (): Promise<void> => {
     const admin = await scene.mount('admin', { worksAhead: false });
     await admin.meta.snapshots.changeRetention({ path: '/', keepSeconds: DAY, force: false });
-    await admin.files.mkdir('/w');
+    // A lease of a living client would keep others from working ahead there.
+    const first = await scene.mount('first');
+    await first.files.mkdir('/w');
+    await first.meta.close();
     await test(scene, admin, await admin.files.changes.cursor());
   };
   await scene.cluster.timers.resolve(run(), 3_600_000);
@@ -101,7 +104,7 @@ describe('the journal', () => {
         ].map((line) => `${line} laptop`),
       );
       const { store } = scene.cluster.machine;
-      const [author] = store.scanSync(tableRange(TABLE.author));
+      const author = [...store.scanSync(tableRange(TABLE.author))].at(-1);
       store.writeSync([{ type: 'del', key: authorKey(numberOfKey(author![0])) }]);
       const { findings } = await namespaceFindings(store);
       assert.deepEqual(
@@ -184,6 +187,7 @@ describe('a watch', () => {
         cluster.elect((i / 15) % 3);
       }
       await cluster.timers.sleep(20_000);
+      assert.ok(mount.meta.stats().changesAhead > 100, `${mount.meta.stats().changesAhead}`);
       assert.deepEqual(
         [...seen.keys()].filter((what) => /^create \/w\/\d/.test(what)),
         made.map(([what]) => what),
