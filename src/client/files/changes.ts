@@ -102,7 +102,8 @@ export class Changes {
 
   /** The cursor of now. Take it before you read a tree, and watch from it afterwards. */
   async cursor({ signal }: CallOptions = {}): Promise<string> {
-    return (await this.page('/', { since: '', upTo: ChangesUpTo.UNSPECIFIED, signal })).cursor;
+    return (await this.#page({ path: '/', names: [] }, { since: '', upTo: ChangesUpTo.UNSPECIFIED, signal }))
+      .cursor;
   }
 
   /**

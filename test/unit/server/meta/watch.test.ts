@@ -39,10 +39,7 @@ async function withHistory(test: (scene: MountScene, admin: SceneMount, cursor: 
   const run = async (): Promise<void> => {
     const admin = await scene.mount('admin', { worksAhead: false });
     await admin.meta.snapshots.changeRetention({ path: '/', keepSeconds: DAY, force: false });
-    // A lease of a living client would keep others from working ahead there.
-    const first = await scene.mount('first');
-    await first.files.mkdir('/w');
-    await first.meta.close();
+    await admin.files.mkdir('/w');
     await test(scene, admin, await admin.files.changes.cursor());
   };
   await scene.cluster.timers.resolve(run(), 3_600_000);
@@ -79,8 +76,10 @@ describe('the journal', () => {
   it('names the user and the client, also of a mount that has worked ahead and has ended', () =>
     withHistory(async (scene, admin) => {
       const mount = await scene.mount('laptop');
-      const directory = await mount.busyIn('/w');
+      await mount.files.mkdir('/own');
+      const directory = await mount.busyIn('/own');
       await mount.meta.durable();
+      const { changesAhead } = mount.meta.stats();
       const cursor = await admin.files.changes.cursor();
       const other = { caller: { ...USER.caller, uid: 7 } };
       // Enough content for a pack, which makes the changes of the batch anew.
@@ -90,17 +89,17 @@ describe('the journal', () => {
       await mount.vfs.setattr(other, file, { size: 3 });
       await mount.vfs.rename(USER, directory, op.bytes('f'), directory, op.bytes('g'), 0);
       await mount.vfs.unlink(other, directory, op.bytes('g'));
-      assert.ok(mount.meta.stats().changesAhead >= 4);
+      assert.equal(mount.meta.stats().changesAhead - changesAhead, 7);
       await mount.meta.close();
-      const changes = await since(admin.files, '/w', cursor);
+      const changes = await since(admin.files, '/own', cursor);
       assert.deepEqual(
         changes.map((change) => `${brief(change)} ${change.uid} ${change.client}`),
         [
-          'create /w/f 1000',
-          'create /w/h 1000',
-          'modify /w/f 7',
-          'rename /w/f /w/g 1000',
-          'remove /w/g 7',
+          'create /own/f 1000',
+          'create /own/h 1000',
+          'modify /own/f 7',
+          'rename /own/f /own/g 1000',
+          'remove /own/g 7',
         ].map((line) => `${line} laptop`),
       );
       const { store } = scene.cluster.machine;
