@@ -10,7 +10,7 @@
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { ROOT_INO } from '../../src/base/ids.ts';
+import { type Ino, ROOT_INO } from '../../src/base/ids.ts';
 import { Changes } from '../../src/client/files/changes.ts';
 import type { MetaClient } from '../../src/client/meta/meta-client.ts';
 import * as op from '../support/namespace/namespace-ops.ts';
@@ -42,6 +42,8 @@ const seen: Timed[] = [];
 
 async function write(writer: MetaClient, directory: number, signal: AbortSignal): Promise<void> {
   for (let n = 0; !signal.aborted; n++) {
+    // As on a mount. A client answers ahead only what its cache can decide.
+    for (const name of [`f${n}`, `g${n}`]) await writer.lookup(directory as Ino, op.bytes(name));
     for (const [what, change] of [
       [`create /w/f${n}`, op.mkfile(directory, `f${n}`)],
       [`rename /w/g${n}`, op.rename(directory, `f${n}`, directory, `g${n}`)],
