@@ -56,7 +56,7 @@ export function kvStoreContract(name: string, open: () => Promise<KvStore>): voi
 
     using('a blocking read gives what get gives', async (store) => {
       await store.write([put('a', '1'), put('b', ''), put('c', '3'), del('c')], { sync: false });
-      const read = (name: string) => (store.getSync ? store.getSync(key(name)) : store.get(key(name)));
+      const read = async (name: string) => (store.getSync ? store.getSync(key(name)) : store.get(key(name)));
       const values = await Promise.all(['a', 'b', 'c', 'd'].map(read));
       assert.deepEqual(values, [key('1'), new Uint8Array(0), undefined, undefined]);
     });

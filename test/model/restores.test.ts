@@ -45,7 +45,7 @@ async function step(site: HistorySite, random: Random, count: number): Promise<v
   }
 }
 
-/** Each entry of the second tree is added or has one origin, and each of the first is removed or one. */
+/** An entry of the second tree is added or has an origin. All others of the first are removed. */
 function checkDiff(first: Tree, second: Tree, differences: readonly Difference[]): void {
   const below = (path: string): string => path.slice('/t'.length);
   const removed = differences

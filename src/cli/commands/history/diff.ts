@@ -15,8 +15,9 @@ export async function runDiff(
     async ({ history, treePath }) => {
       const differences = await history.diff(await treePath(typed), { from: flags.from, to: flags.to });
       const list = flags.json === true ? new JsonList() : undefined;
-      for (const each of differences)
+      for (const each of differences) {
         await (list?.add(differenceJson(each)) ?? write(`${differenceLine(each)}\n`));
+      }
       await list?.end();
     },
   );

@@ -132,8 +132,9 @@ export class Restoring {
     for await (const { at, info, event } of versionsOf(this.#c, names, this.#signal)) {
       if (at !== undefined) return at;
       // An older version would pass for the deleted one.
-      if (event !== 'version' && info === undefined)
+      if (event !== 'version' && info === undefined) {
         throw new FsError('ENODATA', 'its last version was not kept');
+      }
     }
     throw new FsError('ENOENT', 'neither history nor a snapshot has it');
   }

@@ -52,8 +52,9 @@ export async function fillIn(
   let topAsBefore = false;
   const visitor: Visitor = {
     async lacks(pair, entries) {
-      for (const entry of await builder.source.withContent(entries))
+      for (const entry of await builder.source.withContent(entries)) {
         await place(builder, staging, entry, pair.now);
+      }
     },
     async hasNoOthers(pair, hasLacked) {
       if (pair === top) topAsBefore = true;

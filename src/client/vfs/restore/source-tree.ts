@@ -56,8 +56,9 @@ export class SourceTree {
       this.#readAhead(directories.slice(0, SIBLINGS_AHEAD_MAX));
       for (const entry of entries) {
         yield entry;
-        if (entry.type === S_IFDIR)
+        if (entry.type === S_IFDIR) {
           this.#readAhead(directories.slice(++entered, entered + SIBLINGS_AHEAD_MAX));
+        }
       }
     }
   }

@@ -3,7 +3,7 @@ import type { HoldTree, HoldTreeReply } from '../../../gen/ringfs/v1/versions.ts
 import { AccessError } from '../access-error.ts';
 import type { SessionContext } from '../context.ts';
 
-/** Throws AccessError for a client that may only read, and what the methods of SessionSnapshots throw. */
+/** Throws AccessError for a client that may only read, and what SessionSnapshots throws. */
 export async function holdTree(
   { lead, rights, session }: SessionContext,
   { request, ino, path }: HoldTree,

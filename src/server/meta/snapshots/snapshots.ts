@@ -75,6 +75,7 @@ export class Snapshots {
     const { replica, lead } = components;
     this.catalog = new Catalog(replica.state, (totals) => {
       this.ticker.follow(totals);
+      if (totals.snapshots > 0) this.ofSessions.wake();
       if (totals.keepSeconds + totals.moments > 0) void this.history.expiry.wake();
     });
     this.scopes = new Scopes(replica.state);
@@ -114,7 +115,6 @@ export class Snapshots {
   start(): void {
     this.sweeper.wake();
     void this.pruner.wake();
-    this.ofSessions.wake();
     void this.scheduler.wake();
   }
 
