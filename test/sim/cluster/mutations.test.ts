@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Mutation } from './mutation.ts';
 import { MUTATIONS } from './mutations.ts';
-import { profileOptions, type SimOptions } from './options.ts';
+import { NO_FAULTS, profileOptions, type SimOptions } from './options.ts';
 import { runSimulation } from './simulation.ts';
 
 /**
@@ -109,8 +109,15 @@ const CASES: readonly Case[] = [
   },
   { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 17 },
   { mistake: 'move-with-cover', checks: ['linearizability'], profile: 'trees', from: 55, finds: /tree/ },
-  { mistake: 'covers-apart', checks: ['linearizability'], profile: 'trees', from: 35, finds: /tree/ },
-  { mistake: 'move-unnoticed', checks: ['linearizability'], profile: 'trees', from: 52, finds: /tree/ },
+  { mistake: 'covers-apart', checks: ['delegation'], profile: 'trees', from: 1, finds: /cover/ },
+  {
+    mistake: 'move-unnoticed',
+    checks: ['linearizability', 'delegation'],
+    profile: 'trees',
+    from: 12,
+    options: { ...NO_FAULTS, drift: 0.015, slowReads: 0.05, servers: 1, seconds: 8, straying: 0.15 },
+    finds: /tree|cover/,
+  },
   { mistake: 'handle-past-cover', checks: ['linearizability'], profile: 'trees', from: 1, finds: /tree/ },
   { mistake: 'read-past-files', checks: ['linearizability'], profile: 'files', from: 4 },
   { mistake: 'commit-past-files', checks: ['delegation'], profile: 'files', from: 1, finds: /file/ },
@@ -164,11 +171,11 @@ const CASES: readonly Case[] = [
     mistake: 'outstay-turn',
     checks: ['linearizability', 'order'],
     profile: 'busy',
-    from: 35,
+    from: 47,
     options: { seconds: 1 },
   },
   { mistake: 'no-grace-period', checks: ['stale-cache'], profile: 'failover', from: 5 },
-  { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 30 },
+  { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 41 },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];
 

@@ -152,7 +152,7 @@ export const FAULTS = [
   'transfers',
 ] as const satisfies readonly OptionName[];
 
-const NO_FAULTS: Partial<SimOptions> = Object.fromEntries(FAULTS.map((name) => [name, 0]));
+export const NO_FAULTS: Partial<SimOptions> = Object.fromEntries(FAULTS.map((name) => [name, 0]));
 
 const TURNS: Partial<SimOptions> = {
   ...NO_FAULTS,
