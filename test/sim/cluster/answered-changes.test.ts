@@ -36,8 +36,9 @@ function verdict(answered: Kind, ...commits: Commit[]): string[] {
   const changes = new AnsweredChanges(world as unknown as SimWorld);
   const apply = (command: object, outcome: object): void =>
     changes.applied(command as Command['body'], outcome as Applied['outcome']);
-  for (const value of [OWN, OTHER])
+  for (const value of [OWN, OTHER]) {
     apply({ $case: 'openSession', value: { client: `c${value}` } }, { value });
+  }
   changes.answered(`c${OWN}`, opsOf(answered), touchedBy(answered, FILE), 0);
   for (const [session, kind, ino] of commits) {
     const time = { sec: session === OWN ? ANSWERED_SEC : OTHER_SEC, nsec: 0 };

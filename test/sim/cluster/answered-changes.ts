@@ -123,7 +123,7 @@ export class AnsweredChanges {
     return change;
   }
 
-  /** Whether `attr` is of a file that `client` has made anew, after another client had deleted it. */
+  /** Whether `client` has made this file anew, after another client had deleted it. */
   #isMadeAgain(client: string, attr: Attr | undefined, since: number): boolean {
     if (attr === undefined) return false;
     const touches = (this.#touches.get(identityOf(attr)) ?? []).filter(({ at }) => at > since);

@@ -99,7 +99,7 @@ export class ClusterChecks {
   readonly #effective = new Map<string, number>();
   /** The state at each index, and the replica that reached it first. */
   readonly #states = new Map<number, { readonly sum: string; readonly by: string }>();
-  /** Indexes of entries without a command. They have no outcome, so the oracle learns of them late. */
+  /** Indexes of entries without a command or an outcome. The oracle learns of them late. */
   readonly #withoutCommand = new Set<number>();
   readonly delegations: DelegationCheck;
   /** The highest version of each inode in the answers to commits. */

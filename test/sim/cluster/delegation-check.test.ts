@@ -9,7 +9,7 @@ import type { SimWorld } from './world.ts';
 const [HOLDER, OTHER] = [4, 3];
 const [PARENT, ELSEWHERE, COVERED] = [2, 3, 10];
 
-/** HOLDER has two delegations, and has made COVERED under one. `claims`: it still counts on that. */
+/** HOLDER has two delegations, and has made COVERED under one. `claims`: it counts on that. */
 function history({ claims }: { readonly claims: boolean }) {
   const violations: string[] = [];
   const world = { fail: ({ message }: Violation) => violations.push(message) };
