@@ -5,7 +5,8 @@
  *
  * Prints JSON. Exit status 1 if the events are not exactly the changes, in their order.
  *
- *     node dist/test/bench/watch.js [--seconds 15] [--kills 20] [--base-port 33200] [--directory DIR]
+ *     node dist/test/bench/watch.js [--seconds 15] [--kills 20]
+ *       [--base-port 33200] [--directory DIR]
  */
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';

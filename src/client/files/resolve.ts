@@ -23,7 +23,7 @@ const SLASH = 0x2f;
 export interface ResolveOptions {
   /** Follow a symbolic link at the end of the path. */
   readonly followLast: boolean;
-  /** Gets the names of the same path without symbolic links, also if ENOENT or ENOTDIR is thrown. */
+  /** Gets the names of the same path without symbolic links, also after ENOENT or ENOTDIR. */
   readonly names?: Uint8Array[];
 }
 

@@ -109,8 +109,9 @@ export class WatchRun {
   #command(): void {
     const writers = this.#writers;
     const luck = this.#random.below(24);
-    if (this.#random.next() < this.#options.expiries)
+    if (this.#random.next() < this.#options.expiries) {
       writers.expire(this.#random.below(writers.moments.length + 1));
+    }
     if (luck < 3) writers.tick();
     else if (luck === 3) writers.reap();
     else if (luck === 4) writers.reconnect();
@@ -141,8 +142,9 @@ export class WatchRun {
     const { moments } = this.#writers;
     try {
       const page = await this.#feed.page(request, fence === ROOT_INO ? undefined : rights);
-      if (epoch !== this.#writers.epoch)
+      if (epoch !== this.#writers.epoch) {
         throw new Violation('cursor', `${cursor} is accepted after a restore`);
+      }
       return page;
     } catch (cause) {
       if (!(cause instanceof FsError)) throw cause;
@@ -211,8 +213,9 @@ export class WatchRun {
     this.#isQuiet = true;
     writers.tick();
     for (const at of this.#watchers.keys()) while (!(await this.#read(at)));
-    for (const [at, to] of writers.moments.entries())
+    for (const [at, to] of writers.moments.entries()) {
       if (at > 0) await this.#checkInterval(writers.moments[at - 1]!, to);
+    }
     await this.#checkRows();
     writers.expire(writers.moments.length);
     await this.#prune(this.#store);
@@ -226,8 +229,9 @@ export class WatchRun {
     const seen = new Set<string>();
     for await (const { index, events } of journalRows(this.#store, from, to)) {
       for (const { kind, ino } of events.filter((event) => event.kind >= EventKind.CONTENT)) {
-        if (seen.has(`${kind}/${ino}`))
+        if (seen.has(`${kind}/${ino}`)) {
           throw new Violation('size', `row ${index} repeats an event of ${ino}`);
+        }
         seen.add(`${kind}/${ino}`);
       }
     }

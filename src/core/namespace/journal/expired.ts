@@ -27,8 +27,9 @@ export async function* expiredRows(
     yield { indexes, sessions: [] };
   }
   const isUnused = (value: Uint8Array): boolean => AUTHOR.decode(value).last < horizon;
-  for await (const sessions of pages(source, authorKey, 0, horizon, isUnused))
+  for await (const sessions of pages(source, authorKey, 0, horizon, isUnused)) {
     yield { indexes: [], sessions };
+  }
   return horizon;
 }
 

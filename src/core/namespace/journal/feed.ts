@@ -147,7 +147,7 @@ export class Feed {
     };
   }
 
-  /** The changes from the event `first` on. `cursor` is present if the page ends before the span. */
+  /** The changes from the event `first` on. With `cursor`, the page ends before the span. */
   async #changes(
     { request, rights, cursors }: Reader,
     span: Span,

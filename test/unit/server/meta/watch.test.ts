@@ -28,8 +28,9 @@ const brief = ({ type, fromText, pathText }: FileChange): string =>
 
 async function since(files: Files, path: string, cursor: string): Promise<FileChange[]> {
   const changes: FileChange[] = [];
-  for await (const change of files.changes.watch(path, { since: cursor, follow: false }))
+  for await (const change of files.changes.watch(path, { since: cursor, follow: false })) {
     changes.push(change);
+  }
   return changes;
 }
 
