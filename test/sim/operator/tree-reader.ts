@@ -61,8 +61,9 @@ export class TreeReader {
     const outcome = await outcomeOf(read);
     await user.vfs.release(ino, handle);
     // The moment may have expired.
-    if (outcome === 'ok' || (outcome === 'ESTALE' && meta.isPast))
+    if (outcome === 'ok' || (outcome === 'ESTALE' && meta.isPast)) {
       return [{ path, ino, content: await read }];
+    }
     const isGivenUp =
       wentBack && this.#missing.length > 0 && this.#missing.every((id) => ring.collected.has(id));
     world.expect(isGivenUp, 'unreadable', `${path} gives ${outcome}`);

@@ -40,8 +40,8 @@ interface Kept {
 
 /**
  * The state machine alone, with every kind of operation on few names. The model keeps the whole
- * tree of each snapshot and moment. Views must equal it, also while commits change the rows between their
- * reads, and the verdicts of the sweeper take effect late.
+ * tree of each snapshot and moment. Views must equal it, also while commits change the rows
+ * between their reads, and the verdicts of the sweeper take effect late.
  */
 export class RowsRun {
   readonly counts = { snapshots: 0, comparisons: 0, forgotten: 0 };

@@ -43,7 +43,7 @@ export async function momentAt(source: RowSource, time: Instant): Promise<Moment
   return await lastMomentThat(source, orderedFrom, (moment) => !isBefore(time, moment.time!));
 }
 
-/** A binary search from the index `from` on. `holds` must be false for all moments after a false one. */
+/** A binary search from the index `from` on. Once `holds` is false, it must stay so. */
 export async function lastMomentThat(
   source: RowSource,
   from: number,
