@@ -101,3 +101,10 @@ export interface RpcStreamHandler<Req extends RpcMessage, Res extends RpcMessage
 export type RpcAcceptor<Req extends RpcMessage, Res extends RpcMessage> = (
   peer: RpcPeer<Res>,
 ) => RpcStreamHandler<Req, Res>;
+
+/** The peer is of another release. It has answered with an empty reply. */
+export class UnknownRequest extends RpcError {
+  constructor() {
+    super('protocol', 'the server does not know this request, or this side does not know the reply');
+  }
+}

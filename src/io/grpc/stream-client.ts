@@ -9,7 +9,7 @@ import type {
   RpcConnector,
   RpcMessage,
 } from '../../ports/rpc.ts';
-import { RpcError } from '../../ports/rpc.ts';
+import { RpcError, UnknownRequest } from '../../ports/rpc.ts';
 import type { TransportKeys } from '../../ports/transport-keys.ts';
 import { SystemTimers } from '../os/system-timers.ts';
 import type { MessageCodec } from './codec.ts';
@@ -107,13 +107,7 @@ class StreamConnection<Req extends StreamMessage, Res extends StreamMessage>
     const { id, body, progress } = message;
     if (progress) this.#calls.progress(id);
     else if (body === undefined || body === null) {
-      this.#calls.fail(
-        id,
-        new RpcError(
-          'protocol',
-          'the server does not know this request, or this side does not know the reply',
-        ),
-      );
+      this.#calls.fail(id, new UnknownRequest());
     } else if (id === 0) {
       this.#calls.messageEnds();
       this.#options.onPush?.(body as NonNullable<BodyOf<Res>>);

@@ -3,7 +3,7 @@ import { errnoName, FsError } from '../../../base/errno.ts';
 import type { Random } from '../../../base/random.ts';
 import type { MetaReply, MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { Logger } from '../../../ports/logger.ts';
-import { type BodyOf, RpcError, type ValuesOf } from '../../../ports/rpc.ts';
+import { type BodyOf, RpcError, UnknownRequest, type ValuesOf } from '../../../ports/rpc.ts';
 import type { Deadline } from '../../deadline.ts';
 import { CLIENT_BACKOFF_MS_MAX, CLIENT_BACKOFF_MS_MIN, CLIENT_CALL_SILENCE_MS } from '../../limits.ts';
 import type { CacheToken } from '../cache/meta-cache.ts';
@@ -89,6 +89,7 @@ export class MetaRequests {
       const options = deadline.callOptions(CLIENT_CALL_SILENCE_MS);
       return numbers.toLocal(await link.connection.call(numbers.toCluster(body), options));
     } catch (error) {
+      if (error instanceof UnknownRequest) throw new FsError('EINVAL', 'unknown request', { cause: error });
       if (error instanceof RpcError && error.code === 'protocol') {
         this.#c.logger.error({ err: error, request: body.$case }, 'a request could not be sent');
         throw new FsError('EIO', 'the request could not be sent', { cause: error });

@@ -1,10 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ERRNO, FsError } from '../../../../src/base/errno.ts';
+import { ERRNO } from '../../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { changeLine } from '../../../../src/cli/commands/files/watch.ts';
+import { Deadline } from '../../../../src/client/deadline.ts';
 import type { FileChange } from '../../../../src/client/files/changes.ts';
 import type { Files } from '../../../../src/client/files/files.ts';
+import { MetaRequests } from '../../../../src/client/meta/connection/meta-requests.ts';
+import { Renumbering } from '../../../../src/client/meta/connection/renumbering.ts';
 import { readChanges } from '../../../../src/client/meta/read-changes.ts';
 import { decodeCommand } from '../../../../src/core/namespace/apply.ts';
 import { readHistory } from '../../../../src/core/namespace/history/read.ts';
@@ -14,7 +17,9 @@ import { numberOfKey, TABLE, tableRange } from '../../../../src/core/namespace/k
 import { LEVEL } from '../../../../src/core/namespace/level.ts';
 import { ChangesUpTo, ChangeType } from '../../../../src/gen/ringfs/v1/journal.ts';
 import type { Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
+import { UnknownRequest } from '../../../../src/ports/rpc.ts';
 import { proposeCommand } from '../../../../src/server/meta/propose.ts';
+import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { leaderFixture } from '../../../support/meta/meta-server-fixture.ts';
 import { MountScene, type SceneMount } from '../../../support/meta/mount-scene.ts';
 import { Cluster, USER } from '../../../support/mount/vfs-fixture.ts';
@@ -252,8 +257,10 @@ describe('a watch', () => {
     }));
 
   it('is told that an older leader has no list of changes', async () => {
-    const ask = () => Promise.reject(new FsError('EINVAL', 'EINVAL: unknown request'));
-    const state = { requests: { ask }, deadline: () => undefined } as never;
+    const link = { connection: { call: () => Promise.reject(new UnknownRequest()) } };
+    const components = { leader: { link }, numbers: new Renumbering(), cacheToken: () => undefined };
+    const deadline = () => new Deadline(new VirtualTimers(), 1_000, 'watch');
+    const state = { requests: new MetaRequests(components as never), deadline };
     const request = { ino: ROOT_INO, names: [], cursor: '', upTo: ChangesUpTo.NEXT };
     await assert.rejects(readChanges(state, request, undefined), { code: 'EOPNOTSUPP', message: /upgrade/ });
   });
