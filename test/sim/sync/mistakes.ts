@@ -34,7 +34,7 @@ export const MISTAKES = {
   'follows-links': ['outside', { ...CALM, links: 0.3 }, 12],
   'reads-only-local-patterns': ['ignored', { ...CALM, patterns: 1 }, 4],
   'misses-writes': ['equal', { ...CALM, journal: 1 }, 1],
-  'skips-expired-changes': ['equal', { ...CALM, journal: 1, expiries: 0.4 }, 1],
+  'skips-expired-changes': ['equal', { ...CALM, journal: 1, expiries: 0.4 }, 7],
   'waits-for-moments': ['equal', { ...CALM, journal: 1 }, 1],
 } as const;
 
