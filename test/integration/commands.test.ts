@@ -114,7 +114,13 @@ describe('commands for a running cluster', () => {
       [['--key', aliceKey], /alice was revoked.*alice\.key/s],
     ];
     const empty = mkdtempSync(path.join(local, 'empty-'));
-    const extra: Readonly<Record<string, readonly string[]>> = { mount: ['-f'], 'client resume': ['--all'] };
+    const extra: Readonly<Record<string, readonly string[]>> = {
+      mount: ['-f'],
+      'client resume': ['--all'],
+      'quota set': ['/', '--files', '1'],
+      'quota get': ['/'],
+      'quota remove': ['/'],
+    };
     // A server is refused by its peers, and the other two report the cause among their findings.
     const names = allCommands(program())
       .filter(([name, command]) => hasFlag(command, '--key') && !['server', 'doctor', 'debug'].includes(name))
