@@ -55,6 +55,7 @@ export class RowsRun {
   readonly #scopes: Scopes;
   readonly #verdicts: ForgottenRow[][] = [];
   #kept: Kept[] = [];
+  readonly #quiet: number[] = [];
   #places: number[] = [];
 
   constructor(world: World, options: RowsOptions) {
@@ -90,8 +91,8 @@ export class RowsRun {
     ];
     const { moments } = this;
     if (this.#random.next() < this.#options.history) {
-      this.#makeDirectories();
       moments.retain(ROOT_INO, this.#pick(KEEP_SECONDS));
+      this.#makeDirectories();
       steps.push(
         ...Array.from({ length: 5 }, () => () => moments.tick()),
         () => this.#random.below(4) === 0 && moments.retain(this.#directory(), this.#pick(KEEP_SECONDS)),
@@ -161,7 +162,9 @@ export class RowsRun {
   /** The directory that most commits use can be moved between two others. */
   #makeDirectories(): void {
     const moved = this.#fixture.ino(op.mkdir(ROOT_INO, 'moved'));
-    this.#fixture.ino(op.mkdir(moved, 'below'));
+    const below = this.#fixture.ino(op.mkdir(moved, 'below'));
+    // Few commits pick these files, so their versions outlast moves.
+    for (const name of ['x', 'y', 'z']) this.#quiet.push(this.#fixture.ino(op.mkfile(below, name)));
     const other = this.#fixture.ino(op.mkdir(ROOT_INO, 'other'));
     this.moments.retain(other, this.#pick(KEEP_SECONDS));
     this.#places = [ROOT_INO, other];
@@ -169,6 +172,7 @@ export class RowsRun {
 
   #moveDirectory(): void {
     const [from, to] = this.#places.reverse();
+    if (this.#random.below(2) === 0) this.#fixture.commit([op.setAttr(this.#pick(this.#quiet)!, { gid: 1 })]);
     this.#fixture.commit([op.rename(to!, 'moved', from!, 'moved')]);
   }
 
