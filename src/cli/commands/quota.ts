@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process';
-import { type ErrnoName, FsError } from '../../base/errno.ts';
 import { type QuotaInfo, Quotas, type QuotaTarget } from '../../library/quotas.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes, printJson, table } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
-import { type FileFlags, withFiles } from './files/session.ts';
+import { type Hints, NEEDS_KEY, PATHS, report, withHints } from './files/hints.ts';
+import type { FileFlags } from './files/session.ts';
 
 interface TargetFlags extends FileFlags {
   readonly user?: string;
@@ -17,10 +17,10 @@ interface SetFlags extends TargetFlags {
   readonly force?: boolean;
 }
 
-const HINTS: Partial<Record<ErrnoName, string>> = {
-  ENOENT: 'paths begin at the root of the RingFS tree; see: ringfs ls /',
+const HINTS: Hints = {
+  ENOENT: PATHS,
   ENOTDIR: 'name a directory, or use --user or --group',
-  EACCES: 'this needs the key of the cluster; name its file with --key',
+  EACCES: NEEDS_KEY,
   EDQUOT:
     'choose a higher limit, or remove files first; with --force, nothing can be added until enough is removed',
   ENODATA: 'see: ringfs quota list',
@@ -29,15 +29,7 @@ const HINTS: Partial<Record<ErrnoName, string>> = {
 
 /** Runs `work` with the quotas of the user's cluster. Throws CliError. */
 function withQuotas(flags: FileFlags, work: (quotas: Quotas) => Promise<void>): Promise<void> {
-  return withFiles(flags, async ({ client }) => {
-    try {
-      await work(new Quotas(client.meta));
-    } catch (error) {
-      if (!(error instanceof FsError) || HINTS[error.code] === undefined) throw error;
-      const place = error.path === undefined ? '' : `${error.path}: `;
-      throw new CliError(printable(`${place}${error.reason}`), HINTS[error.code]);
-    }
-  });
+  return withHints(flags, HINTS, ({ client }) => work(new Quotas(client.meta)));
 }
 
 /** getent(1) also knows the names of a directory service. */
@@ -110,7 +102,6 @@ export async function runRemove(path: string | undefined, flags: TargetFlags): P
   const target = targetOf(path, flags);
   await withQuotas(flags, async (quotas) => {
     await quotas.remove(target);
-    if (flags.json === true) printJson({ removed: target });
-    else process.stdout.write('removed the quota\n');
+    report(flags, { removed: target }, 'removed the quota');
   });
 }

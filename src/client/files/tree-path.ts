@@ -1,5 +1,5 @@
-import { concatBytes } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
+import { bytesOfNames } from '../../base/path-bytes.ts';
 import { checkName } from '../../base/posix.ts';
 import { textOf } from './file-info.ts';
 
@@ -19,7 +19,6 @@ export interface TreePath {
 }
 
 const SLASH = 0x2f;
-const SLASH_BYTES = Uint8Array.of(SLASH);
 const encoder = new TextEncoder();
 
 /**
@@ -38,8 +37,7 @@ export function treePath(path: FilePath): TreePath {
 }
 
 /** `/a/b`, without redundant slashes and dots, as a walk tells it. Empty for the root. */
-export const rootedPath = (path: FilePath): Uint8Array =>
-  concatBytes(treePath(path).names.flatMap((name) => [SLASH_BYTES, name]));
+export const rootedPath = (path: FilePath): Uint8Array => bytesOfNames(treePath(path).names);
 
 /** Whether a name is `.` (with count 1) or `..` (with count 2). */
 export function isDots(name: Uint8Array, count: number): boolean {

@@ -1,5 +1,5 @@
-import { concatBytes } from '../../base/bytes.ts';
 import type { Ino } from '../../base/ids.ts';
+import { pathBelow } from '../../base/path-bytes.ts';
 import { apparentBytes } from '../../core/namespace/usage/charge.ts';
 import type { Usage } from '../../gen/ringfs/v1/usage.ts';
 import type { CallOptions } from './call-options.ts';
@@ -45,7 +45,7 @@ interface Top {
   readonly info: FileInfo;
 }
 
-const SLASH = Uint8Array.of(0x2f);
+const SLASH = 0x2f;
 
 /** Yields each directory after what is below it. It walks only if the sums cannot serve. */
 export async function* usagesBelow(
@@ -112,7 +112,7 @@ async function* subdirectories(
       const sum = sums[i];
       // A directory that was removed meanwhile does not count itself.
       if (sum === undefined || sum.directories === 0) continue;
-      yield { path: concatBytes([parent.path, SLASH, rawName]), ino, sum };
+      yield { path: pathBelow(parent.path, rawName), ino, sum };
     }
   }
   return undefined;
@@ -166,4 +166,4 @@ function addTo(parent: Sums, sums: Sums): void {
   parent.directories += sums.directories;
 }
 
-const depthOf = (path: Uint8Array): number => path.reduce((sum, byte) => sum + Number(byte === SLASH[0]), 0);
+const depthOf = (path: Uint8Array): number => path.reduce((sum, byte) => sum + Number(byte === SLASH), 0);

@@ -1,5 +1,5 @@
-import { concatBytes } from '../../base/bytes.ts';
 import { asFsError } from '../../base/errno.ts';
+import { pathBelow } from '../../base/path-bytes.ts';
 import { type FileInfo, textOf } from './file-info.ts';
 
 /** An entry of a directory. */
@@ -19,8 +19,6 @@ export interface WalkedFile extends NamedFile {
 /** The entries of a directory, in parts. */
 export type Listing = AsyncGenerator<readonly NamedFile[], void>;
 type Part = IteratorResult<readonly NamedFile[], void>;
-
-const SLASH = new Uint8Array([0x2f]);
 
 /** One directory of the way from the root to the current entry. */
 class Level {
@@ -74,7 +72,7 @@ class Level {
   }
 
   #pathOf(file: NamedFile): Uint8Array {
-    return concatBytes([this.#path, SLASH, file.rawName]);
+    return pathBelow(this.#path, file.rawName);
   }
 }
 

@@ -19,6 +19,10 @@ export function directoriesOf({ nlink, parent, names }: Named): readonly NamesIn
   return parent === 0 ? (names?.directories ?? []) : [{ ino: parent, count: nlink }];
 }
 
+/** Whether the file has names in directories that its list lacks. */
+export const hasUnlistedNames = (file: Named): boolean =>
+  directoriesOf(file).reduce((sum, { count }) => sum + count, 0) < file.nlink;
+
 /** `names` of a file whose names are in several directories, after it got one in `directory`. */
 export function withName(file: Named, directory: number): Attr['names'] {
   const before = directoriesOf(file).filter(({ count }) => count > 0);

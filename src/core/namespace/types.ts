@@ -86,6 +86,8 @@ export type RowWrite =
   | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
   | { readonly type: 'del'; readonly key: Uint8Array };
 
+export type Row = readonly [key: Uint8Array, value: Uint8Array];
+
 /** The reading half of ports/kv-store.ts, which this layer must not import. */
 export interface RowSource {
   get(key: Uint8Array): Promise<Uint8Array | undefined>;
@@ -95,7 +97,7 @@ export interface RowSource {
     readonly lt: Uint8Array;
     readonly limit?: number;
     readonly reverse?: boolean;
-  }): AsyncIterableIterator<readonly [key: Uint8Array, value: Uint8Array]>;
+  }): AsyncIterableIterator<Row>;
 }
 
 /** The delegations and inode numbers that one command gave to a session. */

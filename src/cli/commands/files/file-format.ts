@@ -1,3 +1,4 @@
+import type { FileChange } from '../../../client/files/changes.ts';
 import { type FileInfo, type FileType, textOf } from '../../../client/files/file-info.ts';
 import { formatBytes } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';
@@ -54,3 +55,7 @@ export const fileJson = (path: string, info: FileInfo): object => {
   const shown = { path, type, size, allocatedBytes, mode: octalMode(mode), uid, gid, links, ino };
   return { ...shown, modified, changed, version, ...(target === undefined ? {} : { target }) };
 };
+
+/** Who made a change, such as `uid 1000, laptop`. Empty if nothing is known. */
+export const authorText = ({ uid, key, client }: Pick<FileChange, 'uid' | 'key' | 'client'>): string =>
+  [uid === undefined ? undefined : `uid ${uid}`, key, client].filter((part) => part !== undefined).join(', ');

@@ -4,7 +4,7 @@ import type { Files } from '../../../client/files/files.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { write } from '../../../text/output.ts';
 import { jsonText, printable, warn } from '../../../text/terminal-text.ts';
-import { timeText } from './file-format.ts';
+import { authorText, timeText } from './file-format.ts';
 import { type FileFlags, pathError, withFiles } from './session.ts';
 
 export interface WatchFlags extends FileFlags {
@@ -95,21 +95,11 @@ function changeJson(change: FileChange): object {
 }
 
 /** Names are masked also in a pipe, because a line feed in one would look like another change. */
-export function changeLine({
-  type,
-  pathText,
-  fromText,
-  fileType,
-  time,
-  client,
-  key,
-  uid,
-}: FileChange): string {
+export function changeLine(change: FileChange): string {
+  const { type, pathText, fromText, fileType, time } = change;
   const end = fileType === 'directory' && pathText !== '/' ? '/' : '';
   const from = fromText === undefined ? '' : `${fromText} ${type === 'exchange' ? '<->' : '->'} `;
-  const who = [uid === undefined ? undefined : `uid ${uid}`, key, client].filter(
-    (part) => part !== undefined,
-  );
-  const by = who.length === 0 ? '' : `  (${who.join(', ')})`;
+  const author = authorText(change);
+  const by = author === '' ? '' : `  (${author})`;
   return printable(`${timeText(time)}  ${type.padEnd(10)}  ${from}${pathText}${end}${by}`);
 }

@@ -2,7 +2,7 @@ import type { DeletedFile, FileVersion } from '../../../client/files/history/ver
 import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered, plainTable, printJson, write } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
-import { fileJson } from '../files/file-format.ts';
+import { authorText, fileJson } from '../files/file-format.ts';
 import { treePathText } from '../files/paths.ts';
 import type { FileFlags } from '../files/session.ts';
 import { quoted, whenText, withHistory } from './session.ts';
@@ -98,13 +98,11 @@ export function historyLines(
   return lines.map((line) => line.trimEnd());
 }
 
-function cellsOf({ event, type, time, info, uid, key, client }: FileVersion): string[] {
-  const who = [uid === undefined ? undefined : `uid ${uid}`, key, client].filter(
-    (part) => part !== undefined,
-  );
+function cellsOf(version: FileVersion): string[] {
+  const { event, type, time, info } = version;
   const entries = event === 'version' ? numbered(info?.size ?? 0, 'entry', 'entries') : '';
   const size = type === 'directory' ? entries : info === undefined ? '' : formatBytes(info.size);
-  return [time === undefined ? '?' : whenText(time), who.join(', ') || '?', size];
+  return [time === undefined ? '?' : whenText(time), authorText(version) || '?', size];
 }
 
 function whatOf({ event, current, snapshots, info }: FileVersion): string {

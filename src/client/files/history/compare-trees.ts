@@ -1,8 +1,9 @@
 import { compareBytes, equalBytes, toBinary } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
+import { pathBelow } from '../../../base/path-bytes.ts';
 import { S_IFDIR } from '../../../base/posix.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
-import { entriesOf, pairedEntries, pathBelow, type TreeEntry } from '../../vfs/restore/entries.ts';
+import { entriesOf, pairedEntries, type TreeEntry } from '../../vfs/restore/entries.ts';
 import { type FileInfo, type FileType, fileTypeOf, infoOf, textOf } from '../file-info.ts';
 import { type Aspect, type Comparing, differingAspects } from './compare-files.ts';
 

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
+import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { fileType } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { CallOptions } from '../call-options.ts';
@@ -11,7 +12,6 @@ import type { HistoryComponents, Visitor } from './components.ts';
 import {
   attrIn,
   attrInPast,
-  bytesOfNames,
   type Names,
   named,
   namesOf,

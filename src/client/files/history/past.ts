@@ -1,7 +1,8 @@
-import { concatBytes, equalBytes } from '../../../base/bytes.ts';
+import { equalBytes } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isBefore } from '../../../base/instant.ts';
+import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { sessionOf } from '../../../core/namespace/history/snapshots.ts';
 import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
@@ -19,8 +20,6 @@ export type When = string | Date;
 
 export type Names = readonly Uint8Array[];
 
-const SLASH = Uint8Array.of(0x2f);
-export const bytesOfNames = (names: Names): Uint8Array => concatBytes(names.flatMap((name) => [SLASH, name]));
 export const textOfNames = (names: Names): string => textOf(bytesOfNames(names)) || '/';
 
 /** Runs `work` with the names of a path. Errors that name no other path name this one. */

@@ -1,8 +1,9 @@
 import { concatBytes, toHex } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
-import { msOfInstant } from '../../../base/instant.ts';
+import { msOfInstant, utcText } from '../../../base/instant.ts';
 import { NAME_BYTES_MAX } from '../../../base/limits.ts';
+import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { momentName } from '../../../core/namespace/history/moments.ts';
 import { STAGING_PREFIX } from '../../../core/namespace/versions/staging-name.ts';
@@ -24,7 +25,6 @@ import type { HistoryComponents } from './components.ts';
 import {
   attrIn,
   attrInPast,
-  bytesOfNames,
   type Names,
   openPast,
   type Past,
@@ -198,9 +198,9 @@ export class Restoring {
   /** `NAME.replaced-TIME`, with a number if that is taken. */
   async #asideName({ parent, name }: RestoreTarget): Promise<Uint8Array> {
     const { present } = this.#c;
-    const time = new Date(present.now().sec * 1000).toISOString().slice(0, 19).replaceAll(':', '.');
+    const time = utcText(present.now()).replaceAll(':', '.');
     for (let count = 1; ; count++) {
-      const suffix = encoder.encode(`.replaced-${time}Z${count === 1 ? '' : `-${count}`}`);
+      const suffix = encoder.encode(`.replaced-${time}${count === 1 ? '' : `-${count}`}`);
       const aside = concatBytes([wholeCharacters(name, NAME_BYTES_MAX - suffix.length), suffix]);
       if ((await present.lookup(parent, aside, this.#signal)) === undefined) return aside;
     }

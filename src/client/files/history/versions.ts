@@ -1,11 +1,12 @@
 import { FsError } from '../../../base/errno.ts';
 import { type Instant, msOfInstant } from '../../../base/instant.ts';
+import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { momentName } from '../../../core/namespace/history/moments.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { Fate, type PathEvent } from '../../../gen/ringfs/v1/versions.ts';
 import { type FileInfo, type FileType, fileTypeOf, infoOf, textOf } from '../file-info.ts';
 import type { HistoryComponents } from './components.ts';
-import { attrInPast, bytesOfNames, type Names, snapshotsOn } from './past.ts';
+import { attrInPast, type Names, snapshotsOn } from './past.ts';
 
 /** A version of a path, or the end of one. */
 export interface FileVersion {

@@ -1,4 +1,4 @@
-import { compareBytes, concatBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
+import { compareBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
 import { asFsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
@@ -23,10 +23,6 @@ export interface Directory {
   readonly tree: ListedTree;
   readonly ino: number;
 }
-
-const SLASH = Uint8Array.of(0x2f);
-
-export const pathBelow = (path: Uint8Array, name: Uint8Array): Uint8Array => concatBytes([path, SLASH, name]);
 
 export async function pageOf(
   { tree, ino }: Directory,

@@ -1,9 +1,10 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { CHUNK_SIZE_BYTES } from '../../../base/limits.ts';
+import { pathBelow } from '../../../base/path-bytes.ts';
 import { isDirectory, S_IFDIR, S_ISGID } from '../../../base/posix.ts';
 import { isStagingName } from '../../../core/namespace/versions/staging-name.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import { pairedEntries, pathBelow, type TreeEntry } from './entries.ts';
+import { pairedEntries, type TreeEntry } from './entries.ts';
 import { SMALL_FILE_EXTENTS_MAX } from './op-queue.ts';
 import { type RestoreComponents, type RestoreOutcome, refuseGaps } from './restore.ts';
 import { PAGE_ENTRIES, type SourceEntry } from './source-tree.ts';

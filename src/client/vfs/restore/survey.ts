@@ -1,7 +1,8 @@
 import { FsError } from '../../../base/errno.ts';
+import { pathBelow } from '../../../base/path-bytes.ts';
 import { S_IFDIR } from '../../../base/posix.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
-import { pathBelow, type TreeEntry } from './entries.ts';
+import type { TreeEntry } from './entries.ts';
 import { SourceTree } from './source-tree.ts';
 
 /** Gaps that are named. All are counted. */

@@ -3,7 +3,7 @@ import { DIRECTORY_WALK_MAX } from '../../../base/limits.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import type { Attr, Retention } from '../../../gen/ringfs/v1/namespace.ts';
 import { inodeKey } from '../keys.ts';
-import { directoriesOf } from '../names.ts';
+import { directoriesOf, hasUnlistedNames } from '../names.ts';
 import { ATTR, GUARD } from '../rows.ts';
 import type { RowSource } from '../types.ts';
 import { guardKey } from './keys.ts';
@@ -69,9 +69,8 @@ export class Horizons {
   async keep(file: Attr, lifetime: Lifetime): Promise<boolean> {
     if (lifetime.died > this.#newest) return true;
     if (lifetime.died < this.#oldest) return false;
-    const directories = directoriesOf(file);
-    if (directories.reduce((sum, { count }) => sum + count, 0) < file.nlink) return true;
-    for (const { ino } of directories) if (await this.#keepIn(ino, lifetime)) return true;
+    if (hasUnlistedNames(file)) return true;
+    for (const { ino } of directoriesOf(file)) if (await this.#keepIn(ino, lifetime)) return true;
     return false;
   }
 

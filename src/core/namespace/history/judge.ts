@@ -2,15 +2,13 @@ import { isDirectory } from '../../../base/posix.ts';
 import type { ForgottenRow } from '../../../gen/ringfs/v1/namespace.ts';
 import { inodeKey, TABLE } from '../keys.ts';
 import { ATTR } from '../rows.ts';
-import type { RowSource } from '../types.ts';
+import type { Row, RowSource } from '../types.ts';
 import { type Horizons, NEVER } from './horizons.ts';
 import { copyKey } from './keys.ts';
 import { type Lifetime, lifetimeOf } from './lifetime.ts';
 import { momentAfter } from './moments.ts';
 import type { Scope, Scopes } from './scopes.ts';
 import type { Thinning } from './thinning.ts';
-
-type Row = readonly [key: Uint8Array, value: Uint8Array];
 
 export interface JudgeComponents {
   readonly source: RowSource;

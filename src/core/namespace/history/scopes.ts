@@ -4,7 +4,7 @@ import { LruMap } from '../../../base/lru-map.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import { TABLE } from '../keys.ts';
-import { directoriesOf } from '../names.ts';
+import { directoriesOf, hasUnlistedNames } from '../names.ts';
 import { findAttrs } from '../read.ts';
 import { GUARD } from '../rows.ts';
 import type { RowSource } from '../types.ts';
@@ -46,11 +46,10 @@ export class Scopes {
     if (attr.nlink === 0) return false;
     if (scope.root === ROOT_INO) return true;
     if (isDirectory(attr)) return await this.#hasDirectory(scope, attr.ino, ifUnknown);
-    const directories = directoriesOf(attr);
-    for (const directory of directories) {
+    for (const directory of directoriesOf(attr)) {
       if (await this.#hasDirectory(scope, directory.ino, ifUnknown)) return true;
     }
-    return ifUnknown && directories.reduce((sum, { count }) => sum + count, 0) < attr.nlink;
+    return ifUnknown && hasUnlistedNames(attr);
   }
 
   /**

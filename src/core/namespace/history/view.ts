@@ -1,10 +1,9 @@
 import { assert } from '../../../base/assert.ts';
 import { compareBytes, concatBytes } from '../../../base/bytes.ts';
-import type { RowSource } from '../types.ts';
+import type { Row, RowSource } from '../types.ts';
 import { copyKey, diedOfCopyKey, liveKeyOf, pastBound } from './keys.ts';
 import { bornOfBytes } from './lifetime.ts';
 
-type Row = readonly [key: Uint8Array, value: Uint8Array];
 type Range = Parameters<RowSource['scan']>[0];
 
 interface WantedCopy extends Pick<Range, 'gte' | 'lt'> {

@@ -2,9 +2,7 @@ import { concatBytes } from '../../../base/bytes.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import { type KeyRange, numberKey, TABLE, tableRange } from '../keys.ts';
 import { CHUNK } from '../rows.ts';
-import type { RowSource } from '../types.ts';
-
-export type Row = readonly [key: Uint8Array, value: Uint8Array];
+import type { Row, RowSource } from '../types.ts';
 
 /** No scan stays open for long: it would keep the store from deleting its old files. */
 const PAGE_ROWS = 128;

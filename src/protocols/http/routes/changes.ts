@@ -1,7 +1,7 @@
 import { offAbort, onAbort } from '../../../base/abort.ts';
-import { concatBytes } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { DIRECTORY_WALK_MAX } from '../../../base/limits.ts';
+import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { Changes, type FileChange } from '../../../client/files/changes.ts';
 import { find } from '../../../client/files/resolve.ts';
 import { splitNames } from '../../../client/files/tree-path.ts';
@@ -14,7 +14,6 @@ import { json, numberOf } from '../replies.ts';
 
 /** Each page waits up to 3 s at the leader. Proxies commonly wait 30 s or more for an answer. */
 const PAGES_MAX = 8;
-const SLASH = Uint8Array.of(0x2f);
 
 /**
  * GET /v1/changes/PATH: the changes at and below a directory after the cursor `since`. It waits for
@@ -27,7 +26,7 @@ export async function listChanges(context: GatewayContext, request: HttpRequest)
   let since = request.query['since'];
   if (since === '') throw new GatewayError('BAD_REQUEST', 'since must be a cursor');
   if (since === undefined) await find(tree, { names, directory: true }, { followLast: true }, request.signal);
-  const path = concatBytes(names.flatMap((name) => [SLASH, name]));
+  const path = bytesOfNames(names);
   const isNear = (other: Uint8Array | undefined): boolean =>
     other !== undefined && splitNames(other).length - names.length <= depth;
   using wait = linked(request.signal, stopping);

@@ -1,7 +1,7 @@
 import { compareBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
 import { msOfInstant } from '../../../base/instant.ts';
+import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { textOf } from '../../../client/files/file-info.ts';
-import { bytesOfNames } from '../../../client/files/history/past.ts';
 import type { Restored } from '../../../client/files/history/restoring.ts';
 import type { FileVersion } from '../../../client/files/history/versions.ts';
 import { splitNames } from '../../../client/files/tree-path.ts';

@@ -1,5 +1,6 @@
 import { makeZip } from 'client-zip';
 import { concatBytes } from '../../../base/bytes.ts';
+import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { type FileInfo, nameTest } from '../../../client/files/file-info.ts';
 import { Files } from '../../../client/files/files.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
@@ -32,9 +33,6 @@ function streamed(
   return { status: 200, headers: { ...common, ...headers }, body: stream };
 }
 
-const pathOf = (names: readonly Uint8Array[]): Uint8Array =>
-  concatBytes(names.flatMap((name) => [SLASH, name]));
-
 /**
  * GET /v1/search/PATH?name=TEXT: entries below a directory whose names contain a text, as lines of
  * JSON. They are sent as soon as they are found.
@@ -47,7 +45,7 @@ export async function searchTree(context: GatewayContext, request: HttpRequest):
   const { names } = parsePath(request.rest);
   const { tree } = context;
   await find(tree, { names, directory: true }, { followLast: true }, signal);
-  const files = new Files(tree, context.caller).walk(pathOf(names), {
+  const files = new Files(tree, context.caller).walk(bytesOfNames(names), {
     signal,
     directoriesAhead: DIRECTORIES_AHEAD,
   });
@@ -91,7 +89,7 @@ export async function archiveTree(context: GatewayContext, request: HttpRequest)
     'content-disposition': disposition(concatBytes(title)),
   };
   const files = new Files(tree, caller);
-  const members = archived(files, pathOf(names), asked.length === 0 ? [[]] : asked, signal);
+  const members = archived(files, bytesOfNames(names), asked.length === 0 ? [[]] : asked, signal);
   return streamed(context, headers, makeZip(members));
 }
 
@@ -112,7 +110,7 @@ async function* archived(
     return [{ name, lastModified, size: info.size, input: files.read(path, { signal }) }];
   };
   for (const names of asked) {
-    const path = concatBytes([root, pathOf(names)]);
+    const path = concatBytes([root, bytesOfNames(names)]);
     const info = await files.stat(path, { signal, followLinks: names.length === 0 });
     if (names.length > 0) yield* members(path, info);
     if (info.type !== 'directory') continue;

@@ -1,10 +1,10 @@
 import { FsError } from '../../../base/errno.ts';
-import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
-import { readCluster } from '../../../core/namespace/read.ts';
+import { LEVEL } from '../../../core/namespace/level.ts';
 import { hasLimits, subjectOf } from '../../../core/namespace/usage/quotas.ts';
 import { readUsageState } from '../../../core/namespace/usage/read.ts';
 import { isAllCounted } from '../../../core/namespace/usage/tables.ts';
 import { type ChangeQuota, type Quota, QuotaKind, type QuotaStatus } from '../../../gen/ringfs/v1/usage.ts';
+import { checkLevel } from '../check-level.ts';
 import type { SessionContext } from '../context.ts';
 import { proposeOrFail } from '../propose.ts';
 import { DIMENSIONS, usedOf } from '../usage/account.ts';
@@ -19,9 +19,7 @@ const KIND_NAMES: Readonly<Record<number, string>> = {
 export async function checkCounted({ replica }: SessionContext): Promise<void> {
   await replica.readBarrier();
   if (isAllCounted(await readUsageState(replica.state))) return;
-  if (levelOf(await readCluster(replica.state)) < LEVEL.history) {
-    throw new FsError('EOPNOTSUPP', 'quotas need cluster level 3; run: ringfs cluster upgrade');
-  }
+  await checkLevel(replica.state, LEVEL.history, 'quotas need');
   throw new FsError('EBUSY', 'the cluster is still counting its files after the upgrade');
 }
 

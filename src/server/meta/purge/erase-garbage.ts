@@ -1,12 +1,12 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
-import { FsError } from '../../../base/errno.ts';
 import { blockKey } from '../../../core/namespace/keys.ts';
-import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
-import { listOrphans, readCluster } from '../../../core/namespace/read.ts';
+import { LEVEL } from '../../../core/namespace/level.ts';
+import { listOrphans } from '../../../core/namespace/read.ts';
 import { BLOCK } from '../../../core/namespace/rows.ts';
 import type { ErasedGarbage } from '../../../gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
 import type { BlockCopy } from '../../../gen/ringfs/v1/namespace.ts';
+import { checkLevel } from '../check-level.ts';
 import type { GarbageCollector } from '../leader/garbage-collector.ts';
 import type { RepackerComponents } from '../leader/repacker.ts';
 import type { Sweeper } from '../snapshots/sweeper.ts';
@@ -35,9 +35,7 @@ const ORPHANS_MAX = 500_000;
 export async function eraseGarbage(c: EraseComponents): Promise<ErasedGarbage> {
   const { replica, sweeper, garbage } = c;
   await replica.readBarrier();
-  if (levelOf(await readCluster(replica.state)) < LEVEL.history) {
-    throw new FsError('EOPNOTSUPP', `it needs cluster level ${LEVEL.history}; run: ringfs cluster upgrade`);
-  }
+  await checkLevel(replica.state, LEVEL.history, 'it needs');
   const orphans = (await listOrphans(replica.state, 0, ORPHANS_MAX)).map(({ ino }) => ino);
   const openFiles = await untilReaped(replica.state, c, orphans);
   sweeper.deleted();

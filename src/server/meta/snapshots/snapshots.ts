@@ -3,12 +3,12 @@ import { FsError } from '../../../base/errno.ts';
 import { readSnapshot } from '../../../core/namespace/history/read.ts';
 import { Scopes } from '../../../core/namespace/history/scopes.ts';
 import { nameProblem } from '../../../core/namespace/history/snapshots.ts';
-import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
-import { readCluster } from '../../../core/namespace/read.ts';
+import { LEVEL } from '../../../core/namespace/level.ts';
 import type { BlockNodeState, TakeSnapshot } from '../../../gen/ringfs/v1/meta.ts';
 import type { Command, DeleteSnapshot, Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
+import { checkLevel } from '../check-level.ts';
 import { directoryAt } from '../directory-at.ts';
 import { Pruner } from '../journal/pruner.ts';
 import { Watches } from '../journal/watches.ts';
@@ -179,8 +179,7 @@ export class Snapshots {
   async #checkLevel(level: number = LEVEL.epochs, needs = 'snapshots need'): Promise<void> {
     const { replica } = this.#c;
     await replica.readBarrier();
-    if (levelOf(await readCluster(replica.state)) >= level) return;
-    throw new FsError('EOPNOTSUPP', `${needs} cluster level ${level}; run: ringfs cluster upgrade`);
+    await checkLevel(replica.state, level, needs);
   }
 
   /** Returns the value of the outcome. */

@@ -5,6 +5,7 @@ import { momentAfter } from '../../../core/namespace/history/moments.ts';
 import type { Scope, Scopes } from '../../../core/namespace/history/scopes.ts';
 import { Thinning } from '../../../core/namespace/history/thinning.ts';
 import { type KeyRange, tableRange } from '../../../core/namespace/keys.ts';
+import type { Row } from '../../../core/namespace/types.ts';
 import type { HistoryRow } from '../../../gen/ringfs/v1/rows.ts';
 import {
   PAST_ROW_BYTES,
@@ -26,8 +27,6 @@ export interface SweeperComponents extends ChoreComponents {
   readonly scopes: Scopes;
   readonly ticker: Ticker;
 }
-
-type Row = readonly [key: Uint8Array, value: Uint8Array];
 
 /** What a pass has left. Another one finds nothing, unless `rows` or `limits` have changed. */
 interface Left {
