@@ -40,8 +40,10 @@ export class Mirror {
       check(known === undefined && hasParent, path);
       this.#put(path, [['', { ...fresh, unlisted: withEntries }]]);
     } else if (type === ChangeType.REMOVE) {
-      const removed = this.#take(path);
-      check(known?.ino === ino && (withEntries || removed.length === 1), path);
+      // The check comes first, because the entry itself may be the mark of an unlisted one.
+      const entries = [...this.#known.keys()].filter((other) => isWithin(other, path));
+      check(known?.ino === ino && (withEntries || entries.length === 1), path);
+      this.#take(path);
     } else if (type === ChangeType.RENAME || type === ChangeType.EXCHANGE) {
       check(this.#known.get(from)?.ino === ino, from);
       check(hasParent && (type === ChangeType.RENAME || known !== undefined), path);

@@ -15,6 +15,12 @@ import { WATCH } from './simulator.ts';
 
 const SEEDS = 3;
 const SEARCHED_SEEDS = 10;
+/** Seeds that show a fault which the product or a check has had. */
+const FOUND = [
+  748432032, // A link that its own commit removed stood for the content of the file.
+  1566806760, // The check refused to remove what an exchange had brought out of an unlisted directory.
+  3978882898, // The same, after a second exchange.
+];
 
 const run = (seed: number, options: Options = {}) => WATCH.run(seed, { ...WATCH.defaults, ...options }, {});
 
@@ -143,6 +149,10 @@ describe('watchers in a simulation', () => {
       addCounts(total, counts);
     }
     for (const [name, count] of Object.entries(total)) assert.ok(count > 0, `${name}: ${count}`);
+  });
+
+  it('pass with the seeds that have found a fault', async () => {
+    for (const seed of FOUND) assert.equal((await run(seed)).violation?.message, undefined, `seed ${seed}`);
   });
 
   for (const [name, check, plant, likely] of MISTAKES) {

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
+import { EMPTY_BYTES, equalBytes, toBinary } from '../../../base/bytes.ts';
 import { EventKind, type JournalEvent } from '../../../gen/ringfs/v1/journal.ts';
 import type { Dentry, EntryEdit } from '../../../gen/ringfs/v1/namespace.ts';
 
@@ -55,6 +55,30 @@ export function entryEvents(edits: readonly EntryEdit[], uid: number | undefined
     else if (before !== undefined) add(EventKind.REMOVE, edit, before);
   }
   return events;
+}
+
+/** The ADD events whose name a later event removes or replaces. A name is followed through moves. */
+export function undoneAdds(events: readonly JournalEvent[]): ReadonlySet<JournalEvent> | undefined {
+  const takesName = ({ kind, replaced }: JournalEvent): boolean =>
+    kind === EventKind.REMOVE || replaced !== 0;
+  const first = events.findIndex(({ kind }) => kind === EventKind.ADD);
+  if (first < 0 || events.findLastIndex(takesName) <= first) return undefined;
+  const undone = new Set<JournalEvent>();
+  const adds = new Map<string, JournalEvent | undefined>();
+  for (const event of events) {
+    const [to, from] = [
+      `${event.parent}/${toBinary(event.name)}`,
+      `${event.fromParent}/${toBinary(event.fromName)}`,
+    ];
+    const old = adds.get(to);
+    adds.set(to, event.kind === EventKind.ADD ? event : adds.get(from));
+    if (event.kind === EventKind.EXCHANGE) adds.set(from, old);
+    else {
+      adds.delete(from);
+      if (old !== undefined) undone.add(old);
+    }
+  }
+  return undone;
 }
 
 const isSameName = (a: EntryEdit, b: EntryEdit): boolean =>

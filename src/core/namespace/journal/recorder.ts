@@ -9,7 +9,7 @@ import { directoriesOf } from '../names.ts';
 import { hasSubject } from '../operations.ts';
 import { ATTR, JOURNAL } from '../rows.ts';
 import type { ChangedInode, ChangeSet, Rows } from '../types.ts';
-import { entryEvents, newEvent } from './entry-events.ts';
+import { entryEvents, newEvent, undoneAdds } from './entry-events.ts';
 import { journalKey } from './keys.ts';
 import { addToJournal, isJournaling } from './totals.ts';
 
@@ -46,11 +46,15 @@ export class Recorder {
     const byIno = inodes.length > FEW_INODES ? new Map(inodes.map((i) => [i.attr.ino, i])) : undefined;
     const changed = (ino: number): ChangedInode | undefined =>
       byIno === undefined ? inodes.find(({ attr }) => attr.ino === ino) : byIno.get(ino);
-    for (const event of entryEvents(edits.entries, uid)) {
+    const events = entryEvents(edits.entries, uid);
+    const undone = undoneAdds(events);
+    for (const event of events) {
       this.#events.push(event);
       const attr = event.kind === EventKind.ADD ? changed(event.ino)?.attr : undefined;
       // The event of the only name of an inode stands for its content too.
-      if (attr !== undefined && (attr.nlink === 1 || isDirectory(attr))) this.#note(attr.ino, true);
+      if (attr !== undefined && (isDirectory(attr) || (attr.nlink === 1 && undone?.has(event) !== true))) {
+        this.#note(attr.ino, true);
+      }
     }
     ops.forEach(({ body }, at) => {
       const inode = hasSubject(body, 'inode') ? changed(ok.results[at]!.ino) : undefined;

@@ -79,6 +79,32 @@ describe('the journal', () => {
       assert.ok(one! < 100 && many! < 50 * names.length, `${one} and ${many} bytes`);
     }));
 
+  it('lets a link stand for the content only if it is the name that the commit leaves', () =>
+    withHistory(async (scene, { meta, files }) => {
+      const { exchange } = op.RENAME_FLAGS;
+      const cases: readonly (readonly [afterLink: Op[], isTold: boolean])[] = [
+        [[op.unlink(ROOT_INO, 'new')], true],
+        [[op.rename(ROOT_INO, 'other', ROOT_INO, 'new')], true],
+        [[op.rename(ROOT_INO, 'new', ROOT_INO, 'moved'), op.unlink(ROOT_INO, 'moved')], true],
+        [[op.rename(ROOT_INO, 'other', ROOT_INO, 'new', exchange), op.unlink(ROOT_INO, 'other')], true],
+        [[op.rename(ROOT_INO, 'old', ROOT_INO, 'moved'), op.unlink(ROOT_INO, 'new')], true],
+        [[op.unlink(ROOT_INO, 'old')], false],
+        [[op.rename(ROOT_INO, 'other', ROOT_INO, 'new', exchange), op.unlink(ROOT_INO, 'old')], false],
+      ];
+      for (const [at, [afterLink, isTold]] of cases.entries()) {
+        const { results } = await meta.commit([op.mkfile(ROOT_INO, 'old'), op.mkfile(ROOT_INO, 'other')]);
+        const { ino } = results[0]!;
+        await scene.cluster.timers.sleep(1_500);
+        const cursor = await files.changes.cursor();
+        await meta.commit([op.link(ino, ROOT_INO, 'new'), ...afterLink]);
+        await meta.commit([op.append(ino, [op.inline(0, 'x')])]);
+        assert.equal((await since(files, '/', cursor)).at(-1)?.type === 'modify', isTold, `case ${at}`);
+        for (const name of ['old', 'new', 'moved', 'other']) {
+          if (await files.exists(`/${name}`)) await files.remove(`/${name}`);
+        }
+      }
+    }));
+
   it('names the user and the client, also of a mount that has worked ahead and has ended', () =>
     withHistory(async (scene, admin) => {
       const mount = await scene.mount('laptop');
