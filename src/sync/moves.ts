@@ -1,4 +1,5 @@
 import {
+  type ExaminedEntry,
   type LocalTree,
   localUnchanged,
   type RemoteTree,
@@ -71,6 +72,37 @@ export function findMoves(local: LocalTree, remote: RemoteTree, synced: SyncedTr
   }
   return moves.filter((move) => isPossible(move, local, remote));
 }
+
+/**
+ * Rows that a crash may have left behind after a rename. The index then has a row for both names.
+ * If a user gives the file its old name back, each side seems to have deleted one of the two, and
+ * the file would go on both. Without the row of its local name, the file counts as new.
+ */
+export function rowsOfTornMoves(local: LocalTree, remote: RemoteTree, synced: SyncedTree): string[] {
+  const onlyHere: [string, ExaminedEntry, SyncedEntry][] = [];
+  const onlyThere = new Map<string, SyncedEntry[]>();
+  for (const [path, row] of synced) {
+    if (row.type === 'directory' || (row.type === 'file' && row.size === 0)) continue;
+    const [here, there] = [local.get(path), remote.get(path)];
+    const isHere = here !== undefined && localUnchanged(here, row);
+    if (isHere === (there !== undefined && remoteUnchanged(there, row))) continue;
+    if (isHere) onlyHere.push([path, here, row]);
+    else if (onlyThere.get(markOf(row, row.local))?.push(row) === undefined)
+      onlyThere.set(markOf(row, row.local), [row]);
+  }
+  // A copy that has stayed in its place has the stamp of its own row, and an inode of its own.
+  return onlyHere.flatMap(([path, here, row]) => {
+    const mayBeSame = (other: SyncedEntry): boolean =>
+      here.stamp !== row.local.stamp ||
+      here.stamp === other.local.stamp ||
+      row.remote.version === other.remote.version;
+    return onlyThere.get(markOf(row, here))?.some(mayBeSame) ? [path] : [];
+  });
+}
+
+/** What a rename keeps of a local file or link. */
+const markOf = ({ type, hash, target }: SyncedEntry, { mtimeMs }: { readonly mtimeMs: number }): string =>
+  `${type} ${mtimeMs} ${hash ?? target}`;
 
 /** A move that is not possible becomes a removal and a transfer. */
 function isPossible({ side, from, to }: Move, local: LocalTree, remote: RemoteTree): boolean {

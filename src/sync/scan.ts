@@ -15,7 +15,7 @@ import { isGitDirectory, isGitTemporary } from './git.ts';
 import { BadIgnoreFile, isIgnoreFile, type Patterns, patternsIn } from './ignore-file.ts';
 import { IgnoreRules } from './ignore-rules.ts';
 import { LISTINGS_MAX } from './limits.ts';
-import { filesToHash } from './moves.ts';
+import { filesToHash, rowsOfTornMoves } from './moves.ts';
 import { hashOf } from './pieces.ts';
 import { listRemote } from './remote-listing.ts';
 import type { Scan, ScanSources } from './scan-types.ts';
@@ -94,6 +94,10 @@ class Scanner {
     }
     const { synced, voidRows } = this.#rows();
     await this.#hash(synced);
+    for (const path of rowsOfTornMoves(this.#local, this.#remote, synced)) {
+      synced.delete(path);
+      voidRows.push(path);
+    }
     return {
       local: this.#local,
       remote: this.#remote,

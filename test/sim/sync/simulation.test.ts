@@ -7,9 +7,10 @@ import { runSync } from './simulation.ts';
 
 const SEEDS = 40;
 /** Seeds that show a fault which the product or a check has had. */
-const FOUND: readonly number[] = [
-  10309109, // A conflict copy took the name of one that a user had deleted.
-  1482650652, // A new file under the old name of a renamed one replaced it.
+const FOUND: readonly (readonly [seed: number, journal: number])[] = [
+  [10309109, 0], // A conflict copy took the name of one that a user had deleted.
+  [1482650652, 0], // A new file under the old name of a renamed one replaced it.
+  [3661758862, DEFAULTS.journal], // A crash left rows of both names, and a user undid the rename.
 ];
 
 describe('folders that are synced with a simulated cluster', () => {
@@ -35,8 +36,8 @@ describe('folders that are synced with a simulated cluster', () => {
   });
 
   it('pass with the seeds that have found a fault', async () => {
-    for (const seed of FOUND) {
-      assert.equal((await runSync(seed, { ...DEFAULTS, journal: 0 })).violation, undefined, `seed ${seed}`);
+    for (const [seed, journal] of FOUND) {
+      assert.equal((await runSync(seed, { ...DEFAULTS, journal })).violation, undefined, `seed ${seed}`);
     }
   });
 

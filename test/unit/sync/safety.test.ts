@@ -141,6 +141,49 @@ describe('a failure in a synced folder', () => {
   });
 });
 
+describe('a crash that leaves the rows of both names of a renamed entry', () => {
+  const renames = {
+    here: async ({ folder }: Laptop, from: string, to: string) => folder.move(from, to),
+    there: ({ files }: Laptop, from: string, to: string) => files.rename(`/shared/${from}`, `/shared/${to}`),
+  };
+  const pairs = Object.values(renames).flatMap((first) =>
+    Object.values(renames).map((back) => [first, back] as const),
+  );
+
+  for (const kind of ['file', 'link']) {
+    it(`loses no ${kind} that gets its old name back, on whichever side`, async () => {
+      for (const [at, [rename, renameBack]] of pairs.entries()) {
+        for (const reusesName of [false, true]) {
+          const [a] = await laptops();
+          if (kind === 'file') a.folder.write('old/entry', 'precious');
+          else a.folder.link('precious', 'old/entry');
+          await a.run();
+          const rows = [...a.index.entries];
+          await rename(a, 'old', 'new');
+          await a.run();
+          for (const [path, row] of rows) a.index.set(path, row);
+          await renameBack(a, 'new', 'old');
+          if (reusesName && renameBack === renames.here) a.folder.write('new/entry', 'other');
+          await a.sync({ deleteMany: true }).run();
+          assert.match(Object.values(a.folder.tree()).join(), /precious/, `pair ${at}, ${reusesName}`);
+          assert.deepEqual(await a.run(), []);
+        }
+      }
+    });
+  }
+
+  it('is not taken for granted if each side deletes one of two equal files', async () => {
+    const [a] = await laptops();
+    a.folder.write('one', 'equal');
+    a.folder.write('two', 'equal');
+    a.folder.nodes.get('two')!.mtimeMs = a.folder.nodes.get('one')!.mtimeMs;
+    await a.run();
+    a.folder.delete('one');
+    await a.files.remove('/shared/two');
+    assert.deepEqual(await a.run(), ['remove-local two', 'remove-remote one']);
+  });
+});
+
 describe('a synced folder', () => {
   it('gives the trash what it replaces or removes, unless the new content begins with it', async () => {
     const [a] = await laptops();
