@@ -8,24 +8,31 @@ import { AnsweredChanges } from './answered-changes.ts';
 import type { SimWorld } from './world.ts';
 
 const [OWN, OTHER] = [1, 2];
-const [FILE, TWIN] = [10, 11];
+const [FILE, TWIN, DIRECTORY] = [10, 11, 12];
 const [ANSWERED_SEC, OTHER_SEC] = [5, 6];
 
-type Kind = 'makeNode' | 'appendExtents' | 'writeExtents' | 'unlink';
+type Kind = 'makeNode' | 'appendExtents' | 'writeExtents' | 'unlink' | 'setAttr';
 type Commit = readonly [session: number, kind: Kind, ino: number];
 
 const opsOf = (kind: Kind): Op[] => [{ body: { $case: kind, value: { extents: [] } } } as unknown as Op];
 
 /** All files have the same time of birth. */
 function touchedBy(kind: Kind, ino: number): TouchedInode[] {
-  const attr = { ino, mode: S_IFREG, btimeSec: 1, btimeNsec: 0, ctimeSec: ANSWERED_SEC, ctimeNsec: 0 };
+  const attr = {
+    ino,
+    mode: S_IFREG,
+    btimeSec: ino === DIRECTORY ? 2 : 1,
+    btimeNsec: 0,
+    ctimeSec: ANSWERED_SEC,
+    ctimeNsec: 0,
+  };
   const touched = {
     attr: { ...attr, dataVersion: kind === 'unlink' ? 1 : 2 },
     previousVersion: kind === 'makeNode' ? 0 : 1,
     previousDataVersion: 1,
     removed: kind === 'unlink',
   };
-  return [touched as TouchedInode];
+  return [touched as TouchedInode, ...(kind === 'makeNode' ? touchedBy('setAttr', DIRECTORY) : [])];
 }
 
 /** The checks that fail if OWN has answered a change of FILE, and the cluster applies `commits`. */
@@ -68,5 +75,21 @@ test('an append is repeated only into a file that was deleted and made again, an
     [first, deleted, made, second, second],
   ] satisfies Commit[][]) {
     assert.deepEqual(verdict('appendExtents', ...commits), ['replayed-twice'], JSON.stringify(commits));
+  }
+});
+
+test('a file that its own client has removed is made again only if the directory cannot tell', () => {
+  const made: Commit = [OWN, 'makeNode', FILE];
+  const removed: Commit = [OWN, 'unlink', FILE];
+  const changed: Commit = [OTHER, 'setAttr', DIRECTORY];
+  const again: Commit = [OWN, 'makeNode', TWIN];
+  assert.deepEqual(verdict('makeNode', made, removed, changed, again), []);
+  for (const commits of [
+    [made, removed, again],
+    [made, changed, again],
+    [changed, made, removed, again],
+    [made, removed, changed, again, changed, again],
+  ] satisfies Commit[][]) {
+    assert.deepEqual(verdict('makeNode', ...commits), ['replayed-twice'], JSON.stringify(commits));
   }
 });

@@ -116,11 +116,22 @@ export class AnsweredChanges {
       const mayRepeat =
         kindsOf(ops) === 'appendExtents'
           ? this.#isMadeAgain(client, touched?.[0]?.attr, earlier.at)
-          : this.#isTouchedByOthers(change, inodes.slice(0, 1));
+          : this.#isTouchedByOthers(change, inodes.slice(0, 1)) || this.#hasLeftNoTrace(change);
       if (!mayRepeat) this.#world.fail(new Violation('replayed-twice', key));
     }
     change.applied.push({ at, inodes, names });
     return change;
+  }
+
+  /** Whether the client has removed its new inode itself, and others have changed the directory. */
+  #hasLeftNoTrace(change: AheadChange): boolean {
+    if (kindsOf(change.ops) !== 'makeNode') return false;
+    const [made = '', ...directories] = change.inodes;
+    const touches = this.#touches.get(made) ?? [];
+    const isGone = touches.every(({ ino }) => touches.some((each) => each.removed && each.ino === ino));
+    const isChangedSince = (directory: string): boolean =>
+      this.#touchesByOthers(change, directory).some(({ at }) => at > change.applied.at(-1)!.at);
+    return isGone && directories.some(isChangedSince);
   }
 
   /** Whether `client` has made this file anew, after another client had deleted it. */
