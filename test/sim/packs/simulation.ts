@@ -180,6 +180,7 @@ class PacksRun {
 async function runPacks(world: World, options: PacksOptions): Promise<RunResult> {
   const run = new PacksRun(world, options);
   const { timers, members } = run.cluster;
+  timers.skipTurns();
   try {
     await timers.resolve(run.run());
   } catch (cause) {

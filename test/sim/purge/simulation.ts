@@ -271,6 +271,7 @@ async function expectContent(vfs: Vfs, { ino, content }: File, where: string): P
 async function runPurge(world: World, options: PurgeOptions): Promise<RunResult> {
   const run = new PurgeRun(world, options);
   const { timers, members } = run.cluster;
+  timers.skipTurns();
   try {
     await timers.resolve(run.run());
   } catch (cause) {

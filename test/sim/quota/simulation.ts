@@ -192,6 +192,7 @@ class QuotaRun {
 async function runQuota(world: World, options: QuotaOptions): Promise<RunResult> {
   const run = new QuotaRun(world, options);
   const { timers } = run.scene.cluster;
+  timers.skipTurns();
   try {
     await timers.resolve(run.run());
   } catch (cause) {

@@ -1,6 +1,9 @@
 import type { Instant, TimerHandle, Timers } from '../../../src/ports/clock.ts';
 import { sleepBy } from './timer-sleep.ts';
 
+/** Real timers and signals are served after so many callbacks. */
+const CALLBACKS_PER_TURN = 1_000;
+
 interface Pending {
   readonly at: number;
   readonly order: number;
@@ -15,6 +18,7 @@ export class VirtualTimers implements Timers {
   #now = 0;
   #order = 0;
   readonly #pending = new Set<Pending>();
+  #settle = settle;
 
   nowMs(): number {
     return this.#now;
@@ -35,6 +39,15 @@ export class VirtualTimers implements Timers {
     return sleepBy(this, delayMs, signal);
   }
 
+  /**
+   * For a run that waits only for these timers, and never for I/O or an immediate. A turn of the
+   * event loop costs more than most callbacks, so most are left out.
+   */
+  skipTurns(): void {
+    let calls = 0;
+    this.#settle = () => (++calls % CALLBACKS_PER_TURN === 0 ? settle() : drainMicrotasks());
+  }
+
   /** Number of waiting timers. */
   get waiting(): number {
     return this.#pending.size;
@@ -43,14 +56,14 @@ export class VirtualTimers implements Timers {
   /** Lets `ms` pass. */
   async advance(ms: number): Promise<void> {
     const end = this.#now + ms;
-    await settle();
+    await this.#settle();
     for (;;) {
       const next = this.#earliest(end);
       if (next === undefined) break;
       this.#pending.delete(next);
       this.#now = Math.max(this.#now, next.at);
       next.callback();
-      await settle();
+      await this.#settle();
     }
     this.#now = end;
   }
@@ -58,14 +71,14 @@ export class VirtualTimers implements Timers {
   /** Lets time pass until `condition` holds. Throws after `limitMs`. */
   async until(condition: () => boolean, limitMs: number, what: string): Promise<void> {
     const end = this.#now + limitMs;
-    await settle();
+    await this.#settle();
     while (!condition()) {
       const next = this.#earliest(end);
       if (next === undefined) throw new Error(`not within ${limitMs} ms: ${what}`);
       this.#pending.delete(next);
       this.#now = Math.max(this.#now, next.at);
       next.callback();
-      await settle();
+      await this.#settle();
     }
   }
 
@@ -99,3 +112,7 @@ export class VirtualTimers implements Timers {
 export async function settle(): Promise<void> {
   for (let i = 0; i < 2; i++) await new Promise<void>((resolve) => setImmediate(resolve));
 }
+
+/** A tick that a microtask asks for runs when no microtask is left. */
+const drainMicrotasks = (): Promise<void> =>
+  new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
