@@ -105,7 +105,7 @@ export class KernelNames {
 
   #close(directory: number): void {
     for (const closed of this.#given.close(directory)) {
-      this.#refuse(closed, NAMES_REFUSED_AFTER_WAIT);
+      this.#refuse(closed, NAMES_REFUSED_AFTER_RECALL);
       this.#drop?.(closed);
     }
   }
@@ -114,9 +114,16 @@ export class KernelNames {
     this.#refusals.set(directory, Math.max(lookups, this.#refusals.peek(directory) ?? 0));
   }
 
+  /** A program has to wait until the names of the directory have expired. Undefined: it has not. */
+  #reopened(directory: number): Promise<unknown> | undefined {
+    const reopened = this.#given.reopened(directory);
+    if (reopened !== undefined) this.#refuse(directory, NAMES_REFUSED_AFTER_WAIT);
+    return reopened;
+  }
+
   /** Resolves when a GETATTR of `thread` may be answered. Undefined: at once. */
   passage(ino: number, thread: number): Promise<unknown> | undefined {
-    const reopened = this.#given.reopened(ino);
+    const reopened = this.#reopened(ino);
     const changes = this.#changes.get(ino);
     if (changes === undefined) return reopened;
     // A thread that asks again has applied its own change.
@@ -176,7 +183,7 @@ export class KernelNames {
     this.#given.join(from, to);
     if (move.isRecalled) this.#close(from);
     for (;;) {
-      const reopened = this.#given.reopened(from) ?? this.#given.reopened(to);
+      const reopened = this.#reopened(from) ?? this.#reopened(to);
       if (reopened === undefined) return result;
       await reopened;
     }

@@ -66,7 +66,7 @@ export const NAME_SWEEP_MS = 20;
 export const NAME_POLL_MS = 2;
 /** Lookups in a directory that get no validity after a recall. The next recall may come soon. */
 export const NAMES_REFUSED_AFTER_RECALL = 64;
-/** The same if the recall has met names. So many lookups take as long as the wait for these. */
+/** The same if a program has waited at the gate. So many lookups take as long as that wait. */
 export const NAMES_REFUSED_AFTER_WAIT = 2048;
 /** Directories for which such a count is kept. */
 export const NAME_DIRECTORIES_MAX = 4096;

@@ -2,6 +2,7 @@ import { EMPTY_BYTES, toBinary } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { BlockId, Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
+import { S_IFDIR } from '../../base/posix.ts';
 import { countsByBlock } from '../../core/namespace/read-reclaim.ts';
 import type { MetaRequest, StatFsReply } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr, Chunk } from '../../gen/ringfs/v1/namespace.ts';
@@ -31,6 +32,9 @@ export interface MetaReadsComponents {
 
 /** A listing that no program has asked for. It recalls no delegated files. */
 const WHOLE_PAGE = { limit: READDIR_ENTRIES_MAX, withAttrs: true, sparesFiles: true } as const;
+
+/** So many missing attributes of a small listing are read one by one. */
+const FEW_ATTRS_MAX = 3;
 
 /**
  * Reads the namespace: from the leased cache if possible, and otherwise from the leader. The
@@ -98,6 +102,9 @@ export class MetaReads {
     const directory = cache.attr(parent);
     const entry = cache.entry(parent, name);
     if (entry && cache.entriesSince(entry.ino) !== undefined) return this.#loadAttr(entry.ino as Ino, signal);
+    // A listing would leave out a subdirectory in which another client is busy.
+    const isOneOfFew = entry?.type === S_IFDIR && cache.lacksFewAttrs(parent, FEW_ATTRS_MAX);
+    if (isOneOfFew) return this.#loadAttr(entry.ino as Ino, signal);
     // A page first waits for the pending changes. That pays only where turns recall the attributes.
     const isShared = entry && writeBehind?.mayKeepNames(parent) !== true;
     const next = isShared ? this.#walk.missed(parent, name) : undefined;

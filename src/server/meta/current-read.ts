@@ -48,7 +48,7 @@ export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T
       if (outcome.length === 0) continue;
       const isEnough = request.needsRecall !== true && looks++ < LOOKS_PER_READ_MAX;
       const roots = outcome.map(({ root }) => root);
-      const turn = isEnough ? lead.turns.take(ctx.session.id, roots) : undefined;
+      const turn = isEnough ? lead.turns.takeForRead(ctx.session.id, roots) : undefined;
       if (turn !== undefined) await turn;
       else if (isEnough && (await mayLook(ctx))) await lead.loans.borrow(outcome, releases);
       else await lead.delegations.recall(roots);

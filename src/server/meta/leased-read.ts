@@ -33,7 +33,6 @@ export async function leasedRead<T extends LeasedReply>(
       let unseen = false;
       const onBegin = (): void => {
         ticket.invalidated = false;
-        leases.lease(ticket);
         changes = leases.changes;
       };
       const onRead = ({ attrs }: ReadResult<T>): void => {

@@ -9,7 +9,7 @@ import type { Hello } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { RECLAIMS_IN_A_ROW_MAX } from '../../../src/server/meta/leader/lender.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
-import { bytes, mkdir, mkfile, text, unlink } from '../../support/namespace/namespace-ops.ts';
+import { bytes, mkdir, mkfile, rename, text, unlink } from '../../support/namespace/namespace-ops.ts';
 
 /** A writer that holds the root directory, and a reader. */
 class Scene {
@@ -90,6 +90,39 @@ test('after each look the writer goes on ahead, and the reader sees that at once
     assert.equal((await scene.list(directory!)).split(',').length, 1 + 10 * round);
   }
   assert.deepEqual([scene.looks(), scene.reclaims()], [5, 4]);
+});
+
+test('a read that waits for a look is sent once, and its answer stays in the cache', async () => {
+  const scene = await Scene.start();
+  const { timers, reader } = scene;
+  const [directory] = await scene.tree(1);
+  await scene.makeAhead(directory!, 'g');
+  const { requests, recalls } = reader.stats();
+  for (let i = 0; i < 2; i++) await timers.resolve(reader.getattr(directory!));
+  assert.deepEqual([reader.stats().requests - requests, reader.stats().recalls - recalls], [1, 0]);
+});
+
+test('a path through a busy directory costs one request, and no listing of its parent', async () => {
+  const scene = await Scene.start();
+  const { timers, reader } = scene;
+  const [directory] = await scene.tree(1);
+  await scene.list(ROOT_INO);
+  await timers.resolve(reader.getattr(directory!));
+  await scene.makeAhead(directory!, 'g');
+  const { requests } = reader.stats();
+  assert.equal((await timers.resolve(reader.lookup(ROOT_INO, bytes('d0'))))?.size, 2);
+  assert.equal(reader.stats().requests - requests, 1);
+});
+
+test('a move reclaims both directories at once, also one that is lent meanwhile', async () => {
+  const scene = await Scene.start();
+  const { timers, reader, writer } = scene;
+  const [from, to] = (await scene.tree(2)) as [Ino, Ino];
+  await scene.makeAhead(to, 'busy');
+  await scene.list(from);
+  const reading = reader.getattr(to);
+  await timers.resolve(Promise.all([reading, writer.commit([rename(from, 'f', to, 'g')])]));
+  assert.deepEqual([scene.looks(), scene.reclaims()], [2, 1]);
 });
 
 test('a reader of old directories does not stop a writer in busy and new ones', async () => {

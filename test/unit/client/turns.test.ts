@@ -6,7 +6,7 @@ import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { Credit, type CreditHooks } from '../../../src/client/meta/quota/credit.ts';
 import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
 import { BUSY_CHANGES_MIN, WRITER_MS } from '../../../src/server/meta/leader/sharing.ts';
-import { ROUND_MS } from '../../../src/server/meta/leader/turns.ts';
+import { ROUND_MS, TURN_STRETCH_MAX } from '../../../src/server/meta/leader/turns.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { bytes, inline, mkdir, mkfile, rename, text, write } from '../../support/namespace/namespace-ops.ts';
 
@@ -14,8 +14,8 @@ import { bytes, inline, mkdir, mkfile, rename, text, write } from '../../support
 const STEP_MS = 1;
 
 /** Mounts, and the directories `todo` and `done` that none of them has. */
-async function scene(mounts: number) {
-  const cluster = new MetaCluster();
+async function scene(mounts: number, latencyMs = STEP_MS) {
+  const cluster = new MetaCluster({ latencyMs: () => latencyMs });
   const { timers } = cluster;
   const plain = await cluster.leased('plain');
   const made = await timers.resolve(plain.commit([mkdir(ROOT_INO, 'todo'), mkdir(ROOT_INO, 'done')]));
@@ -60,6 +60,15 @@ describe('busy mounts in one directory', () => {
       assert.equal((await names(todo)).length, 220 * mounts);
     });
   }
+
+  it('take turns on a slow link too, and longer ones', async () => {
+    const { cluster, clients, repeat, create, all } = await scene(2, 15);
+    await all(clients.map((c, m) => repeat(20, (i) => create(c, `${m}+${i}`))));
+    const commits = cluster.count('commit');
+    const waits = await all(clients.map((c, m) => repeat(250, (i) => create(c, `${m}-${i}`))));
+    assert.ok(commits() < 30, `${commits()} commits`);
+    assert.ok(Math.max(...waits) < 2 * TURN_STRETCH_MAX * ROUND_MS, `waits of ${waits} ms`);
+  });
 
   it('claim each job once, and have both directories in each turn', async () => {
     const { cluster, timers, plain, clients, todo, done, repeat, names, all } = await scene(2);

@@ -1,4 +1,5 @@
 import { assert } from '../../../base/assert.ts';
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { fileType, isDirectory, isRegular } from '../../../base/posix.ts';
 import { type AnsweredChangeSet, hasNewData, isCreated } from '../../../core/namespace/change-set.ts';
@@ -18,6 +19,9 @@ import { ChunkCache } from './chunk-cache.ts';
 import { CommitsInFlight } from './commits-in-flight.ts';
 import { type CachedEntry, DirectoryCache } from './directory-cache.ts';
 import { XattrCache, Xattrs } from './xattr-cache.ts';
+
+/** Looking through a longer listing for each lookup would cost more than it saves. */
+const SMALL_LISTING_ENTRIES_MAX = 64;
 
 /**
  * The state of the cache when a request was sent. It decides whether the reply may be cached when
@@ -205,6 +209,12 @@ export class MetaCache {
   /** The last known entries of a directory by name, even if the lease has ended since. */
   listed(directory: number): CachedEntry[] {
     return this.#directories.listed(directory);
+  }
+
+  /** Whether a small directory is listed, and at most `max` of its entries lack attributes. */
+  lacksFewAttrs(directory: number, max: number): boolean {
+    const list = this.#directories.list(directory, EMPTY_BYTES, SMALL_LISTING_ENTRIES_MAX);
+    return list?.end === true && list.entries.filter(({ entry }) => !this.has(entry.ino)).length <= max;
   }
 
   /** The data version of a recalled listing, for `entriesSince` in a request. */

@@ -67,12 +67,12 @@ export class Lending {
   }
 
   /**
-   * Returns the lent directories that a change touches. If there are none, the caller must answer
-   * the change, and its directories count as busy.
+   * Returns the directories of a change if one of them is lent. The others may be lent before the
+   * reclaim arrives. Undefined: the caller must answer the change, and its directories are busy.
    */
   admit(change: LocalCommit): number[] | undefined {
     const units = this.#unitsOf(change);
-    if (units.some((unit) => this.#isLent(unit))) return units.filter((unit) => this.#isLent(unit));
+    if (units.some((unit) => this.#isLent(unit))) return units;
     const now = this.#c.timers.nowMs();
     for (const unit of units) this.#changedMs.set(unit, now);
     return undefined;

@@ -38,16 +38,15 @@ async function commitAdmitted(
   const { lead, session } = ctx;
   const command = withFileGrants(ctx, request, decoded);
   let first = await permitted(ctx, decoded, command);
+  const entries = decoded.$case === 'commit' ? decoded.value.ops.flatMap(entriesNamedBy) : [];
+  const directories = [...new Set(entries.map(({ parent }) => parent))];
   if (decoded.$case === 'commit') {
     const { ops, preconditions } = decoded.value;
     const { delegations } = lead;
     if (delegations.ready() !== undefined || delegations.mayAffect(session.id, delegations.ends)) {
       await new Reach(ctx).recallCovers([...inodesOf(ops, preconditions)]);
     }
-    const entries = ops.flatMap(entriesNamedBy);
-    const directories = new Set(entries.map(({ parent }) => parent));
-    const turn =
-      lead.turns.beforeCommit(session.id, [...directories]) ?? new Reach(ctx).recallEntries(entries);
+    const turn = lead.turns.beforeCommit(session.id, directories) ?? new Reach(ctx).recallEntries(entries);
     if (turn !== undefined) {
       await turn;
       lead.check();
@@ -66,6 +65,7 @@ async function commitAdmitted(
       lead.fileGrants.used(session.id, ino);
     }
     await untilAcknowledgeable(ctx, decoded.value, applied);
+    lead.turns.afterCommit(session.id, directories);
   }
   // If leadership has ended, the recalls may be unconfirmed. Then only the new leader may answer.
   lead.check();

@@ -155,7 +155,7 @@ export class LeaderState {
       takesTurns: (session) => this.sessions.get(session)?.takesTurns === true,
       pauseLeftMs: (directory) => this.grants.pauseLeftMs(directory),
     });
-    this.turns = new Turns({ sharing: this.#sharing, delegations: this.delegations });
+    this.turns = new Turns({ timers, sharing: this.#sharing, delegations: this.delegations });
     this.fileGrants = this.#fileGrants();
     this.loans = new Loans({
       timers,

@@ -153,25 +153,28 @@ export class LeaseTable {
     }
   }
 
-  /** Registers a read of `inos` and leases them. Call it before the rows are read. */
+  /**
+   * Registers a read of `inos`. Call it before the rows are read. It leases nothing: a read may
+   * wait for a look or a turn, and the client would have to confirm recalls of what it never had.
+   */
   begin(lease: LeaseHolder | undefined, inos: Iterable<number>): ReadTicket {
     const ticket = new ReadTicket(lease);
-    this.extend(ticket, inos);
+    this.#reads.add(ticket, inos);
     return ticket;
   }
 
   /**
-   * Adds inodes to a read. Returns true if some of them are new. Their earlier changes did not
-   * invalidate the read.
+   * The rows were read. Adds the inodes that they name, and leases all inodes of the read. Returns
+   * true if some of them are new. Their earlier changes did not invalidate the read.
    */
   extend(ticket: ReadTicket, inos: Iterable<number>): boolean {
     const added = this.#reads.add(ticket, inos);
-    this.lease(ticket);
+    this.#lease(ticket);
     return added;
   }
 
   /** Leases all inodes of the read, unless the client can get no leases now. */
-  lease(ticket: ReadTicket): void {
+  #lease(ticket: ReadTicket): void {
     if (ticket.holder === undefined) return;
     const holder = own(ticket.holder);
     if (!this.#usable(holder)) return;

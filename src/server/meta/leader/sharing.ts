@@ -9,6 +9,10 @@ import { nextPause, type Pause } from './pause.ts';
 export const BUSY_CHANGES_MIN = 6;
 /** Changes are in a row if each comes within this time after the one before. */
 const ROW_GAP_MS_MAX = 50;
+/** Or within so many times the wait for a commit. On a slow link, lookups fill the gap. */
+const ROW_GAP_COMMITS_MAX = 4;
+/** Some commits wait for no recall, and tell nothing about the link. So a wait fades slowly. */
+const COMMIT_MS_DECAY = 0.75;
 /** A busy writer stays busy for so long without a change. It may be waiting for its turn. */
 const BUSY_MS = 250;
 /** A session counts as a writer of a directory for so long after its last change there. */
@@ -33,6 +37,9 @@ interface Writer {
   /** In a row. */
   changes: number;
   lastMs: number;
+  askedMs: number;
+  /** How long its commits have lately waited for their answers. */
+  commitMs: number;
 }
 
 interface Directory {
@@ -64,10 +71,20 @@ export class Sharing {
   asked(session: number, ino: number): void {
     const directory = this.#directories.get(ino) ?? this.#add(ino);
     const writer = this.#writer(directory, session);
-    const gapMs = writer.changes < BUSY_CHANGES_MIN ? ROW_GAP_MS_MAX : BUSY_MS;
+    const rowGapMs = Math.min(Math.max(ROW_GAP_MS_MAX, ROW_GAP_COMMITS_MAX * writer.commitMs), BUSY_MS);
+    const gapMs = writer.changes < BUSY_CHANGES_MIN ? rowGapMs : BUSY_MS;
     const now = this.#c.timers.nowMs();
     writer.changes = now - writer.lastMs <= gapMs ? writer.changes + 1 : 1;
     writer.lastMs = now;
+    writer.askedMs = now;
+  }
+
+  /** The commit that the session has `asked` for is answered. Its wait was no pause. */
+  answered(session: number, ino: number): void {
+    const writer = this.#directories.peek(ino)?.writers.get(session);
+    if (writer === undefined) return;
+    writer.lastMs = this.#c.timers.nowMs();
+    writer.commitMs = Math.max(writer.lastMs - writer.askedMs, COMMIT_MS_DECAY * writer.commitMs);
   }
 
   /** A log entry of the session has made these edits. `isBatch`: it has not `asked` for them. */
@@ -94,10 +111,12 @@ export class Sharing {
     }
   }
 
-  /** A turn in the directory begins. Its grant is a log entry. */
-  turned(ino: number): void {
+  /** A turn of the session begins. Its grant is a log entry. */
+  turned(session: number, ino: number): void {
     const directory = this.#directories.peek(ino);
     if (directory === undefined) return;
+    // The wait for the turn was no pause of the program.
+    this.#writer(directory, session).lastMs = this.#c.timers.nowMs();
     const { turns, entries, edits } = directory.yield;
     const isJudged = turns >= TURNS_JUDGED;
     if (isJudged && edits < entries * EDITS_PER_ENTRY_MIN) {
@@ -154,7 +173,8 @@ export class Sharing {
     const known = directory.writers.get(session);
     if (known !== undefined) return known;
     this.#writersOf(directory);
-    const writer = { changes: 0, lastMs: this.#c.timers.nowMs() };
+    const now = this.#c.timers.nowMs();
+    const writer = { changes: 0, lastMs: now, askedMs: now, commitMs: 0 };
     directory.writers.set(session, writer);
     return writer;
   }

@@ -1,4 +1,7 @@
 import { deferred } from '../../../base/async.ts';
+import { LruMap } from '../../../base/lru-map.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import { DELEGATION_MEMORY_MAX } from '../limits.ts';
 import type { DelegationTable } from './delegation-table.ts';
 import type { Sharing } from './sharing.ts';
 
@@ -6,8 +9,13 @@ import type { Sharing } from './sharing.ts';
 export const ROUND_MS = 50;
 /** A shorter turn would spend most of its time on the hand-over. */
 const TURN_MS_MIN = 15;
+/** No member works during a hand-over. So a turn lasts so many times as long as the last one. */
+const TURN_HAND_OVERS = 4;
+/** That makes a turn at most this many times as long. */
+export const TURN_STRETCH_MAX = 3;
 
 export interface TurnsComponents {
+  readonly timers: Timers;
   readonly sharing: Sharing;
   readonly delegations: Pick<DelegationTable, 'accepts' | 'heldByOthers' | 'isFree' | 'propose' | 'recall'>;
 }
@@ -23,6 +31,12 @@ interface Request {
   readonly told: Promise<void>;
 }
 
+interface LastTurn {
+  readonly toldMs: number;
+  /** From the end of the turn before it until `toldMs`. */
+  readonly handOverMs: number;
+}
+
 /**
  * Hands the delegation of a directory from one member to the next, in the order of their requests.
  * Sharing chooses the members.
@@ -35,6 +49,7 @@ export class Turns {
   readonly #c: TurnsComponents;
   /** By directory, oldest first. A session has one request for a directory at most. */
   readonly #queues = new Map<number, Request[]>();
+  readonly #lastTurns = new LruMap<number, LastTurn>(DELEGATION_MEMORY_MAX);
 
   constructor(components: TurnsComponents) {
     this.#c = components;
@@ -57,13 +72,26 @@ export class Turns {
     return this.#requestFor(session, lacking)?.begun;
   }
 
+  /** That commit is about to be answered. */
+  afterCommit(session: number, directories: readonly number[]): void {
+    for (const directory of directories) this.#c.sharing.answered(session, directory);
+  }
+
   /**
-   * Delegations of others are in the way of a request of the session. Resolves when the request
+   * Delegations of others are in the way of a commit of the session. Resolves when the commit
    * should be tried again. Undefined: the session gets no turn there. Never rejects.
    */
   take(session: number, directories: readonly number[]): Promise<void> | undefined {
     const request = this.#requestFor(session, directories);
     return request?.hasBegun === true ? request.told : request?.begun;
+  }
+
+  /**
+   * `take` for a read. Its answer comes after the grant. So the change that follows the read is
+   * answered ahead, and no late commit of the last holder recalls the answer.
+   */
+  takeForRead(session: number, directories: readonly number[]): Promise<void> | undefined {
+    return this.#requestFor(session, directories)?.told;
   }
 
   #requestFor(session: number, directories: readonly number[]): Request | undefined {
@@ -85,12 +113,14 @@ export class Turns {
     const earlier = directories.flatMap((directory) => this.#queues.get(directory)?.at(-1)?.told ?? []);
     for (const ino of directories) this.#queues.set(ino, [...(this.#queues.get(ino) ?? []), request]);
     void Promise.all(earlier).then(async () => {
-      await this.#recallFor(request);
+      const endMs = await this.#recallFor(request);
       const granting = this.#grant(request);
       request.hasBegun = true;
       begun.resolve();
       await granting;
+      const toldMs = this.#c.timers.nowMs();
       for (const ino of directories) {
+        this.#lastTurns.set(ino, { toldMs, handOverMs: toldMs - endMs });
         this.#queues.get(ino)!.shift();
         if (this.#queues.get(ino)!.length === 0) this.#queues.delete(ino);
       }
@@ -99,11 +129,20 @@ export class Turns {
     return request;
   }
 
-  #recallFor({ session, directories }: Request): Promise<void> {
-    const { sharing, delegations } = this.#c;
+  /** Resolves with the time at which the last turn has probably ended. */
+  async #recallFor({ session, directories }: Request): Promise<number> {
+    const { sharing, delegations, timers } = this.#c;
     const others = Math.max(1, ...directories.map((ino) => sharing.members(ino).length - 1));
-    const holdMs = Math.max(TURN_MS_MIN, Math.floor(ROUND_MS / others));
-    return delegations.recall(delegations.heldByOthers(session, directories), holdMs);
+    const shareMs = Math.max(TURN_MS_MIN, ROUND_MS / others);
+    const askedMs = timers.nowMs();
+    const { toldMs, handOverMs } = this.#lastTurns.peek(directories[0]!) ?? {
+      toldMs: askedMs,
+      handOverMs: 0,
+    };
+    const wantedMs = Math.max(shareMs, TURN_HAND_OVERS * handOverMs);
+    const holdMs = Math.floor(Math.min(wantedMs, TURN_STRETCH_MAX * shareMs));
+    await delegations.recall(delegations.heldByOthers(session, directories), holdMs);
+    return Math.min(Math.max(askedMs, toldMs + holdMs), timers.nowMs());
   }
 
   /** The turns may have ended during the wait. Never rejects. */
@@ -113,8 +152,7 @@ export class Turns {
       (ino) => delegations.isFree(ino) && sharing.members(ino).includes(session),
     );
     if (inos.length === 0 || !delegations.accepts(session)) return;
-    for (const ino of inos) sharing.turned(ino);
-
+    for (const ino of inos) sharing.turned(session, ino);
     await delegations.propose(session, inos);
   }
 }

@@ -6,6 +6,7 @@ import { KernelNames } from '../../../../mount/devfuse/kernel-names.ts';
 import {
   LISTING_PAUSE_MS,
   NAME_VALIDITY_MS,
+  NAMES_REFUSED_AFTER_RECALL,
   NAMES_REFUSED_AFTER_WAIT,
   WALK_NAME_VALIDITY_MS,
 } from '../../../../mount/devfuse/limits.ts';
@@ -96,6 +97,16 @@ test('a directory that has made a program wait gets no names until its lookups h
   let refused = 0;
   while (!fixture.names.offers(THREAD, DIRECTORY, false)) refused++;
   assert.equal(refused, NAMES_REFUSED_AFTER_WAIT);
+});
+
+test('a directory whose names have expired without a wait soon gets names again', async () => {
+  const { timers, names: given } = names({});
+  given.give(THREAD, DIRECTORY, FILE);
+  given.recalled(DIRECTORY);
+  await timers.advance(1_000);
+  let refused = 0;
+  while (!given.offers(THREAD, DIRECTORY, false)) refused++;
+  assert.equal(refused, NAMES_REFUSED_AFTER_RECALL);
 });
 
 test('a thread of another PID namespace gets no names, nor does a kernel without the gate', () => {

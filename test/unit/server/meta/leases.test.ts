@@ -6,6 +6,7 @@ import { Attr } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { GracePeriod } from '../../../../src/server/meta/leader/grace-period.ts';
 import type { LeaseHolder } from '../../../../src/server/meta/leader/lease-holder.ts';
 import { LeaseTable } from '../../../../src/server/meta/leader/leases.ts';
+import type { ReadTicket } from '../../../../src/server/meta/leader/reads-in-progress.ts';
 import { LEASE_EVICTION_BATCH, LEASE_MARGIN_MS, LEASE_TTL_MS } from '../../../../src/server/meta/limits.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { isSettled } from '../../../support/meta/meta-server-fixture.ts';
@@ -35,12 +36,18 @@ function table(leasesPerSessionMax = 100) {
     leases.grant(holder);
     return { holder, stream };
   };
+  /** A read that has got its rows. */
+  const begin = (holder: LeaseHolder, inos: number[]): ReadTicket => {
+    const ticket = leases.begin(holder, inos);
+    leases.extend(ticket, inos);
+    return ticket;
+  };
   const read = (holder: LeaseHolder, ...inos: number[]): boolean => {
     const reply = { leased: false };
-    leases.finish(leases.begin(holder, inos), reply);
+    leases.finish(begin(holder, inos), reply);
     return reply.leased;
   };
-  return { timers, leases, open, read };
+  return { timers, leases, open, begin, read };
 }
 
 describe('LeaseTable', () => {
@@ -74,25 +81,36 @@ describe('LeaseTable', () => {
   });
 
   it('can revoke the lease of a reply until that is on the stream', async () => {
-    const { timers, leases, open } = table();
+    const { timers, leases, open, begin } = table();
     const { holder } = open(1);
     const early = { leased: false };
-    leases.finish(leases.begin(holder, [7]), early);
+    leases.finish(begin(holder, [7]), early);
     assert.equal(early.leased, true);
     leases.change([{ session: 2, inodes: [touched(7, 5)] }]);
     assert.equal(early.leased, false);
 
     const late = { leased: false };
-    leases.finish(leases.begin(holder, [7]), late);
+    leases.finish(begin(holder, [7]), late);
     await timers.advance(10);
     leases.change([{ session: 2, inodes: [touched(7, 6)] }]);
     assert.equal(late.leased, true, 'a reply sent before the recall keeps its lease');
   });
 
-  it('a change by the same session also disturbs a read', () => {
+  it('a change disturbs a read that waits for its rows, and recalls nothing from its client', () => {
     const { leases, open } = table();
     const { holder, stream } = open(1);
     const ticket = leases.begin(holder, [7]);
+    leases.change([{ session: 2, inodes: [touched(7, 5)] }]);
+    leases.extend(ticket, [7]);
+    const reply = { leased: false };
+    leases.finish(ticket, reply);
+    assert.deepEqual([reply.leased, stream.recalls], [false, []]);
+  });
+
+  it('a change by the same session also disturbs a read', () => {
+    const { leases, open, begin } = table();
+    const { holder, stream } = open(1);
+    const ticket = begin(holder, [7]);
     leases.change([{ session: 1, inodes: [touched(7, 5)] }]);
     const reply = { leased: false };
     leases.finish(ticket, reply);
@@ -114,14 +132,14 @@ describe('LeaseTable', () => {
   });
 
   it('close ends all waits and revokes the leases of all unsent replies', async () => {
-    const { timers, leases, open, read } = table();
+    const { timers, leases, open, begin, read } = table();
     const a = open(1);
     read(a.holder, 7);
     leases.change([{ session: 2, inodes: [touched(7, 5)] }]);
     const settled = leases.allSettled(2);
     assert.ok(settled !== undefined);
     const reply = { leased: false };
-    leases.finish(leases.begin(a.holder, [8]), reply);
+    leases.finish(begin(a.holder, [8]), reply);
     leases.close();
     await settled;
     assert.equal(reply.leased, false);
