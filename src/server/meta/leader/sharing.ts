@@ -38,6 +38,8 @@ interface Writer {
   changes: number;
   lastMs: number;
   askedMs: number;
+  /** When its last turn began. The wait for that was no pause of the program. */
+  turnMs: number;
   /** How long its commits have lately waited for their answers. */
   commitMs: number;
 }
@@ -60,7 +62,7 @@ interface Directory {
 export class Sharing {
   readonly #c: SharingComponents;
   readonly #directories = new LruMap<number, Directory>(DELEGATION_MEMORY_MAX);
-  /** The last directories in which each session was a member. */
+  /** The last directories in which each session was busy. */
   readonly #recent = new LruMap<number, LruMap<number, true>>(DELEGATION_MEMORY_MAX);
 
   constructor(components: SharingComponents) {
@@ -74,9 +76,10 @@ export class Sharing {
     const rowGapMs = Math.min(Math.max(ROW_GAP_MS_MAX, ROW_GAP_COMMITS_MAX * writer.commitMs), BUSY_MS);
     const gapMs = writer.changes < BUSY_CHANGES_MIN ? rowGapMs : BUSY_MS;
     const now = this.#c.timers.nowMs();
-    writer.changes = now - writer.lastMs <= gapMs ? writer.changes + 1 : 1;
+    writer.changes = now - Math.max(writer.lastMs, writer.turnMs) <= gapMs ? writer.changes + 1 : 1;
     writer.lastMs = now;
     writer.askedMs = now;
+    if (writer.changes >= BUSY_CHANGES_MIN) this.#recentOf(session).set(ino, true);
   }
 
   /** The commit that the session has `asked` for is answered. Its wait was no pause. */
@@ -115,8 +118,7 @@ export class Sharing {
   turned(session: number, ino: number): void {
     const directory = this.#directories.peek(ino);
     if (directory === undefined) return;
-    // The wait for the turn was no pause of the program.
-    this.#writer(directory, session).lastMs = this.#c.timers.nowMs();
+    this.#writer(directory, session).turnMs = this.#c.timers.nowMs();
     const { turns, entries, edits } = directory.yield;
     const isJudged = turns >= TURNS_JUDGED;
     if (isJudged && edits < entries * EDITS_PER_ENTRY_MIN) {
@@ -149,8 +151,7 @@ export class Sharing {
    * several, and two members that hold one each would both stand still.
    */
   directoriesOfTurn(session: number, needed: readonly number[]): number[] {
-    const recent = this.#recent.get(session) ?? new LruMap<number, true>(DIRECTORIES_PER_TURN_MAX);
-    this.#recent.set(session, recent);
+    const recent = this.#recentOf(session);
     for (const ino of needed) recent.set(ino, true);
     const others = [...recent.keys()].filter((ino) => this.wantsTurn(session, ino));
     return [...new Set([...needed, ...others])];
@@ -161,6 +162,12 @@ export class Sharing {
     const directory = this.#directories.peek(ino);
     const isShared = directory !== undefined && this.#writersOf(directory).length > 1;
     return Math.ceil(Math.max(isShared ? WRITER_MS : 0, this.#c.pauseLeftMs(ino)));
+  }
+
+  #recentOf(session: number): LruMap<number, true> {
+    const recent = this.#recent.get(session) ?? new LruMap<number, true>(DIRECTORIES_PER_TURN_MAX);
+    this.#recent.set(session, recent);
+    return recent;
   }
 
   #add(ino: number): Directory {
@@ -174,7 +181,7 @@ export class Sharing {
     if (known !== undefined) return known;
     this.#writersOf(directory);
     const now = this.#c.timers.nowMs();
-    const writer = { changes: 0, lastMs: now, askedMs: now, commitMs: 0 };
+    const writer = { changes: 0, lastMs: now, askedMs: now, turnMs: now, commitMs: 0 };
     directory.writers.set(session, writer);
     return writer;
   }
