@@ -8,6 +8,7 @@ rm -rf "$out/src/gen/ringfs"
 PATH="$PWD/node_modules/.bin:$PATH" buf generate proto --output "$out"
 sed -i \
   -e 's|"@bufbuild/protobuf/wire"|"../../protobuf.ts"|' \
+  -e 's|new Uint8Array(0)|BinaryReader.NO_BYTES|g' \
   -e 's|^function longToNumber(int64: .*): number {|function longToNumber(num: number): number {|' \
   -e '/^  const num = globalThis.Number(int64.toString());$/d' \
   "$out"/src/gen/ringfs/v1/*.ts

@@ -162,6 +162,8 @@ export class BinaryWriter {
 const isExact = (value: number): boolean => value >= 0 && Number.isSafeInteger(value);
 
 export class BinaryReader {
+  /** The default of all fields of bytes. A new array for each would cost more than the message. */
+  static readonly NO_BYTES: Uint8Array = NO_BYTES;
   pos = 0;
   readonly len: number;
   /** The generated decoders count their depth here. */

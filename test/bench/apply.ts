@@ -100,7 +100,10 @@ async function usOf(count: number, step: (at: number) => Promise<void>, perWrite
 async function usPerFile(send: (numbers: number[]) => Promise<unknown>): Promise<number> {
   const numbers = (at: number) => Array.from({ length: FILES_PER_BATCH }, (_, i) => at * FILES_PER_BATCH + i);
   const step = async (at: number): Promise<void> => void (await send(numbers(at)));
-  return rounded((await usOf(files / FILES_PER_BATCH, step, FILES_PER_WRITE / FILES_PER_BATCH)) / FILES_PER_BATCH, 1);
+  return rounded(
+    (await usOf(files / FILES_PER_BATCH, step, FILES_PER_WRITE / FILES_PER_BATCH)) / FILES_PER_BATCH,
+    1,
+  );
 }
 
 async function round(name: string): Promise<object> {
@@ -109,7 +112,13 @@ async function round(name: string): Promise<object> {
   const create = await usPerFile(async (numbers) => {
     for (const i of numbers) inos[i] = await takeIno();
     const pack = (i: number) =>
-      op.packed(0, FILE_BYTES, `${name}${numbers[0]}`, (i - numbers[0]!) * FILE_BYTES, FILES_PER_BATCH * FILE_BYTES);
+      op.packed(
+        0,
+        FILE_BYTES,
+        `${name}${numbers[0]}`,
+        (i - numbers[0]!) * FILE_BYTES,
+        FILES_PER_BATCH * FILE_BYTES,
+      );
     await batch(numbers.flatMap((i) => [make(`${name}-${i}`, inos[i]!), op.write(inos[i]!, [pack(i)])]));
   });
   const rename = await usPerFile((numbers) =>
@@ -117,7 +126,10 @@ async function round(name: string): Promise<object> {
   );
   const unlink = await usPerFile((numbers) => batch(numbers.map((i) => op.unlink(ROOT_INO, `${name}+${i}`))));
   const reap = await usPerFile((numbers) =>
-    apply({ $case: 'reapOrphans', value: { inos: numbers.map((i) => inos[i]!), chunksMax: FILES_PER_BATCH } }),
+    apply({
+      $case: 'reapOrphans',
+      value: { inos: numbers.map((i) => inos[i]!), chunksMax: FILES_PER_BATCH },
+    }),
   );
   const log = await takeIno();
   await batch([make(name, log)]);

@@ -24,7 +24,7 @@ import type { Rows } from './types.ts';
  */
 export function applyBlockDelta(rows: Rows, index: number, ino: number, delta: ExtentDelta): number {
   if (delta.conflict) fail('EINVAL', 'one block with two lengths');
-  if (rows.countsReferences === false) return 0;
+  if (rows.countsReferences === false || delta.blocks.size === 0) return 0;
   let bytes = 0;
   const blocks = [...delta.blocks.values()].filter(
     (block) => block.refs !== 0 || block.packedBytes !== 0 || block.packedFar,
@@ -102,6 +102,7 @@ export const isOnlyHeld = (row: BlockRow | undefined): boolean => row !== undefi
  * applied.
  */
 export function staleUploads(rows: Rows, extents: readonly Extent[], uploadedAt: number): Uint8Array[] {
+  if (extents.length === 0) return [];
   const named = new Map<string, Uint8Array>();
   // An invalid block id is refused later, by the operation itself.
   for (const { blockId } of extents) {

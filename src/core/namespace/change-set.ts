@@ -15,18 +15,21 @@ import type { ChangedInode, ChangeSet } from './types.ts';
 
 /** The change sets of a batch as one. An inode has its first versions and its last attributes. */
 export function mergeChangeSets(sets: readonly ChangeSet[]): ChangeSet {
+  if (sets.length === 1) return sets[0]!;
   const inodes = new Map<number, ChangedInode>();
   const before: (Attr | undefined)[] = [];
   const edits: Edits = { entries: [], content: [], xattrs: [] };
   for (const set of sets) {
-    for (const [i, inode] of set.inodes.entries()) {
-      const first = inodes.get(inode.attr.ino);
+    for (let i = 0; i < set.inodes.length; i++) {
+      const inode = set.inodes[i]!;
+      const { attr, removed } = inode;
+      const first = inodes.get(attr.ino);
       if (first === undefined) before.push(set.before[i]);
-      inodes.set(inode.attr.ino, first ? { ...first, attr: inode.attr, removed: inode.removed } : inode);
+      inodes.set(attr.ino, first === undefined ? inode : { ...first, attr, removed });
     }
-    edits.entries.push(...set.edits.entries);
-    edits.content.push(...set.edits.content);
-    edits.xattrs.push(...set.edits.xattrs);
+    for (const edit of set.edits.entries) edits.entries.push(edit);
+    for (const edit of set.edits.content) edits.content.push(edit);
+    for (const edit of set.edits.xattrs) edits.xattrs.push(edit);
   }
   return { inodes: [...inodes.values()], before, edits };
 }

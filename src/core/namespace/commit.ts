@@ -88,7 +88,7 @@ export function executeOps(
     }
     const changes = ctx.changeSet();
     ctx.rows.commit();
-    return { ok: { results, touched: [...changes.inodes] }, changes };
+    return { ok: { results, touched: changes.inodes.slice() }, changes };
   } catch (error) {
     ctx.rows.rollback();
     throw error;

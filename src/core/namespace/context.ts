@@ -1,11 +1,19 @@
 import { assert } from '../../base/assert.ts';
-import { toBinary } from '../../base/bytes.ts';
 import { type ErrnoName, FsError } from '../../base/errno.ts';
 import { OPS_PER_COMMIT_MAX } from '../../base/limits.ts';
 import { fileType, isDirectory, isRegular } from '../../base/posix.ts';
 import type { Attr, Dentry, Edits, Extent, Time } from '../../gen/ringfs/v1/namespace.ts';
 import { coveringDirectory, DelegatedElsewhere, holderOf } from './delegations.ts';
-import { CLUSTER_KEY, chunkKey, delegationKey, dentryKey, inodeKey, orphanKey } from './keys.ts';
+import {
+  CLUSTER_KEY,
+  chunkKey,
+  delegationKey,
+  dentryKey,
+  inodeKey,
+  orphanKey,
+  type RowId,
+  rowId,
+} from './keys.ts';
 import { LEVEL, levelOf } from './level.ts';
 import { RELATIVE_INO_MAX } from './limits.ts';
 import { lastIn, withHome, withoutName } from './names.ts';
@@ -57,7 +65,7 @@ export class CommitContext {
   /** Their attributes before the commit, in the same order. */
   readonly #before: (Attr | undefined)[] = [];
   /** `since` of the entries that this commit has removed, by key. */
-  #removedSince: Map<string, number> | undefined;
+  #removedSince: Map<RowId, number> | undefined;
 
   constructor(rows: Rows, index: number, time: Time, session: number) {
     this.session = session;
@@ -125,7 +133,10 @@ export class CommitContext {
   }
 
   dentry(parent: number, name: Uint8Array): Dentry | undefined {
-    const key = dentryKey(parent, name);
+    return this.#dentryAt(parent, dentryKey(parent, name));
+  }
+
+  #dentryAt(parent: number, key: Uint8Array): Dentry | undefined {
     // Without this, each new entry in a new directory would cost a round trip and apply the commit
     // again.
     if (this.isNew(parent)) this.rows.knownAbsent(key);
@@ -136,8 +147,8 @@ export class CommitContext {
     const key = dentryKey(parent, name);
     // If one commit removes and restores a name, the name existed at every moment. So `since`
     // stays.
-    const before = this.dentry(parent, name);
-    const earlier = before?.since ?? this.#removedSince?.get(toBinary(key));
+    const before = this.#dentryAt(parent, key);
+    const earlier = before?.since ?? this.#removedSince?.get(rowId(key));
     const after = { ino: attr.ino, type: fileType(attr), since: earlier ?? this.#versionBefore(parent) + 1 };
     this.rows.write(key, DENTRY, after);
     this.edits.entries.push({ parent, name, before, after });
@@ -150,9 +161,9 @@ export class CommitContext {
 
   deleteDentry(parent: number, name: Uint8Array): void {
     const key = dentryKey(parent, name);
-    const removed = this.dentry(parent, name);
+    const removed = this.#dentryAt(parent, key);
     this.#removedSince ??= new Map();
-    if (removed !== undefined) this.#removedSince.set(toBinary(key), removed.since);
+    if (removed !== undefined) this.#removedSince.set(rowId(key), removed.since);
     this.rows.del(key);
     this.edits.entries.push({ parent, name, before: removed, after: undefined });
   }
@@ -181,7 +192,13 @@ export class CommitContext {
    * change too.
    */
   update(attr: Attr, changes: Partial<Attr>, data: boolean): Attr {
-    const next = changed(attr, changes, data);
+    return this.#replace(attr, Object.assign({ ...attr }, changes), data);
+  }
+
+  /** `next` is a changed copy of `attr`. It gets its versions here. */
+  #replace(attr: Attr, next: Attr, data: boolean): Attr {
+    next.version = nextVersion(attr);
+    if (data) next.dataVersion = next.version;
     const before = this.#touched.get(attr.ino);
     if (before === undefined) this.#before.push(attr);
     this.#touched.set(attr.ino, {
@@ -204,8 +221,8 @@ export class CommitContext {
     const size = attr.size + entries;
     assert(nlink >= 2 && size >= 0, 'a directory in the tree has two links and no negative size');
     const { sec, nsec } = this.time;
-    const changes = { nlink, size, mtimeSec: sec, mtimeNsec: nsec, ctimeSec: sec, ctimeNsec: nsec };
-    return this.update(attr, changes, true);
+    const next = { ...attr, nlink, size, mtimeSec: sec, mtimeNsec: nsec, ctimeSec: sec, ctimeNsec: nsec };
+    return this.#replace(attr, next, true);
   }
 
   /**
@@ -224,7 +241,12 @@ export class CommitContext {
       nlink === 0
         ? { parent: 0, names: lastIn(directory) }
         : attr.parent === 0 && this.severalNames(attr, withoutName(attr, directory));
-    return this.update(attr, { nlink, ...place, ...this.ctime() }, false);
+    const { sec, nsec } = this.time;
+    return this.#replace(
+      attr,
+      Object.assign({ ...attr, nlink, ctimeSec: sec, ctimeNsec: nsec }, place),
+      false,
+    );
   }
 
   /** The place of a file that has, or has had, names in several directories. */
@@ -275,12 +297,4 @@ export class CommitContext {
     for (const { ino } of xattrs) assert(this.#touched.has(ino), 'an attribute changes with its inode');
     return { inodes, before: this.#before, edits: this.edits };
   }
-}
-
-function changed(attr: Attr, changes: Partial<Attr>, data: boolean): Attr {
-  const next: Attr = { ...attr };
-  Object.assign(next, changes);
-  next.version = nextVersion(attr);
-  if (data) next.dataVersion = next.version;
-  return next;
 }

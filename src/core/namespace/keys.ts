@@ -112,6 +112,28 @@ function bytesKey(table: number, bytes: Uint8Array): Uint8Array {
   return key;
 }
 
+const RECENT_KEYS = 16;
+
+/**
+ * Returns the same key again for a recent number. An operation needs the key of an inode many
+ * times, and a new Uint8Array costs more than finding the row. So no key may be changed in place.
+ */
+function recentKeys(make: (value: number) => Uint8Array): (value: number) => Uint8Array {
+  const recent = Array.from({ length: RECENT_KEYS }, () => ({ value: 0, key: make(0) }));
+  return (value) => {
+    const slot = recent[value & (RECENT_KEYS - 1)]!;
+    if (slot.value !== value) {
+      slot.key = make(value);
+      slot.value = value;
+    }
+    return slot.key;
+  };
+}
+
+/** For a table whose keys are used again and again. */
+export const numberKeys = (table: number): ((value: number) => Uint8Array) =>
+  recentKeys((value) => numberKey(table, value));
+
 export const CLUSTER_KEY: Uint8Array = Uint8Array.of(TABLE.cluster);
 export const COUNTERS_KEY: Uint8Array = Uint8Array.of(TABLE.counters);
 export const HISTORY_KEY: Uint8Array = Uint8Array.of(TABLE.history);
@@ -119,12 +141,14 @@ export const RETENTIONS_KEY: Uint8Array = Uint8Array.of(TABLE.retentions);
 export const RECLAIM_KEY: Uint8Array = Uint8Array.of(TABLE.reclaim);
 export const CLIENTS_KEY: Uint8Array = Uint8Array.of(TABLE.clients);
 
-export const inodeKey = (ino: number): Uint8Array => numberKey(TABLE.inode, ino);
+export const inodeKey = numberKeys(TABLE.inode);
 export const dentryKey = (parent: number, name: Uint8Array): Uint8Array =>
   numberNameKey(TABLE.dentry, parent, name);
 export const xattrNamesKey = (ino: number): Uint8Array => numberKey(TABLE.xattrNames, ino);
 export const xattrKey = (ino: number, name: Uint8Array): Uint8Array => numberNameKey(TABLE.xattr, ino, name);
-export const chunkKey = (ino: number, index: number): Uint8Array => numberU32Key(TABLE.chunk, ino, index);
+const firstChunkKey = recentKeys((ino) => numberU32Key(TABLE.chunk, ino, 0));
+export const chunkKey = (ino: number, index: number): Uint8Array =>
+  index === 0 ? firstChunkKey(ino) : numberU32Key(TABLE.chunk, ino, index);
 /** Bitmap of the existing chunks in one page of 1,024. */
 export const chunkPageKey = (ino: number, page: number): Uint8Array =>
   numberU32Key(TABLE.chunkPage, ino, page);
@@ -137,9 +161,9 @@ export const condemnedKey = (index: number, id: Uint8Array): Uint8Array =>
 /** The block id at the end of a key of table `condemned`. */
 export const blockIdOfCondemnedKey = (key: Uint8Array): Uint8Array => key.subarray(9);
 export const momentKey = (index: number): Uint8Array => numberKey(TABLE.moment, index);
-export const sessionKey = (session: number): Uint8Array => numberKey(TABLE.session, session);
+export const sessionKey = numberKeys(TABLE.session);
 export const nonceKey = (nonce: Uint8Array): Uint8Array => bytesKey(TABLE.nonce, nonce);
-export const orphanKey = (ino: number): Uint8Array => numberKey(TABLE.orphan, ino);
+export const orphanKey = numberKeys(TABLE.orphan);
 
 export function answerKey(session: number, sequence: number): Uint8Array {
   const key = new Uint8Array(17);
@@ -154,8 +178,8 @@ export const lockedInodesKey = (session: number, bucket: number): Uint8Array =>
   numberU32Key(TABLE.lockedInodes, session, bucket);
 
 /** The row of a delegated directory. */
-export const delegationKey = (ino: number): Uint8Array => numberKey(TABLE.delegation, ino);
-export const sessionGrantsKey = (session: number): Uint8Array => numberKey(TABLE.sessionGrants, session);
+export const delegationKey = numberKeys(TABLE.delegation);
+export const sessionGrantsKey = numberKeys(TABLE.sessionGrants);
 
 export function lockWaiterKey(session: number, owner: number): Uint8Array {
   const key = new Uint8Array(17);
@@ -220,6 +244,10 @@ export const blockIdOfKey = (key: Uint8Array): Uint8Array => key.subarray(1);
 /** Stands for the key of a row in a Map. Only equal keys have the same identifier. */
 export type RowId = number | string;
 
+/** One key is often used several times in a row, and a Map hashes each new string. */
+let lastKey: Uint8Array | undefined;
+let lastId = '';
+
 /**
  * A number for the most frequent keys: a table alone, a table and a number below 2^32, and the
  * first chunk of such an inode. A Map finds a number much faster than a new string.
@@ -228,5 +256,10 @@ export function rowId(key: Uint8Array): RowId {
   const table = key[0]!;
   if (key.length === 1) return -1 - table;
   const isNumber = table === TABLE.chunk ? key.length === 13 && readU32(key, 9) === 0 : key.length === 9;
-  return isNumber && readU32(key, 1) === 0 ? readU32(key, 5) * 256 + table : toBinary(key);
+  if (isNumber && readU32(key, 1) === 0) return readU32(key, 5) * 256 + table;
+  if (key !== lastKey) {
+    lastKey = key;
+    lastId = toBinary(key);
+  }
+  return lastId;
 }

@@ -43,7 +43,7 @@ function reap(rows: Rows, index: number, ino: number, chunksMax: number): number
   const orphan = rows.read(orphanKey(ino), ORPHAN);
   if (attr === undefined || orphan === undefined) return undefined;
   const dropped = dropContent(rows, index, attr, orphan, chunksMax);
-  if (dropped !== undefined) dropInode(rows, ino);
+  if (dropped !== undefined) dropInode(rows, attr);
   return dropped ?? 'unfinished';
 }
 
@@ -68,8 +68,8 @@ function dropContent(
   return undefined;
 }
 
-function dropInode(rows: Rows, ino: number): void {
-  const xattrs = rows.read(xattrNamesKey(ino), XATTR_NAMES);
+function dropInode(rows: Rows, { ino, hasXattrs }: Attr): void {
+  const xattrs = hasXattrs ? rows.read(xattrNamesKey(ino), XATTR_NAMES) : undefined;
   for (const name of xattrs?.names ?? []) rows.del(xattrKey(ino, name));
   if (xattrs !== undefined) rows.del(xattrNamesKey(ino));
   rows.del(inodeKey(ino));

@@ -23,7 +23,6 @@ import {
   sessionKey,
   snapshotKey,
   TABLE,
-  xattrNamesKey,
 } from './keys.ts';
 import { entriesNamedBy, nodeMadeBy, operationOf } from './operations.ts';
 import { preconditionKeys } from './preconditions.ts';
@@ -135,13 +134,9 @@ function batchKeys(batch: Batch): Uint8Array[] {
 function opKeys(op: Op, session: number): Uint8Array[] {
   const { body } = op;
   if (body === undefined) return [];
-  const directories = entriesNamedBy(op).map(({ parent }) => delegationKey(parent));
-  return [...operationOf(body).rows(body.value, session), ...directories];
+  const keys = operationOf(body).rows(body.value, session).slice();
+  for (const { parent } of entriesNamedBy(op)) keys.push(delegationKey(parent));
+  return keys;
 }
 
-const orphanKeys = (ino: number): Uint8Array[] => [
-  inodeKey(ino),
-  orphanKey(ino),
-  chunkKey(ino, 0),
-  xattrNamesKey(ino),
-];
+const orphanKeys = (ino: number): Uint8Array[] => [inodeKey(ino), orphanKey(ino), chunkKey(ino, 0)];

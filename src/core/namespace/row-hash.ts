@@ -85,12 +85,12 @@ export function rowHash(key: Uint8Array, value: Uint8Array): number {
 
 /** Adds a change from `hashChange` to the hash of a state. */
 export function addHash(sum: number, change: number): number {
-  return (sum + change) % HASH_LIMIT;
+  return sum + change < HASH_LIMIT ? sum + change : sum + change - HASH_LIMIT;
 }
 
 /** The change of the state hash when the hash of a row changes from `before` to `after`. */
 export function hashChange(before: number, after: number): number {
-  return (after - before + HASH_LIMIT) % HASH_LIMIT;
+  return after >= before ? after - before : after - before + HASH_LIMIT;
 }
 
 /** The hash in hexadecimal, for logs and command output. */

@@ -1,46 +1,31 @@
 import { assert } from '../../base/assert.ts';
 import { plainBytes } from '../../base/bytes.ts';
 import { type RowId, rowId } from './keys.ts';
-import { addHash, hashChange, NO_ROWS_HASH, rowHash } from './row-hash.ts';
+import {
+  bytesOf,
+  costOf,
+  hashOf,
+  hashOfRow,
+  newEntry,
+  type RowEntry,
+  type RowValue,
+  writeOf,
+} from './row-entry.ts';
+import { addHash, hashChange, NO_ROWS_HASH } from './row-hash.ts';
 import type { RowCodec, Rows, RowWrite } from './types.ts';
 import { RowNotLoaded } from './types.ts';
-
-/**
- * Memory per cached row besides its key and value, in bytes. A rough measurement with 64-bit V8.
- */
-const ENTRY_OVERHEAD_BYTES = 400;
-
-/**
- * A row that is loaded or written. Its value never changes, only its form: bytes, or a message once
- * the codec is known. Both forms are kept at most for the duration of a batch, because each object
- * costs the garbage collector time.
- */
-interface Entry {
-  readonly present: boolean;
-  bytes: Uint8Array | undefined;
-  decoded: object | undefined;
-  codec: RowCodec<object> | undefined;
-  /** The key of a dirty row, whose write is not taken yet. Undefined for all others. */
-  dirtyKey: Uint8Array | undefined;
-  /**
-   * Hash of the row in the store. For a dirty row this is the hash before the write. Undefined: not
-   * read yet.
-   */
-  stored: number | undefined;
-  /** Hash of the value in this entry. Computed on first use. */
-  hash: number | undefined;
-  /** Estimate of its memory in bytes. */
-  cost: number;
-}
 
 /** Gives a row to a running command. It throws if it cannot, and the row stays not loaded. */
 export interface BlockingStore {
   getSync(key: Uint8Array): Uint8Array | undefined;
 }
 
-interface Undo {
-  readonly id: RowId;
-  readonly previous: Entry | undefined;
+/** The value of an entry before a write. */
+interface Undo extends RowValue {
+  readonly entry: RowEntry;
+  readonly wasDirty: boolean;
+  /** Set if the write has made the entry. */
+  readonly madeId: RowId | undefined;
 }
 
 /**
@@ -62,11 +47,14 @@ interface Undo {
 export class RowView implements Rows {
   readonly #bytesMax: number;
   readonly #store: BlockingStore | undefined;
-  #young = new Map<RowId, Entry>();
-  #old = new Map<RowId, Entry>();
+  #young = new Map<RowId, RowEntry>();
+  #old = new Map<RowId, RowEntry>();
   #youngBytes = 0;
-  /** Keys with writes not yet taken. */
-  readonly #dirty = new Map<RowId, Entry>();
+  /** Rows with writes not yet taken, in the order of their first writes. All of them are young. */
+  readonly #dirty: RowEntry[] = [];
+  /** The last row that was found. A command mostly reads a row, and then writes it. */
+  #lastId: RowId | undefined;
+  #last: RowEntry | undefined;
   readonly #undo: Undo[] = [];
   readonly #savepoints: number[] = [];
 
@@ -81,17 +69,7 @@ export class RowView implements Rows {
    */
   load(key: Uint8Array, value: Uint8Array | undefined): void {
     const id = rowId(key);
-    if (this.#find(id) !== undefined) return;
-    this.#setYoung(id, {
-      present: value !== undefined,
-      bytes: value === undefined ? undefined : plainBytes(value),
-      decoded: undefined,
-      codec: undefined,
-      dirtyKey: undefined,
-      stored: value === undefined ? NO_ROWS_HASH : rowHash(key, value),
-      hash: undefined,
-      cost: costOf(key, value),
-    });
+    if (this.#find(id) === undefined) this.#add(id, key, value);
   }
 
   /** The subset of `keys` that must be loaded, without duplicates. */
@@ -108,63 +86,35 @@ export class RowView implements Rows {
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
-    const entry = this.#entry(key);
-    return entry.present ? bytesOf(entry) : undefined;
+    return bytesOf(this.#entry(key));
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
-    this.#change(key, {
-      present: true,
-      bytes: value,
-      decoded: undefined,
-      codec: undefined,
-      dirtyKey: key,
-      stored: undefined,
-      hash: undefined,
-      cost: 0,
-    });
+    this.#change(key, value, undefined, undefined);
   }
 
   del(key: Uint8Array): void {
-    this.#change(key, {
-      present: false,
-      bytes: undefined,
-      decoded: undefined,
-      codec: undefined,
-      dirtyKey: key,
-      stored: undefined,
-      hash: undefined,
-      cost: 0,
-    });
+    this.#change(key, undefined, undefined, undefined);
   }
 
   read<T extends object>(key: Uint8Array, codec: RowCodec<T>): T | undefined {
     const entry = this.#entry(key);
-    if (!entry.present) return undefined;
-    if (entry.decoded === undefined) {
-      entry.decoded = codec.decode(bytesOf(entry));
+    if (entry.decoded === undefined && entry.bytes !== undefined) {
+      entry.decoded = codec.decode(entry.bytes);
       entry.codec = codec as RowCodec<object>;
       if (entry.dirtyKey === undefined) entry.bytes = undefined;
     }
-    return entry.decoded as T;
+    return entry.decoded as T | undefined;
   }
 
   write<T extends object>(key: Uint8Array, codec: RowCodec<T>, value: T): void {
     // Encoded only in `takeWrites`. So a row that many commands of a batch write is encoded once.
-    this.#change(key, {
-      present: true,
-      bytes: undefined,
-      decoded: value,
-      codec: codec as RowCodec<object>,
-      dirtyKey: key,
-      stored: undefined,
-      hash: undefined,
-      cost: 0,
-    });
+    this.#change(key, undefined, value, codec as RowCodec<object>);
   }
 
   require(keys: readonly Uint8Array[]): void {
-    if (keys.some((key) => this.#findOrRead(key) === undefined)) throw new RowNotLoaded(this.missing(keys));
+    for (const key of keys)
+      if (this.#findOrRead(key) === undefined) throw new RowNotLoaded(this.missing(keys));
   }
 
   knownAbsent(key: Uint8Array): void {
@@ -188,13 +138,13 @@ export class RowView implements Rows {
 
   /** The write of `key` that is not taken yet, if there is one. */
   unwritten(key: Uint8Array): RowWrite | undefined {
-    const entry = this.#dirty.size === 0 ? undefined : this.#dirty.get(rowId(key));
-    return entry && writeOf(entry);
+    const entry = this.#dirty.length === 0 ? undefined : this.#young.get(rowId(key));
+    return entry?.dirtyKey === undefined ? undefined : writeOf(entry);
   }
 
   unwrittenWhere(isWanted: (key: Uint8Array) => boolean): RowWrite[] {
     const writes: RowWrite[] = [];
-    for (const entry of this.#dirty.values()) if (isWanted(entry.dirtyKey!)) writes.push(writeOf(entry));
+    for (const entry of this.#dirty) if (isWanted(entry.dirtyKey!)) writes.push(writeOf(entry));
     return writes;
   }
 
@@ -204,15 +154,15 @@ export class RowView implements Rows {
    */
   unread(): Uint8Array[] {
     const keys: Uint8Array[] = [];
-    for (const entry of this.#dirty.values()) if (entry.stored === undefined) keys.push(entry.dirtyKey!);
+    for (const entry of this.#dirty) if (entry.stored === undefined) keys.push(entry.dirtyKey!);
     return keys;
   }
 
   /** Sets the stored value of a key that `unread` returned. */
   loadStored(key: Uint8Array, value: Uint8Array | undefined): void {
-    const entry = this.#dirty.get(rowId(key));
+    const entry = this.#young.get(rowId(key));
     assert(entry !== undefined && entry.stored === undefined, 'only of rows that were not read');
-    entry.stored = value === undefined ? NO_ROWS_HASH : rowHash(key, value);
+    entry.stored = hashOfRow(key, value);
   }
 
   /**
@@ -221,9 +171,9 @@ export class RowView implements Rows {
    */
   hashChange(): number {
     let sum = NO_ROWS_HASH;
-    for (const entry of this.#dirty.values()) {
+    for (const entry of this.#dirty) {
       assert(entry.stored !== undefined, 'it is known what the row was');
-      sum = addHash(sum, hashChange(entry.stored, hashOf(entry.dirtyKey!, entry)));
+      sum = addHash(sum, hashChange(entry.stored, hashOf(entry)));
     }
     return sum;
   }
@@ -235,13 +185,13 @@ export class RowView implements Rows {
   takeWrites(): RowWrite[] {
     assert(this.#savepoints.length === 0, 'writes are taken between commands');
     const writes: RowWrite[] = [];
-    for (const entry of this.#dirty.values()) {
-      const value = entry.present ? bytesOf(entry) : undefined;
+    for (const entry of this.#dirty) {
+      const value = bytesOf(entry);
       const key = entry.dirtyKey!;
       if (value !== undefined) writes.push({ type: 'put', key, value });
       // A row that has come and gone since the last write needs no tombstone.
       else if (entry.stored !== NO_ROWS_HASH) writes.push({ type: 'del', key });
-      entry.stored = hashOf(key, entry);
+      entry.stored = hashOf(entry);
       entry.dirtyKey = undefined;
       if (entry.decoded !== undefined) entry.bytes = undefined;
       // The size is known only after the row is encoded.
@@ -249,16 +199,17 @@ export class RowView implements Rows {
       entry.cost = costOf(key, value);
       this.#youngBytes += entry.cost;
     }
-    this.#dirty.clear();
+    this.#dirty.length = 0;
     if (this.#youngBytes > this.#bytesMax / 2) this.#rotate();
     return writes;
   }
 
   /** Drops all rows, because a snapshot has replaced the store. */
   clear(): void {
-    assert(this.#savepoints.length === 0 && this.#dirty.size === 0, 'nothing is lost by clear');
+    assert(this.#savepoints.length === 0 && this.#dirty.length === 0, 'nothing is lost by clear');
     this.#young.clear();
     this.#old.clear();
+    this.#lastId = undefined;
     this.#youngBytes = 0;
   }
 
@@ -270,81 +221,98 @@ export class RowView implements Rows {
   #rotate(): void {
     this.#old = this.#young;
     this.#young = new Map();
+    this.#lastId = undefined;
     this.#youngBytes = 0;
   }
 
-  #entry(key: Uint8Array): Entry {
+  #entry(key: Uint8Array): RowEntry {
     const entry = this.#findOrRead(key);
     if (entry === undefined) throw new RowNotLoaded([key]);
     return entry;
   }
 
-  #findOrRead(key: Uint8Array): Entry | undefined {
+  #findOrRead(key: Uint8Array): RowEntry | undefined {
     const id = rowId(key);
     const known = this.#find(id);
     if (known !== undefined || this.#store === undefined) return known;
     try {
-      this.load(key, this.#store.getSync(key));
+      return this.#add(id, key, this.#store.getSync(key));
     } catch {
       // A command would take the error of a disk for its own refusal. The driver's read reports it.
       return undefined;
     }
-    return this.#find(id);
   }
 
-  #find(id: RowId): Entry | undefined {
+  #find(id: RowId): RowEntry | undefined {
+    if (id === this.#lastId) return this.#last;
     const young = this.#young.get(id);
-    if (young !== undefined) return young;
+    if (young !== undefined) return this.#remember(id, young);
     const old = this.#old.get(id);
     if (old === undefined) return undefined;
     this.#old.delete(id);
-    this.#setYoung(id, old);
-    return old;
+    return this.#setYoung(id, old);
   }
 
-  #setYoung(id: RowId, entry: Entry): void {
-    this.#youngBytes += entry.cost - (this.#young.get(id)?.cost ?? 0);
+  #add(id: RowId, key: Uint8Array, value: Uint8Array | undefined): RowEntry {
+    return this.#setYoung(
+      id,
+      newEntry(value && plainBytes(value), hashOfRow(key, value), costOf(key, value)),
+    );
+  }
+
+  #setYoung(id: RowId, entry: RowEntry): RowEntry {
+    this.#youngBytes += entry.cost;
     this.#young.set(id, entry);
+    return this.#remember(id, entry);
   }
 
-  #change(key: Uint8Array, entry: Entry): void {
+  #remember(id: RowId, entry: RowEntry): RowEntry {
+    this.#lastId = id;
+    this.#last = entry;
+    return entry;
+  }
+
+  #change(
+    key: Uint8Array,
+    bytes: RowValue['bytes'],
+    decoded: RowValue['decoded'],
+    codec: RowValue['codec'],
+  ): void {
     const id = rowId(key);
-    const previous = this.#find(id);
-    entry.stored = previous?.stored;
-    if (this.#savepoints.length > 0) this.#undo.push({ id, previous });
-    this.#youngBytes -= previous?.cost ?? 0;
-    this.#young.set(id, entry);
-    this.#dirty.set(id, entry);
-  }
-
-  #restore(undo: Undo): void {
-    const { id, previous } = undo;
-    if (previous === undefined) {
-      this.#youngBytes -= this.#young.get(id)?.cost ?? 0;
-      this.#young.delete(id);
-    } else {
-      this.#setYoung(id, previous);
+    const known = this.#find(id);
+    const entry = known ?? this.#setYoung(id, newEntry(undefined, undefined, 0));
+    const wasDirty = entry.dirtyKey !== undefined;
+    if (this.#savepoints.length > 0) {
+      const madeId = known === undefined ? id : undefined;
+      this.#undo.push({
+        entry,
+        wasDirty,
+        madeId,
+        bytes: entry.bytes,
+        decoded: entry.decoded,
+        codec: entry.codec,
+      });
     }
-    if (previous?.dirtyKey !== undefined) this.#dirty.set(id, previous);
-    else this.#dirty.delete(id);
+    if (!wasDirty) {
+      entry.dirtyKey = key;
+      this.#dirty.push(entry);
+    }
+    entry.bytes = bytes;
+    entry.decoded = decoded;
+    entry.codec = codec;
+    entry.hash = undefined;
   }
-}
 
-function bytesOf(entry: Entry): Uint8Array {
-  entry.bytes ??= entry.codec!.encode(entry.decoded!);
-  return entry.bytes;
-}
-
-function writeOf(entry: Entry): RowWrite {
-  const key = entry.dirtyKey!;
-  return entry.present ? { type: 'put', key, value: bytesOf(entry) } : { type: 'del', key };
-}
-
-function hashOf(key: Uint8Array, entry: Entry): number {
-  entry.hash ??= entry.present ? rowHash(key, bytesOf(entry)) : NO_ROWS_HASH;
-  return entry.hash;
-}
-
-function costOf(key: Uint8Array, value: Uint8Array | undefined): number {
-  return key.length + (value?.length ?? 0) + ENTRY_OVERHEAD_BYTES;
+  #restore({ entry, wasDirty, madeId, bytes, decoded, codec }: Undo): void {
+    entry.bytes = bytes;
+    entry.decoded = decoded;
+    entry.codec = codec;
+    entry.hash = undefined;
+    if (wasDirty) return;
+    assert(this.#dirty.pop() === entry, 'writes are undone in reverse order');
+    entry.dirtyKey = undefined;
+    if (madeId === undefined) return;
+    this.#young.delete(madeId);
+    this.#lastId = undefined;
+  }
 }

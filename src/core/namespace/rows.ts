@@ -37,6 +37,7 @@ import {
   XattrRow,
 } from '../../gen/ringfs/v1/rows.ts';
 import { DirectoryUsageRow, Quota, Usage, UsageQueueRow, UsageStateRow } from '../../gen/ringfs/v1/usage.ts';
+import { withStamp } from './stamp.ts';
 import type { RowCodec } from './types.ts';
 
 /**
@@ -80,7 +81,10 @@ export type Stamped<T> = T & Partial<Stamp>;
 /** The first byte of the tag of `Stamp.born`. No field of a stamped message has it. */
 const STAMP_BYTE = 0xa0;
 
-function stampedCodec<T>(message: MessageFns<T>): RowCodec<Stamped<T>> {
+function stampedCodec<T extends object>(
+  message: MessageFns<T>,
+  addStamp: (value: T, stamp: Stamp) => Stamped<T> = Object.assign,
+): RowCodec<Stamped<T>> {
   return {
     encode(value) {
       const writer = new RowWriter();
@@ -90,12 +94,12 @@ function stampedCodec<T>(message: MessageFns<T>): RowCodec<Stamped<T>> {
     },
     decode(bytes) {
       const value = decodeRow(message, bytes) as Stamped<T>;
-      return bytes[0] === STAMP_BYTE ? Object.assign(value, Stamp.decode(bytes)) : value;
+      return bytes[0] === STAMP_BYTE ? addStamp(value, Stamp.decode(bytes)) : value;
     },
   };
 }
 
-export const ATTR: RowCodec<Stamped<Attr>> = stampedCodec(Attr);
+export const ATTR: RowCodec<Stamped<Attr>> = stampedCodec(Attr, withStamp);
 export const DENTRY: RowCodec<Stamped<Dentry>> = stampedCodec(Dentry);
 export const CHUNK: RowCodec<Stamped<Chunk>> = stampedCodec(Chunk);
 export const HISTORY: RowCodec<HistoryRow> = codec(HistoryRow);

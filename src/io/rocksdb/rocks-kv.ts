@@ -310,5 +310,7 @@ class RocksKv implements RocksStore {
 const isNoSpace = (error: Error): boolean => error instanceof FsError && error.code === 'ENOSPC';
 
 function sealWrite(write: KvWrite): KvWrite {
-  return write.type === 'put' ? { ...write, value: sealRow(write.key, write.value) } : write;
+  return write.type === 'put'
+    ? { type: 'put', key: write.key, value: sealRow(write.key, write.value) }
+    : write;
 }

@@ -20,6 +20,7 @@ export function unsealRow(key: Uint8Array, row: Uint8Array): Uint8Array | undefi
   const length = row.length - SEAL_BYTES;
   if (length < 0) return undefined;
   const content = row.subarray(0, length);
-  const seal = new DataView(row.buffer, row.byteOffset).getUint32(length, true);
+  const seal =
+    (row[length]! | (row[length + 1]! << 8) | (row[length + 2]! << 16) | (row[length + 3]! << 24)) >>> 0;
   return seal === crc32(key, content) ? content : undefined;
 }

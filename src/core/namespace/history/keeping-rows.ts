@@ -3,6 +3,7 @@ import { isDirectory } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { inodeKey, numberOfKey, TABLE } from '../keys.ts';
 import { ATTR, GUARD, HOLD, type Stamped } from '../rows.ts';
+import { withStamp } from '../stamp.ts';
 import type { BlockHolds, RowCodec, Rows } from '../types.ts';
 import { changesRights, isAccessList } from './guard.ts';
 import { copyKey, guardKey, hasPast, holdKey } from './keys.ts';
@@ -37,7 +38,7 @@ class KeepingRows implements Rows, BlockHolds {
   }
 
   write<T extends object>(key: Uint8Array, codec: RowCodec<T>, value: T): void {
-    if (key[0] === TABLE.inode) this.#writeInode(key, value as Attr);
+    if (key[0] === TABLE.inode) this.#writeInode(key, value as Stamped<Attr>);
     else if (!hasPast(key)) this.#rows.write(key, codec, value);
     else {
       this.#keepDependent(key);
@@ -61,22 +62,35 @@ class KeepingRows implements Rows, BlockHolds {
     return this.#note(holdKey(ino, id), HOLD, { born, died: this.#index });
   }
 
-  #writeInode(key: Uint8Array, attr: Attr): void {
-    const before = this.#keepInode(attr.ino);
-    const kept = before?.kept ?? 0;
+  #writeInode(key: Uint8Array, attr: Stamped<Attr>): void {
+    const before = this.#rows.read(key, ATTR);
+    const kept =
+      before !== undefined && this.#copyInode(key, before) ? this.#lastMoment : (before?.kept ?? 0);
     if (before !== undefined && kept > 0 && changesRights(before, attr)) this.#guard(attr);
-    this.#rows.write(key, ATTR, { ...attr, born: this.#index, kept });
+    this.#rows.write(key, ATTR, this.#stamped(attr, kept));
   }
 
-  /** Rule 1. Returns the live row after it. */
+  /** Returns the live row after rule 1. */
   #keepInode(ino: number): Stamped<Attr> | undefined {
     const key = inodeKey(ino);
     const attr = this.#rows.read(key, ATTR);
-    if (attr === undefined || attr.nlink === 0 || bornOf(key, attr) > this.#lastMoment) return attr;
-    this.#copy(key, ATTR, attr);
-    const next = { ...attr, born: this.#index, kept: this.#lastMoment };
+    if (attr === undefined || !this.#copyInode(key, attr)) return attr;
+    const next = this.#stamped(attr, this.#lastMoment);
     this.#rows.write(key, ATTR, next);
     return next;
+  }
+
+  /** Rule 1. Returns whether it made a copy. The caller must then stamp the live row. */
+  #copyInode(key: Uint8Array, attr: Stamped<Attr>): boolean {
+    if (attr.nlink === 0 || (attr.born ?? 0) > this.#lastMoment) return false;
+    this.#copy(key, ATTR, attr);
+    return true;
+  }
+
+  #stamped(attr: Stamped<Attr>, kept: number): Stamped<Attr> {
+    if (attr.born === this.#index && attr.kept === kept) return attr;
+    const { noted, notedAttributes } = attr;
+    return withStamp(attr, { born: this.#index, kept, noted, notedAttributes });
   }
 
   /** Rule 2. */

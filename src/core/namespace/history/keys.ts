@@ -15,6 +15,9 @@ const PAST_OF: ReadonlyMap<number, number> = new Map([
   [TABLE.xattrNames, TABLE.pastXattr],
 ]);
 
+/** Of the two tables for extended attributes, it has the list of names. */
+const LIVE_OF: ReadonlyMap<number, number> = new Map([...PAST_OF].map(([live, past]) => [past, live]));
+
 /** All tables of the past, in the order of their keys. */
 export const PAST_TABLES: readonly number[] = [
   TABLE.pastInode,
@@ -33,17 +36,20 @@ const suffixBytes = (table: number): number =>
 
 export const hasPast = (liveKey: Uint8Array): boolean => PAST_OF.has(liveKey[0]!);
 
+const pastTableOf = (liveKey: Uint8Array): number => defined(PAST_OF.get(liveKey[0]!), 'a table with a past');
+
 /** A bound of a range of live rows, in the table of their copies. */
 export function pastBound(liveKey: Uint8Array): Uint8Array {
-  const key = Uint8Array.from(liveKey);
-  key[0] = defined(PAST_OF.get(liveKey[0]!), 'a table with a past');
+  const key = new Uint8Array(liveKey);
+  key[0] = pastTableOf(liveKey);
   return key;
 }
 
 export function copyKey(liveKey: Uint8Array, died: number): Uint8Array {
-  const start = pastBound(liveKey);
-  const key = new Uint8Array(start.length + suffixBytes(start[0]!));
-  key.set(start);
+  const table = pastTableOf(liveKey);
+  const key = new Uint8Array(liveKey.length + suffixBytes(table));
+  key.set(liveKey);
+  key[0] = table;
   putU64(key, key.length - DIED_BYTES, died);
   return key;
 }
@@ -51,9 +57,9 @@ export function copyKey(liveKey: Uint8Array, died: number): Uint8Array {
 export const diedOfCopyKey = (key: Uint8Array): number => readU64(key, key.length - DIED_BYTES);
 
 export function liveKeyOf(key: Uint8Array): Uint8Array {
-  const live = Uint8Array.from(key.subarray(0, key.length - suffixBytes(key[0]!)));
-  const isList = key[0] === TABLE.pastXattr && live.length === INO_END;
-  const table = isList ? TABLE.xattrNames : [...PAST_OF].find(([, past]) => past === key[0])?.[0];
+  const live = new Uint8Array(key.subarray(0, key.length - suffixBytes(key[0]!)));
+  const hasName = key[0] === TABLE.pastXattr && live.length > INO_END;
+  const table = hasName ? TABLE.xattr : LIVE_OF.get(key[0]!);
   live[0] = defined(table, 'a table of copies');
   return live;
 }

@@ -32,8 +32,7 @@ const CODECS: ReadonlyMap<number, unknown> = new Map<number, unknown>([
 export const codecOf = (liveKey: Uint8Array): RowCodec<Dated> => CODECS.get(liveKey[0]!) as RowCodec<Dated>;
 
 /** Rows of extended attributes need no stamp, because their version is a log index. */
-export const isStamped = ([table]: Uint8Array): boolean =>
-  table !== TABLE.xattr && table !== TABLE.xattrNames;
+export const isStamped = (key: Uint8Array): boolean => key[0] !== TABLE.xattr && key[0] !== TABLE.xattrNames;
 
 /** The log index that wrote a row. 0: it is older than every snapshot. */
 export const bornOf = (liveKey: Uint8Array, row: Dated): number =>

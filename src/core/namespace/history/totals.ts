@@ -24,8 +24,11 @@ export function addToHistory(
   { pastRows = 0, heldBytes = 0 }: Partial<Pick<HistoryRow, 'pastRows' | 'heldBytes'>>,
 ): void {
   const before = historyOf(rows);
-  const totals = { pastRows: before.pastRows + pastRows, heldBytes: before.heldBytes + heldBytes };
-  rows.write(HISTORY_KEY, HISTORY, { ...before, ...totals });
+  rows.write(HISTORY_KEY, HISTORY, {
+    ...before,
+    pastRows: before.pastRows + pastRows,
+    heldBytes: before.heldBytes + heldBytes,
+  });
 }
 
 /** After a change of a snapshot, a schedule or a retention. */

@@ -8,6 +8,7 @@ import { inodeKey } from '../keys.ts';
 import { directoriesOf } from '../names.ts';
 import { hasSubject } from '../operations.ts';
 import { ATTR, JOURNAL } from '../rows.ts';
+import { withStamp } from '../stamp.ts';
 import type { ChangedInode, ChangeSet, Rows } from '../types.ts';
 import { entryEvents, newEvent, undoneAdds } from './entry-events.ts';
 import { journalKey } from './keys.ts';
@@ -81,7 +82,9 @@ export class Recorder {
     const attr = defined(this.#rows.read(key, ATTR), 'a changed inode');
     const isNoted = (attr.noted ?? 0) > this.#lastMoment;
     if (isNoted && (!isContent || attr.notedAttributes !== true)) return false;
-    this.#rows.write(key, ATTR, { ...attr, noted: this.#index, notedAttributes: !isContent || undefined });
+    const { born = this.#index, kept = 0 } = attr;
+    const stamp = { born, kept, noted: this.#index, notedAttributes: !isContent || undefined };
+    this.#rows.write(key, ATTR, withStamp(attr, stamp));
     return true;
   }
 }

@@ -1087,7 +1087,7 @@ export const BlockHelloReply: MessageFns<BlockHelloReply> = {
 };
 
 function createBaseStoreFiles(): StoreFiles {
-  return { directory: "", storeId: new Uint8Array(0) };
+  return { directory: "", storeId: BinaryReader.NO_BYTES };
 }
 
 export const StoreFiles: MessageFns<StoreFiles> = {
@@ -1145,8 +1145,8 @@ export const StoreFiles: MessageFns<StoreFiles> = {
 
 function createBasePutBlock(): PutBlock {
   return {
-    blockId: new Uint8Array(0),
-    data: new Uint8Array(0),
+    blockId: BinaryReader.NO_BYTES,
+    data: BinaryReader.NO_BYTES,
     replicate: false,
     uploadedAt: undefined,
     length: undefined,
@@ -1298,7 +1298,7 @@ export const PutReply: MessageFns<PutReply> = {
 
 function createBaseGetBlock(): GetBlock {
   return {
-    blockId: new Uint8Array(0),
+    blockId: BinaryReader.NO_BYTES,
     withUploadedAt: undefined,
     leaves: undefined,
     compressed: undefined,
@@ -1461,7 +1461,7 @@ export const LeafRange: MessageFns<LeafRange> = {
 };
 
 function createBaseGetReply(): GetReply {
-  return { data: new Uint8Array(0), uploadedAt: undefined, length: undefined, leafHashes: undefined, place: undefined };
+  return { data: BinaryReader.NO_BYTES, uploadedAt: undefined, length: undefined, leafHashes: undefined, place: undefined };
 }
 
 export const GetReply: MessageFns<GetReply> = {
@@ -2294,7 +2294,7 @@ export const HasReply: MessageFns<HasReply> = {
 };
 
 function createBaseFindOwners(): FindOwners {
-  return { key: new Uint8Array(0), count: 0 };
+  return { key: BinaryReader.NO_BYTES, count: 0 };
 }
 
 export const FindOwners: MessageFns<FindOwners> = {
@@ -2351,7 +2351,7 @@ export const FindOwners: MessageFns<FindOwners> = {
 };
 
 function createBaseRingMember(): RingMember {
-  return { position: new Uint8Array(0), nodeId: "", address: "" };
+  return { position: BinaryReader.NO_BYTES, nodeId: "", address: "" };
 }
 
 export const RingMember: MessageFns<RingMember> = {
@@ -2419,7 +2419,7 @@ export const RingMember: MessageFns<RingMember> = {
 };
 
 function createBaseOwnersReply(): OwnersReply {
-  return { done: false, owners: [], nextHop: undefined, rangeStart: new Uint8Array(0), rangeEnd: new Uint8Array(0) };
+  return { done: false, owners: [], nextHop: undefined, rangeStart: BinaryReader.NO_BYTES, rangeEnd: BinaryReader.NO_BYTES };
 }
 
 export const OwnersReply: MessageFns<OwnersReply> = {
@@ -2601,7 +2601,7 @@ export const RingExchangesReply: MessageFns<RingExchangesReply> = {
 };
 
 function createBaseRingExchange(): RingExchange {
-  return { target: new Uint8Array(0), sender: undefined, body: undefined };
+  return { target: BinaryReader.NO_BYTES, sender: undefined, body: undefined };
 }
 
 export const RingExchange: MessageFns<RingExchange> = {
@@ -2774,7 +2774,7 @@ export const RingNotify: MessageFns<RingNotify> = {
 };
 
 function createBaseRingFindSuccessor(): RingFindSuccessor {
-  return { key: new Uint8Array(0) };
+  return { key: BinaryReader.NO_BYTES };
 }
 
 export const RingFindSuccessor: MessageFns<RingFindSuccessor> = {
@@ -2967,7 +2967,7 @@ export const RingExchangeReply: MessageFns<RingExchangeReply> = {
 };
 
 function createBaseListBlocks(): ListBlocks {
-  return { after: new Uint8Array(0), until: new Uint8Array(0), limit: 0 };
+  return { after: BinaryReader.NO_BYTES, until: BinaryReader.NO_BYTES, limit: 0 };
 }
 
 export const ListBlocks: MessageFns<ListBlocks> = {

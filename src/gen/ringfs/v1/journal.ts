@@ -253,9 +253,9 @@ function createBaseJournalEvent(): JournalEvent {
     ino: 0,
     type: 0,
     parent: 0,
-    name: new Uint8Array(0),
+    name: BinaryReader.NO_BYTES,
     fromParent: 0,
-    fromName: new Uint8Array(0),
+    fromName: BinaryReader.NO_BYTES,
     replaced: 0,
     replacedType: 0,
     directories: [],
@@ -802,8 +802,8 @@ export const ChangesRefusal: MessageFns<ChangesRefusal> = {
 function createBasePathChange(): PathChange {
   return {
     type: 0,
-    path: new Uint8Array(0),
-    from: new Uint8Array(0),
+    path: BinaryReader.NO_BYTES,
+    from: BinaryReader.NO_BYTES,
     ino: 0,
     fileType: 0,
     author: undefined,

@@ -2007,7 +2007,7 @@ export const ReadPoint: MessageFns<ReadPoint> = {
 function createBaseHello(): Hello {
   return {
     session: 0,
-    nonce: new Uint8Array(0),
+    nonce: BinaryReader.NO_BYTES,
     client: "",
     clusterId: "",
     observer: false,
@@ -2767,7 +2767,7 @@ export const GoodbyeReply: MessageFns<GoodbyeReply> = {
 };
 
 function createBaseCommitRequest(): CommitRequest {
-  return { command: new Uint8Array(0), answered: undefined, credited: undefined };
+  return { command: BinaryReader.NO_BYTES, answered: undefined, credited: undefined };
 }
 
 export const CommitRequest: MessageFns<CommitRequest> = {
@@ -2835,7 +2835,7 @@ export const CommitRequest: MessageFns<CommitRequest> = {
 };
 
 function createBaseLookupRequest(): LookupRequest {
-  return { parent: 0, name: new Uint8Array(0), entriesSince: undefined };
+  return { parent: 0, name: BinaryReader.NO_BYTES, entriesSince: undefined };
 }
 
 export const LookupRequest: MessageFns<LookupRequest> = {
@@ -3164,7 +3164,7 @@ export const GetAttrReply: MessageFns<GetAttrReply> = {
 };
 
 function createBaseReadDirRequest(): ReadDirRequest {
-  return { ino: 0, after: new Uint8Array(0), limit: 0, withAttrs: false, sparesFiles: undefined };
+  return { ino: 0, after: BinaryReader.NO_BYTES, limit: 0, withAttrs: false, sparesFiles: undefined };
 }
 
 export const ReadDirRequest: MessageFns<ReadDirRequest> = {
@@ -3254,7 +3254,7 @@ export const ReadDirRequest: MessageFns<ReadDirRequest> = {
 };
 
 function createBaseDirEntry(): DirEntry {
-  return { name: new Uint8Array(0), ino: 0, type: 0, attr: undefined, since: undefined };
+  return { name: BinaryReader.NO_BYTES, ino: 0, type: 0, attr: undefined, since: undefined };
 }
 
 export const DirEntry: MessageFns<DirEntry> = {
@@ -3745,7 +3745,7 @@ export const FileStart: MessageFns<FileStart> = {
 };
 
 function createBaseGetXattrRequest(): GetXattrRequest {
-  return { ino: 0, name: new Uint8Array(0) };
+  return { ino: 0, name: BinaryReader.NO_BYTES };
 }
 
 export const GetXattrRequest: MessageFns<GetXattrRequest> = {
@@ -3802,7 +3802,7 @@ export const GetXattrRequest: MessageFns<GetXattrRequest> = {
 };
 
 function createBaseGetXattrReply(): GetXattrReply {
-  return { value: new Uint8Array(0) };
+  return { value: BinaryReader.NO_BYTES };
 }
 
 export const GetXattrReply: MessageFns<GetXattrReply> = {
@@ -3848,7 +3848,7 @@ export const GetXattrReply: MessageFns<GetXattrReply> = {
 };
 
 function createBaseGetXattrsRequest(): GetXattrsRequest {
-  return { inos: [], name: new Uint8Array(0) };
+  return { inos: [], name: BinaryReader.NO_BYTES };
 }
 
 export const GetXattrsRequest: MessageFns<GetXattrsRequest> = {
@@ -7074,7 +7074,7 @@ export const ChangeSnapshots: MessageFns<ChangeSnapshots> = {
 };
 
 function createBaseTakeSnapshot(): TakeSnapshot {
-  return { name: "", path: "", request: new Uint8Array(0), strict: false };
+  return { name: "", path: "", request: BinaryReader.NO_BYTES, strict: false };
 }
 
 export const TakeSnapshot: MessageFns<TakeSnapshot> = {
@@ -7221,7 +7221,7 @@ export const ChangeSnapshotsReply: MessageFns<ChangeSnapshotsReply> = {
 };
 
 function createBasePurgePath(): PurgePath {
-  return { path: "", request: new Uint8Array(0) };
+  return { path: "", request: BinaryReader.NO_BYTES };
 }
 
 export const PurgePath: MessageFns<PurgePath> = {

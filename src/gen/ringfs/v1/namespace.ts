@@ -1058,7 +1058,7 @@ function createBaseAttr(): Attr {
     version: 0,
     dataVersion: 0,
     parent: 0,
-    symlinkTarget: new Uint8Array(0),
+    symlinkTarget: BinaryReader.NO_BYTES,
     hasXattrs: false,
     hasAccessAcl: false,
     hasDefaultAcl: false,
@@ -1547,10 +1547,10 @@ function createBaseExtent(): Extent {
   return {
     offset: 0,
     length: 0,
-    blockId: new Uint8Array(0),
+    blockId: BinaryReader.NO_BYTES,
     blockOffset: 0,
     blockLength: 0,
-    inline: new Uint8Array(0),
+    inline: BinaryReader.NO_BYTES,
     packable: undefined,
   };
 }
@@ -1745,12 +1745,12 @@ export const Chunk: MessageFns<Chunk> = {
 function createBaseMakeNode(): MakeNode {
   return {
     parent: 0,
-    name: new Uint8Array(0),
+    name: BinaryReader.NO_BYTES,
     mode: 0,
     uid: 0,
     gid: 0,
     rdev: 0,
-    symlinkTarget: new Uint8Array(0),
+    symlinkTarget: BinaryReader.NO_BYTES,
     umask: 0,
     ino: undefined,
     unnamed: undefined,
@@ -1945,7 +1945,7 @@ export const Unnamed: MessageFns<Unnamed> = {
 };
 
 function createBaseLink(): Link {
-  return { ino: 0, parent: 0, name: new Uint8Array(0) };
+  return { ino: 0, parent: 0, name: BinaryReader.NO_BYTES };
 }
 
 export const Link: MessageFns<Link> = {
@@ -2013,7 +2013,7 @@ export const Link: MessageFns<Link> = {
 };
 
 function createBaseUnlink(): Unlink {
-  return { parent: 0, name: new Uint8Array(0) };
+  return { parent: 0, name: BinaryReader.NO_BYTES };
 }
 
 export const Unlink: MessageFns<Unlink> = {
@@ -2070,7 +2070,7 @@ export const Unlink: MessageFns<Unlink> = {
 };
 
 function createBaseRemoveDir(): RemoveDir {
-  return { parent: 0, name: new Uint8Array(0) };
+  return { parent: 0, name: BinaryReader.NO_BYTES };
 }
 
 export const RemoveDir: MessageFns<RemoveDir> = {
@@ -2127,7 +2127,7 @@ export const RemoveDir: MessageFns<RemoveDir> = {
 };
 
 function createBaseRename(): Rename {
-  return { parent: 0, name: new Uint8Array(0), newParent: 0, newName: new Uint8Array(0), flags: 0 };
+  return { parent: 0, name: BinaryReader.NO_BYTES, newParent: 0, newName: BinaryReader.NO_BYTES, flags: 0 };
 }
 
 export const Rename: MessageFns<Rename> = {
@@ -2800,7 +2800,7 @@ export const CopyRange: MessageFns<CopyRange> = {
 };
 
 function createBaseSetXattr(): SetXattr {
-  return { ino: 0, name: new Uint8Array(0), value: new Uint8Array(0), flags: 0, clearSgid: false };
+  return { ino: 0, name: BinaryReader.NO_BYTES, value: BinaryReader.NO_BYTES, flags: 0, clearSgid: false };
 }
 
 export const SetXattr: MessageFns<SetXattr> = {
@@ -2890,7 +2890,7 @@ export const SetXattr: MessageFns<SetXattr> = {
 };
 
 function createBaseRemoveXattr(): RemoveXattr {
-  return { ino: 0, name: new Uint8Array(0) };
+  return { ino: 0, name: BinaryReader.NO_BYTES };
 }
 
 export const RemoveXattr: MessageFns<RemoveXattr> = {
@@ -3581,7 +3581,7 @@ export const ChunkVersion: MessageFns<ChunkVersion> = {
 };
 
 function createBaseDentryTarget(): DentryTarget {
-  return { parent: 0, name: new Uint8Array(0), ino: 0 };
+  return { parent: 0, name: BinaryReader.NO_BYTES, ino: 0 };
 }
 
 export const DentryTarget: MessageFns<DentryTarget> = {
@@ -4700,7 +4700,7 @@ export const Edits: MessageFns<Edits> = {
 };
 
 function createBaseEntryEdit(): EntryEdit {
-  return { parent: 0, name: new Uint8Array(0), before: undefined, after: undefined };
+  return { parent: 0, name: BinaryReader.NO_BYTES, before: undefined, after: undefined };
 }
 
 export const EntryEdit: MessageFns<EntryEdit> = {
@@ -4979,7 +4979,7 @@ export const SentExtents: MessageFns<SentExtents> = {
 };
 
 function createBaseXattrEdit(): XattrEdit {
-  return { ino: 0, name: new Uint8Array(0), value: undefined, leftOut: false };
+  return { ino: 0, name: BinaryReader.NO_BYTES, value: undefined, leftOut: false };
 }
 
 export const XattrEdit: MessageFns<XattrEdit> = {
@@ -5752,7 +5752,7 @@ function createBaseSnapshot(): Snapshot {
     path: "",
     moment: 0,
     time: undefined,
-    request: new Uint8Array(0),
+    request: BinaryReader.NO_BYTES,
     schedule: "",
     silentClients: [],
     purged: undefined,
@@ -6592,7 +6592,7 @@ export const Forget: MessageFns<Forget> = {
 };
 
 function createBaseForgottenRow(): ForgottenRow {
-  return { key: new Uint8Array(0), died: 0 };
+  return { key: BinaryReader.NO_BYTES, died: 0 };
 }
 
 export const ForgottenRow: MessageFns<ForgottenRow> = {
@@ -7057,7 +7057,7 @@ export const KnownCluster: MessageFns<KnownCluster> = {
 };
 
 function createBaseRepack(): Repack {
-  return { blockId: new Uint8Array(0), blockLength: 0, uploadedAt: 0, files: [] };
+  return { blockId: BinaryReader.NO_BYTES, blockLength: 0, uploadedAt: 0, files: [] };
 }
 
 export const Repack: MessageFns<Repack> = {
@@ -7193,7 +7193,7 @@ export const MovedFile: MessageFns<MovedFile> = {
 };
 
 function createBaseMovePack(): MovePack {
-  return { blockId: new Uint8Array(0), blockLength: 0, uploadedAt: 0, ranges: [], keys: [] };
+  return { blockId: BinaryReader.NO_BYTES, blockLength: 0, uploadedAt: 0, ranges: [], keys: [] };
 }
 
 export const MovePack: MessageFns<MovePack> = {
@@ -7283,7 +7283,7 @@ export const MovePack: MessageFns<MovePack> = {
 };
 
 function createBaseMovedRange(): MovedRange {
-  return { blockId: new Uint8Array(0), blockOffset: 0, length: 0, newOffset: 0 };
+  return { blockId: BinaryReader.NO_BYTES, blockOffset: 0, length: 0, newOffset: 0 };
 }
 
 export const MovedRange: MessageFns<MovedRange> = {
@@ -7454,7 +7454,7 @@ export const StateVerdict: MessageFns<StateVerdict> = {
 };
 
 function createBaseOpenSession(): OpenSession {
-  return { nonce: new Uint8Array(0), client: "", time: undefined, keyName: undefined };
+  return { nonce: BinaryReader.NO_BYTES, client: "", time: undefined, keyName: undefined };
 }
 
 export const OpenSession: MessageFns<OpenSession> = {
@@ -7781,7 +7781,7 @@ export const ReapOrphans: MessageFns<ReapOrphans> = {
 };
 
 function createBaseBlockCopy(): BlockCopy {
-  return { blockId: new Uint8Array(0), length: 0, uploadedAt: 0 };
+  return { blockId: BinaryReader.NO_BYTES, length: 0, uploadedAt: 0 };
 }
 
 export const BlockCopy: MessageFns<BlockCopy> = {
@@ -7941,7 +7941,7 @@ export const MarkBlocks: MessageFns<MarkBlocks> = {
 };
 
 function createBaseCondemnedBlock(): CondemnedBlock {
-  return { blockId: new Uint8Array(0), condemnedAt: 0 };
+  return { blockId: BinaryReader.NO_BYTES, condemnedAt: 0 };
 }
 
 export const CondemnedBlock: MessageFns<CondemnedBlock> = {
@@ -8044,7 +8044,7 @@ export const DropBlocks: MessageFns<DropBlocks> = {
 };
 
 function createBaseMarkedBlock(): MarkedBlock {
-  return { blockId: new Uint8Array(0), markedAt: 0 };
+  return { blockId: BinaryReader.NO_BYTES, markedAt: 0 };
 }
 
 export const MarkedBlock: MessageFns<MarkedBlock> = {

@@ -221,7 +221,7 @@ export interface SnapshotDone {
 }
 
 function createBaseRaftEntry(): RaftEntry {
-  return { term: 0, index: 0, type: 0, data: new Uint8Array(0) };
+  return { term: 0, index: 0, type: 0, data: BinaryReader.NO_BYTES };
 }
 
 export const RaftEntry: MessageFns<RaftEntry> = {
@@ -1469,7 +1469,7 @@ export const SnapshotRows: MessageFns<SnapshotRows> = {
 };
 
 function createBaseSnapshotTrailer(): SnapshotTrailer {
-  return { rows: 0, sha256: new Uint8Array(0) };
+  return { rows: 0, sha256: BinaryReader.NO_BYTES };
 }
 
 export const SnapshotTrailer: MessageFns<SnapshotTrailer> = {

@@ -643,7 +643,7 @@ export const XattrNamesRow: MessageFns<XattrNamesRow> = {
 };
 
 function createBaseXattrRow(): XattrRow {
-  return { value: new Uint8Array(0), version: 0 };
+  return { value: BinaryReader.NO_BYTES, version: 0 };
 }
 
 export const XattrRow: MessageFns<XattrRow> = {
@@ -700,7 +700,7 @@ export const XattrRow: MessageFns<XattrRow> = {
 };
 
 function createBaseBitmapRow(): BitmapRow {
-  return { bits: new Uint8Array(0), version: 0 };
+  return { bits: BinaryReader.NO_BYTES, version: 0 };
 }
 
 export const BitmapRow: MessageFns<BitmapRow> = {
@@ -1155,7 +1155,7 @@ export const ReclaimRow: MessageFns<ReclaimRow> = {
 function createBaseSessionRow(): SessionRow {
   return {
     client: "",
-    nonce: new Uint8Array(0),
+    nonce: BinaryReader.NO_BYTES,
     opened: undefined,
     ackedBelow: 0,
     nextSequence: 0,

@@ -401,7 +401,7 @@ export const UnsentChange: MessageFns<UnsentChange> = {
 };
 
 function createBaseUnsentName(): UnsentName {
-  return { parent: 0, name: new Uint8Array(0), ino: 0 };
+  return { parent: 0, name: BinaryReader.NO_BYTES, ino: 0 };
 }
 
 export const UnsentName: MessageFns<UnsentName> = {

@@ -396,7 +396,7 @@ function createBasePathEvent(): PathEvent {
     attr: undefined,
     moment: 0,
     isCurrent: false,
-    name: new Uint8Array(0),
+    name: BinaryReader.NO_BYTES,
     type: 0,
   };
 }
@@ -635,7 +635,7 @@ export const VersionsPage: MessageFns<VersionsPage> = {
 };
 
 function createBaseListDeleted(): ListDeleted {
-  return { after: new Uint8Array(0) };
+  return { after: BinaryReader.NO_BYTES };
 }
 
 export const ListDeleted: MessageFns<ListDeleted> = {
@@ -947,7 +947,7 @@ export const ChangedDirectories: MessageFns<ChangedDirectories> = {
 };
 
 function createBaseHoldTree(): HoldTree {
-  return { request: new Uint8Array(0), ino: 0, path: "" };
+  return { request: BinaryReader.NO_BYTES, ino: 0, path: "" };
 }
 
 export const HoldTree: MessageFns<HoldTree> = {

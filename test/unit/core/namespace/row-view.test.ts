@@ -56,6 +56,35 @@ test('savepoints nest, and a rollback restores rows, absence and pending writes'
   assert.deepEqual(view.takeWrites(), []);
 });
 
+test('a rollback leaves a clean row clean, and the hash of the pending writes as it was', () => {
+  const view = new RowView(plenty);
+  view.load(key(1), value(1));
+  view.load(key(2), undefined);
+  view.put(key(2), value(2));
+  const hash = view.hashChange();
+  view.begin();
+  view.del(key(1));
+  view.put(key(2), value(3));
+  assert.notEqual(view.hashChange(), hash);
+  view.rollback();
+  assert.equal(view.unwritten(key(1)), undefined);
+  assert.deepEqual(view.get(key(1)), value(1));
+  assert.equal(view.hashChange(), hash);
+});
+
+test('the row that was found last is gone after an eviction and after clear', () => {
+  const view = new RowView({ cacheBytesMax: 0 });
+  view.load(key(1), value(1));
+  view.takeWrites();
+  // It must return to the young generation, or its write would not be found.
+  view.put(key(1), value(2));
+  assert.deepEqual(view.unwritten(key(1)), { type: 'put', key: key(1), value: value(2) });
+  view.takeWrites();
+  view.get(key(1));
+  view.clear();
+  assert.throws(() => view.get(key(1)), RowNotLoaded);
+});
+
 test('a row that changes several times is written and encoded once', () => {
   const view = new RowView(plenty);
   let encoded = 0;
