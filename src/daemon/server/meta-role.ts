@@ -5,7 +5,6 @@ import { GC_GRACE_MS_DEFAULT } from '../../base/limits.ts';
 import { ReadPoints } from '../../client/meta/read-points.ts';
 import { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
-import { KEEP_SECONDS_DEFAULT } from '../../core/namespace/limits.ts';
 import { diskBudget } from '../../core/space/budget.ts';
 import { blockConnector, metaConnector } from '../../io/grpc/connectors.ts';
 import { GrpcRaftTransport } from '../../io/grpc/raft-transport.ts';
@@ -21,7 +20,7 @@ import type { Retention } from '../../server/meta/retention.ts';
 import { asksBy, deletesBy, listsBy, packsClient } from './copies-by-rpc.ts';
 import { failpointOf } from './failpoint.ts';
 import type { FirstStart } from './first-start.ts';
-import { retentionOf } from './retention-of.ts';
+import { firstRetentionSeconds, retentionOf } from './retention-of.ts';
 import type { RoleComponents } from './role-components.ts';
 import type { ServerOptions } from './server-options.ts';
 
@@ -91,7 +90,7 @@ export class MetaRole {
         replicas,
         rootOwner,
         contentKey,
-        keepSeconds: KEEP_SECONDS_DEFAULT,
+        keepSeconds: firstRetentionSeconds(options),
         restarts: firstStart.restarts,
         logLimits: logLimitsOf(diskBudget((await storage.use()).totalBytes)),
         members: peers.map((peer) => ({ id: peer.id as ServerId, address: peer.address })),

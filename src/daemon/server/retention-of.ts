@@ -1,4 +1,6 @@
+import { GC_GRACE_MS_DEFAULT } from '../../base/limits.ts';
 import { LEVEL, levelOf } from '../../core/namespace/level.ts';
+import { KEEP_SECONDS_DEFAULT } from '../../core/namespace/limits.ts';
 import { readCluster } from '../../core/namespace/read.ts';
 import { fetchServerStatus } from '../../io/grpc/admin-client.ts';
 import type { Replica } from '../../server/meta/replica.ts';
@@ -8,6 +10,14 @@ import type { RoleComponents } from './role-components.ts';
 import type { ServerOptions } from './server-options.ts';
 
 const ASK_TIMEOUT_MS = 3_000;
+
+/**
+ * The history that a new cluster keeps. A grace period below the default asks for the space of
+ * deleted files soon, so that cluster begins without history.
+ */
+export function firstRetentionSeconds({ gcGraceMs }: Pick<ServerOptions, 'gcGraceMs'>): number | undefined {
+  return gcGraceMs !== undefined && gcGraceMs < GC_GRACE_MS_DEFAULT ? undefined : KEEP_SECONDS_DEFAULT;
+}
 
 /** The grace period of a metadata server, composed with the disk and network of this machine. */
 export async function retentionOf(
