@@ -12,6 +12,13 @@ export interface LogKv extends KvStore {
   erase?(): Promise<void>;
 }
 
+/** A file without a name. It is never synced, and is gone after `close` or a crash. */
+export interface ScratchFile {
+  append(bytes: Uint8Array): Promise<void>;
+  read(offset: number, length: number): Promise<Uint8Array>;
+  close(): Promise<void>;
+}
+
 /**
  * Storage of a metadata replica. The Raft log and the state machine have separate stores, because
  * only the log is synced for every commit. An installed snapshot replaces the state as a whole, so
@@ -32,6 +39,8 @@ export interface MetaStorage {
   switchTo(name: string): Promise<void>;
   /** Removes a state that is neither live nor open. Idempotent. */
   removeState(name: string): Promise<void>;
+  /** Creates an empty file on the same disk. One call runs at a time. */
+  openScratch(): Promise<ScratchFile>;
   /** Measures the disk, and what the open stores take of it. */
   use(): Promise<DiskUse>;
   /**

@@ -14,7 +14,7 @@ import { createFileCommand, openSessionCommand, ReplicaCluster } from '../suppor
 const SEEDS = Number(process.env['SIM_SEEDS'] ?? 12);
 const FIRST_SEED = Number(process.env['SIM_FIRST_SEED'] ?? 1);
 const STEPS = 150;
-const LIMITS = { bytesMax: 1 << 20, entriesMax: 60, entriesKept: 15, bytesHeldMax: 1 << 20 };
+const LIMITS = { bytesMax: 1 << 20, entriesMax: 60, entriesKept: 15 };
 
 /** Three replicas with crashes, power failures, full disks and a faulty network. */
 class Simulation {

@@ -4,8 +4,9 @@ import { assert } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
 import { type DiskUse, diskBudget, roomBytes } from '../../core/space/budget.ts';
 import type { KvDamagedError, KvStore } from '../../ports/kv-store.ts';
-import type { LogKv, MetaStorage } from '../../ports/meta-storage.ts';
+import type { LogKv, MetaStorage, ScratchFile } from '../../ports/meta-storage.ts';
 import { fileError, fileSystemSpace, folderBytes } from '../os/disk-usage.ts';
+import { openScratchFile } from '../os/scratch-file.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 import { LogFolder } from '../wal/log-folder.ts';
 import { MovableLog } from './movable-log.ts';
@@ -16,6 +17,7 @@ import { openRocksKv, type RocksKvOptions, type RocksStore } from './rocks-kv.ts
 const COUNTED_BELOW_BYTES = 2 ** 30;
 const LOG = 'log';
 const LOG_FILES = 'wal';
+const SCRATCH = 'scratch';
 const STATE_NAME = /^state-\d+$/;
 /** Folder names. `rows-<n>` has a checksum in each row, the older `state-<n>` has none. */
 const SEALED = 'rows-';
@@ -89,6 +91,10 @@ class RocksMetaStorage implements MetaStorage {
     });
     this.#open.set(folder, { store, reclaimer: new Reclaimer(store, () => performance.now()) });
     return store;
+  }
+
+  openScratch(): Promise<ScratchFile> {
+    return openScratchFile(join(this.location, SCRATCH));
   }
 
   use(): Promise<DiskUse> {

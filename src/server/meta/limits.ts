@@ -149,8 +149,6 @@ export const RAFT_LOG_BYTES_MAX = 32 * MIB;
 export const RAFT_LOG_ENTRIES_KEPT = 10_000;
 /** The log is compacted when it has more entries than this. A restart reads all of them. */
 export const RAFT_LOG_ENTRIES_MAX = 100_000;
-/** If a snapshot that is being sent still needs the log, it is compacted only above this size. */
-export const RAFT_LOG_BYTES_HELD_MAX = 4 * RAFT_LOG_BYTES_MAX;
 /** Entries that are applied in one batch. Their answers wait for each other. */
 export const APPLY_BATCH_ENTRIES_MAX = 256;
 export const APPLY_BATCH_BYTES_MAX = 4 * MIB;

@@ -129,6 +129,9 @@ export class ClusterChecks {
     const states = new Map<string, ObservedState>();
     const log = (): MemoryKvStore => disk.memory.logRows;
     return {
+      onBacklogRead: () => {
+        this.#world.counts.backlogReads += 1;
+      },
       onInstalled: () => {
         this.#world.counts.snapshots += 1;
         this.#world.trace(`${id} has installed a snapshot`);

@@ -12,6 +12,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['clock', 3],
   ['disk', 3],
   ['membership', 3],
+  ['backlog', 2],
   ['sessions', 2],
   ['ahead', 3],
   ['revoked', 3],

@@ -13,6 +13,7 @@ const SLOW_READ_MS_MAX = 30;
 export interface DiskObserver {
   /** A snapshot has replaced the state. */
   onInstalled(): void;
+  onBacklogRead?(): void;
   onLogWrite(batch: readonly KvWrite[]): void;
   onStateOpened(name: string, rows: readonly Pair[]): void;
   onStateWrite(name: string, batch: readonly KvWrite[]): void;
@@ -80,6 +81,15 @@ export class SimDisk {
       location: `the disk of ${process.name}`,
       openLog: () => open(memory.openLog(), undefined),
       openState: (name) => open(memory.openState(name), name),
+      openScratch: async () => {
+        await process.sleep(this.#syncMs);
+        const file = await memory.openScratch();
+        const read = (offset: number, length: number): Promise<Uint8Array> => {
+          observer.onBacklogRead?.();
+          return file.read(offset, length).finally(() => process.sleep(this.#syncMs));
+        };
+        return { ...file, read };
+      },
       use: () => memory.use(),
       reclaim: () => memory.reclaim(),
       states: () => memory.states(),

@@ -174,6 +174,7 @@ const CASES: readonly Case[] = [
     from: 47,
     options: { seconds: 1 },
   },
+  { mistake: 'shift-backlog', checks: ['log-matching'], profile: 'backlog', from: 1 },
   { mistake: 'no-grace-period', checks: ['stale-cache'], profile: 'failover', from: 5 },
   { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 41 },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },

@@ -20,6 +20,7 @@ import { DelegationTable } from '../../../src/server/meta/leader/delegation-tabl
 import { GracePeriod } from '../../../src/server/meta/leader/grace-period.ts';
 import { LeaseTable } from '../../../src/server/meta/leader/leases.ts';
 import { Loans } from '../../../src/server/meta/leader/loans.ts';
+import { Backlog } from '../../../src/server/meta/raft/backlog.ts';
 import {
   encodeSnapshot,
   type Row,
@@ -247,6 +248,20 @@ function keepDelegations(replica: Replica): Replica {
 export const MUTATIONS = {
   ...FILE_MUTATIONS,
   ...MOVE_MUTATIONS,
+  /** The backlog returns the content of the entries one place earlier. */
+  'shift-backlog': {
+    methods: (mock) => {
+      const { read } = Backlog.prototype;
+      mock.method(Backlog.prototype, 'read', async function (this: Backlog, index: number) {
+        const some = await read.call(this, index);
+        const { entries } = await read.call(this, this.continues(index - 1) ? index - 1 : index);
+        return {
+          ...some,
+          entries: some.entries.map((entry, at) => ({ ...entry, data: (entries[at] ?? entry).data })),
+        };
+      });
+    },
+  },
   ...LOAN_MUTATIONS,
   ...SHARING_MUTATIONS,
   /** Every candidate gets every vote. */

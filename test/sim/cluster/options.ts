@@ -42,6 +42,8 @@ export const DEFAULTS = {
   /** A log with more entries is compacted to `logKept`. */
   logMax: 60,
   logKept: 15,
+  /** The size of each disk. 0: rows take no space, so absent members never get the backlog. */
+  diskGib: 0,
 
   // The network.
   loss: 0.01,
@@ -202,6 +204,8 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     kills: 0.15,
     partitions: 0.1,
   },
+  /** All faults, and a short log. Members that are behind catch up from the leader's backlog. */
+  backlog: { diskGib: 64, logMax: 12, logKept: 3 },
   /** Long enough for the sessions of lost clients to expire, which releases their locks. */
   sessions: {
     ...NO_FAULTS,
@@ -422,6 +426,7 @@ export function noCounts() {
     partitions: 0,
     snapshots: 0,
     compactions: 0,
+    backlogReads: 0,
     memberChanges: 0,
     transfers: 0,
     refusedStarts: 0,

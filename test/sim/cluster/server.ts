@@ -68,6 +68,8 @@ export class SimServer {
     this.#clockRate = 1 + (this.#random.next() * 2 - 1) * world.options.drift;
     this.disk = new SimDisk(world.random(`disk ${options.id}`), world.options.diskMs);
     this.disk.slowReads = world.options.slowReads;
+    const totalBytes = world.options.diskGib * 2 ** 30;
+    if (totalBytes > 0) this.disk.memory.disk = { totalBytes, otherBytes: 0 };
   }
 
   get process(): SimProcess | undefined {
@@ -147,7 +149,7 @@ export class SimServer {
         members: founders.map((id) => ({ id: id as ServerId, address: addressOf(id) })),
         replicas: 3,
         stateChecks: { intervalMs: 700, waitMs: 300, auditIntervalMs: 1_500, auditPauseMs: 5 },
-        logLimits: { bytesMax: 1 << 20, entriesMax: logMax, entriesKept: logKept, bytesHeldMax: 1 << 20 },
+        logLimits: { bytesMax: 1 << 20, entriesMax: logMax, entriesKept: logKept },
       },
     );
     return replica;

@@ -20,6 +20,7 @@ export const METADATA: Simulator = {
     ['crashes', 'crashes'],
     ['partitions', 'partitions'],
     ['snapshots', 'snapshots'],
+    ['reads of the backlog', 'backlogReads'],
     ['membership changes', 'memberChanges'],
     ['leader transfers', 'transfers'],
     ['operations', 'operations'],

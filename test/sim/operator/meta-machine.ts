@@ -14,7 +14,7 @@ import type { Ring } from './ring.ts';
 import { CLUSTER_ID, GRACE_MS, type OperatorWorld } from './world.ts';
 
 /** Small, so that a server that was away gets a snapshot. */
-const LOG_LIMITS = { bytesMax: 1 << 20, entriesMax: 60, entriesKept: 20, bytesHeldMax: 1 << 20 };
+const LOG_LIMITS = { bytesMax: 1 << 20, entriesMax: 60, entriesKept: 20 };
 
 export interface RunningServer {
   readonly replica: RaftReplica;

@@ -1,7 +1,7 @@
 import { FsError } from '../../../src/base/errno.ts';
 import type { DiskUse } from '../../../src/core/space/budget.ts';
 import type { KvRange, KvStore, KvWrite } from '../../../src/ports/kv-store.ts';
-import type { MetaStorage } from '../../../src/ports/meta-storage.ts';
+import type { MetaStorage, ScratchFile } from '../../../src/ports/meta-storage.ts';
 import { MemoryKvStore } from '../namespace/memory-kv-store.ts';
 
 /**
@@ -40,6 +40,8 @@ export class MemoryMetaStorage implements MetaStorage {
   readonly location = 'memory';
   readonly #log = new Disk();
   readonly #states = new Map<string, Disk>();
+  /** The open ones, which a test can read and damage. */
+  readonly scratchFiles = new Set<{ bytes: Buffer }>();
   #current: string | undefined;
   /** Handles from before a kill no longer work. */
   #life = 0;
@@ -77,6 +79,26 @@ export class MemoryMetaStorage implements MetaStorage {
     this.#states.delete(name);
   }
 
+  async openScratch(): Promise<ScratchFile> {
+    const file = { bytes: Buffer.alloc(0) };
+    this.scratchFiles.add(file);
+    const check = (): void => {
+      if (!this.scratchFiles.has(file)) throw new FsError('EBADF', 'the file is closed');
+    };
+    return {
+      append: async (bytes) => {
+        check();
+        if (this.writeFailure !== undefined) throw this.writeFailure;
+        file.bytes = Buffer.concat([file.bytes, bytes]);
+      },
+      read: async (offset, length) => {
+        check();
+        return Buffer.from(file.bytes.subarray(offset, offset + length));
+      },
+      close: async () => void this.scratchFiles.delete(file),
+    };
+  }
+
   async use(): Promise<DiskUse> {
     return this.useNow();
   }
@@ -89,7 +111,8 @@ export class MemoryMetaStorage implements MetaStorage {
     const bytesOf = ({ live }: Disk): number => (this.disk === undefined ? 0 : live.bytes);
     const states = [...this.#states.values()].map(bytesOf);
     const folderBytes = states.reduce((sum, bytes) => sum + bytes, bytesOf(this.#log));
-    const freeBytes = Math.max(0, totalBytes - otherBytes - folderBytes);
+    const scratchBytes = [...this.scratchFiles].reduce((sum, { bytes }) => sum + bytes.length, 0);
+    const freeBytes = Math.max(0, totalBytes - otherBytes - folderBytes - scratchBytes);
     return { totalBytes, freeBytes, folderBytes, stateBytes: Math.max(0, ...states) };
   }
 
@@ -100,6 +123,7 @@ export class MemoryMetaStorage implements MetaStorage {
   /** Kills the process. Unsynced writes survive. */
   kill(): void {
     this.#life++;
+    this.scratchFiles.clear();
   }
 
   /** Cuts the power. Unsynced writes are lost, except the first `kept` batches of each store. */

@@ -15,6 +15,8 @@ export class MemoryRaftNetwork {
   filter: (message: RaftMessage) => boolean = () => true;
   /** Snapshot streams started, by receiver. */
   readonly snapshotsTo: string[] = [];
+  /** The last part of a snapshot waits for this. */
+  snapshotEnd: Promise<void> | undefined;
 
   /** Replicas that are not at `ID:1`. */
   readonly moved = new Map<string, string>();
@@ -106,9 +108,11 @@ export class MemoryRaftNetwork {
       signal.throwIfAborted();
       if (!this.reaches(from, to)) throw new Error(`${to} is unreachable`);
     };
+    const { snapshotEnd } = this;
     async function* wire(): AsyncIterableIterator<SnapshotPart> {
       for await (const part of parts) {
         await new Promise<void>((resolve) => setImmediate(resolve));
+        if (part.body?.$case === 'trailer') await snapshotEnd;
         check();
         yield SnapshotPart.decode(SnapshotPart.encode(part).finish());
       }

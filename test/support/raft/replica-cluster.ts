@@ -263,6 +263,14 @@ function countCalls(
     location: storage.location,
     openLog: () => counted(storage.openLog().then(wrap)),
     openState: (name) => counted(storage.openState(name).then(wrap)),
+    openScratch: async () => {
+      const file = await counted(storage.openScratch());
+      return {
+        append: (bytes) => counted(file.append(bytes)),
+        read: (offset, length) => counted(file.read(offset, length)),
+        close: () => counted(file.close()),
+      };
+    },
     use: () => counted(storage.use()),
     reclaim: (urgent) => counted(storage.reclaim(urgent)),
     states: () => counted(storage.states()),

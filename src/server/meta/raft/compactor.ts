@@ -2,12 +2,8 @@ import { LEVEL } from '../../../core/namespace/level.ts';
 import type { RawNode } from '../../../core/raft/raw-node.ts';
 import type { DiskBudget } from '../../../core/space/budget.ts';
 import type { Logger } from '../../../ports/logger.ts';
-import {
-  RAFT_LOG_BYTES_HELD_MAX,
-  RAFT_LOG_BYTES_MAX,
-  RAFT_LOG_ENTRIES_KEPT,
-  RAFT_LOG_ENTRIES_MAX,
-} from '../limits.ts';
+import { RAFT_LOG_BYTES_MAX, RAFT_LOG_ENTRIES_KEPT, RAFT_LOG_ENTRIES_MAX } from '../limits.ts';
+import type { CatchUp } from './catch-up.ts';
 import type { Failpoint } from './failpoint.ts';
 import type { RaftLogStore } from './log-store.ts';
 import type { PeerGate } from './peer-gate.ts';
@@ -17,21 +13,17 @@ export interface LogLimits {
   readonly bytesMax: number;
   readonly entriesMax: number;
   readonly entriesKept: number;
-  /** Limit that replaces bytesMax while a snapshot is being sent. */
-  readonly bytesHeldMax: number;
 }
 
 export const LOG_LIMITS: LogLimits = {
   bytesMax: RAFT_LOG_BYTES_MAX,
   entriesMax: RAFT_LOG_ENTRIES_MAX,
   entriesKept: RAFT_LOG_ENTRIES_KEPT,
-  bytesHeldMax: RAFT_LOG_BYTES_HELD_MAX,
 };
 
 /** A small disk has a shorter log. */
 export function logLimitsOf({ logBytesMax }: DiskBudget): LogLimits {
-  const part = Math.min(1, logBytesMax / RAFT_LOG_BYTES_MAX);
-  return { ...LOG_LIMITS, bytesMax: RAFT_LOG_BYTES_MAX * part, bytesHeldMax: RAFT_LOG_BYTES_HELD_MAX * part };
+  return { ...LOG_LIMITS, bytesMax: Math.min(RAFT_LOG_BYTES_MAX, logBytesMax) };
 }
 
 /** Calls of `consider` between two attempts to move the log: a minute. */
@@ -41,6 +33,7 @@ export interface CompactorComponents {
   readonly gate: Pick<PeerGate, 'level'>;
   readonly identity: Parameters<RaftLogStore['moveToFiles']>[0];
   readonly core: RawNode;
+  readonly catchUp: Pick<CatchUp, 'keepUpTo'>;
   readonly log: RaftLogStore;
   readonly state: StateStore;
   readonly logger: Logger;
@@ -66,14 +59,11 @@ export class LogCompactor {
     this.#ticksUntilMove = components.log.canMove ? 0 : undefined;
   }
 
-  /**
-   * Starts a compaction if one is due. `held`: a snapshot is being sent, and its receiver will need
-   * the entries after it.
-   */
-  consider(held: boolean): void {
+  /** Starts a compaction if one is due. */
+  consider(): void {
     if (this.#running !== undefined) return;
     if (this.#moveIsDue()) this.#run(this.#move(), 'could not move the log to its own files');
-    else if (this.#due(held)) {
+    else if (this.#due()) {
       this.#run(
         this.#compact((applied) => this.#pointFor(applied)),
         'could not compact the log',
@@ -116,9 +106,8 @@ export class LogCompactor {
     this.#ticksUntilMove = undefined;
   }
 
-  #due(held: boolean): boolean {
+  #due(): boolean {
     const { log } = this.#components;
-    if (held) return log.bytes > this.#limits.bytesHeldMax;
     return log.bytes > this.#limits.bytesMax || log.lastIndex - log.startIndex > this.#limits.entriesMax;
   }
 
@@ -128,13 +117,15 @@ export class LogCompactor {
   }
 
   async #compact(pointFor: (applied: number) => number): Promise<void> {
-    const { core, log, state, logger, failpoint, exclusive } = this.#components;
+    const { core, log, state, catchUp, logger, failpoint, exclusive } = this.#components;
     const { index: applied, confState } = state.applied;
-    if (pointFor(applied) <= log.startIndex) return;
+    const point = pointFor(applied);
+    if (point <= log.startIndex) return;
     // After the sync, the entries up to `applied` are not needed to restore the state.
     await state.sync();
+    await catchUp.keepUpTo(point);
     await exclusive(async () => {
-      const point = pointFor(applied);
+      // A snapshot may have replaced the log meanwhile.
       if (point <= log.startIndex) return;
       failpoint('compaction');
       await log.compact(core.snapshotMetaAt(point, confState));

@@ -54,6 +54,11 @@ export class DiskRoom {
     return this.#own?.bytes;
   }
 
+  /** The size of the rows on the disk. */
+  get stateBytes(): number {
+    return this.#use?.stateBytes ?? 0;
+  }
+
   /** Free bytes that a block store on the same disk must leave. */
   get keptBytes(): number {
     return this.#use === undefined ? 0 : bytesKeptForMetadata(this.#use);

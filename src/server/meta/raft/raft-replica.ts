@@ -1,25 +1,13 @@
 import { assert } from '../../../base/assert.ts';
 import type { ServerId } from '../../../base/ids.ts';
-import type { Random } from '../../../base/random.ts';
-import { LEVEL_MAX } from '../../../core/namespace/level.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
-import { RawNode } from '../../../core/raft/raw-node.ts';
 import type { RaftStatus } from '../../../gen/ringfs/v1/admin.ts';
 import type { MetaMember } from '../../../gen/ringfs/v1/meta.ts';
 import { Command } from '../../../gen/ringfs/v1/namespace.ts';
 import type { RaftMessage, SnapshotPart } from '../../../gen/ringfs/v1/raft.ts';
-import type { Timers } from '../../../ports/clock.ts';
 import type { KvStore } from '../../../ports/kv-store.ts';
 import type { Logger } from '../../../ports/logger.ts';
-import type { MetaStorage } from '../../../ports/meta-storage.ts';
-import type { RaftReceiver, RaftTransport } from '../../../ports/raft-transport.ts';
-import {
-  RAFT_APPEND_BYTES_MAX,
-  RAFT_ELECTION_TICKS,
-  RAFT_HEARTBEAT_TICKS,
-  RAFT_INFLIGHT_MAX,
-  RAFT_UNCOMMITTED_BYTES_MAX,
-} from '../limits.ts';
+import type { RaftReceiver } from '../../../ports/raft-transport.ts';
 import {
   type Applied,
   NotLeaderError,
@@ -27,92 +15,26 @@ import {
   type Replica,
   type SilentSession,
 } from '../replica.ts';
-import { Applier } from './applier.ts';
-import { ApplyLoop } from './apply-loop.ts';
-import { LOG_LIMITS, LogCompactor, type LogLimits } from './compactor.ts';
-import { DiskRoom } from './disk-room.ts';
+import type { DiskRoom } from './disk-room.ts';
 import { ReplicaStoppedError, SnapshotRefusedError, StateDivergedError } from './errors.ts';
 import { type Failpoint, noFailpoint } from './failpoint.ts';
-import { firstCommand, type NewClusterOptions } from './first-commands.ts';
-import { Leadership, type RoleListener } from './leadership.ts';
-import type { RaftLogStore } from './log-store.ts';
+import { firstCommand } from './first-commands.ts';
+import type { RoleListener } from './leadership.ts';
 import { logSum } from './log-sum.ts';
-import { LogWatch } from './log-watch.ts';
-import { type MemberChange, Membership } from './membership.ts';
-import { Messenger } from './messenger.ts';
-import { PeerGate } from './peer-gate.ts';
+import type { MemberChange } from './membership.ts';
 import { type AppliedListener, Proposals } from './proposals.ts';
 import { RaftCounters } from './raft-counters.ts';
 import { raftStatus } from './raft-status.ts';
-import { ReadRounds } from './read-rounds.ts';
-import { ReadyLoop } from './ready-loop.ts';
-import { type Recovered, type RecoveryOptions, recover } from './recovery.ts';
-import { SnapshotTransfers } from './snapshot-transfers.ts';
-import { StateAuditor } from './state-audit.ts';
-import { STATE_CHECK_LIMITS, type StateCheckLimits } from './state-check-limits.ts';
-import { StateChecks } from './state-checks.ts';
+import { type Recovered, recover } from './recovery.ts';
+import {
+  assemble,
+  type RaftReplicaComponents,
+  type RaftReplicaOptions,
+  type ReplicaOwner,
+  type ReplicaParts,
+} from './replica-parts.ts';
 import type { StateStore } from './state-store.ts';
-import { type ReplicaHealth, StorageFaults } from './storage-faults.ts';
-import { Ticker } from './ticker.ts';
-
-export interface RaftReplicaComponents {
-  readonly timers: Timers;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly transport: RaftTransport;
-  readonly storage: MetaStorage;
-  readonly failpoint?: Failpoint;
-  /** Resolves when the transport has sent the messages of this turn of the event loop. */
-  readonly nextTurn?: () => Promise<void>;
-  /** Called when the stores are open, before this replica answers, votes or sends anything. */
-  readonly beforeTakingPart?: () => void;
-  /**
-   * Called at most once, when the replica has stopped after an error and a restart may help. Not
-   * called for a full disk, because the replica waits for space. Not called for wrong rows, because
-   * a restart does not help.
-   */
-  readonly onFailed?: (reason: string) => void;
-}
-
-export interface RaftReplicaOptions extends RecoveryOptions, NewClusterOptions {
-  /** The address that this server names as its own. The cluster follows it when it changes. */
-  readonly address?: string;
-  /** The highest cluster level that the replica admits to know. Simulations lower it. */
-  readonly levelMax?: number;
-  readonly logLimits?: LogLimits;
-  readonly stateChecks?: StateCheckLimits;
-}
-
-const CORE_LIMITS = {
-  electionTicks: RAFT_ELECTION_TICKS,
-  heartbeatTicks: RAFT_HEARTBEAT_TICKS,
-  appendBytesMax: RAFT_APPEND_BYTES_MAX,
-  inflightMax: RAFT_INFLIGHT_MAX,
-  uncommittedBytesMax: RAFT_UNCOMMITTED_BYTES_MAX,
-};
-
-/** Everything that exists between start() and stop(). */
-interface Running {
-  readonly core: RawNode;
-  readonly log: RaftLogStore;
-  readonly state: StateStore;
-  readonly faults: StorageFaults;
-  readonly gate: PeerGate;
-  readonly watch: LogWatch;
-  readonly disk: DiskRoom;
-  readonly leadership: Leadership;
-  readonly reads: ReadRounds;
-  readonly checks: StateChecks;
-  readonly snapshots: SnapshotTransfers;
-  readonly messenger: Messenger;
-  readonly applier: Applier;
-  readonly applyLoop: ApplyLoop;
-  readonly loop: ReadyLoop;
-  readonly ticker: Ticker;
-  readonly compactor: LogCompactor;
-  readonly membership: Membership;
-  readonly auditor: StateAuditor;
-}
+import type { ReplicaHealth } from './storage-faults.ts';
 
 /**
  * The Raft driver: a replica as the session service, the transport and operators see it. The
@@ -132,7 +54,7 @@ export class RaftReplica implements Replica, RaftReceiver {
   readonly #roleListeners: RoleListener[] = [];
   readonly #proposals = new Proposals(this.#appliedListeners);
   readonly #stopping = new AbortController();
-  #running: Running | undefined;
+  #running: ReplicaParts | undefined;
   #started: Promise<void> | undefined;
   #stopped: Promise<void> | undefined;
 
@@ -189,79 +111,19 @@ export class RaftReplica implements Replica, RaftReceiver {
     this.#failpoint('bootstrap-recorded');
   }
 
-  #assemble({ log, state, initial, cluster }: Recovered): Running {
-    const { timers, transport, random, storage, nextTurn } = this.#components;
-    const { id, clusterId, logLimits = LOG_LIMITS, stateChecks = STATE_CHECK_LIMITS } = this.#options;
-    const core = new RawNode({ ...CORE_LIMITS, id, random }, initial);
-    const gate = new PeerGate(this.#logger, { levelMax: this.#options.levelMax ?? LEVEL_MAX, cluster });
-    const disk = new DiskRoom({ timers, logger: this.#logger, storage, log, state }, id);
-    const base = {
-      ...{ timers, transport, logger: this.#logger, failpoint: this.#failpoint, advice: this.#advice },
-      ...{ core, log, state, gate, disk, proposals: this.#proposals, counters: this.counters },
-    };
-    const faults = new StorageFaults({
-      ...base,
+  #assemble(recovered: Recovered): ReplicaParts {
+    const owner: ReplicaOwner = {
+      ...{ logger: this.#logger, failpoint: this.#failpoint, advice: this.#advice, replica: this },
+      ...{ proposals: this.#proposals, counters: this.counters, roleListeners: this.#roleListeners },
       stopping: this.#stopping.signal,
-      onChange: () => this.#onStorageChange(),
-    });
-    const leadership = new Leadership(
-      {
-        ...{ ...base, faults, listeners: this.#roleListeners },
-        prepare: () => this.#prepareToLead(),
-        onEnd: () => this.#onLeadershipEnd(),
-      },
-      initial.hardState,
-    );
-    const reads = new ReadRounds(
-      (context) => {
-        core.readIndex(context);
-        loop.kick();
-      },
-      () => new NotLeaderError(this.leader()),
-    );
-    const checks = new StateChecks(
-      { ...base, leadership, propose: (command) => this.propose(command) },
-      id,
-      stateChecks,
-    );
-    const snapshots = new SnapshotTransfers(
-      {
-        ...{ ...base, leadership },
-        hooks: {
-          onSent: (to, ok) => this.#onSnapshotSent(to, ok),
-          install: (meta, install) => loop.install(meta, install),
-        },
-      },
-      { id, clusterId },
-    );
-    const watch = new LogWatch(core, this.#logger);
-    const onOldConfiguration = (leader: string): void => this.#onOldConfiguration(leader);
-    const messenger = new Messenger(
-      { ...base, leadership, checks, snapshots, watch, onOldConfiguration },
-      this.#options,
-    );
-    const applier = new Applier({ ...base, checks, faults });
-    const applyLoop = new ApplyLoop({ ...base, applier, faults, leadership, messenger });
-    const loop: ReadyLoop = new ReadyLoop({
-      ...base,
-      applyLoop,
-      faults,
-      leadership,
-      messenger,
-      reads,
-      nextTurn,
-    });
-    return {
-      ...{ core, log, state, gate, faults, leadership, reads, checks, snapshots, messenger, applyLoop, loop },
-      ...{ disk, watch, applier },
-      ticker: new Ticker(timers, () => this.#onTick()),
-      compactor: new LogCompactor(
-        { ...base, identity: { clusterId, serverId: id }, exclusive: (work) => loop.exclusive(work) },
-        logLimits,
-      ),
-      membership: new Membership(core, this.#logger),
-      auditor: new StateAuditor({ ...base, faults }, stateChecks),
+      prepareToLead: () => this.#prepareToLead(),
+      onLeadershipEnd: () => this.#onLeadershipEnd(),
+      onStorageChange: () => this.#onStorageChange(),
+      onSnapshotSent: (to, ok) => this.#onSnapshotSent(to, ok),
+      onOldConfiguration: (leader) => this.#onOldConfiguration(leader),
+      onTick: () => this.#onTick(),
     };
+    return assemble(this.#components, this.#options, owner, recovered);
   }
 
   /**
@@ -465,10 +327,11 @@ export class RaftReplica implements Replica, RaftReceiver {
    * applied. Throws the errors of the stores.
    */
   async erase(index: number): Promise<void> {
-    const { applyLoop, compactor, log, state } = this.#require();
+    const { applyLoop, compactor, catchUp, log, state } = this.#require();
     const stored = await applyLoop.whenStored(async () => state.applied.index);
     assert(index <= stored, 'the state has the entries that are erased');
     await compactor.compactUpTo(index);
+    catchUp.clear();
     await log.erase();
     await this.#components.storage.erase?.();
   }
@@ -505,7 +368,8 @@ export class RaftReplica implements Replica, RaftReceiver {
     running.disk.tick();
     running.messenger.tick();
     running.loop.kick();
-    running.compactor.consider(running.snapshots.sending);
+    running.catchUp.tick();
+    running.compactor.consider();
     running.leadership.consider();
   }
 
@@ -516,8 +380,9 @@ export class RaftReplica implements Replica, RaftReceiver {
 
   /** Rejects everything that waits for this leader. */
   #onLeadershipEnd(): void {
-    const { snapshots, messenger, reads, applyLoop } = this.#require();
+    const { snapshots, catchUp, messenger, reads, applyLoop } = this.#require();
     snapshots.cancelSends();
+    catchUp.clear();
     messenger.drop();
     this.#proposals.rejectAll();
     reads.rejectAll(new NotLeaderError(undefined));
@@ -560,11 +425,11 @@ export class RaftReplica implements Replica, RaftReceiver {
   }
 
   /** The parts of this replica, if it may tick, answer and lead. */
-  get #active(): Running | undefined {
+  get #active(): ReplicaParts | undefined {
     return this.#running?.faults.usable === true ? this.#running : undefined;
   }
 
-  #require(): Running {
+  #require(): ReplicaParts {
     if (this.#running === undefined) throw new ReplicaStoppedError();
     return this.#running;
   }

@@ -11,6 +11,7 @@ import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { RaftTransport } from '../../../ports/raft-transport.ts';
 import { SNAPSHOT_SENDS_MAX, SNAPSHOT_SILENCE_MS, STORAGE_RETRY_MS } from '../limits.ts';
+import type { CatchUp } from './catch-up.ts';
 import { SnapshotRefusedError } from './errors.ts';
 import type { Failpoint } from './failpoint.ts';
 import type { Leadership } from './leadership.ts';
@@ -36,6 +37,7 @@ export interface SnapshotComponents {
   readonly failpoint: Failpoint;
   readonly hooks: SnapshotHooks;
   readonly gate: PeerGate;
+  readonly catchUp: CatchUp;
 }
 
 export interface SnapshotIdentity {
@@ -44,8 +46,8 @@ export interface SnapshotIdentity {
 }
 
 /**
- * Sends the state to followers that need entries from before the start of the log. Receives it if
- * this replica is such a follower.
+ * Sends the state to followers that need entries from before the start of the log, unless the
+ * backlog has those. Receives it if this replica is such a follower.
  */
 export class SnapshotTransfers {
   readonly #components: SnapshotComponents;
@@ -59,11 +61,6 @@ export class SnapshotTransfers {
   constructor(components: SnapshotComponents, identity: SnapshotIdentity) {
     this.#components = components;
     this.#identity = identity;
-  }
-
-  /** True while a snapshot is being sent. */
-  get sending(): boolean {
-    return this.#sends.size > 0;
   }
 
   send(to: ServerId): void {
@@ -90,7 +87,16 @@ export class SnapshotTransfers {
   }
 
   async #send(to: ServerId, signal: AbortSignal): Promise<void> {
-    const { logger, hooks, timers } = this.#components;
+    const { catchUp, hooks } = this.#components;
+    let ok = false;
+    if (catchUp.canFeed(to)) await catchUp.feed(to, signal);
+    else ok = await this.#sendState(to, signal);
+    this.#sends.delete(to);
+    hooks.onSent(to, ok);
+  }
+
+  async #sendState(to: ServerId, signal: AbortSignal): Promise<boolean> {
+    const { catchUp, logger, timers } = this.#components;
     let ok = false;
     try {
       await this.#slots.run(() => this.#stream(to, signal));
@@ -98,16 +104,19 @@ export class SnapshotTransfers {
     } catch (error) {
       if (!signal.aborted) logger.warn({ err: error, to }, 'could not send a snapshot');
     }
+    catchUp.onSnapshotEnd(to, ok);
     // The core requests the next attempt at once, so a pause is needed here.
     if (!ok && !signal.aborted) await timers.sleep(STORAGE_RETRY_MS, signal).catch(() => undefined);
-    this.#sends.delete(to);
-    hooks.onSent(to, ok);
+    return ok;
   }
 
   async #stream(to: ServerId, signal: AbortSignal): Promise<void> {
-    const { transport, logger } = this.#components;
+    const { transport, logger, catchUp, state } = this.#components;
     signal.throwIfAborted();
+    // The log may be cut during the capture.
+    catchUp.onSnapshot(to, state.applied.index);
     const { index, parts } = await this.capture();
+    catchUp.onSnapshot(to, index);
     try {
       logger.info({ to, index }, 'sending a snapshot');
       await transport.sendSnapshot(to, parts, signal);

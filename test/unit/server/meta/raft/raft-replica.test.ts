@@ -36,7 +36,6 @@ const FEW_ENTRIES = {
   bytesMax: 1 << 20,
   entriesMax: 100,
   entriesKept: 20,
-  bytesHeldMax: 4 << 20,
 };
 
 async function sessionsOf(replica: RaftReplica): Promise<number[]> {

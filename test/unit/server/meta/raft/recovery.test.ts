@@ -12,7 +12,7 @@ import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.
 import { openSessionCommand, ReplicaCluster } from '../../../../support/raft/replica-cluster.ts';
 
 const S1 = 's1' as ServerId;
-const FEW_ENTRIES = { bytesMax: 1 << 20, entriesMax: 100, entriesKept: 20, bytesHeldMax: 4 << 20 };
+const FEW_ENTRIES = { bytesMax: 1 << 20, entriesMax: 100, entriesKept: 20 };
 
 class Storages {
   readonly #all = new Map<string, MemoryMetaStorage>();
@@ -169,6 +169,7 @@ describe('recovery refuses', () => {
       location: storage.location,
       openLog: () => storage.openLog(),
       openState: (name) => storage.openState(name),
+      openScratch: () => storage.openScratch(),
       use: () => storage.use(),
       reclaim: () => storage.reclaim(),
       states: async () => [],

@@ -13,7 +13,7 @@ import { openSessionCommand, ReplicaCluster } from '../../../../support/raft/rep
 
 const OFTEN: StateCheckLimits = { intervalMs: 500, waitMs: 200, auditIntervalMs: 1e9, auditPauseMs: 1 };
 const AUDITS: StateCheckLimits = { ...OFTEN, intervalMs: 1e9, auditIntervalMs: 500 };
-const FEW_ENTRIES = { bytesMax: 1 << 20, entriesMax: 60, entriesKept: 10, bytesHeldMax: 4 << 20 };
+const FEW_ENTRIES = { bytesMax: 1 << 20, entriesMax: 60, entriesKept: 10 };
 const BEGIN = { index: 0, term: 0 };
 
 type Alter = (id: ServerId, batch: readonly KvWrite[]) => readonly KvWrite[];
@@ -48,6 +48,7 @@ function disks(): Disks {
         location: `disk of ${id}`,
         openLog: () => memory.openLog(),
         openState: async (name) => altered(await memory.openState(name)),
+        openScratch: () => memory.openScratch(),
         use: () => memory.use(),
         reclaim: () => memory.reclaim(),
         states: () => memory.states(),

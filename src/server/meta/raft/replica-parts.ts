@@ -1,0 +1,197 @@
+import type { ServerId } from '../../../base/ids.ts';
+import type { Random } from '../../../base/random.ts';
+import { LEVEL_MAX } from '../../../core/namespace/level.ts';
+import { RawNode } from '../../../core/raft/raw-node.ts';
+import type { RaftMessage } from '../../../gen/ringfs/v1/raft.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import type { Logger } from '../../../ports/logger.ts';
+import type { MetaStorage } from '../../../ports/meta-storage.ts';
+import type { RaftTransport } from '../../../ports/raft-transport.ts';
+import {
+  RAFT_APPEND_BYTES_MAX,
+  RAFT_ELECTION_TICKS,
+  RAFT_HEARTBEAT_TICKS,
+  RAFT_INFLIGHT_MAX,
+  RAFT_UNCOMMITTED_BYTES_MAX,
+} from '../limits.ts';
+import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
+import { Applier } from './applier.ts';
+import { ApplyLoop } from './apply-loop.ts';
+import { CatchUp } from './catch-up.ts';
+import { LOG_LIMITS, LogCompactor, type LogLimits } from './compactor.ts';
+import { DiskRoom } from './disk-room.ts';
+import type { Failpoint } from './failpoint.ts';
+import type { NewClusterOptions } from './first-commands.ts';
+import { Leadership, type RoleListener } from './leadership.ts';
+import type { RaftLogStore } from './log-store.ts';
+import { LogWatch } from './log-watch.ts';
+import { Membership } from './membership.ts';
+import { Messenger } from './messenger.ts';
+import { PeerGate } from './peer-gate.ts';
+import type { Proposals } from './proposals.ts';
+import type { RaftCounters } from './raft-counters.ts';
+import { ReadRounds } from './read-rounds.ts';
+import { ReadyLoop } from './ready-loop.ts';
+import type { Recovered, RecoveryOptions } from './recovery.ts';
+import { type SnapshotHooks, SnapshotTransfers } from './snapshot-transfers.ts';
+import { StateAuditor } from './state-audit.ts';
+import { STATE_CHECK_LIMITS, type StateCheckLimits } from './state-check-limits.ts';
+import { StateChecks } from './state-checks.ts';
+import type { StateStore } from './state-store.ts';
+import { StorageFaults } from './storage-faults.ts';
+import { Ticker } from './ticker.ts';
+
+export interface RaftReplicaComponents {
+  readonly timers: Timers;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly transport: RaftTransport;
+  readonly storage: MetaStorage;
+  readonly failpoint?: Failpoint;
+  /** Resolves when the transport has sent the messages of this turn of the event loop. */
+  readonly nextTurn?: () => Promise<void>;
+  /** Called when the stores are open, before this replica answers, votes or sends anything. */
+  readonly beforeTakingPart?: () => void;
+  /**
+   * Called at most once, when the replica has stopped after an error and a restart may help. Not
+   * called for a full disk, because the replica waits for space. Not called for wrong rows, because
+   * a restart does not help.
+   */
+  readonly onFailed?: (reason: string) => void;
+}
+
+export interface RaftReplicaOptions extends RecoveryOptions, NewClusterOptions {
+  /** The address that this server names as its own. The cluster follows it when it changes. */
+  readonly address?: string;
+  /** The highest cluster level that the replica admits to know. Simulations lower it. */
+  readonly levelMax?: number;
+  readonly logLimits?: LogLimits;
+  readonly stateChecks?: StateCheckLimits;
+}
+
+const CORE_LIMITS = {
+  electionTicks: RAFT_ELECTION_TICKS,
+  heartbeatTicks: RAFT_HEARTBEAT_TICKS,
+  appendBytesMax: RAFT_APPEND_BYTES_MAX,
+  inflightMax: RAFT_INFLIGHT_MAX,
+  uncommittedBytesMax: RAFT_UNCOMMITTED_BYTES_MAX,
+};
+
+/** Everything that exists between start() and stop(). */
+export interface ReplicaParts {
+  readonly core: RawNode;
+  readonly log: RaftLogStore;
+  readonly state: StateStore;
+  readonly faults: StorageFaults;
+  readonly gate: PeerGate;
+  readonly watch: LogWatch;
+  readonly disk: DiskRoom;
+  readonly leadership: Leadership;
+  readonly reads: ReadRounds;
+  readonly checks: StateChecks;
+  readonly snapshots: SnapshotTransfers;
+  readonly messenger: Messenger;
+  readonly applier: Applier;
+  readonly applyLoop: ApplyLoop;
+  readonly loop: ReadyLoop;
+  readonly ticker: Ticker;
+  readonly catchUp: CatchUp;
+  readonly compactor: LogCompactor;
+  readonly membership: Membership;
+  readonly auditor: StateAuditor;
+}
+
+/** What the parts use of the replica that owns them. */
+export interface ReplicaOwner {
+  readonly logger: Logger;
+  readonly failpoint: Failpoint;
+  /** Tells an operator how to replace this replica after it has stopped. */
+  readonly advice: string;
+  readonly proposals: Proposals;
+  readonly counters: RaftCounters;
+  readonly roleListeners: RoleListener[];
+  readonly stopping: AbortSignal;
+  readonly replica: Pick<Replica, 'propose' | 'leader'>;
+  readonly prepareToLead: () => Promise<void>;
+  readonly onLeadershipEnd: () => void;
+  readonly onStorageChange: () => void;
+  readonly onSnapshotSent: (to: ServerId, ok: boolean) => void;
+  readonly onOldConfiguration: (leader: string) => void;
+  readonly onTick: () => void;
+}
+
+/** The backlog may take so many times the size of the log, also on a disk without room. */
+const BACKLOG_LOGS_MIN = 3;
+
+export function assemble(
+  { timers, transport, random, storage, nextTurn }: RaftReplicaComponents,
+  options: RaftReplicaOptions,
+  owner: ReplicaOwner,
+  { log, state, initial, cluster }: Recovered,
+): ReplicaParts {
+  const { id, clusterId, logLimits = LOG_LIMITS, stateChecks = STATE_CHECK_LIMITS } = options;
+  const { logger, failpoint, advice, proposals, counters, replica, onOldConfiguration } = owner;
+  const core = new RawNode({ ...CORE_LIMITS, id, random }, initial);
+  const gate = new PeerGate(logger, { levelMax: options.levelMax ?? LEVEL_MAX, cluster });
+  const disk = new DiskRoom({ timers, logger, storage, log, state }, id);
+  const base = {
+    timers,
+    transport,
+    logger,
+    failpoint,
+    advice,
+    core,
+    log,
+    state,
+    gate,
+    disk,
+    proposals,
+    counters,
+  };
+  const faults = new StorageFaults({ ...base, stopping: owner.stopping, onChange: owner.onStorageChange });
+  const role = { listeners: owner.roleListeners, prepare: owner.prepareToLead, onEnd: owner.onLeadershipEnd };
+  const leadership = new Leadership({ ...base, ...role, faults }, initial.hardState);
+  const reads = new ReadRounds(
+    (context) => {
+      core.readIndex(context);
+      loop.kick();
+    },
+    () => new NotLeaderError(replica.leader()),
+  );
+  const propose = (command: Uint8Array): Promise<Applied> => replica.propose(command);
+  const checks = new StateChecks({ ...base, leadership, propose }, id, stateChecks);
+  const send = (message: RaftMessage): void => messenger.send([message]);
+  const catchUp = new CatchUp({ ...base, storage, send }, BACKLOG_LOGS_MIN * logLimits.bytesMax);
+  const hooks: SnapshotHooks = {
+    onSent: owner.onSnapshotSent,
+    install: (meta, rows) => loop.install(meta, rows),
+  };
+  const snapshots = new SnapshotTransfers({ ...base, leadership, catchUp, hooks }, { id, clusterId });
+  const watch = new LogWatch(core, logger);
+  const messenger = new Messenger(
+    { ...base, leadership, checks, snapshots, watch, onOldConfiguration },
+    options,
+  );
+  const applier = new Applier({ ...base, checks, faults });
+  const applyLoop = new ApplyLoop({ ...base, applier, faults, leadership, messenger });
+  const loop: ReadyLoop = new ReadyLoop({
+    ...base,
+    applyLoop,
+    faults,
+    leadership,
+    messenger,
+    reads,
+    nextTurn,
+  });
+  return {
+    ...{ core, log, state, gate, faults, leadership, reads, checks, snapshots, messenger, applyLoop, loop },
+    ...{ disk, watch, applier, catchUp },
+    ticker: new Ticker(timers, owner.onTick),
+    compactor: new LogCompactor(
+      { ...base, catchUp, identity: { clusterId, serverId: id }, exclusive: (work) => loop.exclusive(work) },
+      logLimits,
+    ),
+    membership: new Membership(core, logger),
+    auditor: new StateAuditor({ ...base, faults }, stateChecks),
+  };
+}
