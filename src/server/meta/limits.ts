@@ -77,8 +77,10 @@ export const ORPHAN_BURST_MIN = 256;
 export const ORPHAN_ROUNDS_SKIPPED_MAX = 20;
 /** Longest pause before the leader asks again about an inode that a client holds open. */
 export const ORPHAN_RETRY_MS_MAX = 8_000;
-/** A round fails if a client does not answer its OpenInodesQuery for this long. */
+/** An OpenInodesQuery is sent again if a client does not answer it for this long. */
 export const ORPHAN_QUERY_TIMEOUT_MS = 5_000;
+/** Queries that wait for absent sessions: those of two minutes, or of a full queue. */
+export const ORPHAN_QUERIES_MAX = 256;
 /** Inodes, and their chunk rows, that one ReapOrphans command deletes. This bounds its time. */
 export const ORPHANS_PER_REAP_MAX = 128;
 export const ORPHAN_CHUNKS_PER_REAP_MAX = 128;

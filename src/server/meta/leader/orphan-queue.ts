@@ -13,6 +13,8 @@ export class OrphanQueue {
   readonly #max: number;
   readonly #fresh = new Set<number>();
   readonly #held = new Map<number, Held>();
+  /** Those of both kinds about which the clients are being asked. */
+  readonly #asked = new Set<number>();
 
   constructor(max: number = ORPHAN_QUEUE_MAX) {
     this.#max = max;
@@ -40,13 +42,19 @@ export class OrphanQueue {
     const out: number[] = [];
     for (const ino of this.#fresh) {
       if (out.length >= limit) return out;
-      out.push(ino);
+      if (!this.#asked.has(ino)) out.push(ino);
     }
     for (const [ino, held] of this.#held) {
       if (out.length >= limit) return out;
-      if (held.dueMs <= nowMs) out.push(ino);
+      if (held.dueMs <= nowMs && !this.#asked.has(ino)) out.push(ino);
     }
     return out;
+  }
+
+  /** An inode is not due while the clients are asked about it. */
+  setAsked(ino: number, asked: boolean): void {
+    if (asked) this.#asked.add(ino);
+    else this.#asked.delete(ino);
   }
 
   /** A client has the inode open. It is due again after a pause. */

@@ -1,12 +1,10 @@
 import { assert } from '../../../base/assert.ts';
-import { type Deferred, deferred } from '../../../base/async.ts';
 import { ORPHAN_BATCH_MAX } from '../../../base/limits.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import {
   ORPHAN_BURST_MIN,
   ORPHAN_CHUNKS_PER_REAP_MAX,
-  ORPHAN_QUERY_TIMEOUT_MS,
   ORPHAN_REAPS_IN_FLIGHT_MAX,
   ORPHAN_ROUND_INTERVAL_MS,
   ORPHAN_ROUNDS_SKIPPED_MAX,
@@ -14,6 +12,7 @@ import {
 } from '../limits.ts';
 import { proposeCommand } from '../propose.ts';
 import { isTransient, type Replica } from '../replica.ts';
+import { type Answer, OpenQueries } from './open-queries.ts';
 import { OrphanQueue } from './orphan-queue.ts';
 import type { Session, SessionTable } from './sessions.ts';
 
@@ -28,26 +27,15 @@ export interface OrphanReaperComponents {
   readonly onReaped: (ino: number) => void;
 }
 
-/** One OpenInodesQuery that was sent to all sessions. */
-interface Query {
-  readonly id: number;
-  /** Sessions that have not answered. */
-  readonly missing: Set<Session>;
-  readonly open: Set<number>;
-  /** False: a session did not answer. */
-  readonly answered: Deferred<boolean>;
-}
-
 /**
  * Deletes unlinked inodes that no client has open. A session without a connection may have any
- * inode open. So no inode is deleted until that session connects again or expires.
+ * inode open. So an inode waits until each session of its time has answered or expired.
  */
 export class OrphanReaper {
   readonly #c: OrphanReaperComponents;
   readonly #queue: OrphanQueue;
   #timer: TimerHandle | undefined;
-  #query: Query | undefined;
-  #nextQueryId = 1;
+  readonly #queries: OpenQueries;
   /** Some orphan rows may be missing in the queue. */
   #rescan = true;
   #closed = false;
@@ -56,6 +44,7 @@ export class OrphanReaper {
   constructor(components: OrphanReaperComponents, options: { readonly queueMax?: number } = {}) {
     this.#c = components;
     this.#queue = new OrphanQueue(options.queueMax);
+    this.#queries = new OpenQueries(components.timers);
   }
 
   get queued(): number {
@@ -72,33 +61,27 @@ export class OrphanReaper {
 
   /** An inode has lost its last name. */
   add(ino: number): void {
+    this.#queries.onUnlinked(ino);
     if (!this.#closed && !this.#queue.add(ino)) this.#rescan = true;
   }
 
   /** A client has answered a query. `open` are the inodes that it has open. */
   onReply(session: Session, queryId: number, open: readonly number[]): void {
-    const query = this.#query;
-    if (query === undefined || query.id !== queryId) return;
-    for (const ino of open) query.open.add(ino);
-    query.missing.delete(session);
-    if (query.missing.size === 0) query.answered.resolve(true);
+    this.#queries.onReply(session, queryId, open);
   }
 
-  /** A client has disconnected. If it has not answered the query, it may have any inode open. */
   onDetached(session: Session): void {
-    if (this.#query?.missing.has(session)) this.#query.answered.resolve(false);
+    this.#queries.onDetached(session);
   }
 
-  /** A session has ended, so it has no inode open. */
   onExpired(session: Session): void {
-    const query = this.#query;
-    if (query?.missing.delete(session) && query.missing.size === 0) query.answered.resolve(true);
+    this.#queries.onExpired(session);
   }
 
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();
-    this.#query?.answered.resolve(false);
+    this.#queries.close();
   }
 
   #schedule(skipped = 0): void {
@@ -127,12 +110,17 @@ export class OrphanReaper {
     if (this.#rescan && this.#queue.hasRoom) {
       this.#rescan = !(await this.#scan());
     }
+    this.#queries.repeat();
     while (!this.#closed) {
+      const answer = this.#queries.take();
+      if (answer !== undefined) {
+        await this.#reapAll(answer);
+        continue;
+      }
       const batch = this.#queue.due(this.#c.timers.nowMs(), ORPHAN_BATCH_MAX);
-      if (batch.length === 0) return;
-      const open = await this.#openInodes(batch);
-      if (open === undefined || this.#closed) return;
-      await this.#reapAll(batch, open);
+      if (batch.length === 0 || this.#queries.full) return;
+      for (const ino of batch) this.#queue.setAsked(ino, true);
+      await this.#queries.ask([...this.#c.sessions.values()], batch);
     }
   }
 
@@ -148,36 +136,15 @@ export class OrphanReaper {
     return true;
   }
 
-  /** The elements of `inos` that a client has open. Undefined: a session did not answer. */
-  async #openInodes(inos: readonly number[]): Promise<ReadonlySet<number> | undefined> {
-    assert(this.#c.sessions.loaded, 'all sessions are asked');
-    assert(this.#query === undefined, 'one query is under way at a time');
-    const sessions = [...this.#c.sessions.values()];
-    if (sessions.some((session) => session.link === undefined)) return undefined;
-    if (sessions.length === 0) return new Set();
-    const query: Query = {
-      id: this.#nextQueryId++,
-      missing: new Set(sessions),
-      open: new Set(),
-      answered: deferred(),
-    };
-    this.#query = query;
-    for (const session of sessions) session.link?.query({ queryId: query.id, inos: [...inos] });
-    const timeout = this.#c.timers.after(ORPHAN_QUERY_TIMEOUT_MS, () => query.answered.resolve(false));
-    const answered = await query.answered.promise;
-    timeout.cancel();
-    this.#query = undefined;
-    return answered ? query.open : undefined;
-  }
-
   /**
    * Deletes the inodes that are not in `open`. Sessions that began after the query were not asked.
    * They cannot have these inodes open, because the inodes had no name by then.
    */
-  async #reapAll(inos: readonly number[], open: ReadonlySet<number>): Promise<void> {
+  async #reapAll({ inos, open }: Answer): Promise<void> {
     const now = this.#c.timers.nowMs();
     const free: number[] = [];
     for (const ino of inos) {
+      this.#queue.setAsked(ino, false);
       if (open.has(ino)) this.#queue.retryLater(ino, now);
       else free.push(ino);
     }

@@ -13,7 +13,7 @@ import {
 } from '../../../../src/server/meta/limits.ts';
 import { leaderFixture, type MetaServerFixture, turn } from '../../../support/meta/meta-server-fixture.ts';
 import { inoOf, type StubMetaClient } from '../../../support/meta/stub-meta-client.ts';
-import { inline, mkfile, unlink, write } from '../../../support/namespace/namespace-ops.ts';
+import { inline, link, mkfile, mktemp, unlink, write } from '../../../support/namespace/namespace-ops.ts';
 
 const ROOT = 1;
 const CHUNK = 64 * 1024 * 1024;
@@ -119,10 +119,43 @@ describe('unlinked inodes', () => {
     b.break();
     await round(fixture, 3);
     assert.deepEqual(await orphans(fixture), [ino]);
-    assert.equal(a.queries.length, 0);
     await fixture.stub().hello(b.session);
     await round(fixture);
     assert.deepEqual(await orphans(fixture), []);
+    assert.deepEqual(a.queries, [[ino]], 'its first answer counts');
+  });
+
+  it('are deleted although one session or another is always absent', async () => {
+    const fixture = await leaderFixture();
+    const a = await fixture.client();
+    let [absent, present] = [await fixture.client(), await fixture.client()];
+    absent.break();
+    for (let i = 0; i < 4; i++) {
+      const ino = await unlinked(a, `f${i}`);
+      await round(fixture);
+      assert.deepEqual(await orphans(fixture), [ino]);
+      present.break();
+      const back = fixture.stub();
+      await back.hello(absent.session);
+      [absent, present] = [present, back];
+      await round(fixture);
+      assert.deepEqual(await orphans(fixture), []);
+    }
+  });
+
+  it('are asked about again if they had a name while a session was absent', async () => {
+    const fixture = await leaderFixture();
+    const [a, b, c] = [await fixture.client(), await fixture.client(), await fixture.client()];
+    const ino = inoOf(await a.commit([mktemp(ROOT)]));
+    a.break();
+    await round(fixture, 2);
+    assert.deepEqual(b.queries, [[ino]]);
+    await c.commit([link(ino, ROOT, 'f')]);
+    b.openInodes = new Set([ino]);
+    await c.commit([unlink(ROOT, 'f')]);
+    await fixture.stub().hello(a.session);
+    await round(fixture, 4);
+    assert.deepEqual(await orphans(fixture), [ino]);
   });
 
   it('wait for a disconnected session until it expires', async () => {
