@@ -2,7 +2,7 @@ import { KIB } from '../base/limits.ts';
 
 // Scrubbing ---------------------------------------------------------------------------------------
 /** At this rate, 1 TiB takes half a year. A lower one would not be useful. */
-export const SCRUB_BYTES_PER_SECOND_MIN = 64 * KIB;
+export const RATE_BYTES_PER_SECOND_MIN = 64 * KIB;
 
 // Gateway -----------------------------------------------------------------------------------------
 /** Concurrent uploads. They share one buffer, so more would only be slower. */

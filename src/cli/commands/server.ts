@@ -85,6 +85,8 @@ export async function optionsOf(
     gcGraceMs: values.gcGrace === undefined ? undefined : values.gcGrace * 1000,
     scrubIntervalMs: values.scrubInterval * 1000,
     scrubBytesPerSecond: values.scrubRate,
+    repairBytesPerSecond: values.repairRate,
+    repairDelayMs: values.repairDelay * 1000,
     version,
   };
 }

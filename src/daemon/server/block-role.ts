@@ -171,6 +171,7 @@ export class BlockRole {
     const { timers, random, logger } = this.#components;
     const { id, clusterId, contacts, advertise, replicas, virtualNodes, domain } = this.#options;
     const { gcGraceMs = GC_GRACE_MS_DEFAULT, scrubIntervalMs, scrubBytesPerSecond } = this.#options;
+    const { repairBytesPerSecond, repairDelayMs } = this.#options;
     const seeds = (): readonly string[] =>
       [...new Set([...this.#knownNodes, ...contacts])].filter((address) => address !== advertise);
     const reconcile = (copies: readonly BlockCopy[]): Promise<number> => this.#reconciler.reconcile(copies);
@@ -195,6 +196,8 @@ export class BlockRole {
         reconcileIntervalMs: RECONCILE_INTERVAL_GRACES * Math.min(gcGraceMs, GC_PACE_MS_MAX),
         scrubIntervalMs,
         scrubBytesPerSecond,
+        repairBytesPerSecond,
+        repairDelayMs,
         awaitRegistry: true,
       },
     );

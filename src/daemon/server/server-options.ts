@@ -34,6 +34,8 @@ export interface ServerOptions {
   /** Pause between two passes of the scrubber. */
   readonly scrubIntervalMs: number;
   readonly scrubBytesPerSecond: number;
+  readonly repairBytesPerSecond: number;
+  readonly repairDelayMs: number;
   readonly version: string;
   /** Undefined: everybody who reaches the port may do everything. */
   readonly keys?: KeyRing | undefined;

@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from 'commander';
 import {
   GC_GRACE_MS_DEFAULT,
+  REPAIR_BYTES_PER_SECOND_DEFAULT,
   REPLICAS_DEFAULT,
   SCRUB_BYTES_PER_SECOND_DEFAULT,
   SCRUB_INTERVAL_MS_DEFAULT,
@@ -33,15 +34,15 @@ import {
   type TlsMode,
 } from '../../text/values.ts';
 import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../gateway/local-users.ts';
-import { SCRUB_BYTES_PER_SECOND_MIN } from '../limits.ts';
+import { RATE_BYTES_PER_SECOND_MIN } from '../limits.ts';
 
 const DAY_SECONDS = 86_400;
 const YEAR_SECONDS = 365 * DAY_SECONDS;
 
-function parseScrubRate(text: string): number {
+function parseRate(text: string): number {
   const rate = parseSize(text);
-  if (rate >= SCRUB_BYTES_PER_SECOND_MIN) return rate;
-  throw new InvalidArgumentError(`Write at least ${SCRUB_BYTES_PER_SECOND_MIN / 1024}K.`);
+  if (rate >= RATE_BYTES_PER_SECOND_MIN) return rate;
+  throw new InvalidArgumentError(`Write at least ${RATE_BYTES_PER_SECOND_MIN / 1024}K.`);
 }
 
 function parseTreeDirectory(value: string): string {
@@ -131,8 +132,25 @@ export const SERVER_SETTINGS = {
     `time for which deleted data is kept, such as 600, 36h or 14d; the longest of all meta servers holds (default: ${GC_GRACE_MS_DEFAULT / 1000}, and less while space is short)`,
     parseDuration,
   ),
+  repairRate: withDefault(
+    setting(
+      '--repair-rate <size>',
+      'bytes per second that repair sends beside clients; four times as many without',
+      parseRate,
+    ),
+    REPAIR_BYTES_PER_SECOND_DEFAULT,
+    `${REPAIR_BYTES_PER_SECOND_DEFAULT / 2 ** 20}M`,
+  ),
+  repairDelay: withDefault(
+    setting(
+      '--repair-delay <seconds>',
+      'time for which repair waits for a node to come back, such as 10m; last copies never wait',
+      duration(0, DAY_SECONDS),
+    ),
+    0,
+  ),
   scrubRate: withDefault(
-    setting('--scrub-rate <size>', 'bytes per second that the scrubber reads', parseScrubRate),
+    setting('--scrub-rate <size>', 'bytes per second that the scrubber reads', parseRate),
     SCRUB_BYTES_PER_SECOND_DEFAULT,
     `${SCRUB_BYTES_PER_SECOND_DEFAULT / 2 ** 20}M`,
   ),

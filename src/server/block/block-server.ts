@@ -70,6 +70,10 @@ export interface BlockServerOptions {
   readonly virtualNodes?: number;
   /** Failure domain: nodes with the same name can fail together. */
   readonly domain?: string | undefined;
+  /** Rate at which repair sends while clients are served. */
+  readonly repairBytesPerSecond?: number;
+  /** Repair waits so long for a node to come back, unless a block has one copy left. Default 0. */
+  readonly repairDelayMs?: number;
   /** Pause between two passes of the scrubber. */
   readonly scrubIntervalMs?: number;
   /** Rate at which the scrubber reads. */
@@ -111,9 +115,12 @@ export class BlockServer {
       { pool, timers, logger },
       { nodeId, address, positions, replicas, seeds, onChange: () => this.#ringChanged() },
     );
-    const rateLimiter = new RateLimiter({ timers });
+    const rateLimiter = new RateLimiter({ timers }, options.repairBytesPerSecond);
     const registry = new RegistryView({ logger }, { nodeId, replicas });
-    const repair = new Repair({ ring, pool, local, rateLimiter, timers, logger }, { nodeId, replicas });
+    const repair = new Repair(
+      { ring, pool, local, rateLimiter, timers, logger },
+      { nodeId, replicas, delayMs: options.repairDelayMs ?? 0 },
+    );
     const excess = new ExcessReplicas(
       { ring, registry, pool, local, rateLimiter, timers, logger },
       { nodeId, replicas, graceMs: options.excessGraceMs ?? EXCESS_GRACE_MS_DEFAULT },
@@ -172,6 +179,7 @@ export class BlockServer {
     if (placement !== undefined) ring.place(placement);
     if (registry.takeRestarts() || (known && placement !== undefined)) repair.copiesInDoubt();
     excess.registryUpdated(placement !== undefined);
+    repair.setNodes(nodes);
     const { own, ownersExpected } = registry;
     const draining = own?.mode === BlockNodeMode.DRAINING;
     repair.setDrain(draining, own?.agreed === true, ownersExpected);

@@ -39,11 +39,10 @@ export const REPAIR_COPIES_IN_FLIGHT_MAX = 4;
 export const REPAIR_PAGE_BLOCKS = 512;
 export const REPAIR_PAGE_PAUSE_MS = 20;
 /**
- * Bytes that repair sends per second. The lower rate applies if the node has served clients in the
- * last REPAIR_GIVES_WAY_MS. Both are a small part of what its disk and network can do.
+ * Repair sends at so many times its rate, unless the node has served clients in the last
+ * REPAIR_GIVES_WAY_MS.
  */
-export const REPAIR_BYTES_PER_SECOND_MAX = 64 * MIB;
-export const REPAIR_BYTES_PER_SECOND_BUSY = 16 * MIB;
+export const REPAIR_IDLE_FACTOR = 4;
 export const REPAIR_GIVES_WAY_MS = 1000;
 /** Pause between two walks of a draining node; at least the duration of the last one. */
 export const DRAIN_WALK_INTERVAL_MS = 1000;

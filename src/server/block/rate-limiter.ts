@@ -1,14 +1,20 @@
+import { REPAIR_BYTES_PER_SECOND_DEFAULT } from '../../base/limits.ts';
 import type { Timers } from '../../ports/clock.ts';
-import { REPAIR_BYTES_PER_SECOND_BUSY, REPAIR_BYTES_PER_SECOND_MAX, REPAIR_GIVES_WAY_MS } from './limits.ts';
+import { REPAIR_GIVES_WAY_MS, REPAIR_IDLE_FACTOR } from './limits.ts';
 
 /** Limits the rate at which repair sends blocks. The limit is lower while clients are served. */
 export class RateLimiter {
   readonly #timers: Timers;
+  readonly #busyBytesPerSecond: number;
   #clientServedAtMs = Number.NEGATIVE_INFINITY;
   /** Time at which the next bytes may be sent. */
   #freeAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(components: { readonly timers: Timers }) {
+  constructor(
+    components: { readonly timers: Timers },
+    busyBytesPerSecond: number = REPAIR_BYTES_PER_SECOND_DEFAULT,
+  ) {
+    this.#busyBytesPerSecond = busyBytesPerSecond;
     this.#timers = components.timers;
   }
 
@@ -23,7 +29,7 @@ export class RateLimiter {
   }
 
   get bytesPerSecond(): number {
-    return this.busy ? REPAIR_BYTES_PER_SECOND_BUSY : REPAIR_BYTES_PER_SECOND_MAX;
+    return this.#busyBytesPerSecond * (this.busy ? 1 : REPAIR_IDLE_FACTOR);
   }
 
   /** Resolves when `bytes` may be sent, in the order of the calls. Rejects when aborted. */

@@ -26,6 +26,8 @@ export interface RepairComponents {
 export interface RepairOptions {
   readonly nodeId: string;
   readonly replicas: number;
+  /** Time for which blocks with two copies wait for an absent node. */
+  readonly delayMs: number;
 }
 
 /** For each block, whether a node has it. Undefined if the node does not answer. */

@@ -1,7 +1,9 @@
 import type { BlockId } from '../../base/ids.ts';
 import type { Member } from '../../core/chord/types.ts';
 import type { RepairProgress } from '../../gen/ringfs/v1/block.ts';
+import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import type { DrainProgress } from '../../gen/ringfs/v1/namespace.ts';
+import { Absences } from './absences.ts';
 import { type Amount, WalkProgress } from './drain.ts';
 import {
   DRAIN_WALK_INTERVAL_MS,
@@ -28,6 +30,8 @@ interface PageBlock extends Copy {
 interface Outcome {
   /** An owner lacks a copy that this node should have made and could not. */
   readonly failed: boolean;
+  /** An owner lacks a copy that this node will make later. */
+  readonly deferred?: boolean;
   /** All owners have the block now. */
   readonly everywhere: boolean;
 }
@@ -35,6 +39,7 @@ interface Outcome {
 interface PageOutcome {
   /** Blocks with copies that this node should have made and could not. */
   readonly failed: number;
+  readonly deferred: number;
   /** Blocks that are not on all of their owners. */
   readonly left: Amount;
 }
@@ -49,12 +54,17 @@ export class Repair {
   readonly #options: RepairOptions;
   readonly #abort = new AbortController();
   readonly #copies: RepairCopies;
+  readonly #absences: Absences;
   /** Blocks that an owner lacks after a put. */
   readonly #reported = new Set<BlockId>();
   /** Blocks with copies that this node should have made and could not. It tries again soon. */
   readonly #failed = new Set<BlockId>();
   /** Such blocks of the last walk that found no room in `#failed`. */
   #failedMore = 0;
+  /** Blocks with two copies or more that the last walk has left for later. */
+  #deferred = 0;
+  /** The next walk copies only the blocks that are down to one copy. */
+  #urgent = false;
   #running: Promise<void> | undefined;
   readonly #sleeper: Sleeper;
   #walkDueMs: number;
@@ -71,6 +81,7 @@ export class Repair {
   #registeredMs: number | undefined;
 
   constructor(components: RepairComponents, options: RepairOptions) {
+    this.#absences = new Absences(components.timers, options.delayMs);
     this.#components = components;
     this.#options = options;
     this.#copies = new RepairCopies(components, options, this.#abort.signal);
@@ -85,7 +96,7 @@ export class Repair {
 
   /** Blocks known to lack a copy. */
   get underReplicated(): number {
-    return this.#reported.size + this.#failed.size + this.#failedMore;
+    return this.#reported.size + this.#failed.size + this.#failedMore + this.#deferred;
   }
 
   /**
@@ -96,6 +107,13 @@ export class Repair {
     this.#ownersExpected = Math.max(1, ownersExpected);
     this.#registeredMs ??= this.#components.timers.nowMs();
     if (this.#progress.set(draining, agreed)) this.#scheduleWalk(0);
+  }
+
+  /** Takes the rows of the registry. */
+  setNodes(nodes: readonly BlockNodeState[]): void {
+    if (!this.#absences.update(nodes)) return;
+    this.#urgent = true;
+    this.#scheduleWalk(0);
   }
 
   /** Undefined unless this node drains. */
@@ -135,6 +153,7 @@ export class Repair {
 
   /** Blocks may have new owners. Repeated changes put the walk off. */
   ringChanged(): void {
+    this.#absences.ringChanged();
     this.#walkDueMs = this.#components.timers.nowMs() + REPAIR_DEBOUNCE_MS;
     this.#sleeper.wake();
   }
@@ -241,18 +260,25 @@ export class Repair {
     this.#walkDueMs = Number.POSITIVE_INFINITY;
     const doubts = this.#doubts;
     this.#walkRepairs = false;
+    const urgent = this.#urgent;
+    this.#urgent = false;
     let failedBlocks = 0;
+    let deferredBlocks = 0;
     const repairedBefore = this.#copies.repaired;
     const stats = await local.store.stats();
     this.#progress.begin({ blocks: stats.blocks, bytes: stats.storedBytes });
     let after: BlockId | undefined;
     let blocks = 0;
     for (;;) {
+      // A further loss has planned the next walk.
+      if (this.#urgent) return this.#progress.abandon();
       const page = await local.store.list(after, undefined, REPAIR_PAGE_BLOCKS);
       if (page.length === 0) break;
       blocks += page.length;
       after = page.at(-1)!.id;
-      const { failed, left } = await this.#repairPage(page);
+      const lastCopiesOnly = urgent || this.#absences.expectedUntilMs !== undefined;
+      const { failed, deferred, left } = await this.#repairPage(page, lastCopiesOnly);
+      deferredBlocks += deferred;
       failedBlocks += failed;
       const bytes = page.reduce((sum, { length }) => sum + length, 0);
       this.#progress.page({ blocks: page.length, bytes }, left);
@@ -260,6 +286,9 @@ export class Repair {
     }
     this.#progress.end();
     this.#doubtsSettled = Math.max(this.#doubtsSettled, doubts);
+    this.#deferred = deferredBlocks;
+    if (deferredBlocks === 0) this.#absences.replaced(startMs);
+    else this.#walkDueMs = Math.min(this.#walkDueMs, this.#absences.expectedUntilMs ?? 0);
     const full = this.#failed.size >= REPAIR_QUEUE_MAX;
     this.#failedMore = full ? Math.max(0, failedBlocks - this.#failed.size) : 0;
     this.#planRetry(0);
@@ -278,8 +307,11 @@ export class Repair {
     await this.#components.timers.sleep(REPAIR_PAGE_PAUSE_MS, this.#abort.signal);
   }
 
-  /** `copies` are in the order of their identifiers. */
-  async #repairPage(copies: readonly Copy[]): Promise<PageOutcome> {
+  /**
+   * `copies` are in the order of their identifiers. `lastCopiesOnly`: blocks that two owners have
+   * are left for later.
+   */
+  async #repairPage(copies: readonly Copy[], lastCopiesOnly = false): Promise<PageOutcome> {
     const { nodeId } = this.#options;
     const blocks: PageBlock[] = [];
     const owners = new OwnersInOrder(this.#components.ring, this.#options.replicas);
@@ -299,7 +331,9 @@ export class Repair {
         presence.set(other, await this.#copies.ask(entry.member, entry.ids)),
       ),
     );
-    const outcomes = await Promise.all(blocks.map((block) => this.#repairBlock(block, presence)));
+    const outcomes = await Promise.all(
+      blocks.map((block) => this.#repairBlock(block, presence, lastCopiesOnly)),
+    );
     const left = blocks.filter((_, i) => !outcomes[i]!.everywhere);
     blocks.forEach(({ id }, i) => {
       if (!outcomes[i]!.failed) this.#failed.delete(id);
@@ -307,6 +341,7 @@ export class Repair {
     });
     return {
       failed: outcomes.filter(({ failed }) => failed).length,
+      deferred: outcomes.filter(({ deferred }) => deferred).length,
       left: { blocks: left.length, bytes: left.reduce((sum, { length }) => sum + length, 0) },
     };
   }
@@ -314,6 +349,7 @@ export class Repair {
   async #repairBlock(
     { id, length, owners }: PageBlock,
     presence: ReadonlyMap<string, Presence>,
+    lastCopiesOnly: boolean,
   ): Promise<Outcome> {
     const { nodeId } = this.#options;
     // The first owner that has the block sends it. If none has it, each node with a copy does.
@@ -324,9 +360,12 @@ export class Repair {
     if (sender !== undefined && sender.nodeId !== nodeId && missing.length > 0) {
       return { failed: false, everywhere: false };
     }
+    this.#walkRepairs ||= missing.length > 0;
+    if (lastCopiesOnly && missing.length > 0 && owners.length - missing.length > 1) {
+      return { failed: false, deferred: true, everywhere: false };
+    }
     let failed = false;
     for (const member of missing) {
-      this.#walkRepairs = true;
       const answered = presence.get(member.nodeId) !== undefined;
       if (!answered || this.#abort.signal.aborted || !(await this.#copies.copyTo(member, id, length))) {
         failed = true;

@@ -1,4 +1,5 @@
 import { fromHex } from '../../../src/base/bytes.ts';
+import { REPAIR_BYTES_PER_SECOND_DEFAULT } from '../../../src/base/limits.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { type BlockErrorCode, BlockReply, BlockRequest } from '../../../src/gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
@@ -31,6 +32,8 @@ export interface BlockClusterOptions {
   readonly reconcile?: (copies: readonly BlockCopy[]) => Promise<number>;
   readonly reconcileIntervalMs?: number;
   readonly awaitRegistry?: boolean;
+  readonly repairDelayMs?: number;
+  readonly repairBytesPerSecond?: number;
 }
 
 /** Block servers and a client over stores and a network in memory. Time is virtual. */
@@ -88,6 +91,8 @@ export class BlockCluster {
           replicas: this.#options.replicas ?? 3,
           scrubIntervalMs: this.#options.scrubIntervalMs ?? 3_600_000,
           reconcileIntervalMs: this.#options.reconcileIntervalMs ?? 3_600_000,
+          repairDelayMs: this.#options.repairDelayMs ?? 0,
+          repairBytesPerSecond: this.#options.repairBytesPerSecond ?? REPAIR_BYTES_PER_SECOND_DEFAULT,
           awaitRegistry: this.#options.awaitRegistry ?? false,
         },
       );

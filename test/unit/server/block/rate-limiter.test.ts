@@ -1,16 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import {
-  REPAIR_BYTES_PER_SECOND_BUSY,
-  REPAIR_BYTES_PER_SECOND_MAX,
-  REPAIR_GIVES_WAY_MS,
-} from '../../../../src/server/block/limits.ts';
+import { REPAIR_GIVES_WAY_MS } from '../../../../src/server/block/limits.ts';
 import { RateLimiter } from '../../../../src/server/block/rate-limiter.ts';
 import { BlockCluster } from '../../../support/blocks/block-cluster.ts';
 import { testBlocks } from '../../../support/blocks/test-blocks.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 
 const MIB = 1024 * 1024;
+const REPAIR_BYTES_PER_SECOND_BUSY = 16 * MIB;
+const REPAIR_BYTES_PER_SECOND_MAX = 64 * MIB;
 
 /** Milliseconds until 64 MiB have been sent in pieces of 4 MiB. */
 async function take64(timers: VirtualTimers, limiter: RateLimiter): Promise<number> {
