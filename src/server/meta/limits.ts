@@ -9,6 +9,8 @@ import { KIB, MIB } from '../../base/limits.ts';
 export const LEASE_TTL_MS = 800;
 /** Inodes leased to one session. It bounds the leader's memory; the oldest leases are recalled. */
 export const LEASES_PER_SESSION_MAX = 100_000;
+/** Leases of all sessions. Each takes up to 350 bytes of the leader's heap. */
+export const LEASES_MAX = 2_000_000;
 /** Added where the leader waits for a lease to end. It allows clocks to drift by 6 %. */
 export const LEASE_MARGIN_MS = 50;
 /** Leases that are recalled together if a session has too many. One by one would be expensive. */

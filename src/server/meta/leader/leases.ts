@@ -7,7 +7,7 @@ import type { ChangedInode } from '../../../core/namespace/types.ts';
 import type { RecalledInode } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
-import { LEASE_EVICTION_BATCH, LEASE_MARGIN_MS, LEASE_TTL_MS, LEASES_PER_SESSION_MAX } from '../limits.ts';
+import { LEASE_EVICTION_BATCH, LEASE_MARGIN_MS, LEASE_TTL_MS, LEASES_MAX, LEASES_PER_SESSION_MAX } from '../limits.ts';
 import type { LeaseHolder, LeaseStream } from './lease-holder.ts';
 import { LeasedFiles } from './leased-files.ts';
 import { type LeasedReply, ReadsInProgress, ReadTicket } from './reads-in-progress.ts';
@@ -66,6 +66,7 @@ export interface LeaseStats {
 export class LeaseTable {
   readonly #timers: Timers;
   readonly #leasesPerSessionMax: number;
+  readonly #leasesMax: number;
   readonly #holders = new Set<Holder>();
   readonly #bySession = new Map<number, Holder>();
   readonly #byIno = new Map<number, Holder[]>();
@@ -85,11 +86,12 @@ export class LeaseTable {
 
   constructor(
     components: { readonly timers: Timers },
-    options: { readonly leasesPerSessionMax?: number } = {},
+    options: { readonly leasesPerSessionMax?: number; readonly leasesMax?: number } = {},
   ) {
     this.#timers = components.timers;
     this.#reads = new ReadsInProgress(components.timers);
     this.#leasesPerSessionMax = options.leasesPerSessionMax ?? LEASES_PER_SESSION_MAX;
+    this.#leasesMax = options.leasesMax ?? LEASES_MAX;
   }
 
   /** Number of calls of `change` that changed an inode. If it is the same, no inode has changed. */
@@ -179,7 +181,8 @@ export class LeaseTable {
     const holder = own(ticket.holder);
     if (!this.#usable(holder)) return;
     for (const ino of ticket.inos) this.#list(ino, holder);
-    if (holder.inos.size > this.#leasesPerSessionMax) this.#evict(holder);
+    this.#keepShare(holder);
+    this.#keepBudget();
   }
 
   /**
@@ -216,9 +219,10 @@ export class LeaseTable {
         else if (this.#overfull(committer)) this.#dropClient(committer);
       }
       this.noteDirectories(inodes.map(({ attr }) => attr));
-      if (committer !== undefined && committer.inos.size > this.#leasesPerSessionMax) this.#evict(committer);
+      if (committer !== undefined) this.#keepShare(committer);
     }
     for (const [holder, inodes] of recalls) this.#recall(holder, [...inodes]);
+    this.#keepBudget();
   }
 
   /** Ends the leases of all other sessions for an inode, and notes the recalls that this needs. */
@@ -394,11 +398,24 @@ export class LeaseTable {
     this.#stats.leases--;
   }
 
-  /** Recalls the oldest leases. */
-  #evict(holder: Holder): void {
-    if (holder.pending.size > 0) return; // one recall at a time, so that a slow client can follow
+  #keepShare(holder: Holder): void {
+    // One recall at a time, so that a slow client can follow.
+    if (holder.inos.size <= this.#leasesPerSessionMax || holder.pending.size > 0) return;
+    this.#evict(holder, Math.ceil(this.#leasesPerSessionMax / 2));
+  }
+
+  /** The largest holders give way, so a session that uses little keeps all of it. */
+  #keepBudget(): void {
+    while (this.#stats.leases > this.#leasesMax) {
+      const largest = [...this.#holders].reduce((a, b) => (b.inos.size > a.inos.size ? b : a));
+      this.#evict(largest, Math.ceil(largest.inos.size / 2));
+    }
+  }
+
+  /** Recalls up to `wanted` of the oldest leases. */
+  #evict(holder: Holder, wanted: number): void {
     const inodes: RecalledInode[] = [];
-    const count = Math.min(LEASE_EVICTION_BATCH, Math.ceil(this.#leasesPerSessionMax / 2));
+    const count = Math.min(LEASE_EVICTION_BATCH, wanted);
     for (const ino of holder.inos.keys()) {
       if (inodes.length >= count) break;
       inodes.push(unchanged(ino));

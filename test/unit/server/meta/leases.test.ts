@@ -27,9 +27,9 @@ function touched(ino: number, version: number): ChangedInode {
   return { attr, previousVersion: version - 1, previousDataVersion: version - 1, removed: false };
 }
 
-function table(leasesPerSessionMax = 100) {
+function table(leasesPerSessionMax = 100, leasesMax = 1_000_000) {
   const timers = new VirtualTimers();
-  const leases = new LeaseTable({ timers }, { leasesPerSessionMax });
+  const leases = new LeaseTable({ timers }, { leasesPerSessionMax, leasesMax });
   const open = (session: number): { holder: LeaseHolder; stream: Stream } => {
     const stream = new Stream();
     const holder = leases.open(session, stream);
@@ -129,6 +129,26 @@ describe('LeaseTable', () => {
     // cache.
     leases.change([{ session: 1, inodes: [touched(1_000_000, 5)] }]);
     assert.equal(stream.closed, true);
+  });
+
+  it('keeps a budget for all sessions, at the cost of the largest holder', async () => {
+    const { leases, open, read } = table(100, 120);
+    const [idle, small, reader, writer] = [open(1), open(2), open(3), open(4)];
+    for (let ino = 100; ino < 200; ino++) read(idle.holder, ino);
+    read(small.holder, 7, 8);
+    for (let ino = 1000; ino < 1200; ino++) {
+      assert.ok(read(reader.holder, ino));
+      leases.change([{ session: 4, inodes: [touched(ino + 1000, 2)] }]);
+      assert.ok(leases.stats().leases <= 120);
+    }
+    assert.deepEqual(small.stream.recalls, []);
+    assert.equal(idle.stream.recalls[0]?.inodes[0]?.ino, 100);
+    assert.ok(reader.stream.recalls.length > 0 && writer.stream.recalls.length > 0);
+    // A change of an evicted inode waits for that recall.
+    const settled = leases.settled([100], 4);
+    assert.ok(settled !== undefined);
+    leases.acknowledge(idle.holder, idle.stream.recalls[0].recallId);
+    await settled;
   });
 
   it('close ends all waits and revokes the leases of all unsent replies', async () => {
