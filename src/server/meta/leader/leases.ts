@@ -7,7 +7,13 @@ import type { ChangedInode } from '../../../core/namespace/types.ts';
 import type { RecalledInode } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
-import { LEASE_EVICTION_BATCH, LEASE_MARGIN_MS, LEASE_TTL_MS, LEASES_MAX, LEASES_PER_SESSION_MAX } from '../limits.ts';
+import {
+  LEASE_EVICTION_BATCH,
+  LEASE_MARGIN_MS,
+  LEASE_TTL_MS,
+  LEASES_MAX,
+  LEASES_PER_SESSION_MAX,
+} from '../limits.ts';
 import type { LeaseHolder, LeaseStream } from './lease-holder.ts';
 import { LeasedFiles } from './leased-files.ts';
 import { type LeasedReply, ReadsInProgress, ReadTicket } from './reads-in-progress.ts';
