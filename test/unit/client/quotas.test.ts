@@ -201,6 +201,20 @@ describe('a quota of a directory', () => {
   );
 
   it(
+    'refuses a commit in time if its room stays with a mount that cannot store its data',
+    limited({ bytes: 1000 }, async ({ scene, a, q }) => {
+      const other = await scene.mount('other', { worksAhead: false });
+      await other.put(ROOT_INO, 'large', 800);
+      await a.put(q, 'small', 10);
+      // Each recall is answered, so no single try of the commit takes long.
+      a.meta.credit.onRecall(() => a.pause(100).then(() => false));
+      await assert.rejects(other.files.link('/large', '/q/large'), { ...EDQUOT, reason: /lent to other/ });
+      a.meta.credit.onRecall(async () => true);
+      await other.files.link('/large', '/q/large');
+    }),
+  );
+
+  it(
     'judges a hard link from outside, because the removal of the first name is never refused',
     limited({ bytes: 1000 }, async ({ a, q }) => {
       const outside = await a.busyIn('/');

@@ -15,9 +15,10 @@ const BATCH_WAITS_MAX = 250;
 const BATCH_WAIT_MS = 2;
 /**
  * A commit that has waited this long for credit to come back is refused. Its own client may hold
- * the credit, and send nothing before it knows the outcome.
+ * the credit, and send nothing before it knows the outcome. The time is below the timeout of a
+ * client, so that its program gets the refusal.
  */
-const PATIENCE_MS = 30_000;
+const PATIENCE_MS = 20_000;
 
 /** The commit moves a directory into other quotas. */
 class CrossesQuotas extends Error {}
@@ -48,12 +49,14 @@ export async function proposeWithinQuotas(
       value: { ...commit, preconditions: [], ops: [], refusal },
     });
   };
-  const endMs = timers.nowMs() + PATIENCE_MS;
+  const beganMs = timers.nowMs();
   try {
     return await admit(ctx, commit, command);
   } catch (error) {
     if (error instanceof FsError) {
-      const isFinal = error.code === 'EDQUOT' || (error.code === 'EAGAIN' && timers.nowMs() >= endMs);
+      const isFinal =
+        error.code === 'EDQUOT' ||
+        (error.code === 'EAGAIN' && lead.quotas.waitedMs(commit, beganMs) >= PATIENCE_MS);
       if (isFinal) return await refuse(rejectedResult(0, 'EDQUOT', error.reason));
     }
     if (!(error instanceof NoEffect)) throw error;

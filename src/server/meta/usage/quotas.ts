@@ -1,8 +1,10 @@
 import { deferred } from '../../../base/async.ts';
 import { FsError } from '../../../base/errno.ts';
 import { GIB } from '../../../base/limits.ts';
+import { LruMap } from '../../../base/lru-map.ts';
 import { groupId, userId } from '../../../core/namespace/usage/charge.ts';
 import { subjectOf } from '../../../core/namespace/usage/quotas.ts';
+import type { Commit } from '../../../gen/ringfs/v1/namespace.ts';
 import type { CreditReply, WantCredit } from '../../../gen/ringfs/v1/usage.ts';
 import { type FlushComponents, flushHolders } from '../leader/flush-holders.ts';
 import type { GracePeriod } from '../leader/grace-period.ts';
@@ -24,6 +26,8 @@ const REMOVALS_WAIT_MS = 500;
 /** Before a refusal, the reaper has this long for the removed files of an owner. */
 const REAPER_WAIT_MS = 4 * ORPHAN_ROUND_INTERVAL_MS;
 const PAUSE_MS = 20;
+/** Commits whose first try is remembered. The wait of an older one begins anew. */
+const WAITING_COMMITS_MAX = 16_384;
 
 export type QuotasComponents = QuotaTableComponents &
   FlushComponents & { readonly lead: { readonly gracePeriod: GracePeriod } };
@@ -39,6 +43,8 @@ export class Quotas {
   /** Set while the quotas of some place may change. */
   #frozen: Promise<void> | undefined;
   #freezes = 0;
+  /** By session and sequence number. */
+  readonly #firstTriesMs = new LruMap<string, number>(WAITING_COMMITS_MAX);
   /** Resolves when the credit of former leaders has come back. */
   #inherited: Promise<void> | undefined;
 
@@ -109,6 +115,14 @@ export class Quotas {
       }
     }
     throw new FsError('EAGAIN', 'the room of a quota is lent to other clients');
+  }
+
+  /** The time since the first try of a commit. Call it after each try that has ended in EAGAIN. */
+  waitedMs({ session, sequence }: Commit, tryBeganMs: number): number {
+    const key = `${session}/${sequence}`;
+    const firstMs = Math.min(tryBeganMs, this.#firstTriesMs.get(key) ?? tryBeganMs);
+    this.#firstTriesMs.set(key, firstMs);
+    return this.#c.timers.nowMs() - firstMs;
   }
 
   async #makeRoom(accounts: readonly Account[]): Promise<void> {
