@@ -63,6 +63,10 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
   if (olderThanMs !== undefined && cluster.graceChosen === undefined) {
     throw new CliError('the leader is of version 0.1, and cannot end the grace period', 'upgrade it');
   }
+  // Such a leader cannot run at a level with history, so there is none to delete.
+  if (historyMs !== undefined && cluster.history === undefined) {
+    process.stderr.write('The leader is of a release without history, so there was none to delete.\n');
+  }
   nodes.sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }));
   if (flags.json === true) {
     printJson({ dryRun, cluster, nodes });

@@ -3,8 +3,11 @@ import { askingLeader, commands, lazily } from './common.ts';
 
 const PURGE_HELP = `
 Delete or replace the file first: a purge leaves the present alone. It forgets the versions of all
-files that had this path, or were below it, in history and in snapshots. Their names stay. It cannot
-be undone, so it shows what it would do and asks.
+files that had this path, or were below it, in history and in snapshots. It cannot be undone, so it
+shows what it would do and asks.
+
+The names of these files stay: in listings of the past, and in what ringfs watch --since tells, with
+the time and the author of each change. They go with the history and the snapshots of that time.
 
 With --wait it then does what ringfs gc --erase does. That can take long, and it ends the grace
 period of all deleted data: older dumps lose these files.

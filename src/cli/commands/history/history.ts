@@ -24,7 +24,7 @@ export async function runHistory(
     if (all.length === 0) {
       throw new CliError(
         printable(`${path}: it does not exist, and neither history nor a snapshot has it`),
-        'a path is one of the tree, or of a mount; for the time that history keeps, see: ringfs retention',
+        'a path is one of the tree, or of a mount; for the time that history keeps, see: ringfs retention list',
       );
     }
     const isDirectory = all[0]?.type === 'directory';

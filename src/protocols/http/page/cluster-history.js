@@ -27,7 +27,7 @@ function partsOf({ retentions, oldest, heldBytes, rowBytes, hasGivenWay }) {
   const keeps = retentions.map(({ keepSeconds }) => keepSeconds);
   const longest = Math.max(0, ...keeps);
   const differs = keeps.some((seconds) => seconds !== longest);
-  const advice = longest === 0 ? 'see: ringfs retention' : differs ? 'less in some folders' : '';
+  const advice = longest === 0 ? 'see: ringfs retention list' : differs ? 'less in some folders' : '';
   // Rounded up, so that the time can be used as it is shown.
   const from = oldest === undefined ? 'no moment' : dateOf((oldest.sec + 1) * 1000);
   return [
