@@ -59,28 +59,35 @@ export interface ListedEntry {
 
 /**
  * The entries with their attributes. A page has none for a directory in which another client works
- * ahead. They are asked for here. Entries that are gone by now are left out. In the past they are
- * versions that were not kept, and give ENODATA.
+ * ahead. They are asked for here, and entries that are gone by now are left out. In the past, an
+ * entry without attributes stays. It is a gap: a version that was not kept.
  */
+export async function completeEntries(
+  meta: Pick<MetaService, 'getattr' | 'isPast'>,
+  entries: readonly DirEntry[],
+  signal?: AbortSignal,
+): Promise<readonly DirEntry[]> {
+  if (meta.isPast === true || entries.every(({ attr }) => attr !== undefined)) return entries;
+  const complete = async (entry: DirEntry): Promise<DirEntry[]> => {
+    try {
+      return [{ ...entry, attr: entry.attr ?? (await meta.getattr(entry.ino as Ino, signal)) }];
+    } catch (thrown) {
+      if (asFsError(thrown).code === 'ESTALE') return [];
+      throw thrown;
+    }
+  };
+  return (await Promise.all(entries.map(complete))).flat();
+}
+
+/** `completeEntries` for a caller that cannot show a gap. A gap gives ENODATA. */
 export async function withAttributes(
   meta: Pick<MetaService, 'getattr' | 'isPast'>,
   entries: readonly DirEntry[],
   signal?: AbortSignal,
 ): Promise<readonly ListedEntry[]> {
-  const attrOf = async ({ name, ino, attr }: DirEntry): Promise<Attr | undefined> => {
-    if (attr !== undefined) return attr;
-    if (meta.isPast === true) {
-      throw new FsError('ENODATA', `this version of ${new TextDecoder().decode(name)} was not kept`);
-    }
-    return await meta.getattr(ino as Ino, signal).catch((thrown: unknown) => {
-      if (asFsError(thrown).code !== 'ESTALE') throw thrown;
-      return undefined;
-    });
-  };
-  const attrs = await Promise.all(entries.map(attrOf));
-  return entries.flatMap(({ name }, i) => {
-    const attr = attrs[i];
-    return attr === undefined ? [] : [{ name, attr }];
+  return (await completeEntries(meta, entries, signal)).map(({ name, attr }) => {
+    if (attr !== undefined) return { name, attr };
+    throw new FsError('ENODATA', `this version of ${new TextDecoder().decode(name)} was not kept`);
   });
 }
 

@@ -1,7 +1,4 @@
-import { fileType } from '../../base/posix.ts';
 import { type FileInfo, fileTypeOf, infoOf, textOf } from '../../client/files/file-info.ts';
-import type { TreeMeta } from '../../client/files/tree.ts';
-import { withAttributes } from '../../client/vfs/listing.ts';
 import type { DirEntry } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import { encodeName } from './path.ts';
@@ -11,19 +8,6 @@ export const describe = (name: Uint8Array, attr: Attr): object => describeInfo(n
 
 /** An entry of a directory. Without `attr`, it is a version of the past that was not kept. */
 export type Listed = Pick<DirEntry, 'name' | 'type'> & { readonly attr?: Attr | undefined };
-
-export async function listedOf(
-  meta: TreeMeta,
-  entries: readonly DirEntry[],
-  signal: AbortSignal,
-): Promise<readonly Listed[]> {
-  if (meta.isPast === true) return entries;
-  return (await withAttributes(meta, entries, signal)).map(({ name, attr }) => ({
-    name,
-    attr,
-    type: fileType(attr),
-  }));
-}
 
 export const describeListed = ({ name, type, attr }: Listed): object =>
   attr === undefined

@@ -2,9 +2,9 @@ import { compareBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
 import { asFsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
-import type { DirEntry } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
+import { completeEntries } from '../listing.ts';
 
 /** Listings of the past and of the present, for restores and comparisons. */
 
@@ -37,17 +37,7 @@ export async function pageOf(
       if (tree.isPast === true || asFsError(error).code !== 'ESTALE') throw error;
       return { entries: [], end: true };
     });
-  if (tree.isPast === true || entries.every(({ attr }) => attr !== undefined)) return { entries, end };
-  // The present leaves out the attributes that another mount is changing.
-  const complete = async (entry: DirEntry): Promise<TreeEntry[]> => {
-    try {
-      return [{ ...entry, attr: entry.attr ?? (await tree.getattr(entry.ino as Ino, signal)) }];
-    } catch (error) {
-      if (asFsError(error).code === 'ESTALE') return [];
-      throw error;
-    }
-  };
-  const found = (await Promise.all(entries.map(complete))).flat();
+  const found = await completeEntries(tree, entries, signal);
   return found.length > 0 || end
     ? { entries: found, end }
     : await pageOf({ tree, ino }, entries.at(-1)!.name, limit, signal);

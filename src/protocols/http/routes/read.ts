@@ -6,13 +6,13 @@ import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import { find } from '../../../client/files/resolve.ts';
-import { type ListingPosition, listEntries } from '../../../client/vfs/listing.ts';
+import { completeEntries, type ListingPosition, listEntries } from '../../../client/vfs/listing.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
 import { stateOf } from '../conditions.ts';
 import { type ContentReply, contentReply } from '../content-reply.ts';
 import type { GatewayContext } from '../context.ts';
-import { describe, describeListed, listedOf } from '../describe.ts';
+import { describe, describeListed } from '../describe.ts';
 import { decodeName, encodeName, encodePath, parsePath } from '../path.ts';
 import { CONTENT_HEADERS, disposition, flagOf, json, numberOf } from '../replies.ts';
 import { sendFile } from '../send-file.ts';
@@ -77,7 +77,7 @@ export async function listDirectory(context: GatewayContext, request: HttpReques
   const { entries, end, next } = await listEntries(meta, attr.ino as Ino, from, limit, true, signal);
   return json(200, {
     path: shown,
-    entries: (await listedOf(meta, entries, signal)).map(describeListed),
+    entries: (await completeEntries(meta, entries, signal)).map(describeListed),
     next: end ? null : `${encodeName(next.after)}/${next.startVersion}`,
   });
 }

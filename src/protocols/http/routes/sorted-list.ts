@@ -4,11 +4,11 @@ import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { S_IFDIR } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { TreeMeta } from '../../../client/files/tree.ts';
-import { type ListingPosition, listEntries } from '../../../client/vfs/listing.ts';
+import { completeEntries, type ListingPosition, listEntries } from '../../../client/vfs/listing.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpRequest } from '../../../ports/http.ts';
 import type { GatewayContext } from '../context.ts';
-import { type Listed, listedOf } from '../describe.ts';
+import type { Listed } from '../describe.ts';
 import { GatewayError } from '../errors.ts';
 import { decodeName, encodeName } from '../path.ts';
 import { flagOf } from '../replies.ts';
@@ -93,7 +93,7 @@ async function* partsOf(meta: TreeMeta, ino: Ino, signal: AbortSignal): AsyncIte
   let from: ListingPosition | undefined = { after: EMPTY_BYTES, startVersion: undefined };
   while (from !== undefined) {
     const { entries, next, end } = await listEntries(meta, ino, from, READDIR_ENTRIES_MAX, true, signal);
-    yield await listedOf(meta, entries, signal);
+    yield await completeEntries(meta, entries, signal);
     from = end ? undefined : next;
   }
 }
