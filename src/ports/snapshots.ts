@@ -1,7 +1,19 @@
+import { FsError } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
 import type { TimeSpan } from '../gen/ringfs/v1/meta.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from './meta-service.ts';
+
+/** A name is that of no snapshot, and of no moment. */
+export class NoSuchSnapshot extends FsError {
+  constructor(reason: string, path?: string) {
+    super('ENOENT', reason, path === undefined ? {} : { path });
+  }
+
+  override at(path: string): FsError {
+    return new NoSuchSnapshot(this.reason, path);
+  }
+}
 
 /**
  * A snapshot as a tree. Commits throw EROFS, and reads throw ESTALE once the snapshot is deleted.

@@ -12,7 +12,7 @@ import { printable, warn } from '../../text/terminal-text.ts';
 import { type Hints, NEEDS_KEY, PATHS, report, withHints } from './files/hints.ts';
 import type { FileFlags } from './files/session.ts';
 import { copying, reportCopy, sumsText } from './history/restore.ts';
-import { withHint } from './history/session.ts';
+import { gapsError } from './history/session.ts';
 
 const SEE_LIST = 'see: ringfs snapshot list';
 
@@ -108,7 +108,7 @@ export async function runRestore(
     const done = await copying((options) =>
       snapshots.restore(name, { ...options, path, to, skipMissing }),
     ).catch((error: unknown) => {
-      throw error instanceof GapsError ? withHint(error, {}) : error;
+      throw error instanceof GapsError ? gapsError(error) : error;
     });
     reportCopy(flags, done, `restored ${done.to}: ${sumsText(done)}`);
   });

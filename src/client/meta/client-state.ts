@@ -20,7 +20,6 @@ import type { MetaConnection, MetaPush } from './connection/leader-search.ts';
 import { Lease } from './connection/lease.ts';
 import { MetaRequests } from './connection/meta-requests.ts';
 import { Renumbering } from './connection/renumbering.ts';
-import { withoutRepeatedCode } from './connection/request-errors.ts';
 import { Session } from './connection/session.ts';
 import { SleepClock } from './connection/sleep-clock.ts';
 import { Listeners } from './listeners.ts';
@@ -153,13 +152,7 @@ export class ClientState {
   #makeCredit(): Credit {
     return new Credit(this.#c.timers, {
       deadline: (signal) => this.deadline('quota', signal),
-      ask: (want, deadline) =>
-        this.requests.ask('wantCredit', want, deadline).then(
-          ({ value }) => value,
-          (error: unknown) => {
-            throw withoutRepeatedCode(error);
-          },
-        ),
+      ask: (want, deadline) => this.requests.ask('wantCredit', want, deadline).then(({ value }) => value),
       flushChanges: async () => await this.writeBehind?.log.flush(),
       hasPendingChange: (directory) => this.writeBehind?.log.touches(directory) === true,
     });

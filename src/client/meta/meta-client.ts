@@ -31,7 +31,7 @@ import { CLIENT_CLOSE_WAIT_MS, CLIENT_GOODBYE_WAIT_MS } from '../limits.ts';
 import type { Refusal } from '../refusal.ts';
 import { ClientState } from './client-state.ts';
 import type { KnownServers } from './connection/known-servers.ts';
-import { isUnknownRequest } from './connection/request-errors.ts';
+import { LeaderTooOld } from './connection/request-errors.ts';
 import { MetaReads } from './meta-reads.ts';
 import type { MetaClientComponents, MetaClientOptions } from './options.ts';
 import { SnapshotClient } from './past/snapshot-client.ts';
@@ -107,7 +107,7 @@ export class MetaClient extends MetaReads implements MetaService {
     try {
       return (await this.#state.requests.ask('getUsage', { inos: [...inos], flush }, deadline)).value;
     } catch (error) {
-      if (isUnknownRequest(error)) return { usages: [], silentClients: 0 };
+      if (error instanceof LeaderTooOld) return { usages: [], silentClients: 0 };
       throw error;
     }
   }

@@ -2,7 +2,6 @@ import { errnoName, FsError } from '../../base/errno.ts';
 import type { ChangesPage, ReadChanges } from '../../gen/ringfs/v1/journal.ts';
 import { CLIENT_BACKOFF_MS_MAX } from '../limits.ts';
 import type { ClientState } from './client-state.ts';
-import { isUnknownRequest } from './connection/request-errors.ts';
 
 /** See MetaService.readChanges. */
 export async function readChanges(
@@ -15,9 +14,6 @@ export async function readChanges(
     const page = await state.requests.ask('readChanges', request, deadline).then(
       ({ value }) => value,
       async (error: unknown) => {
-        if (isUnknownRequest(error)) {
-          throw new FsError('EOPNOTSUPP', 'the leader is too old to list changes; upgrade the servers');
-        }
         // The session has expired. The cursor outlives it.
         if (!(error instanceof FsError) || error.code !== 'ESTALE') throw error;
         await deadline.sleep(CLIENT_BACKOFF_MS_MAX, error);

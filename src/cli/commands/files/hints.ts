@@ -10,6 +10,9 @@ export const NEEDS_KEY = 'this needs the key of the cluster; name its file with 
 /** What to do about an error. */
 export type Hints = Partial<Record<ErrnoName, string>>;
 
+export const messageOf = ({ path, reason }: FsError): string =>
+  printable(path === undefined ? reason : `${path}: ${reason}`);
+
 /** `withFiles` for a command that knows remedies. Throws CliError. */
 export function withHints(
   flags: FileFlags,
@@ -21,8 +24,7 @@ export function withHints(
       await work(session);
     } catch (error) {
       if (!(error instanceof FsError) || hints[error.code] === undefined) throw error;
-      const place = error.path === undefined ? '' : `${error.path}: `;
-      throw new CliError(printable(`${place}${error.reason}`), hints[error.code]);
+      throw new CliError(messageOf(error), hints[error.code]);
     }
   });
 }

@@ -1,16 +1,17 @@
 import { FsError } from '../../../base/errno.ts';
 import type { History } from '../../../client/files/history/history.ts';
-import { NO_DIRECTORY } from '../../../client/files/history/restoring.ts';
+import { NoDirectory } from '../../../client/files/history/restoring.ts';
 import { GapsError } from '../../../client/vfs/restore/survey.ts';
 import { WHEN_EXAMPLES } from '../../../core/namespace/history/when.ts';
 import { historyOf } from '../../../library/history.ts';
 import { KeyRefused } from '../../../ports/key-refused.ts';
+import { NoSuchSnapshot } from '../../../ports/snapshots.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { describeMount, isOwnMount } from '../../local-mounts.ts';
 import { inodeOfAnchor, type MountPath, mountPathOf } from '../../mount-paths.ts';
 import { timeText } from '../files/file-format.ts';
-import type { Hints } from '../files/hints.ts';
+import { type Hints, messageOf } from '../files/hints.ts';
 import { type FileFlags, type Session, withFiles } from '../files/session.ts';
 
 export interface HistorySession {
@@ -39,7 +40,7 @@ export function withHistory(
     try {
       await work({ history: historyOf(session.client, session.owner), treePath });
     } catch (error) {
-      throw withHint(error, hints);
+      throw explained(error, hints);
     }
   });
 }
@@ -62,21 +63,27 @@ async function checkSameTree({ client, files }: Session, found: MountPath): Prom
   );
 }
 
-export function withHint(error: unknown, hints: Hints): unknown {
+function explained(error: unknown, hints: Hints): unknown {
   if (!(error instanceof FsError) || error.code === 'ETIMEDOUT' || error instanceof KeyRefused) return error;
-  const message = printable(`${error.path === undefined ? '' : `${error.path}: `}${error.reason}`);
-  if (/^there is no snapshot [^;]*$/.test(error.reason)) {
+  const message = messageOf(error);
+  if (error instanceof NoSuchSnapshot) {
     return new CliError(message, `see: ringfs snapshot list; a time is written like ${WHEN_EXAMPLES}`);
   }
-  if (error.reason === NO_DIRECTORY) {
+  if (error instanceof NoDirectory) {
     return new CliError(
       message,
       'the copy is made in the cluster; for one on this machine, see: ringfs get --help',
     );
   }
-  if (!(error instanceof GapsError)) return new CliError(message, hints[error.code]);
-  const isAll = error.gaps.paths[0] === error.path;
-  if (isAll) return new CliError(message, hints.ENODATA);
+  return error instanceof GapsError
+    ? gapsError(error, hints.ENODATA)
+    : new CliError(message, hints[error.code]);
+}
+
+/** `hint` is for a copy whose only file is missing. */
+export function gapsError(error: GapsError, hint?: string): CliError {
+  const message = messageOf(error);
+  if (error.gaps.paths[0] === error.path) return new CliError(message, hint);
   const advice = 'choose another time, or leave them out with --skip-missing';
   return new CliError([`${message}:`, ...gapLines(error.gaps)].join('\n  '), advice);
 }

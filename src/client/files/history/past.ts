@@ -7,6 +7,7 @@ import { isDirectory } from '../../../base/posix.ts';
 import { sessionOf } from '../../../core/namespace/history/snapshots.ts';
 import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
+import { NoSuchSnapshot } from '../../../ports/snapshots.ts';
 import type { CallOptions } from '../call-options.ts';
 import { failedAt } from '../failed-at.ts';
 import { textOf } from '../file-info.ts';
@@ -66,7 +67,7 @@ export async function openPast(
   const name = at instanceof Date ? at.toISOString() : at;
   const [snapshot] =
     c.visitor === undefined ? [await c.snapshots.find(name, signal)] : await listed(c, name, signal);
-  if (snapshot === undefined) throw new FsError('ENOENT', `there is no snapshot or moment ${name}`);
+  if (snapshot === undefined) throw new NoSuchSnapshot(`there is no snapshot or moment ${name}`);
   const depth = depthIn(snapshot, names) ?? (await directoriesOn(c, names, signal)).indexOf(snapshot.root);
   if (depth < 0) throw new FsError('ENOENT', `the snapshot ${snapshot.name} has only ${snapshot.path}`);
   return pastOf(c, snapshot, depth);

@@ -63,7 +63,12 @@ export interface Restored extends RestoreOutcome {
 type Options = CopyingOptions & GapOptions & ReplaceOptions;
 
 /** The reason of ENOENT for a target. */
-export const NO_DIRECTORY = 'its directory does not exist';
+/** The directory that would hold a copy is missing. */
+export class NoDirectory extends FsError {
+  constructor(path: string) {
+    super('ENOENT', 'its directory does not exist', { path });
+  }
+}
 
 const encoder = new TextEncoder();
 const STAGING_RANDOM_BYTES = 6;
@@ -187,7 +192,7 @@ export class Restoring {
       this.#signal,
     ).catch((error: unknown) => {
       const lacksParent = error instanceof FsError && error.code === 'ENOENT';
-      return failedAt(path, this.#signal)(lacksParent ? new FsError('ENOENT', NO_DIRECTORY) : error);
+      return failedAt(path, this.#signal)(lacksParent ? new NoDirectory(path) : error);
     });
     if (entry !== undefined && attr === undefined) return entry;
     if (this.#options.replace !== true) throw new FsError('EEXIST', 'it exists', { path });

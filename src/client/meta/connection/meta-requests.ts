@@ -1,5 +1,5 @@
 import { Backoff } from '../../../base/backoff.ts';
-import { errnoName, FsError } from '../../../base/errno.ts';
+import { FsError } from '../../../base/errno.ts';
 import type { Random } from '../../../base/random.ts';
 import type { MetaReply, MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { Logger } from '../../../ports/logger.ts';
@@ -10,6 +10,7 @@ import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderConnection, LeaderLink } from './leader-connection.ts';
 import { isRetryable } from './leader-search.ts';
 import type { Renumbering } from './renumbering.ts';
+import { errorOfReply, unknownRequestError } from './request-errors.ts';
 
 type RequestBody = NonNullable<BodyOf<MetaRequest>>;
 type ReplyBody = NonNullable<BodyOf<MetaReply>>;
@@ -46,7 +47,7 @@ export class MetaRequests {
     this.#c = components;
   }
 
-  /** Resolves with the reply. Throws FsError. */
+  /** Resolves with the reply. Throws FsError, which may be LeaderTooOld. */
   async ask<Q extends MetaQuestion>(
     question: Q,
     value: ValuesOf<MetaRequest>[Q],
@@ -89,7 +90,7 @@ export class MetaRequests {
       const options = deadline.callOptions(CLIENT_CALL_SILENCE_MS);
       return numbers.toLocal(await link.connection.call(numbers.toCluster(body), options));
     } catch (error) {
-      if (error instanceof UnknownRequest) throw new FsError('EINVAL', 'unknown request', { cause: error });
+      if (error instanceof UnknownRequest) throw unknownRequestError(body.$case);
       if (error instanceof RpcError && error.code === 'protocol') {
         this.#c.logger.error({ err: error, request: body.$case }, 'a request could not be sent');
         throw new FsError('EIO', 'the request could not be sent', { cause: error });
@@ -112,7 +113,7 @@ export class MetaRequests {
   }
 
   #final(body: RequestBody, reply: ReplyBody): FsError {
-    if (reply.$case === 'error') return new FsError(errnoName(reply.value.errno), reply.value.message);
+    if (reply.$case === 'error') return errorOfReply(body.$case, reply.value);
     this.#c.logger.error({ request: body.$case, reply: reply.$case }, 'a request got an unexpected reply');
     return new FsError('EIO', `${body.$case} answered with ${reply.$case}`);
   }

@@ -20,8 +20,9 @@ import type {
   SnapshotFilter,
   SnapshotService,
 } from '../../../ports/snapshots.ts';
+import { NoSuchSnapshot } from '../../../ports/snapshots.ts';
 import type { ClientState } from '../client-state.ts';
-import { isUnknownRequest, withoutRepeatedCode } from '../connection/request-errors.ts';
+import { LeaderTooOld } from '../connection/request-errors.ts';
 import { PastTree } from './past-tree.ts';
 
 export type SnapshotOverview = Omit<SnapshotList, 'end'>;
@@ -59,8 +60,8 @@ export class SnapshotClient implements SnapshotService {
       }
       return { ...first, snapshots };
     } catch (error) {
-      if (isUnknownRequest(error)) return NONE;
-      throw withoutRepeatedCode(error);
+      if (error instanceof LeaderTooOld) return NONE;
+      throw error;
     }
   }
 
@@ -79,8 +80,8 @@ export class SnapshotClient implements SnapshotService {
   async find(name: string, signal?: AbortSignal): Promise<Snapshot> {
     const [snapshot] = await this.list({ name }, signal);
     if (snapshot !== undefined) return snapshot;
-    const hint = /^[-@\d]/.test(name) ? `; a time is written like ${WHEN_EXAMPLES}` : '';
-    throw new FsError('ENOENT', `there is no snapshot ${name}${hint}`);
+    if (!/^[-@\d]/.test(name)) throw new NoSuchSnapshot(`there is no snapshot ${name}`);
+    throw new FsError('ENOENT', `there is no snapshot ${name}; a time is written like ${WHEN_EXAMPLES}`);
   }
 
   open(snapshot: Snapshot): PastService {
@@ -139,14 +140,6 @@ export class SnapshotClient implements SnapshotService {
 
   async #change(change: ChangeSnapshots['change'], signal?: AbortSignal): Promise<ChangeSnapshotsReply> {
     const deadline = this.#state.deadline('snapshots', signal);
-    try {
-      return (await this.#state.requests.ask('changeSnapshots', { change }, deadline)).value;
-    } catch (error) {
-      if (!isUnknownRequest(error)) throw withoutRepeatedCode(error);
-      throw new FsError(
-        'EOPNOTSUPP',
-        'the leader is of RingFS 0.1, which has no snapshots; upgrade the servers',
-      );
-    }
+    return (await this.#state.requests.ask('changeSnapshots', { change }, deadline)).value;
   }
 }

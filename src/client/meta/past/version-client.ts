@@ -13,16 +13,10 @@ import type {
 } from '../../../gen/ringfs/v1/versions.ts';
 import type { VersionService } from '../../../ports/versions.ts';
 import type { ClientState } from '../client-state.ts';
-import { isUnknownRequest, withoutRepeatedCode } from '../connection/request-errors.ts';
 
 type Names = readonly Uint8Array[];
 type Question = NonNullable<ReadVersions['question']>;
 type Answer<Case> = Extract<NonNullable<ReadVersionsReply['answer']>, { $case: Case }>['value'];
-
-function explained(error: unknown): never {
-  if (!isUnknownRequest(error)) throw withoutRepeatedCode(error);
-  throw new FsError('EOPNOTSUPP', 'the leader is of a release without history; upgrade the servers');
-}
 
 export class VersionClient implements VersionService {
   readonly #state: ClientState;
@@ -87,7 +81,7 @@ export class VersionClient implements VersionService {
 
   async #hold(request: HoldTree, signal?: AbortSignal): Promise<Snapshot | undefined> {
     const deadline = this.#state.deadline('clone', signal);
-    return (await this.#state.requests.ask('holdTree', request, deadline).catch(explained)).value.snapshot;
+    return (await this.#state.requests.ask('holdTree', request, deadline)).value.snapshot;
   }
 
   async #ask<Q extends Question>(
@@ -97,8 +91,7 @@ export class VersionClient implements VersionService {
   ): Promise<Answer<Q['$case']>> {
     const deadline = this.#state.deadline('history', signal);
     const request = { names: [...names], question, visitor: this.#visitor };
-    const { answer } = (await this.#state.requests.ask('readVersions', request, deadline).catch(explained))
-      .value;
+    const { answer } = (await this.#state.requests.ask('readVersions', request, deadline)).value;
     if (answer?.$case !== question.$case) throw new FsError('EIO', 'a reply does not fit its request');
     return answer.value as Answer<Q['$case']>;
   }

@@ -1,9 +1,7 @@
-import { FsError } from '../../../base/errno.ts';
 import type { MetaReply, MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { ChangeQuota, QuotaId, QuotaStatus } from '../../../gen/ringfs/v1/usage.ts';
 import type { ValuesOf } from '../../../ports/rpc.ts';
 import type { ClientState } from '../client-state.ts';
-import { isUnknownRequest, withoutRepeatedCode } from '../connection/request-errors.ts';
 
 /** The quotas of a cluster. Changes need the key of the cluster. Every method throws FsError. */
 export class QuotaClient {
@@ -38,14 +36,6 @@ export class QuotaClient {
     value: ValuesOf<MetaRequest>[Q],
     signal: AbortSignal | undefined,
   ): Promise<ValuesOf<MetaReply>[Q]> {
-    try {
-      return (await this.#state.requests.ask(question, value, this.#state.deadline('quotas', signal))).value;
-    } catch (error) {
-      if (!isUnknownRequest(error)) throw withoutRepeatedCode(error);
-      throw new FsError(
-        'EOPNOTSUPP',
-        'the leader is of RingFS 0.1, which has no quotas; upgrade the servers',
-      );
-    }
+    return (await this.#state.requests.ask(question, value, this.#state.deadline('quotas', signal))).value;
   }
 }
