@@ -67,7 +67,7 @@ export async function completeEntries(
   entries: readonly DirEntry[],
   signal?: AbortSignal,
 ): Promise<readonly DirEntry[]> {
-  if (meta.isPast === true || entries.every(({ attr }) => attr !== undefined)) return entries;
+  if (entries.every(({ attr }) => attr !== undefined) || meta.isPast === true) return entries;
   const complete = async (entry: DirEntry): Promise<DirEntry[]> => {
     try {
       return [{ ...entry, attr: entry.attr ?? (await meta.getattr(entry.ino as Ino, signal)) }];
