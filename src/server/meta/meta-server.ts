@@ -202,7 +202,7 @@ export class MetaServer {
 
   /** Undefined: this server does not lead. */
   async history(): Promise<HistoryStatus | undefined> {
-    return await this.#leadership?.history.status();
+    return await this.#leadership?.past.history.status();
   }
 
   /**
@@ -210,8 +210,8 @@ export class MetaServer {
    * Only the leader does anything.
    */
   async sweepPast(keepMs?: number): Promise<void> {
-    if (keepMs !== undefined) await this.#leadership?.history.expiry.shorten(keepMs);
-    await this.#leadership?.snapshots.sweeper.sweepNow();
+    if (keepMs !== undefined) await this.#leadership?.past.history.expiry.shorten(keepMs);
+    await this.#leadership?.past.sweeper.sweepNow();
   }
 
   /** Throws NotLeaderError, and what `eraseGarbage` throws. */
@@ -219,9 +219,9 @@ export class MetaServer {
     const { listCopies, replica } = this.#c;
     const lead = this.#leadership;
     if (lead?.garbage === undefined || listCopies === undefined) throw new NotLeaderError(replica.leader());
-    const { garbage, signal, snapshots, registry } = lead;
+    const { garbage, signal, past, registry } = lead;
     const nodes = (): ReturnType<typeof servingNodes> => servingNodes(registry);
-    return await eraseGarbage({ ...this.#c, garbage, signal, sweeper: snapshots.sweeper, nodes, listCopies });
+    return await eraseGarbage({ ...this.#c, garbage, signal, sweeper: past.sweeper, nodes, listCopies });
   }
 
   /** The grace period in force. Undefined: this server does not lead. */
@@ -274,7 +274,7 @@ export class MetaServer {
 
   /** Why a schedule takes no snapshots. Undefined if all work, or if this server does not lead. */
   scheduleAlarm(): string | undefined {
-    return this.#leadership?.snapshots.scheduler.alarm();
+    return this.#leadership?.past.scheduler.alarm();
   }
 
   /** Changes the clients if the request has a change, and lists them. */
@@ -291,7 +291,7 @@ export class MetaServer {
     const { clients } = this.#context;
     const result = await manageClients({ replica, timers, clients, connectedFrom }, request);
     // A client with a path reads no moment from before its key, so it needs a new one.
-    if (request.change !== undefined) this.#leadership?.snapshots.ticker.changed();
+    if (request.change !== undefined) this.#leadership?.past.ticker.changed();
     return { result };
   }
 

@@ -66,9 +66,9 @@ export class Moments {
     this.#store = rows.store;
     this.#random = random;
     this.#apply = apply;
-    const snapshots = { catalog: new Catalog(rows.racing, () => undefined), scopes: new Scopes(rows.racing) };
+    const past = { catalog: new Catalog(rows.racing, () => undefined), scopes: new Scopes(rows.racing) };
     const replica = { state: rows.racing, readBarrier: async () => undefined };
-    this.#ctx = { replica, lead: { snapshots, check: () => undefined } } as unknown as SessionContext;
+    this.#ctx = { replica, lead: { past, check: () => undefined } } as unknown as SessionContext;
   }
 
   /** `keepSeconds` undefined removes the retention. */
@@ -126,6 +126,11 @@ export class Moments {
     if (kept.length > 0) await this.#compare(kept[this.#random.below(kept.length)]!);
   }
 
+  /** Reads one inode at the last moments. */
+  async compareLast(count: number, ino: number): Promise<void> {
+    for (const moment of this.#all.slice(-count)) if (moment.isKept) await this.#compare(moment, ino);
+  }
+
   async compareAll(): Promise<void> {
     for (const moment of this.#all) if (moment.isKept) await this.#compare(moment);
   }
@@ -139,7 +144,7 @@ export class Moments {
     return this.#all[this.#all.indexOf(moment) + 1]?.timeMs ?? Number.POSITIVE_INFINITY;
   }
 
-  async #compare(moment: Frozen): Promise<void> {
+  async #compare(moment: Frozen, only?: number): Promise<void> {
     const lastMs = Math.min(this.#untilMs(moment) - 1, this.nowMs);
     for (const ms of [moment.timeMs, lastMs]) {
       const found = await momentAt(this.#store, instantOfMs(ms));
@@ -147,7 +152,9 @@ export class Moments {
       throw new Violation('promise', `the time of @${moment.index} gives @${found?.index}`);
     }
     const inodes = [...moment.inodes];
-    for (const [ino, { attr }] of inodes.filter(() => this.#random.below(inodes.length) < INODES_READ)) {
+    const isRead = (ino: number): boolean =>
+      only === undefined ? this.#random.below(inodes.length) < INODES_READ : ino === only;
+    for (const [ino, { attr }] of inodes.filter(([each]) => isRead(each))) {
       const what = `inode ${ino} at @${moment.index}`;
       this.counts.reads++;
       const isWhole = await this.#readsEqual(moment, attr, what).then(

@@ -96,7 +96,7 @@ export class RowsRun {
       steps.push(
         ...Array.from({ length: 5 }, () => () => moments.tick()),
         () => this.#random.below(4) === 0 && moments.retain(this.#directory(), this.#pick(KEEP_SECONDS)),
-        () => this.#moveDirectory(),
+        () => (this.#random.below(4) === 0 ? this.#moveBetweenMoments() : this.#moveDirectory()),
         () => moments.expire(),
         () => this.#judge(),
         () => moments.compareOne(),
@@ -166,14 +166,30 @@ export class RowsRun {
     // Few commits pick these files, so their versions outlast moves.
     for (const name of ['x', 'y', 'z']) this.#quiet.push(this.#fixture.ino(op.mkfile(below, name)));
     const other = this.#fixture.ino(op.mkdir(ROOT_INO, 'other'));
-    this.moments.retain(other, this.#pick(KEEP_SECONDS));
+    this.moments.retain(other, this.#random.below(3) === 0 ? 0 : this.#pick(KEEP_SECONDS));
     this.#places = [ROOT_INO, other];
   }
 
   #moveDirectory(): void {
-    const [from, to] = this.#places.reverse();
     if (this.#random.below(2) === 0) this.#fixture.commit([op.setAttr(this.#pick(this.#quiet)!, { gid: 1 })]);
+    this.#move();
+  }
+
+  #move(): void {
+    const [from, to] = this.#places.reverse();
     this.#fixture.commit([op.rename(to!, 'moved', from!, 'moved')]);
+  }
+
+  /** A version has one moment in each place. It is judged and read before thinning may take it. */
+  async #moveBetweenMoments(): Promise<void> {
+    const ino = this.#pick(this.#quiet)!;
+    this.#fixture.commit([op.setAttr(ino, { gid: 1 })]);
+    await this.moments.tick();
+    this.#move();
+    await this.moments.tick();
+    this.#fixture.commit([op.setAttr(ino, { gid: 1 })]);
+    await this.#settle();
+    await this.moments.compareLast(2, ino);
   }
 
   async #take(): Promise<void> {

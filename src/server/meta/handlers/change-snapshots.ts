@@ -1,11 +1,12 @@
 import type { ChangeSnapshots, ChangeSnapshotsReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { SessionContext } from '../context.ts';
 
-/** Only for administrators. Throws what the methods of Snapshots throw. */
+/** Only for administrators. Throws what the methods of Snapshots, Purge and History throw. */
 export async function changeSnapshots(
-  { lead: { snapshots }, noteDone }: SessionContext,
+  { lead, noteDone }: SessionContext,
   { change }: ChangeSnapshots,
 ): Promise<ChangeSnapshotsReply> {
+  const { snapshots, purge, history } = lead.past;
   const { $case, value } = change!;
   const target = 'name' in value ? value.name : value.path;
   switch ($case) {
@@ -29,15 +30,15 @@ export async function changeSnapshots(
       noteDone?.({ action: 'schedule.remove', target });
       break;
     case 'planPurge':
-      return { snapshot: undefined, plan: await snapshots.purge.plan(value) };
+      return { snapshot: undefined, plan: await purge.plan(value) };
     case 'purge': {
       // It may end in the middle, and what it has forgotten by then is gone.
       const onBegin = (): void => noteDone?.({ action: 'purge', target });
-      return { snapshot: undefined, purged: await snapshots.purge.run(value, onBegin) };
+      return { snapshot: undefined, purged: await purge.run(value, onBegin) };
     }
     case 'retention': {
       const { keepSeconds } = value;
-      await snapshots.history.change(value);
+      await history.change(value);
       noteDone?.(
         keepSeconds === undefined
           ? { action: 'retention.unset', target }

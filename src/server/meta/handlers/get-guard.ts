@@ -13,9 +13,9 @@ export async function getGuard(
   await replica.readBarrier();
   const uid = await guardedFor(replica.state, moment, ino, withAncestors);
   // After the guard, which goes with the last moment that needs it.
-  const snapshot = await lead.snapshots.catalog.at(moment);
+  const snapshot = await lead.past.catalog.at(moment);
   const scope = snapshot && (await scopeOf(ctx, snapshot));
-  if (scope === undefined || !(await lead.snapshots.scopes.has(scope, ino, rights?.subtree === undefined))) {
+  if (scope === undefined || !(await lead.past.scopes.has(scope, ino, rights?.subtree === undefined))) {
     throw new FsError('ESTALE', 'no snapshot has this inode');
   }
   lead.check();

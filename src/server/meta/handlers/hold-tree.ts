@@ -9,7 +9,7 @@ export async function holdTree(
   { request, ino, path }: HoldTree,
 ): Promise<HoldTreeReply> {
   if (rights?.readOnly === true) throw new AccessError('EROFS', `client ${rights.name} may only read`);
-  const { ofSessions } = lead.snapshots;
+  const { ofSessions } = lead.past;
   if (ino === 0) {
     await ofSessions.release(session.id, request);
     return { snapshot: undefined };

@@ -15,7 +15,7 @@ import { scopeOf } from '../snapshots/scope-of.ts';
 export async function listSnapshots(ctx: SessionContext, request: ListSnapshots): Promise<SnapshotList> {
   const { replica, lead, rights } = ctx;
   await replica.readBarrier();
-  const { snapshots: all, schedules, totals } = await lead.snapshots.catalog.read();
+  const { snapshots: all, schedules, totals } = await lead.past.catalog.read();
   const snapshots: Snapshot[] = [];
   let end = true;
   for (const snapshot of all) {
@@ -27,7 +27,7 @@ export async function listSnapshots(ctx: SessionContext, request: ListSnapshots)
   }
   const when = snapshots.length === 0 ? parseWhen(request.name ?? '') : undefined;
   if (when !== undefined) {
-    const shown = await asShown(ctx, snapshotOfMoment(await lead.history.find(when)), request.ino);
+    const shown = await asShown(ctx, snapshotOfMoment(await lead.past.history.find(when)), request.ino);
     if (shown === undefined) throw new FsError('ENOENT', 'that moment is before this key or this directory');
     snapshots.push(shown);
   }
@@ -44,12 +44,12 @@ export async function listSnapshots(ctx: SessionContext, request: ListSnapshots)
     schedules: [...schedules],
     pastRows: totals.pastRows,
     heldBytes: totals.heldBytes,
-    history: await lead.history.status(),
+    history: await lead.past.history.status(),
   };
 }
 
 async function keptFor({ lead, rights }: SessionContext): Promise<TimeSpan> {
-  const { fromSec, toSec } = await lead.history.span();
+  const { fromSec, toSec } = await lead.past.history.span();
   const addedSec = rights?.subtree === undefined ? 0 : (rights.added?.sec ?? 0);
   // The first moment of a client comes within a second of its key.
   return { fromSec: Math.max(fromSec, addedSec + 3), toSec };
@@ -64,7 +64,7 @@ async function asShown(
   const scope = await scopeOf(ctx, snapshot);
   const hasPath = ctx.rights?.subtree !== undefined;
   if (scope === undefined) return undefined;
-  if (ino !== undefined && !(await ctx.lead.snapshots.scopes.has(scope, ino, !hasPath))) return undefined;
+  if (ino !== undefined && !(await ctx.lead.past.scopes.has(scope, ino, !hasPath))) return undefined;
   const shown = { ...snapshot, request: EMPTY_BYTES };
   return hasPath ? { ...shown, root: scope.root, path: '/', silentClients: [], purged: undefined } : shown;
 }

@@ -43,7 +43,7 @@ export async function readAt(ctx: SessionContext, request: ReadAt): Promise<Read
   // The sweeper keeps a file whose place is not known. A client with a path must not have it.
   const ifUnknown = ctx.rights?.subtree === undefined;
   for (const attr of attrs) {
-    if (!(await lead.snapshots.scopes.hasInode(scope, attr, ifUnknown))) throw lacks(request);
+    if (!(await lead.past.scopes.hasInode(scope, attr, ifUnknown))) throw lacks(request);
   }
   const outcome = await outcomeOf(answer(ctx, view, read, attrs));
   // A purge notes itself in the snapshot before it forgets a row.
@@ -68,7 +68,7 @@ const lacks = (at: ReadAt): FsError =>
   new FsError('ESTALE', `the ${isMoment(at) ? 'moment' : 'snapshot'} ${at.name} does not have this inode`);
 
 async function requireSnapshot({ lead }: SessionContext, request: ReadAt): Promise<Snapshot> {
-  const snapshot = await lead.snapshots.catalog.at(request.moment);
+  const snapshot = await lead.past.catalog.at(request.moment);
   if (snapshot?.name !== request.name) throw gone(request);
   return snapshot;
 }

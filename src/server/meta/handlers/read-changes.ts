@@ -5,7 +5,7 @@ import type { SessionContext } from '../context.ts';
 export async function readChanges(ctx: SessionContext, request: ReadChanges): Promise<ChangesPage> {
   const { replica, lead, rights } = ctx;
   await replica.readBarrier();
-  const page = await lead.snapshots.watches.read(request, rights);
+  const page = await lead.past.watches.read(request, rights);
   // A reader may look at a changed file through another client, whose cache must be recalled.
   if (page.changes.length > 0) await Promise.all([lead.leases.allSettled(0), lead.gracePeriod.wait()]);
   lead.check();

@@ -28,7 +28,7 @@ export async function readVersions(ctx: SessionContext, request: ReadVersions): 
   if (asksAboutNow(question)) {
     // A mount may have answered the `rm` that the user asks about, and not sent it yet.
     await flushHolders(ctx, FLUSH_MS_MAX);
-    if (question.$case !== 'changed') await lead.history.cut();
+    if (question.$case !== 'changed') await lead.past.history.cut();
   }
   const answer = await answerTo(await asVisitor(ctx, request.visitor), request.names, question);
   await lead.leases.allSettled(0);
@@ -85,7 +85,7 @@ async function answerTo(
 }
 
 async function requireReadable(ctx: SessionContext, moment: number): Promise<void> {
-  const snapshot = await ctx.lead.snapshots.catalog.at(moment);
+  const snapshot = await ctx.lead.past.catalog.at(moment);
   if (snapshot === undefined || (await scopeOf(ctx, snapshot)) === undefined) {
     throw new FsError('ESTALE', `the moment @${moment} is no longer kept`);
   }
@@ -100,7 +100,7 @@ function readerOf(ctx: SessionContext): Reader {
   };
   return {
     source: replica.state,
-    scopes: lead.snapshots.scopes,
+    scopes: lead.past.scopes,
     root: rights?.subtree?.ino ?? ROOT_INO,
     mayRead: async (moment) => (await scopeOf(ctx, snapshotOfMoment(moment))) !== undefined,
     shown: (author) => shownAuthor(author, rights),

@@ -20,8 +20,7 @@ import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { DELEGATION_CHECK_MS } from '../limits.ts';
 import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
-import type { History } from '../snapshots/history.ts';
-import { Snapshots } from '../snapshots/snapshots.ts';
+import { Past } from '../snapshots/past.ts';
 import { Quotas } from '../usage/quotas.ts';
 import { UsageCounter } from '../usage/usage-counter.ts';
 import { BlockNodeGate } from './block-node-gate.ts';
@@ -82,10 +81,9 @@ export class LeaderState {
   readonly nodeGate: BlockNodeGate;
   readonly space: SpaceAdmission;
   readonly garbage: GarbageCollector | undefined;
-  readonly snapshots: Snapshots;
+  readonly past: Past;
   readonly usage: UsageCounter;
   readonly quotas: Quotas;
-  readonly history: History;
   readonly #c: LeaderStateComponents;
   readonly #sharing: Sharing;
   readonly #abort = new AbortController();
@@ -192,8 +190,7 @@ export class LeaderState {
       listBlockNodes: () => listBlockNodes(state),
     });
     this.nodeGate = new BlockNodeGate({ replica, timers, logger, nodes: () => this.registry.states() });
-    this.snapshots = new Snapshots({ ...components, lead: this, nodes: () => servingNodes(this.registry) });
-    this.history = this.snapshots.history;
+    this.past = new Past({ ...components, lead: this, nodes: () => servingNodes(this.registry) });
     this.usage = new UsageCounter({ ...components, signal: this.signal });
     this.quotas = new Quotas({ ...components, lead: this });
     this.garbage = components.garbage && this.#garbageCollector(components.garbage);
@@ -243,7 +240,7 @@ export class LeaderState {
   start(): void {
     this.garbage?.start();
     this.space.start();
-    this.snapshots.start();
+    this.past.start();
     this.usage.start();
     this.#loadDelegations();
     this.fileGrants.checkLevel();
@@ -308,7 +305,7 @@ export class LeaderState {
     }
     if (changes.length > 0) {
       this.leases.change(changes);
-      this.snapshots.ticker.changed();
+      this.past.ticker.changed();
     }
     // After the recalls: when a session is told of a grant, it has all recalls of earlier commits.
     for (const { outcome } of batch) {

@@ -18,5 +18,5 @@ export async function scopeOf(
   const { time, moment } = snapshot;
   const { sec = 0, nsec = 0 } = rights?.added ?? {};
   if (time === undefined || time.sec < sec || (time.sec === sec && time.nsec < nsec)) return undefined;
-  return (await lead.snapshots.scopes.has(snapshot, root, false)) ? { moment, root } : undefined;
+  return (await lead.past.scopes.has(snapshot, root, false)) ? { moment, root } : undefined;
 }

@@ -1,17 +1,14 @@
-import { EMPTY_BYTES, equalBytes, toHex } from '../../../base/bytes.ts';
+import { equalBytes, toHex } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { readSnapshot } from '../../../core/namespace/history/read.ts';
-import { Scopes } from '../../../core/namespace/history/scopes.ts';
 import { nameProblem } from '../../../core/namespace/history/snapshots.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
-import type { BlockNodeState, TakeSnapshot } from '../../../gen/ringfs/v1/meta.ts';
+import type { TakeSnapshot } from '../../../gen/ringfs/v1/meta.ts';
 import type { Command, DeleteSnapshot, Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { checkLevel } from '../check-level.ts';
 import { directoryAt } from '../directory-at.ts';
-import { Pruner } from '../journal/pruner.ts';
-import { Watches } from '../journal/watches.ts';
 import type { DelegationTable } from '../leader/delegation-table.ts';
 import { flushHolders } from '../leader/flush-holders.ts';
 import type { LeaseTable } from '../leader/leases.ts';
@@ -20,20 +17,16 @@ import type { SessionTable } from '../leader/sessions.ts';
 import type { SpaceAdmission } from '../leader/space-admission.ts';
 import { SNAPSHOT_SILENT_CLIENTS_MAX } from '../limits.ts';
 import { proposeOrFail } from '../propose.ts';
-import { Purge } from '../purge/purge.ts';
 import type { Replica } from '../replica.ts';
-import { Catalog } from './catalog.ts';
-import { History } from './history.ts';
-import { Scheduler } from './scheduler.ts';
-import { SessionSnapshots } from './session-snapshots.ts';
-import { Sweeper } from './sweeper.ts';
-import { Ticker } from './ticker.ts';
+import type { Sweeper } from './sweeper.ts';
 
 export interface SnapshotsComponents {
   readonly replica: Replica;
   readonly timers: Timers;
   readonly logger: Logger;
-  readonly nodes: () => Promise<readonly BlockNodeState[]>;
+  readonly sweeper: Pick<Sweeper, 'wake' | 'deleted'>;
+  /** A schedule was set or removed. */
+  readonly onSchedules: () => void;
   readonly lead: {
     readonly delegations: DelegationTable;
     readonly loans: Loans;
@@ -41,7 +34,6 @@ export interface SnapshotsComponents {
     readonly sessions: SessionTable;
     readonly space: SpaceAdmission;
     readonly signal: AbortSignal;
-    readonly noticedIndex: number;
     check(): void;
   };
 }
@@ -56,66 +48,12 @@ const PURPOSE = 'have snapshots';
  * Replica.propose throws. See docs/internals/snapshots.md.
  */
 export class Snapshots {
-  readonly catalog: Catalog;
-  readonly scopes: Scopes;
-  readonly sweeper: Sweeper;
-  readonly scheduler: Scheduler;
-  readonly ofSessions: SessionSnapshots;
-  readonly ticker: Ticker;
-  readonly history: History;
-  readonly purge: Purge;
-  readonly watches: Watches;
-  readonly pruner: Pruner;
   readonly #c: SnapshotsComponents;
   /** A request that is sent again joins the first one, which may wait for a silent mount. */
   readonly #taking = new Map<string, Promise<Snapshot>>();
 
   constructor(components: SnapshotsComponents) {
     this.#c = components;
-    const { replica, lead } = components;
-    this.catalog = new Catalog(replica.state, (totals) => {
-      this.ticker.follow(totals);
-      if (totals.snapshots > 0) this.ofSessions.wake();
-      if (totals.keepSeconds + totals.moments > 0) void this.history.expiry.wake();
-    });
-    this.scopes = new Scopes(replica.state);
-    const roomBytes = (): number => lead.space.roomBytes;
-    const shared = { ...components, signal: lead.signal, catalog: this.catalog, roomBytes };
-    const onTick = (): void => this.watches.ticked();
-    this.ticker = new Ticker({ ...shared, noticedIndex: () => lead.noticedIndex, onTick });
-    this.watches = new Watches({ ...shared, ticker: this.ticker });
-    this.pruner = new Pruner(shared);
-    this.sweeper = new Sweeper({ ...shared, scopes: this.scopes, ticker: this.ticker });
-    this.history = new History({
-      ...shared,
-      ticker: this.ticker,
-      sweeper: this.sweeper,
-      pruner: this.pruner,
-      prepareChange: () => this.#checkLevel(LEVEL.history, 'history needs').then(() => flushHolders(this.#c)),
-    });
-    this.purge = new Purge({
-      ...shared,
-      scopes: this.scopes,
-      prepareChange: () => this.#checkLevel(LEVEL.history, 'a purge needs').then(() => flushHolders(this.#c)),
-    });
-    this.scheduler = new Scheduler({
-      ...shared,
-      take: ({ name: schedule, root, path }, name) =>
-        this.take({ name, path, root, schedule, request: EMPTY_BYTES, strict: false }),
-      remove: (snapshot) => this.delete(snapshot),
-    });
-    this.ofSessions = new SessionSnapshots({
-      ...shared,
-      state: replica.state,
-      take: (wanted) => this.take({ ...wanted, strict: false }),
-      remove: (snapshot) => this.delete(snapshot),
-    });
-  }
-
-  start(): void {
-    this.sweeper.wake();
-    void this.pruner.wake();
-    void this.scheduler.wake();
   }
 
   /**
@@ -132,7 +70,7 @@ export class Snapshots {
   async delete({ name, moment }: DeleteSnapshot): Promise<void> {
     await this.#checkLevel();
     await this.#propose({ $case: 'deleteSnapshot', value: { name, moment } });
-    this.sweeper.deleted();
+    this.#c.sweeper.deleted();
   }
 
   async setSchedule(schedule: Schedule): Promise<void> {
@@ -141,13 +79,13 @@ export class Snapshots {
     await flushHolders(this.#c);
     const root = await directoryAt(this.#c.replica.state, schedule.path, PURPOSE);
     await this.#propose({ $case: 'setSchedule', value: { ...schedule, root } });
-    void this.scheduler.wake();
+    this.#c.onSchedules();
   }
 
   async removeSchedule(name: string): Promise<void> {
     await this.#checkLevel();
     await this.#propose({ $case: 'removeSchedule', value: { name } });
-    void this.scheduler.wake();
+    this.#c.onSchedules();
   }
 
   async #take({ name, path, request, strict, root: known, schedule = '' }: Wanted): Promise<Snapshot> {
@@ -168,7 +106,7 @@ export class Snapshots {
     const value = { name, root, path, moment: 0, time: { sec, nsec }, request, schedule, silentClients };
     const moment = await this.#propose({ $case: 'createSnapshot', value });
     logger.info({ name, path, moment, silentClients }, 'took a snapshot');
-    this.sweeper.wake();
+    this.#c.sweeper.wake();
     // The snapshot may have a change that a third client does not show yet.
     await lead.leases.allSettled(0);
     lead.check();
@@ -176,10 +114,10 @@ export class Snapshots {
   }
 
   /** A server of an earlier release stops at a command that it does not know. */
-  async #checkLevel(level: number = LEVEL.epochs, needs = 'snapshots need'): Promise<void> {
+  async #checkLevel(): Promise<void> {
     const { replica } = this.#c;
     await replica.readBarrier();
-    await checkLevel(replica.state, level, needs);
+    await checkLevel(replica.state, LEVEL.epochs, 'snapshots need');
   }
 
   /** Returns the value of the outcome. */

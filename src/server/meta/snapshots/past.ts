@@ -1,0 +1,98 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { Scopes } from '../../../core/namespace/history/scopes.ts';
+import { LEVEL } from '../../../core/namespace/level.ts';
+import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
+import { checkLevel } from '../check-level.ts';
+import { Pruner } from '../journal/pruner.ts';
+import { Watches } from '../journal/watches.ts';
+import { flushHolders } from '../leader/flush-holders.ts';
+import { Purge } from '../purge/purge.ts';
+import { Catalog } from './catalog.ts';
+import { History } from './history.ts';
+import { Scheduler } from './scheduler.ts';
+import { SessionSnapshots } from './session-snapshots.ts';
+import { Snapshots, type SnapshotsComponents } from './snapshots.ts';
+import { Sweeper } from './sweeper.ts';
+import { Ticker } from './ticker.ts';
+
+export interface PastComponents extends Pick<SnapshotsComponents, 'replica' | 'timers' | 'logger'> {
+  readonly nodes: () => Promise<readonly BlockNodeState[]>;
+  readonly lead: SnapshotsComponents['lead'] & { readonly noticedIndex: number };
+}
+
+/** Connects the parts that keep, read and delete the past, for one term of the leader. */
+export class Past {
+  readonly catalog: Catalog;
+  readonly scopes: Scopes;
+  readonly ticker: Ticker;
+  readonly watches: Watches;
+  readonly sweeper: Sweeper;
+  readonly history: History;
+  readonly purge: Purge;
+  readonly snapshots: Snapshots;
+  readonly scheduler: Scheduler;
+  readonly ofSessions: SessionSnapshots;
+  readonly #pruner: Pruner;
+
+  constructor(components: PastComponents) {
+    const { replica, lead } = components;
+    this.catalog = new Catalog(replica.state, (totals) => {
+      this.ticker.follow(totals);
+      if (totals.snapshots > 0) this.ofSessions.wake();
+      if (totals.keepSeconds + totals.moments > 0) void this.history.expiry.wake();
+    });
+    this.scopes = new Scopes(replica.state);
+    const roomBytes = (): number => lead.space.roomBytes;
+    const shared = {
+      ...components,
+      signal: lead.signal,
+      catalog: this.catalog,
+      scopes: this.scopes,
+      roomBytes,
+    };
+    const onTick = (): void => this.watches.ticked();
+    const ticker = new Ticker({ ...shared, noticedIndex: () => lead.noticedIndex, onTick });
+    this.ticker = ticker;
+    this.watches = new Watches({ ...shared, ticker });
+    this.#pruner = new Pruner(shared);
+    const sweeper = new Sweeper({ ...shared, ticker });
+    this.sweeper = sweeper;
+    const prepare = (needs: string) => async (): Promise<string[]> => {
+      await replica.readBarrier();
+      await checkLevel(replica.state, LEVEL.history, needs);
+      return await flushHolders(components);
+    };
+    this.history = new History({
+      ...shared,
+      ticker,
+      sweeper,
+      pruner: this.#pruner,
+      prepareChange: prepare('history needs'),
+    });
+    this.purge = new Purge({ ...shared, prepareChange: prepare('a purge needs') });
+    const snapshots = new Snapshots({
+      ...components,
+      sweeper,
+      onSchedules: () => void this.scheduler.wake(),
+    });
+    this.snapshots = snapshots;
+    this.scheduler = new Scheduler({
+      ...shared,
+      take: ({ name: schedule, root, path }, name) =>
+        snapshots.take({ name, path, root, schedule, request: EMPTY_BYTES, strict: false }),
+      remove: (snapshot) => snapshots.delete(snapshot),
+    });
+    this.ofSessions = new SessionSnapshots({
+      ...shared,
+      state: replica.state,
+      take: (wanted) => snapshots.take({ ...wanted, strict: false }),
+      remove: (snapshot) => snapshots.delete(snapshot),
+    });
+  }
+
+  start(): void {
+    this.sweeper.wake();
+    void this.#pruner.wake();
+    void this.scheduler.wake();
+  }
+}
