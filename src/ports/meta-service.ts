@@ -154,6 +154,8 @@ export interface MetaService {
    * them. 0: a commit needs stored blocks.
    */
   readonly blockCredit?: number;
+  /** The metadata is large, so small new files belong into blocks. */
+  readonly sparesMetadata?: boolean;
   /** From now on, inline extents that are `packable` may be stored in shared blocks. */
   packInto(blocks: BlockService): void;
   /** Whether that would probably happen to a commit of this file that is made now. */

@@ -50,6 +50,8 @@ export class ClientState {
   root: Ino = ROOT_INO;
   /** See `MetaService.blockCredit`. It counts while the lease is held. */
   blockCredit = 0;
+  /** See `MetaService.sparesMetadata`. */
+  sparesMetadata = false;
   /** No call may begin any more. */
   closing = false;
   readonly #c: MetaClientComponents;
@@ -93,6 +95,7 @@ export class ClientState {
         onDown: () => this.#down(),
         onPing: (link, reply, sentMs, receivedMs) => {
           this.session.sawIndex(reply.appliedIndex);
+          this.sparesMetadata = reply.spareMetadata === true;
           if (reply.time !== undefined) this.time.sample(reply.time, sentMs, receivedMs);
           this.#confirmedMs = this.#clock.at(sentMs);
           // A closing client does not extend its lease, so it caches no late replies.

@@ -210,9 +210,14 @@ export class MetaClient extends MetaReads implements MetaService {
     return this.#state.lease.held ? this.#state.blockCredit : 0;
   }
 
+  get sparesMetadata(): boolean {
+    return this.#state.sparesMetadata;
+  }
+
   packInto(blocks: BlockService): void {
     const log = this.#state.writeBehind?.log;
-    if (log !== undefined) log.packer = new Packer({ ...this.#c, blocks, seenIndex: () => this.seenIndex() });
+    const cluster = { seenIndex: () => this.seenIndex(), sparesMetadata: () => this.sparesMetadata };
+    if (log !== undefined) log.packer = new Packer({ ...this.#c, ...cluster, blocks });
   }
 
   packs(attr: Attr): boolean {

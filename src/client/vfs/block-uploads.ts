@@ -79,13 +79,14 @@ export class BlockUploads {
   }
 
   #store(state: InodeState, slice: WriteSlice): void {
-    const { options } = this.#core;
+    const { options, meta } = this.#core;
     if (slice.storage.state === 'waiting') {
-      if (isSmallNewContent(state, slice) && this.#core.meta.packs(state.attr)) {
+      const isSmallFile = isSmallNewContent(state, slice);
+      if (isSmallFile && meta.packs(state.attr)) {
         slice.storage = { state: 'packable' };
         return;
       }
-      if (slice.bytes <= options.inlineBytesMax) {
+      if (slice.bytes <= options.inlineBytesMax && !(isSmallFile && meta.sparesMetadata === true)) {
         slice.storage = { state: 'inline' };
         return;
       }

@@ -230,6 +230,11 @@ export const BOOTSTRAP_NOTICE_MS_MAX = 300_000;
 export const CLIENTS_AGE_MS_MAX = 500;
 
 // Packs -------------------------------------------------------------------------------------------
+/**
+ * From this size of the rows on, clients keep new files of 1 KiB or more out of them. Inline
+ * content saves a put, but each replica has to store it, and to send it in each snapshot.
+ */
+export const METADATA_BYTES_LARGE = 256 * MIB;
 /** Sparse packs that one round of garbage collection looks at. This bounds its load on the ring. */
 export const REPACK_PAGE_PACKS = 32;
 /** Pause after a pack could not be read or stored, so that the log is not flooded. */

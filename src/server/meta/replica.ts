@@ -91,6 +91,8 @@ export interface Replica {
   logSum(first: number, last: number): number | undefined;
   /** At the leader: bytes by which the metadata may grow on the fullest disk. May be negative. */
   roomBytes(): number;
+  /** The size of the rows on the disk of this replica. */
+  stateBytes(): number;
   /** The last entry that reads of `state` see. */
   appliedIndex(): number;
   /**

@@ -34,6 +34,8 @@ export class MemoryReplica implements Replica {
   leaseOk = true;
   /** The result of `roomBytes`. */
   room = Number.POSITIVE_INFINITY;
+  /** The result of `stateBytes`. */
+  size = 0;
   /** Refuses every proposal. */
   overloaded = false;
   /** Awaited by every `readBarrier`. */
@@ -163,6 +165,10 @@ export class MemoryReplica implements Replica {
 
   roomBytes(): number {
     return this.room;
+  }
+
+  stateBytes(): number {
+    return this.size;
   }
 
   appliedIndex(): number {

@@ -24,6 +24,8 @@ export interface PackerComponents {
   readonly logger: Logger;
   /** See `MetaService.seenIndex`. */
   readonly seenIndex: () => number;
+  /** See `MetaService.sparesMetadata`. */
+  readonly sparesMetadata: () => boolean;
 }
 
 /**
@@ -55,7 +57,7 @@ export class Packer {
     const changes = batches.flatMap((batch) => batch.changes);
     const extents = changes.flatMap(({ ops }) => ops.flatMap(packableExtents));
     const bytes = extents.reduce((sum, { length }) => sum + length, 0);
-    if (bytes <= INLINE_BYTES_MAX || !this.ready) return undefined;
+    if (bytes <= (this.#c.sparesMetadata() ? 0 : INLINE_BYTES_MAX) || !this.ready) return undefined;
     return this.#pack(changes, this.#join(extents, bytes)).then((packed) =>
       batches.map((batch) => ({ ...batch, changes: packed.splice(0, batch.changes.length) })),
     );

@@ -19,8 +19,8 @@ export async function transact(
   const written = changes.flatMap((change) => (change.type === 'write' ? [change.content] : []));
   const { inlineBytesMax } = ctx.core.options;
   const inline = written.reduce((sum, { size }) => sum + (size <= inlineBytesMax ? size : 0), 0);
-  const inlineMax =
-    inline <= VFS_INLINE_BYTES_PER_TRANSACTION_MAX ? inlineBytesMax : VFS_INLINE_FILE_BYTES_MIN;
+  const fits = inline <= VFS_INLINE_BYTES_PER_TRANSACTION_MAX && ctx.core.meta.sparesMetadata !== true;
+  const inlineMax = fits ? inlineBytesMax : Math.min(inlineBytesMax, VFS_INLINE_FILE_BYTES_MIN);
   const stored = await Promise.all(
     changes.map(async (change) =>
       change.type === 'write' ? await contents.store(change.content, inlineMax) : undefined,

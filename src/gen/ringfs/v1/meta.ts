@@ -289,7 +289,11 @@ export interface PingReply {
     | number
     | undefined;
   /** Several batches may share a pack. The metadata has room for their content if the pack fails. */
-  sharedPacks?: boolean | undefined;
+  sharedPacks?:
+    | boolean
+    | undefined;
+  /** The metadata is large, so small new files belong into blocks. */
+  spareMetadata?: boolean | undefined;
 }
 
 /** The metadata servers of now. With them, a process outlives the servers that it was started with. */
@@ -2550,6 +2554,7 @@ function createBasePingReply(): PingReply {
     members: undefined,
     blockCredit: undefined,
     sharedPacks: undefined,
+    spareMetadata: undefined,
   };
 }
 
@@ -2572,6 +2577,9 @@ export const PingReply: MessageFns<PingReply> = {
     }
     if (message.sharedPacks !== undefined) {
       writer.uint32(640).bool(message.sharedPacks);
+    }
+    if (message.spareMetadata !== undefined) {
+      writer.uint32(648).bool(message.spareMetadata);
     }
     return writer;
   },
@@ -2635,6 +2643,14 @@ export const PingReply: MessageFns<PingReply> = {
             }
 
             message.sharedPacks = reader.bool();
+            continue;
+          }
+          case 81: {
+            if (tag !== 648) {
+              break;
+            }
+
+            message.spareMetadata = reader.bool();
             continue;
           }
         }

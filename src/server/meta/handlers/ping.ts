@@ -1,5 +1,6 @@
 import type { Ping, PingReply } from '../../../gen/ringfs/v1/meta.ts';
 import { clusterTime, memberAddresses, type ServerContext, type SessionContext } from '../context.ts';
+import { METADATA_BYTES_LARGE } from '../limits.ts';
 
 /**
  * Keeps the session alive. While no other leader can exist, it also extends the lease time by
@@ -21,6 +22,7 @@ export function pingSession(ctx: SessionContext, { counts }: Ping): PingReply {
     leaseValid,
     appliedIndex: replica.appliedIndex(),
     members: memberAddresses(replica),
+    ...(replica.stateBytes() >= METADATA_BYTES_LARGE && { spareMetadata: true }),
     ...(session.worksAhead && {
       blockCredit: lead.registry.credit.bytes(lead.space.mounts),
       sharedPacks: lead.space.allowsSharedPacks,

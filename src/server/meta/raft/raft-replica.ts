@@ -259,6 +259,10 @@ export class RaftReplica implements Replica, RaftReceiver {
     return this.#running?.disk.clusterBytes() ?? Number.POSITIVE_INFINITY;
   }
 
+  stateBytes(): number {
+    return this.#running?.disk.stateBytes ?? 0;
+  }
+
   /** True while a write is repeated because the disk is full. */
   get waitsForSpace(): boolean {
     return this.#running?.faults.waitsForSpace === true;
