@@ -87,8 +87,10 @@ export function rowsOfTornMoves(local: LocalTree, remote: RemoteTree, synced: Sy
     const isHere = here !== undefined && localUnchanged(here, row);
     if (isHere === (there !== undefined && remoteUnchanged(there, row))) continue;
     if (isHere) onlyHere.push([path, here, row]);
-    else if (onlyThere.get(markOf(row, row.local))?.push(row) === undefined)
-      onlyThere.set(markOf(row, row.local), [row]);
+    else {
+      const mark = markOf(row, row.local);
+      if (onlyThere.get(mark)?.push(row) === undefined) onlyThere.set(mark, [row]);
+    }
   }
   // A copy that has stayed in its place has the stamp of its own row, and an inode of its own.
   return onlyHere.flatMap(([path, here, row]) => {

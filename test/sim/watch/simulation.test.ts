@@ -18,7 +18,7 @@ const SEARCHED_SEEDS = 10;
 /** Seeds that show a fault which the product or a check has had. */
 const FOUND = [
   748432032, // A link that its own commit removed stood for the content of the file.
-  1566806760, // The check refused to remove what an exchange had brought out of an unlisted directory.
+  1566806760, // The check refused to remove what an exchange took from an unlisted directory.
   3978882898, // The same, after a second exchange.
 ];
 

@@ -57,7 +57,7 @@ export function entryEvents(edits: readonly EntryEdit[], uid: number | undefined
   return events;
 }
 
-/** The ADD events whose name a later event removes or replaces. A name is followed through moves. */
+/** The ADD events whose name a later event removes or replaces, also after a move. */
 export function undoneAdds(events: readonly JournalEvent[]): ReadonlySet<JournalEvent> | undefined {
   const takesName = ({ kind, replaced }: JournalEvent): boolean =>
     kind === EventKind.REMOVE || replaced !== 0;
