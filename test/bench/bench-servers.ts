@@ -10,7 +10,7 @@ import { RecordingLogger } from '../support/output/recording-logger.ts';
 import { until } from '../support/processes/test-cluster.ts';
 
 const RETRY_MS = 200;
-const RINGFS = path.resolve(import.meta.dirname, '../../../ringfs');
+export const RINGFS = path.resolve(import.meta.dirname, '../../../ringfs');
 
 /** Real servers with the role meta. Each is a process with its own data directory. */
 export class BenchServers {

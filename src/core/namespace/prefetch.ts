@@ -1,3 +1,4 @@
+import { OPS_PER_COMMIT_MAX } from '../../base/limits.ts';
 import type { Batch, Command, Commit, Op } from '../../gen/ringfs/v1/namespace.ts';
 import { grantKeys } from './delegations.ts';
 import { forgetKeys } from './history/forget.ts';
@@ -24,6 +25,7 @@ import {
   snapshotKey,
   TABLE,
 } from './keys.ts';
+import { RELATIVE_INO_MAX } from './limits.ts';
 import { entriesNamedBy, nodeMadeBy, operationOf } from './operations.ts';
 import { preconditionKeys } from './preconditions.ts';
 import { repackKeys } from './repack.ts';
@@ -107,11 +109,23 @@ export function prefetchKeys(command: Command): Uint8Array[] {
 function commitKeys(commit: Commit): Uint8Array[] {
   const keys = [sessionKey(commit.session), COUNTERS_KEY, HISTORY_KEY];
   for (const precondition of commit.preconditions) keys.push(...preconditionKeys(precondition));
-  for (const op of commit.ops) keys.push(...opKeys(op, commit.session));
+  for (const op of commit.ops)
+    for (const key of opKeys(op, commit.session)) if (!isOfNewInode(key)) keys.push(key);
   for (const key of [...keys]) if (key[0] === TABLE.inode) keys.push(delegationKey(numberOfKey(key)));
   if (commit.delegatesFiles === true) keys.push(CLUSTER_KEY, sessionGrantsKey(commit.session));
   return keys;
 }
+
+const TABLES_BY_INODE: ReadonlySet<number> = new Set([
+  TABLE.inode,
+  TABLE.dentry,
+  TABLE.chunk,
+  TABLE.delegation,
+]);
+
+/** An operation names an inode of its own commit by a relative number, which no row has. */
+const isOfNewInode = (key: Uint8Array): boolean =>
+  TABLES_BY_INODE.has(key[0]!) && RELATIVE_INO_MAX - numberOfKey(key) < OPS_PER_COMMIT_MAX;
 
 function batchKeys(batch: Batch): Uint8Array[] {
   const { session, reliesOn, changes } = batch;

@@ -81,6 +81,14 @@ export type Stamped<T> = T & Partial<Stamp>;
 /** The first byte of the tag of `Stamp.born`. No field of a stamped message has it. */
 const STAMP_BYTE = 0xa0;
 
+/** `born` of an encoded row, or 0. It is the first field, so the rest is not decoded. */
+export function bornOfStamped(bytes: Uint8Array): number {
+  if (bytes[0] !== STAMP_BYTE) return 0;
+  const reader = new BinaryReader(bytes);
+  reader.uint32();
+  return reader.uint64();
+}
+
 function stampedCodec<T extends object>(
   message: MessageFns<T>,
   addStamp: (value: T, stamp: Stamp) => Stamped<T> = Object.assign,

@@ -269,7 +269,7 @@ class RocksKv implements RocksStore {
   /** What was written under `key`. Throws KvDamagedError. */
   #content(key: Uint8Array, value: Uint8Array): Uint8Array {
     if (this.#options.sealed !== true) return plain(value);
-    const content = unsealRow(key, plain(value));
+    const content = unsealRow(key, value);
     if (content !== undefined) return content;
     throw new KvDamagedError(
       `the row ${toHex(key)} in ${this.#path} is not what was written: check the disk`,

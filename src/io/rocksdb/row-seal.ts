@@ -15,11 +15,11 @@ export function sealRow(key: Uint8Array, content: Uint8Array): Uint8Array {
   return out;
 }
 
-/** The content of a row. Undefined if it is not what was written under this key. */
+/** The content of a row, as a plain view. Undefined if it is not what was written under this key. */
 export function unsealRow(key: Uint8Array, row: Uint8Array): Uint8Array | undefined {
   const length = row.length - SEAL_BYTES;
   if (length < 0) return undefined;
-  const content = row.subarray(0, length);
+  const content = new Uint8Array(row.buffer, row.byteOffset, length);
   const seal =
     (row[length]! | (row[length + 1]! << 8) | (row[length + 2]! << 16) | (row[length + 3]! << 24)) >>> 0;
   return seal === crc32(key, content) ? content : undefined;

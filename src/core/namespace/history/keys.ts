@@ -56,6 +56,13 @@ export function copyKey(liveKey: Uint8Array, died: number): Uint8Array {
 
 export const diedOfCopyKey = (key: Uint8Array): number => readU64(key, key.length - DIED_BYTES);
 
+/** Whether two keys of copies differ only in `died`. */
+export function areOfOneRow(a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length) return false;
+  for (let at = a.length - DIED_BYTES - 1; at >= 0; at--) if (a[at] !== b[at]) return false;
+  return true;
+}
+
 export function liveKeyOf(key: Uint8Array): Uint8Array {
   const live = new Uint8Array(key.subarray(0, key.length - suffixBytes(key[0]!)));
   const hasName = key[0] === TABLE.pastXattr && live.length > INO_END;

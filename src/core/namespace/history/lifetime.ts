@@ -1,6 +1,5 @@
-import { Stamp } from '../../../gen/ringfs/v1/rows.ts';
 import { numberOfKey, TABLE } from '../keys.ts';
-import { ATTR, CHUNK, DENTRY, GUARD, HOLD, XATTR, XATTR_NAMES } from '../rows.ts';
+import { ATTR, bornOfStamped, CHUNK, DENTRY, GUARD, HOLD, XATTR, XATTR_NAMES } from '../rows.ts';
 import type { RowCodec } from '../types.ts';
 import { diedOfCopyKey, liveKeyOf } from './keys.ts';
 
@@ -39,7 +38,7 @@ export const bornOf = (liveKey: Uint8Array, row: Dated): number =>
   (isStamped(liveKey) ? row.born : row.version) ?? 0;
 
 export const bornOfBytes = (liveKey: Uint8Array, value: Uint8Array): number =>
-  isStamped(liveKey) ? Stamp.decode(value).born : bornOf(liveKey, codecOf(liveKey).decode(value));
+  isStamped(liveKey) ? bornOfStamped(value) : bornOf(liveKey, codecOf(liveKey).decode(value));
 
 /** Of a row in one of PAST_TABLES. */
 export function lifetimeOf(key: Uint8Array, value: Uint8Array): Lifetime {

@@ -1,15 +1,17 @@
 import { assert } from '../../../base/assert.ts';
 import { compareBytes, concatBytes } from '../../../base/bytes.ts';
 import type { Row, RowSource } from '../types.ts';
-import { copyKey, diedOfCopyKey, liveKeyOf, pastBound } from './keys.ts';
+import { areOfOneRow, copyKey, diedOfCopyKey, liveKeyOf, pastBound } from './keys.ts';
 import { bornOfBytes } from './lifetime.ts';
 
 type Range = Parameters<RowSource['scan']>[0];
 
-interface WantedCopy extends Pick<Range, 'gte' | 'lt'> {
+interface WantedCopy {
   /** The place of the live key in the request. */
   readonly at: number;
   readonly key: Uint8Array;
+  /** The least key of a copy that was made after the moment. */
+  readonly gte: Uint8Array;
 }
 
 /** Live rows that a scan reads before it looks for their copies. */
@@ -41,10 +43,12 @@ export class View implements RowSource {
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
     const values = await this.#source.getMany(keys);
     const wanted: WantedCopy[] = [];
-    for (const [at, key] of keys.entries()) {
-      if (values[at] !== undefined && this.#isOld(key, values[at])) continue;
+    for (let at = 0; at < keys.length; at++) {
+      const key = keys[at]!;
+      const live = values[at];
+      if (live !== undefined && this.#isOld(key, live)) continue;
       values[at] = undefined;
-      wanted.push({ at, key, ...this.#laterCopies(key) });
+      wanted.push({ at, key, gte: copyKey(key, this.#moment) });
     }
     wanted.sort((a, b) => compareBytes(b.gte, a.gte));
     while (wanted.length > 0) await this.#takeCopies(wanted, values);
@@ -57,11 +61,12 @@ export class View implements RowSource {
    */
   async #takeCopies(wanted: WantedCopy[], values: (Uint8Array | undefined)[]): Promise<void> {
     let skipped = 0;
-    for await (const [copy, value] of this.#source.scan({ gte: wanted.at(-1)!.gte, lt: wanted[0]!.lt })) {
+    const range = { gte: wanted.at(-1)!.gte, lt: this.#laterCopies(wanted[0]!.key).lt };
+    for await (const [copy, value] of this.#source.scan(range)) {
       skipped++;
       while (wanted.length > 0 && compareBytes(copy, wanted.at(-1)!.gte) >= 0) {
-        const { at, key, lt } = wanted.pop()!;
-        if (compareBytes(copy, lt) < 0 && this.#isOld(key, value)) values[at] = value;
+        const { at, key, gte } = wanted.pop()!;
+        if (areOfOneRow(copy, gte) && this.#isOld(key, value)) values[at] = value;
         skipped = 0;
       }
       if (wanted.length === 0 || skipped > SKIPPED_ROWS_MAX) return;
