@@ -44,7 +44,8 @@ export function startTimer(delayMs: number, callback: () => void): TimerHandle {
   const isBusy = nowMs - lastMs < YOUNG_MS;
   lastMs = nowMs;
   if (!isBusy || delayMs < 2 * YOUNG_MS) {
-    const started = setTimeout(callback, delayMs).unref();
+    // Node.js prints a warning for a time limit that has passed already.
+    const started = setTimeout(callback, Math.max(0, delayMs)).unref();
     return { cancel: () => clearTimeout(started) };
   }
   const timer = new YoungTimer(nowMs + delayMs, callback);
