@@ -15,7 +15,7 @@ import {
 import { CHUNK } from '../../../core/namespace/rows.ts';
 import { inodesRead } from '../../../core/rules/subtree.ts';
 import type { FileStart, ReadAt, ReadAtReply } from '../../../gen/ringfs/v1/meta.ts';
-import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
 import { outcomeOf, unwrap } from '../outcome.ts';
 import { scopeOf } from '../snapshots/scope-of.ts';
@@ -35,17 +35,18 @@ export async function readAt(ctx: SessionContext, request: ReadAt): Promise<Read
   if (scope === undefined) throw gone(request);
   const view = new View(replica.state, scope.moment);
   const read = request.read!;
-  const attrs = await findAttrs(view, inodesRead(read));
-  const inos = attrs.map(({ ino }) => ino);
   // Files that a client only reads ahead must not fail its read.
   const needed = read.$case === 'getChunks' ? [read.value.ino] : inodesRead(read);
+  const attrs = await findAttrs(view, needed);
+  const inos = attrs.map(({ ino }) => ino);
   if (!needed.every((ino) => inos.includes(ino))) throw lacks(request);
+  const ahead = read.$case === 'getChunks' ? await startsOf(view, read.value.nextFiles) : [];
   // The sweeper keeps a file whose place is not known. A client with a path must not have it.
   const ifUnknown = ctx.rights?.subtree === undefined;
-  for (const attr of attrs) {
+  for (const attr of [...attrs, ...ahead.map((start) => start.attr!)]) {
     if (!(await lead.past.scopes.hasInode(scope, attr, ifUnknown))) throw lacks(request);
   }
-  const outcome = await outcomeOf(answer(ctx, view, read, attrs));
+  const outcome = await outcomeOf(answer(ctx, view, read, ahead));
   // A purge notes itself in the snapshot before it forgets a row.
   const mayHaveGaps = isMoment(request) || (await requireSnapshot(ctx, request)).purged === true;
   // Rows are forgotten one by one, but only after their version, or after their moment.
@@ -73,10 +74,14 @@ async function requireSnapshot({ lead }: SessionContext, request: ReadAt): Promi
   return snapshot;
 }
 
-/** The past does not change, so the attributes need not be read again. */
-async function startsOf(view: View, files: readonly Attr[]): Promise<FileStart[]> {
-  const rows = await view.getMany(files.map(({ ino }) => chunkKey(ino, 0)));
-  return files.map((attr, at) => ({ attr, chunk: rows[at] && CHUNK.decode(rows[at]) }));
+/** The versions are read last. So the chunk of a version that is found was not forgotten. */
+async function startsOf(view: View, inos: readonly number[]): Promise<FileStart[]> {
+  const rows = await view.getMany(inos.map((ino) => chunkKey(ino, 0)));
+  const byIno = new Map(inos.map((ino, at) => [ino, rows[at]]));
+  return (await findAttrs(view, inos)).map((attr) => {
+    const row = byIno.get(attr.ino);
+    return { attr, chunk: row && CHUNK.decode(row) };
+  });
 }
 
 /** In the past no entry changes. So a name without an inode is that of a forgotten version. */
@@ -85,12 +90,12 @@ function asGap(error: unknown): never {
   throw new FsError('ENODATA', 'this version of the file was not kept; see: ringfs history');
 }
 
-/** `attrs` are those of the inodes that `read` names. `leased` lets the client keep the answer. */
+/** `nextFiles` are those that `read` asks for in advance. `leased` lets the client keep the answer. */
 async function answer(
   ctx: SessionContext,
   view: View,
   read: Read,
-  attrs: readonly Attr[],
+  nextFiles: FileStart[],
 ): Promise<ReadAtReply['read']> {
   const { $case, value } = read;
   switch ($case) {
@@ -108,7 +113,7 @@ async function answer(
     case 'getChunks': {
       checkChunkRange(value);
       const layout = await layoutsIn(view, { ...value, nextFiles: [] });
-      const reply = { ...layout, nextFiles: await startsOf(view, attrs.slice(1)), leased: true };
+      const reply = { ...layout, nextFiles, leased: true };
       return { $case, value: ctx.rights?.subtree === undefined ? reply : await hidePacks(ctx, reply) };
     }
     case 'getXattr':

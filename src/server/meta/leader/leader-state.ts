@@ -41,6 +41,8 @@ import { Sharing } from './sharing.ts';
 import { SpaceAdmission } from './space-admission.ts';
 import { Turns } from './turns.ts';
 
+const BULK_COMMIT_INODES_MIN = 64;
+
 export interface LeaderStateComponents {
   readonly replica: Replica;
   readonly timers: Timers;
@@ -301,6 +303,8 @@ export class LeaderState {
       if (inodes.length === 0) continue;
       this.parents.changed(inodes);
       for (const { attr, removed } of inodes) if (removed) this.reaper.add(attr.ino);
+      // Orphans count for their owners, so with a quota the restore may need their room.
+      if (isBulkCommit(outcome) && !this.quotas.isEnforcing) this.reaper.giveWay();
       changes.push({ session: outcome.session, inodes });
     }
     if (changes.length > 0) {
@@ -350,3 +354,8 @@ const isBatch = ({ result }: ApplyOutcome): boolean => result.body?.$case === 'b
 export async function servingNodes(registry: BlockNodeRegistry): Promise<BlockNodeState[]> {
   return (await registry.states()).filter((node) => node.mode !== BlockNodeMode.REMOVED);
 }
+
+/** A commit that changes many named inodes, as in a restore. Mounts send batches instead. */
+const isBulkCommit = (outcome: ApplyOutcome): boolean =>
+  !isBatch(outcome) &&
+  (outcome.changes?.inodes.filter(({ attr }) => attr.nlink > 0).length ?? 0) >= BULK_COMMIT_INODES_MIN;

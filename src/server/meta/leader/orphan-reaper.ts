@@ -40,6 +40,10 @@ export class OrphanReaper {
   #rescan = true;
   #closed = false;
   #reaped = 0;
+  /** `giveWay` was called since the last pause began. */
+  #isInTheWay = false;
+  /** Rounds that were left out for `giveWay` since no inode was due. */
+  #roundsGivenWay = 0;
 
   constructor(components: OrphanReaperComponents, options: { readonly queueMax?: number } = {}) {
     this.#c = components;
@@ -78,6 +82,12 @@ export class OrphanReaper {
     this.#queries.onExpired(session);
   }
 
+  /** A restore is running. It often follows a large removal, whose inodes can wait. */
+  giveWay(): void {
+    this.#isInTheWay =
+      this.#queue.size >= ORPHAN_BURST_MIN && this.#roundsGivenWay < ORPHAN_ROUNDS_SKIPPED_MAX;
+  }
+
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();
@@ -87,9 +97,15 @@ export class OrphanReaper {
   #schedule(skipped = 0): void {
     if (this.#closed) return;
     const before = this.#queue.size;
+    this.#isInTheWay = false;
     this.#timer = this.#c.timers.after(ORPHAN_ROUND_INTERVAL_MS, () => {
       if (this.#queue.size - before >= ORPHAN_BURST_MIN && skipped < ORPHAN_ROUNDS_SKIPPED_MAX) {
         this.#schedule(skipped + 1);
+        return;
+      }
+      if (this.#isInTheWay) {
+        this.#roundsGivenWay++;
+        this.#schedule(skipped);
         return;
       }
       this.#rounds().then(
@@ -117,7 +133,9 @@ export class OrphanReaper {
         await this.#reapAll(answer);
         continue;
       }
+      if (this.#isInTheWay) return;
       const batch = this.#queue.due(this.#c.timers.nowMs(), ORPHAN_BATCH_MAX);
+      if (batch.length === 0) this.#roundsGivenWay = 0;
       if (batch.length === 0 || this.#queries.full) return;
       for (const ino of batch) this.#queue.setAsked(ino, true);
       await this.#queries.ask([...this.#c.sessions.values()], batch);

@@ -46,6 +46,21 @@ describe('unlinked inodes', () => {
     assert.notEqual(a.queries.length, 0);
   });
 
+  it('wait while large commits make files, but not for ever', async () => {
+    const fixture = await leaderFixture();
+    const a = await fixture.client();
+    await a.commit(
+      Array.from({ length: ORPHAN_BURST_MIN }, () => [mkfile(ROOT, 'f'), unlink(ROOT, 'f')]).flat(),
+    );
+    await round(fixture);
+    for (let i = 0; i <= ORPHAN_ROUNDS_SKIPPED_MAX; i++) {
+      assert.equal(a.queries.length, 0);
+      await a.commit(Array.from({ length: 64 }, (_, n) => mkfile(ROOT, `${i}-${n}`)));
+      await round(fixture);
+    }
+    assert.notEqual(a.queries.length, 0);
+  });
+
   it('are deleted when no client has them open', async () => {
     const fixture = await leaderFixture();
     const a = await fixture.client();
