@@ -8,6 +8,7 @@ import { createRequire } from 'node:module';
 import path from 'node:path';
 import { isPrivateFolder, ownUid } from '../../mount/user-folder.ts';
 import { CachedScript } from '../io/os/code-cache.ts';
+import { commandWords } from './command-words.ts';
 
 /** scripts/bundle.mjs ends the program with its SHA-256. */
 const HASH_LINE_CHARS = 65;
@@ -15,14 +16,14 @@ const HASH_LINE_CHARS = 65;
 function runCached(file: string, args: readonly string[]): void {
   const bytes = readFileSync(file);
   const source = bytes.toString(isAscii(bytes) ? 'latin1' : 'utf8');
-  // Each command has its own cache, because V8 loads all bytecode of a cache at once.
-  const command = /^[a-z]+$/.test(args[0] ?? '') ? args[0] : 'any';
   // `ringfs mount` only starts a child with the same command, which does the work.
   const role = process.send === undefined ? 'parent' : 'child';
   const cached = new CachedScript(`(function (require, __filename, __dirname) {${source}})`, file, {
     folder: `/tmp/ringfs-code-${ownUid()}`,
     isTrusted: (folder) => isPrivateFolder(folder, ownUid()),
-    key: `${command} ${role} ${source.slice(-HASH_LINE_CHARS)}`,
+    key: source.slice(-HASH_LINE_CHARS),
+    // Each command has its own cache, because V8 loads all bytecode of a cache at once.
+    use: `${commandWords(args)} ${role}`,
   });
   process.once('exit', (status) => {
     // A failure or a help text has run little of the command.

@@ -1,0 +1,23 @@
+import { leadingOptions } from '../base/leading-options.ts';
+
+/** Commands that only have subcommands. */
+const GROUPS: readonly string[] = [
+  'client',
+  'cluster',
+  'key',
+  'meta',
+  'node',
+  'quota',
+  'retention',
+  'snapshot',
+];
+
+/**
+ * The words that name the command of `args`, such as `meta check`, or '' if there are none. The
+ * launcher needs them before it has loaded the parser.
+ */
+export function commandWords(args: readonly string[]): string {
+  const [word = '', ...rest] = args.slice(leadingOptions(args));
+  if (!/^[a-z-]+$/.test(word) || word.startsWith('-')) return '';
+  return GROUPS.includes(word) ? `${word} ${commandWords(rest)}`.trimEnd() : word;
+}
