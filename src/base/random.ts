@@ -23,26 +23,31 @@ export function seededRandom(seed: number): Random {
     z = Math.imul(z ^ (z >>> 15), 0x735a2d97);
     return (z ^ (z >>> 15)) >>> 0;
   };
-  let [a, b, c, d] = [split(), split(), split(), split()];
-  const rotl = (x: number, k: number): number => ((x << k) | (x >>> (32 - k))) >>> 0;
-  const u32 = (): number => {
-    const result = Math.imul(rotl(Math.imul(b, 5) >>> 0, 7), 9) >>> 0;
-    const t = (b << 9) >>> 0;
-    c = (c ^ a) >>> 0;
-    d = (d ^ b) >>> 0;
-    b = (b ^ c) >>> 0;
-    a = (a ^ d) >>> 0;
-    c = (c ^ t) >>> 0;
-    d = rotl(d, 11);
-    return result;
-  };
+  // In variables, V8 would allocate a number for each new word of the state.
+  const state = Int32Array.of(split(), split(), split(), split());
+  const u32 = (): number => advance(state) >>> 0;
   return {
     next: () => u32() / 0x1_0000_0000,
     below: (bound) => Math.floor((u32() / 0x1_0000_0000) * bound),
     bytes: (length) => {
       const out = new Uint8Array(length);
-      for (let i = 0; i < length; i++) out[i] = u32() & 0xff;
+      for (let i = 0; i < length; i++) out[i] = advance(state) & 0xff;
       return out;
     },
   };
+}
+
+const rotl = (x: number, k: number): number => (x << k) | (x >>> (32 - k));
+
+/** One step of xoshiro128**. Returns 32 bits as a signed integer. */
+function advance(state: Int32Array): number {
+  const a = state[0]!;
+  const b = state[1]!;
+  const c = state[2]! ^ a;
+  const d = state[3]! ^ b;
+  state[0] = a ^ d;
+  state[1] = b ^ c;
+  state[2] = c ^ (b << 9);
+  state[3] = rotl(d, 11);
+  return Math.imul(rotl(Math.imul(b, 5), 7), 9);
 }

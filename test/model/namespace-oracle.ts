@@ -42,7 +42,9 @@ export class Oracle {
 
   /** Runs `body` and returns `ok` or its errno. After an error the tree is unchanged. */
   attempt(body: () => void): string {
-    const saved = structuredClone({ root: this.root, orphans: this.orphans, nextIno: this.nextIno });
+    const copies = new Map<OracleNode, OracleNode>();
+    const orphans = new Map([...this.orphans].map(([ino, n]) => [ino, copyOf(n, copies)]));
+    const saved = { root: copyOf(this.root, copies), orphans, nextIno: this.nextIno };
     try {
       body();
       return 'ok';
@@ -215,6 +217,21 @@ export class Oracle {
 
 function node(ino: number, kind: Kind, mode: number): OracleNode {
   return { ino, kind, entries: new Map(), content: new Map(), size: 0, xattrs: new Map(), mode };
+}
+
+/** A deep copy, in which hard links still share a node. structuredClone is much slower. */
+function copyOf(n: OracleNode, copies: Map<OracleNode, OracleNode>): OracleNode {
+  const known = copies.get(n);
+  if (known !== undefined) return known;
+  const copy: OracleNode = {
+    ...n,
+    entries: new Map(),
+    content: new Map(n.content),
+    xattrs: new Map(n.xattrs),
+  };
+  copies.set(n, copy);
+  for (const [name, child] of n.entries) copy.entries.set(name, copyOf(child, copies));
+  return copy;
 }
 
 /** Returns whether `d` is `n` or a descendant of it. */
