@@ -2,8 +2,8 @@
 # Runs the compiled tests of the given layers, which are folders of test/. Fails if there are none.
 # The last line is "N passed, N failed". With RINGFS_TALLY=FILE, the two numbers are also appended
 # to FILE. Files whose path matches the regular expression EXCEPT are left out. JOBS files run at
-# a time; by default two. The small files of unit, contract and model share a process for each
-# folder, unless ISOLATE is set.
+# a time; by default two. The files of the layers without clusters share a few processes, unless
+# ISOLATE is set. The files that took longest are listed.
 set -u
 cd "$(dirname "$0")/.."
 files=""
@@ -29,6 +29,9 @@ for file in $files; do
     dist/test/unit/*/*) folder=${file#dist/test/unit/} && entry=$scratch/unit-${folder%%/*}.mjs ;;
     dist/test/contract/*) entry=$scratch/contract.mjs ;;
     dist/test/model/*) entry=$scratch/model.mjs ;;
+    dist/test/sim/cluster/*) entry=$scratch/sim-cluster.mjs ;;
+    dist/test/sim/block/* | dist/test/sim/chord/*) entry=$scratch/sim-blocks.mjs ;;
+    dist/test/sim/*) entry=$scratch/sim.mjs ;;
     *) entries="$entries $file" && continue ;;
   esac
   if [ ! -f "$entry" ]; then
@@ -37,12 +40,25 @@ for file in $files; do
   fi
   echo "await runFile('$file');" >>"$entry"
 done
+# Tests start processes without the `ringfs` script, which explains these settings.
+export UV_THREADPOOL_SIZE=16 MALLOC_TRIM_THRESHOLD_=33554432 MALLOC_MMAP_THRESHOLD_=33554432 MALLOC_TOP_PAD_=8388608
+export NODE_COMPILE_CACHE="$PWD/dist/test/.compile-cache"
+# A test process collects its garbage seldom, and keeps its compiled code. Node.js refuses unknown options.
+known=$(node --v8-options)
+flags=""
+for flag in min-semi-space-size=16 initial-old-space-size=256 external-memory-accounted-in-global-limit \
+  no-parallel-scavenge no-memory-reducer no-flush-bytecode; do
+  name=${flag#no-}
+  case "$known" in *" --${name%%=*} "*) flags="$flags --$flag" ;; esac
+done
 # The timeout only ends files that hang, so that the others still run.
-NODE_COMPILE_CACHE=$scratch/cache UV_THREADPOOL_SIZE=16 node --enable-source-maps --test --test-timeout=900000 \
-  --test-concurrency="${JOBS:-2}" $entries >"$output" 2>&1
+node $flags --enable-source-maps --test --test-timeout=1500000 --test-concurrency="${JOBS:-2}" \
+  --test-reporter=spec --test-reporter-destination=stdout \
+  --test-reporter=./dist/test/support/output/slow-files.js --test-reporter-destination="$scratch/slow" \
+  $entries >"$output" 2>&1
 status=$?
 if [ "$status" -ne 0 ] || [ -n "${VERBOSE:-}" ]; then cat "$output"; fi
-count() { sed -n "s/^[#ℹ] $1 \([0-9][0-9]*\)$/\1/p" "$output" | tail -n 1; }
+count() { sed -n "s/^ℹ $1 \([0-9][0-9]*\)$/\1/p" "$output" | tail -n 1; }
 passed=$(count pass)
 failed=$(count fail)
 cancelled=$(count cancelled)
@@ -53,7 +69,11 @@ if [ "$passed" -eq 0 ] && [ "$failed" -eq 0 ]; then failed=1; fi
 if [ "$status" -ne 0 ] && [ "$failed" -eq 0 ]; then failed=1; fi
 if [ "${skipped:-0}" -ne 0 ]; then
   echo "skipped ${skipped}:"
-  grep -E '# SKIP|﹣' "$output"
+  grep '﹣' "$output"
+fi
+if [ -s "$scratch/slow" ]; then
+  echo 'longest files:'
+  cat "$scratch/slow"
 fi
 [ -n "${RINGFS_TALLY:-}" ] && echo "$passed $failed" >>"$RINGFS_TALLY"
 echo "$passed passed, $failed failed"

@@ -10,21 +10,24 @@ sh docker/rig-image.sh >/dev/null 2>&1 &
 images=$!
 linters
 
-# Tests without processes only compute. They use the time in which real processes wait for timers
-# and disks: one half beside the clusters, and the other beside the rigs.
-in_background tests unit contract model
-(
+# Tests without clusters only compute. They use the time in which real processes wait for timers and
+# disks. The three processes of the simulations run side by side, so that they end together.
+without_clusters() {
+  tests unit contract model
   export JOBS=3
-  tests integration posix
-)
-join_background
-in_background tests sim
+  tests sim
+}
+in_background without_clusters
+
+# Long files and the rigs leave a core idle, so they come while there is work in the background.
+(export JOBS=3 && tests posix)
 stage 'tests: other versions of Node.js'
 sh scripts/test-node-versions.sh || echo 'FAILED: other versions of Node.js'
-wait "$images"
 check 'rig: a mount is cut off from the leader' node dist/test/rig/main.js partition-mount
+wait "$images"
 check 'rig in containers: a mount is killed' node dist/test/rig/main.js --docker kill-mount
 check 'compose files: the leader is killed' sh docker/smoke.sh
+(export JOBS=3 && tests integration)
 join_background
 
 finish

@@ -11,7 +11,10 @@ import {
   sh,
   TestCluster,
   until,
+  useSmallRing,
 } from '../support/processes/test-cluster.ts';
+
+useSmallRing();
 
 interface CheckJson {
   readonly findingCount: number;

@@ -3,7 +3,9 @@ import { spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
-import { sh, sha256, TestCluster, until } from '../support/processes/test-cluster.ts';
+import { sh, sha256, TestCluster, until, useSmallRing } from '../support/processes/test-cluster.ts';
+
+useSmallRing();
 
 /**
  * Writes files. Prints "NAME SHA256" after fsync has returned, and after close if the second

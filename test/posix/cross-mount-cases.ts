@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { defined } from '../../src/base/assert.ts';
 import { FILE_HANDLES } from './cases/handles.ts';
 import { type Capability, pattern, python, sameBytes } from './posix-case.ts';
-import { PYTHON_PRELUDE } from './python-case.ts';
+import { withPrelude } from './python-case.ts';
 
 /** A property of several mounts of one file system. */
 export interface CrossMountCase {
@@ -207,7 +207,7 @@ for round in range(20):
 `;
 
 async function pythonOn(dirs: readonly string[], program: string, ...args: string[]): Promise<void> {
-  await python(PYTHON_PRELUDE + program, '/', [...dirs.slice(0, 2), ...args]);
+  await python(withPrelude(program), '/', [...dirs.slice(0, 2), ...args]);
 }
 
 /** The directory of mount `i`, modulo the number of mounts. */

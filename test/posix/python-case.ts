@@ -4,8 +4,8 @@ import { type PosixCase, python } from './posix-case.ts';
  * Functions for all programs: `fails(errno, f, ...)`, `in_parallel(f, items)`, and `Libc`, which
  * raises errno as an exception.
  */
-export const PYTHON_PRELUDE = `
-import ctypes, errno, fcntl, mmap, os, signal, stat, subprocess, sys, time
+const PRELUDE = `
+import ctypes, errno, fcntl, mmap, os, stat, sys, time
 def fails(code, f, *args, **kwargs):
     try:
         f(*args, **kwargs)
@@ -41,6 +41,14 @@ def pattern(length, seed=1):
     return (period * (length // 65536 + 1))[:length]
 `;
 
+/** Importing these takes longer than most programs run. */
+const SLOW_MODULES = ['signal', 'subprocess'];
+
+export function withPrelude(program: string): string {
+  const used = SLOW_MODULES.filter((name) => program.includes(name));
+  return PRELUDE + used.map((name) => `import ${name}\n`).join('') + program;
+}
+
 /**
  * A case written in Python, which has system calls that Node lacks. It runs in the case's
  * directory.
@@ -55,7 +63,7 @@ export function pythonCase(
     commands: ['python3'],
     ...conditions,
     run: async (dir) => {
-      await python(PYTHON_PRELUDE + program, dir);
+      await python(withPrelude(program), dir);
     },
   };
 }

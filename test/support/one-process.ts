@@ -1,6 +1,6 @@
 /**
  * scripts/run-tests.sh runs many small test files in one process. Loading the product's modules
- * takes longer than the tests of most files.
+ * takes longer than the tests of most files, and simulations share the code that V8 has optimized.
  */
 import { describe, it, mock } from 'node:test';
 import { pathToFileURL } from 'node:url';

@@ -79,8 +79,8 @@ const CASES: readonly Case[] = [
   { mistake: 'delete-without-fence', checks: ['lost'], from: 17, options: { ...BUSY, seconds: 90 } },
   { mistake: 'remove-too-early', checks: ['removed'], options: { replicas: 1, drains: 0.2 } },
   { mistake: 'drop-with-fewer', checks: ['excess'], from: 4 },
-  { mistake: 'confirm-all', checks: ['excess'], from: 2 },
-  { mistake: 'confirm-without-index', checks: ['excess'] },
+  { mistake: 'confirm-all', checks: ['excess'], from: 3 },
+  { mistake: 'confirm-without-index', checks: ['excess'], from: 3 },
   { mistake: 'commit-without-index', checks: ['lost'], options: { ...BUSY, seconds: 90 } },
 ];
 

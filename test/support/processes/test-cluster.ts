@@ -40,6 +40,14 @@ export function environment(): NodeJS.ProcessEnv {
 }
 
 /**
+ * Gives two positions on the ring to each server that this process starts. For tests in which every
+ * server stores every block. The default ring takes a quarter of the CPU time of a start.
+ */
+export function useSmallRing(): void {
+  process.env['RINGFS_VIRTUAL_NODES'] = '2';
+}
+
+/**
  * The first of `count` consecutive free ports. They are below the ephemeral range: an outgoing
  * connection could otherwise take the port of a restarting server.
  */
