@@ -13,8 +13,13 @@ import { Walks } from './walks.ts';
 const ENTRIES_PER_MISS = 64;
 /** An entry that a walk has listed pays for so many others. */
 const ENTRIES_PER_USE = 2;
-/** Listings lead the program by this many directories. */
-const DIRECTORIES_AHEAD_MAX = 16;
+/**
+ * Listings lead the program by this many directories. `rm -r` passes dozens of small ones while the
+ * leader applies one of its batches.
+ */
+const DIRECTORIES_AHEAD_MAX = 64;
+/** A request for which a program waits may be queued behind so many listings. */
+const LISTINGS_IN_FLIGHT_MAX = 16;
 /** Listings that are sent together are answered together, and the program waits for the first. */
 const LISTINGS_TOGETHER_MAX = 4;
 
@@ -82,7 +87,7 @@ export class ReadAhead {
   #lead(from: Attr, top: number): void {
     let [passed, sent] = [0, 0];
     for (const attr of this.#directories.after(from, top)) {
-      if (++passed > DIRECTORIES_AHEAD_MAX || this.#flights.size >= DIRECTORIES_AHEAD_MAX) return;
+      if (++passed > DIRECTORIES_AHEAD_MAX || this.#flights.size >= LISTINGS_IN_FLIGHT_MAX) return;
       if (this.#isListed(attr.ino) || this.#flights.has(attr.ino) || attr.size > READDIR_ENTRIES_MAX) {
         continue;
       }
