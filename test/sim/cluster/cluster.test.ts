@@ -74,6 +74,7 @@ describe('the simulated metadata cluster', () => {
       assert.equal(total.undecided, 0);
       assert.ok(total.operations > 40 * seeds, `${total.operations} operations`);
       if (profile === 'busy') assert.ok(total.changesAhead > 100, `${total.changesAhead} changes ahead`);
+      if (profile === 'backlog') assert.ok(total.backlogReads > 0, 'no follower needed the backlog');
       if (profile !== 'mixed') return;
       // A simulation without faults proves nothing.
       const rare: readonly (keyof SimCounts)[] = [
@@ -83,6 +84,7 @@ describe('the simulated metadata cluster', () => {
         'doubts',
         'sessionsLost',
         'refusedStarts',
+        'backlogReads',
       ];
       for (const name of Object.keys(total) as (keyof SimCounts)[]) {
         if (!rare.includes(name)) assert.ok(total[name] >= 5, `${name}: ${total[name]}`);

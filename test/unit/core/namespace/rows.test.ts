@@ -41,7 +41,8 @@ function filled(codec: RowCodec<object>, value: number): object {
 }
 
 describe('stored rows', () => {
-  for (const [name, codec] of Object.entries(rows) as [string, RowCodec<object>][]) {
+  const codecs = Object.entries(rows).filter(([, value]) => typeof value !== 'function');
+  for (const [name, codec] of codecs as [string, RowCodec<object>][]) {
     it(`a written row can be read: ${name}`, () => {
       const numbers = fc.oneof(fc.constantFrom(0, 1, HIGHEST, 2 ** 53, 2 ** 54, 2 ** 60), fc.maxSafeNat());
       fc.assert(
