@@ -113,10 +113,10 @@ export class Compactor {
     }
     const { blockSizeBytes } = this.#core.options;
     for (const index of chunks) {
-      await this.#compact({ ino, what: 'inline', index }, 4);
+      await this.#compact({ ino, what: 'inline', index }, true);
       const { chunks: rows } = await this.#core.meta.getChunks(ino, index, 1);
       const windows = new Set(rows[0]?.extents.map(({ offset }) => Math.floor(offset / blockSizeBytes)));
-      for (const window of windows) await this.#compact({ ino, what: 'extents', index: window }, 4);
+      for (const window of windows) await this.#compact({ ino, what: 'extents', index: window }, true);
     }
   }
 
@@ -156,7 +156,7 @@ export class Compactor {
       this.#queue.delete(key);
       try {
         const state = this.#core.inodes.get(part.ino);
-        const compact = () => this.#compact(part, 1);
+        const compact = () => this.#compact(part, false);
         // The next line of a log would always come in between, and its tail is stored quickly.
         const busy = part.what === 'inline' || (this.#failures.get(key) ?? 0) >= VFS_COMPACTION_TRIES_MAX;
         if (state && busy) await state.commitLock.run(compact);
@@ -177,12 +177,13 @@ export class Compactor {
     this.#core.logger.warn({ ino, errno: error.code, err: error }, 'compaction failed');
   }
 
-  /** Compacts a part that is above its limit divided by `divisor`. */
-  async #compact({ ino, what, index }: Part, divisor: number): Promise<void> {
+  /** Compacts a part that is above its limit. `isFull`: its row has no room, so a quarter is enough. */
+  async #compact({ ino, what, index }: Part, isFull: boolean): Promise<void> {
+    const divisor = isFull ? 4 : 1;
     const { extentsPerWindowMax, inlineBytesPerChunkMax } = this.#core.options;
     const done =
       what === 'extents'
-        ? await joinWindow(this.#core, ino, index, Math.floor(extentsPerWindowMax / divisor))
+        ? await joinWindow(this.#core, ino, index, Math.floor(extentsPerWindowMax / divisor), isFull)
         : await storeInline(this.#core, ino, index, Math.floor(inlineBytesPerChunkMax / divisor));
     if (done) this.compacted++;
   }

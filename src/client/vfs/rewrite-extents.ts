@@ -8,6 +8,7 @@ import type { Chunk, Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { VfsCore } from './core.ts';
 import { VFS_INLINE_EXTENTS_MAX } from './limits.ts';
 import { writeExtents } from './op.ts';
+import { needsCredit } from './write-credit.ts';
 
 /**
  * These functions keep the content and change only how it is stored. The commit takes effect only
@@ -17,13 +18,15 @@ import { writeExtents } from './op.ts';
 
 /**
  * Rewrites a window of a file as one block if it has more than `extentsMax` extents. The content of
- * a small file stays inline.
+ * a small file stays inline. Holes that are filled count in quotas. So while there are any, holes
+ * are filled only if `isFull`: the chunk's row has no room for a write that was accepted.
  */
 export async function joinWindow(
   core: VfsCore,
   ino: Ino,
   window: number,
   extentsMax: number,
+  isFull: boolean,
 ): Promise<boolean> {
   const { blockSizeBytes, inlineBytesMax } = core.options;
   const from = window * blockSizeBytes;
@@ -35,10 +38,16 @@ export async function joinWindow(
   const max = small ? Math.min(extentsMax, VFS_INLINE_EXTENTS_MAX) : extentsMax;
   const extents = extentsIn(chunk.extents, from, to);
   if (extents.length <= max) return false;
-  const spans = joinPieces(await fetchExtents(core, extents), max);
+  // Holes are kept, unless there are so many that the result would be fragmented again.
+  const fills = runsOf(extents).length > max / 2;
+  const isAllowed = (): boolean => !fills || isFull || !needsCredit(core);
+  if (!isAllowed()) return false;
+  const pieces = await fetchExtents(core, extents);
+  const spans = fills ? [withoutHoles(pieces)] : joinAdjacent(pieces);
   const rewritten = small
     ? { extents: spans.map(({ offset, data }) => inlineExtent(offset, data)), uploadedAt: 0 }
     : await storedExtents(core, spans);
+  if (!isAllowed()) return false;
   await rewrite(core, chunk, rewritten);
   return true;
 }
@@ -83,23 +92,28 @@ async function rewrite(core: VfsCore, chunk: Chunk, { extents, uploadedAt }: Sto
   });
 }
 
-/**
- * Joins adjacent pieces into spans. Holes are kept, unless there are so many that the result would
- * be fragmented again. Then they are filled with zeros.
- */
-function joinPieces(pieces: readonly Piece[], max: number): Piece[] {
-  const spans: Piece[][] = [];
-  for (const piece of pieces) {
-    const last = spans.at(-1)?.at(-1);
-    if (last && last.offset + last.data.length === piece.offset) spans.at(-1)!.push(piece);
-    else spans.push([piece]);
+/** Groups of ranges without a hole between them. */
+function runsOf<T extends { readonly offset: number; readonly length: number }>(ranges: readonly T[]): T[][] {
+  const runs: T[][] = [];
+  for (const range of ranges) {
+    const last = runs.at(-1)?.at(-1);
+    if (last && last.offset + last.length === range.offset) runs.at(-1)!.push(range);
+    else runs.push([range]);
   }
-  if (spans.length <= max / 2) {
-    return spans.map((span) => ({ offset: span[0]!.offset, data: concatBytes(span.map((p) => p.data)) }));
-  }
-  const start = pieces[0]!.offset;
+  return runs;
+}
+
+function joinAdjacent(pieces: readonly Piece[]): Piece[] {
+  return runsOf(pieces.map((piece) => ({ ...piece, length: piece.data.length }))).map((run) => ({
+    offset: run[0]!.offset,
+    data: concatBytes(run.map(({ data }) => data)),
+  }));
+}
+
+function withoutHoles(pieces: readonly Piece[]): Piece {
+  const { offset } = pieces[0]!;
   const last = pieces.at(-1)!;
-  const data = new Uint8Array(last.offset + last.data.length - start);
-  for (const piece of pieces) data.set(piece.data, piece.offset - start);
-  return [{ offset: start, data }];
+  const data = new Uint8Array(last.offset + last.data.length - offset);
+  for (const piece of pieces) data.set(piece.data, piece.offset - offset);
+  return { offset, data };
 }

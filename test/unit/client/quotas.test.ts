@@ -61,6 +61,18 @@ describe('a quota of a directory', () => {
   );
 
   it(
+    'is not exceeded by the compaction of a file with many holes',
+    limited({ bytes: 10_000 }, async ({ a, q }) => {
+      const { attr, handle } = await a.vfs.create(ROOT, q, bytes('f'), 0o644, O_RDWR);
+      const ino = attr.ino as Ino;
+      for (let i = 0; i < 200; i++) await a.vfs.write(ROOT, ino, handle, i * 1000, bytes('0123456789'));
+      await a.vfs.fsync(ROOT, ino, handle, false);
+      await a.vfs.quiesce();
+      assert.equal((await a.meta.usage([q], true)).usages[0]?.bytes, 2000);
+    }),
+  );
+
+  it(
     'counts files of all types, which a mount still makes ahead with few requests',
     limited({ files: 300 }, async ({ scene, a, q }) => {
       const [requests, before] = [scene.cluster.count('wantCredit'), a.meta.stats().changesAhead];
