@@ -18,13 +18,18 @@ export class BenchServers {
   readonly addresses: readonly string[];
   readonly #processes = new Map<string, ChildProcess>();
   readonly #clients = new Set<MetaClient>();
+  readonly #ringfs: string;
+  #log = '';
 
   constructor(options: {
     readonly count: number;
     readonly basePort: number;
     /** The parent of the data directories. */
     readonly directory: string;
+    /** The command of another build. */
+    readonly ringfs?: string | undefined;
   }) {
+    this.#ringfs = options.ringfs ?? RINGFS;
     this.root = mkdtempSync(path.join(options.directory, 'ringfs-bench-'));
     this.addresses = Array.from({ length: options.count }, (_, i) => `127.0.0.1:${options.basePort + i}`);
   }
@@ -38,10 +43,15 @@ export class BenchServers {
     const own = id(this.addresses.indexOf(address));
     const peers = this.addresses.map((peer, at) => `${id(at)}=${peer}`).join(',');
     const flags = { id: own, listen: address, data: path.join(this.root, own), peers, roles: 'meta' };
-    const args = Object.entries({ ...flags, 'cluster-id': 'bench', 'log-level': 'fatal' });
-    const child = spawn(RINGFS, ['server', ...args.flatMap(([name, value]) => [`--${name}`, value])], {
-      stdio: ['ignore', 'ignore', 'inherit'],
+    const args = Object.entries({ ...flags, 'cluster-id': 'bench', 'log-level': 'info' });
+    const child = spawn(this.#ringfs, ['server', ...args.flatMap(([name, value]) => [`--${name}`, value])], {
+      stdio: ['ignore', 'pipe', 'pipe'],
     });
+    for (const output of [child.stdout, child.stderr]) {
+      output.setEncoding('utf8').on('data', (text: string) => {
+        this.#log += text;
+      });
+    }
     this.#processes.set(address, child);
     // A connection may have taken the port while the server was down.
     child.once('exit', () => {
@@ -53,6 +63,11 @@ export class BenchServers {
 
   #startAgain(address: string, child: ChildProcess): void {
     if (this.#processes.get(address) === child) this.start(address);
+  }
+
+  /** How often the servers have logged a text. */
+  countOf(text: string): number {
+    return this.#log.split(text).length - 1;
   }
 
   /** Kills a server with SIGKILL. */

@@ -9,12 +9,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { ROOT_INO } from '../../src/base/ids.ts';
 import { fetchServerStatus } from '../../src/io/grpc/admin-client.ts';
-import { bytes, mkdir, mkfile } from '../support/namespace/namespace-ops.ts';
+import { bytes } from '../support/namespace/namespace-ops.ts';
 import { BenchServers, rounded } from './bench-servers.ts';
+import { fill } from './scale/fill.ts';
 
-const FILES_PER_COMMIT = 500;
-const FILES_PER_DIRECTORY = 1_000;
-const IN_FLIGHT = 4;
 const MIB = 2 ** 20;
 
 const { values } = parseArgs({
@@ -55,25 +53,12 @@ try {
   await client.statfs();
   const emptyRssMiB = await rssMiB();
   let highestRssMiB = emptyRssMiB;
-  const directories = Math.ceil(files / FILES_PER_DIRECTORY);
   const begun = performance.now();
-  let next = 0;
-  const lane = async (): Promise<void> => {
-    for (let at = next++; at < directories; at = next++) {
-      const { results } = await client.commit([mkdir(ROOT_INO, `d${at}`)]);
-      const parent = results[0]!.ino;
-      const count = Math.min(FILES_PER_DIRECTORY, files - at * FILES_PER_DIRECTORY);
-      for (let first = 0; first < count; first += FILES_PER_COMMIT) {
-        const length = Math.min(FILES_PER_COMMIT, count - first);
-        await client.commit(Array.from({ length }, (_, n) => mkfile(parent, `file-${first + n}`)));
-      }
-      if (at % 50 === 49) {
-        highestRssMiB = Math.max(highestRssMiB, await rssMiB());
-        process.stderr.write(`${(at + 1) * FILES_PER_DIRECTORY} files, ${await rssMiB()} MiB\n`);
-      }
-    }
-  };
-  await Promise.all(Array.from({ length: IN_FLIGHT }, lane));
+  await fill(client, files, async (at, filesSoFar) => {
+    if (at % 50 !== 49) return;
+    highestRssMiB = Math.max(highestRssMiB, await rssMiB());
+    process.stderr.write(`${filesSoFar} files, ${await rssMiB()} MiB\n`);
+  });
   const seconds = (performance.now() - begun) / 1000;
   const loadedRssMiB = await rssMiB();
   const { inodes } = await client.statfs();
