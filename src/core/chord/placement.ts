@@ -1,4 +1,5 @@
 import { drawOf, keptParts } from './balance.ts';
+import { DOMAIN_LOOKAHEAD, keptPartsInDomains } from './domain-balance.ts';
 import type { Position } from './identifiers.ts';
 
 /**
@@ -26,6 +27,8 @@ export interface Placement {
   readonly machines: number | undefined;
   /** Number of machines that are considered besides one for each copy. */
   readonly spare: number;
+  /** With failure domains: machines that are considered after all needed domains were seen. */
+  readonly lookahead: number;
 }
 
 /**
@@ -38,6 +41,7 @@ export const ANYWHERE: Placement = {
   domains: undefined,
   machines: undefined,
   spare: 0,
+  lookahead: 0,
 };
 
 /** Some machines leave a range to others. So this many more machines than copies are considered. */
@@ -54,9 +58,9 @@ export interface PlacedNode {
 
 /**
  * `replicas` is the number of copies of each block, for balance. If failure domains are configured,
- * balance does not apply.
+ * balance applies only with `balancesDomains`, which comes with a cluster level.
  */
-export function placementOf(nodes: readonly PlacedNode[], replicas = 0): Placement {
+export function placementOf(nodes: readonly PlacedNode[], replicas = 0, balancesDomains = false): Placement {
   const byId = new Map(nodes.map((node) => [node.nodeId, node]));
   const domainOf = (nodeId: string): string => domainName(nodeId, byId.get(nodeId)?.domain);
   const taking = nodes.filter((node) => node.takesBlocks);
@@ -64,7 +68,9 @@ export function placementOf(nodes: readonly PlacedNode[], replicas = 0): Placeme
   const places = taking.flatMap(({ nodeId, positions = [] }) =>
     positions.map((position) => ({ position, nodeId })),
   );
-  const kept = given || replicas === 0 ? new Map<string, number>() : keptParts(places, replicas);
+  let kept: ReadonlyMap<string, number> = new Map();
+  if (replicas > 0 && !given) kept = keptParts(places, replicas);
+  else if (replicas > 0 && balancesDomains) kept = keptPartsInDomains(places, replicas, domainOf);
   return {
     takesBlocks: (nodeId) => byId.get(nodeId)?.takesBlocks !== false,
     domainOf,
@@ -74,7 +80,8 @@ export function placementOf(nodes: readonly PlacedNode[], replicas = 0): Placeme
     },
     domains: given ? new Set(taking.map((node) => domainOf(node.nodeId))).size : undefined,
     machines: nodes.length === 0 ? undefined : taking.length,
-    spare: kept.size === 0 ? 0 : SPARE_MACHINES,
+    spare: kept.size === 0 || given ? 0 : SPARE_MACHINES,
+    lookahead: kept.size > 0 && given ? DOMAIN_LOOKAHEAD : 0,
   };
 }
 
@@ -89,7 +96,7 @@ function domainName(nodeId: string, domain: string | undefined): string {
 /**
  * Chooses the owners of a range from the members in ring order. It takes the first machine of each
  * failure domain that does not leave the range to others. If there are too few, skipped machines
- * fill the gaps.
+ * fill the gaps: first those of further domains.
  */
 export class OwnerChoice<M extends { readonly nodeId: string }> {
   readonly #placement: Placement;
@@ -97,10 +104,12 @@ export class OwnerChoice<M extends { readonly nodeId: string }> {
   readonly #rangeEnd: Position;
   readonly #seen = new Set<string>();
   readonly #domains = new Set<string>();
-  /**
-   * Distinct machines that may own blocks, in ring order. `first`: the first choice of its domain.
-   */
-  readonly #candidates: { readonly member: M; readonly first: boolean }[] = [];
+  /** Also those whose machines all leave the range. */
+  readonly #domainsSeen = new Set<string>();
+  /** Distinct machines that may own blocks, in ring order. */
+  readonly #candidates: { readonly member: M; readonly domain: string; readonly leaves: boolean }[] = [];
+  /** Candidates since all needed domains were seen. */
+  #further = 0;
 
   constructor(placement: Placement, count: number, rangeEnd: Position) {
     this.#placement = placement;
@@ -115,28 +124,53 @@ export class OwnerChoice<M extends { readonly nodeId: string }> {
     this.#seen.add(nodeId);
     if (!this.#placement.takesBlocks(nodeId)) return;
     const domain = this.#placement.domainOf(nodeId);
-    const first = !this.#domains.has(domain) && !this.#placement.leaves(nodeId, this.#rangeEnd);
-    if (first) this.#domains.add(domain);
-    this.#candidates.push({ member, first });
+    const leaves = this.#placement.leaves(nodeId, this.#rangeEnd);
+    if (this.#hasSeenAllDomains) this.#further++;
+    if (!leaves) this.#domains.add(domain);
+    this.#domainsSeen.add(domain);
+    this.#candidates.push({ member, domain, leaves });
+  }
+
+  get #hasSeenAllDomains(): boolean {
+    const { domains } = this.#placement;
+    const isEnough = domains !== undefined && this.#domainsSeen.size >= Math.min(domains, this.#count);
+    return isEnough && this.#candidates.length >= this.#count;
   }
 
   /** True if no further member can change the choice. */
   get settled(): boolean {
-    const { domains, machines, spare } = this.#placement;
+    const { machines, spare, lookahead } = this.#placement;
     const seen = this.#candidates.length;
     if (this.#domains.size >= this.#count) return true;
     if (machines !== undefined && seen >= machines) return true;
     if (spare > 0) return seen >= this.#count + spare;
-    return domains !== undefined && this.#domains.size >= domains && seen >= this.#count;
+    return this.#hasSeenAllDomains && this.#further >= lookahead;
   }
 
   /** In ring order. There are fewer than `count` if there are fewer machines. */
   get owners(): readonly M[] {
-    let passedOver = this.#count - Math.min(this.#count, this.#domains.size);
-    let firsts = this.#count;
-    return this.#candidates.flatMap(({ member, first }) => {
-      if (first) return firsts-- > 0 ? [member] : [];
-      return passedOver-- > 0 ? [member] : [];
-    });
+    const candidates = this.#candidates;
+    const chosen = new Set<(typeof candidates)[number]>();
+    const domains = new Set<string>();
+    for (const [mayLeave, mayShare] of PASSES) {
+      for (const candidate of candidates) {
+        if (chosen.size === this.#count) break;
+        if ((candidate.leaves && !mayLeave) || (domains.has(candidate.domain) && !mayShare)) continue;
+        chosen.add(candidate);
+        domains.add(candidate.domain);
+      }
+    }
+    return candidates.filter((candidate) => chosen.has(candidate)).map(({ member }) => member);
   }
 }
+
+/**
+ * In each pass: whether an owner may be a machine that leaves the range, and whether it may share a
+ * domain.
+ */
+const PASSES = [
+  [false, false],
+  [true, false],
+  [false, true],
+  [true, true],
+] as const;

@@ -142,6 +142,8 @@ class Coverage {
   readonly #domainsWanted: number;
   readonly #nodes = new Set<string>();
   readonly #domains = new Set<string>();
+  /** Machines beyond those that cover the domains. */
+  #further = 0;
 
   constructor(rules: SuccessorListRules) {
     this.#placement = rules.placement ?? ANYWHERE;
@@ -152,11 +154,17 @@ class Coverage {
 
   add({ nodeId }: Member): void {
     if (this.#nodes.has(nodeId) || !this.#placement.takesBlocks(nodeId)) return;
+    if (this.#covers) this.#further++;
     this.#nodes.add(nodeId);
     this.#domains.add(this.#placement.domainOf(nodeId));
   }
 
   get enough(): boolean {
+    const { lookahead, machines = 0 } = this.#placement;
+    return this.#covers && (this.#further >= lookahead || this.#nodes.size >= machines);
+  }
+
+  get #covers(): boolean {
     return this.#nodes.size >= this.#distinctNodes && this.#domains.size >= this.#domainsWanted;
   }
 }
