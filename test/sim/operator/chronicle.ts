@@ -31,7 +31,10 @@ export class Chronicle {
       const newest = { moment: await snapshots.find('-0s'), files: present, atMs: world.nowMs };
       const entries = [...this.#entries, newest];
       this.#entries = [];
-      for (const entry of entries) if (await this.#isKept(entry, reader)) this.#entries.push(entry);
+      for (const entry of entries) {
+        const files = await this.#read(entry, reader, entry === newest);
+        if (files !== undefined) this.#entries.push({ ...entry, files });
+      }
     } catch (error) {
       // The level may still be 1.
       if (!(error instanceof FsError && error.code === 'EOPNOTSUPP')) throw error;
@@ -40,7 +43,12 @@ export class Chronicle {
     }
   }
 
-  async #isKept({ moment, files, atMs }: Entry, reader: TreeReader): Promise<boolean> {
+  /** The files of the moment. Undefined if it is no longer kept. */
+  async #read(
+    { moment, files, atMs }: Entry,
+    reader: TreeReader,
+    isNewest: boolean,
+  ): Promise<readonly FoundFile[] | undefined> {
     const { world, wentBack } = this.#site;
     const { snapshots } = reader.mount.meta;
     const found = await reader.read(moment).catch((error: unknown) => {
@@ -50,15 +58,21 @@ export class Chronicle {
     if (!isThere) {
       const isOld = world.nowMs - atMs > this.#keepSeconds * 1000;
       world.expect(isOld || wentBack || world.counts.fullDisks > 0, 'past', `${moment.name} is gone`);
-      return false;
+      return undefined;
     }
     world.counts.pastReads++;
     const mayHaveGaps = world.nowMs - atMs > this.#keepSeconds * 1000;
     world.expect(found !== undefined || mayHaveGaps, 'past', `${moment.name} cannot be read`);
-    const isSame = (a: FoundFile, b: FoundFile | undefined): boolean =>
-      a.path === b?.path && a.ino === b.ino && (a.content ?? b.content) === (b.content ?? a.content);
-    const isEqual = found?.length === files.length && files.every((file, at) => isSame(file, found[at]));
-    world.expect(found === undefined || isEqual, 'past', `${moment.name} has another tree than it had`);
-    return true;
+    if (found === undefined || isSameTree(files, found)) return files;
+    // A write that got ENOSPC is tried again, perhaps since the audit has read the present.
+    const isPresent = isNewest && isSameTree(await reader.read(), found);
+    world.expect(isPresent, 'past', `${moment.name} has another tree than it had`);
+    return found;
   }
+}
+
+function isSameTree(one: readonly FoundFile[], other: readonly FoundFile[]): boolean {
+  const isSame = (a: FoundFile, b: FoundFile): boolean =>
+    a.path === b.path && a.ino === b.ino && (a.content ?? b.content) === (b.content ?? a.content);
+  return one.length === other.length && one.every((file, at) => isSame(file, other[at]!));
 }
