@@ -16,6 +16,13 @@ const common = {
   logLevel: 'warning',
 };
 
+// Few commands need the AWS SDK, and each start reads the whole program.
+const awsSdkApart = {
+  name: 'aws-sdk-apart',
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /\/aws-sdk\.ts$/ }, () => ({ path: './aws-sdk.cjs', external: true })),
+};
+
 rmSync('dist/cli', { recursive: true, force: true });
 await build({
   ...common,
@@ -30,6 +37,15 @@ await build({
   // Each start reads the whole text. Names stay, for stack traces.
   minifyWhitespace: true,
   lineLimit: 120,
+  legalComments: 'linked',
+  plugins: [awsSdkApart],
+});
+await build({
+  ...common,
+  entryPoints: ['src/io/objects/aws-sdk.ts'],
+  outfile: 'dist/cli/aws-sdk.cjs',
+  format: 'cjs',
+  sourcemap: false,
   legalComments: 'linked',
 });
 appendFileSync(PROGRAM, `// ${hash('sha256', readFileSync(PROGRAM))}\n`);

@@ -12,3 +12,4 @@ sed -i \
   -e 's|^function longToNumber(int64: .*): number {|function longToNumber(num: number): number {|' \
   -e '/^  const num = globalThis.Number(int64.toString());$/d' \
   "$out"/src/gen/ringfs/v1/*.ts
+node scripts/compile-kernel.mjs >"$out/src/gen/ringfs/dot-kernel.ts"

@@ -28,7 +28,7 @@ export interface Erasure {
  * if no leader does the first part.
  */
 export async function erase(known: Servers): Promise<Erasure> {
-  const { index, openFiles, packsLeft, nodesLeft } = await eraseGarbage(known);
+  const { index, openFiles, packsLeft, nodesLeft, tiersLeft } = await eraseGarbage(known);
   const { servers } = await clusterReport(known);
   const problems = await Promise.all(
     servers.map(async ({ address, health }) =>
@@ -42,6 +42,7 @@ export async function erase(known: Servers): Promise<Erasure> {
       problem === undefined ? [] : `the files of ${names[at]}: ${problem}`,
     ),
     ...nodesLeft.map((id) => `the block node ${id} is away, or has not deleted all copies; see: ringfs gc`),
+    ...tiersLeft.map((name) => `the tier ${name} still has deleted blocks; see: ringfs tier list`),
   ];
   const erased = names.filter((name, at) => problems[at] === undefined && !nodesLeft.includes(name));
   return { erased, openFiles, remains };

@@ -170,6 +170,8 @@ export const LOCATE_BLOCKS_PER_CALL_MAX = 256;
 export const SCRUB_BYTES_PER_SECOND_DEFAULT = 8 * MIB;
 /** Bytes that repair sends while clients are served: a small part of what a disk can do. */
 export const REPAIR_BYTES_PER_SECOND_DEFAULT = 16 * MIB;
+/** Fragments of a node that has been away for this long are rebuilt. */
+export const REBUILD_DELAY_MS_DEFAULT = 900_000;
 /** Identifiers in one VerifyBlocks. Each block is read and hashed before the answer. */
 export const VERIFY_BLOCKS_PER_CALL_MAX = 512;
 /** Pause between two passes over all blocks. */

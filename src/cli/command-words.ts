@@ -4,12 +4,14 @@ import { leadingOptions } from '../base/leading-options.ts';
 const GROUPS: readonly string[] = [
   'client',
   'cluster',
+  'disk',
   'key',
   'meta',
   'node',
   'quota',
   'retention',
   'snapshot',
+  'tier',
 ];
 
 /**

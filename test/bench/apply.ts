@@ -1,7 +1,8 @@
 /**
  * The CPU time that a server needs to apply a change and to write its rows to RocksDB, in
  * microseconds. All threads count. The commands are like those of a mount under a delegation. Each
- * round is printed; the first has cold code. Two builds that print the same hash wrote the same rows.
+ * round is printed; the first has cold code. Two builds that print the same hash wrote the same
+ * rows.
  *
  *     node dist/test/bench/apply.js [--history on|off] [--files 5000] [--rounds 3]
  */

@@ -6,7 +6,7 @@
  * - time: the calls of the library, on a quiet cluster and then beside four mounts that write.
  * - bytes: what one snapshot adds to a dump.
  *
- *     node dist/test/bench/large-tree.js --directory DIR [--files 1000000] [--base-port 33000] [STEP...]
+ *     node dist/test/bench/large-tree.js --directory DIR [--files N] [--base-port PORT] [STEP...]
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';

@@ -1,7 +1,8 @@
 /**
  * One mount writes a tree, a second one removes it with `rm -rf`, and a command brings it back:
  * first `ringfs undelete` at once, and then `ringfs restore` from a snapshot. The time is that of
- * the whole command. The files have 4 KiB each, in directories of 100. The cluster has three servers.
+ * the whole command. The files have 4 KiB each, in directories of 100. The cluster has three
+ * servers.
  *
  *     node dist/test/bench/restore.js [--files 20000]
  */
@@ -39,8 +40,9 @@ async function blockPuts(): Promise<number> {
 
 function checkTree(): void {
   let found = 0;
-  for (let file = 0; file < files; file += FILES_PER_DIRECTORY)
+  for (let file = 0; file < files; file += FILES_PER_DIRECTORY) {
     found += readdirSync(directoryOf(file)).length;
+  }
   assert.equal(found, files);
   for (let file = 0; file < files; file += CHECKED_EVERY) {
     assert.deepEqual(readFileSync(`${directoryOf(file)}/f${file}`), contentOf(file));

@@ -72,6 +72,8 @@ const META: Readonly<Record<MetaCase, string>> = {
   blockNodeReport: 's',
   reconcileBlocks: 's',
   readPoint: 's',
+  forms: 's',
+  tiers: 'a',
 };
 const BLOCK: Readonly<Record<BlockCase, string>> = {
   hello: 'sca',
@@ -86,6 +88,8 @@ const BLOCK: Readonly<Record<BlockCase, string>> = {
   list: 'sa',
   verify: 'sa',
   info: 'sa',
+  fragments: 's',
+  tier: 'a',
 };
 /** The path of each method, and a request for it. */
 const ADMIN: Readonly<Record<AdminCase, readonly [who: string, path: string, request: readonly number[]]>> = {

@@ -1,13 +1,21 @@
+import { forEachLimited } from '../../base/async.ts';
 import { toHex } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_IDS_PER_CALL_MAX, VERIFY_BLOCKS_PER_CALL_MAX } from '../../base/limits.ts';
 import type { RingCache } from '../../client/blocks/ring-cache.ts';
 import { Deadline } from '../../client/deadline.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
+import { FORM_QUESTIONS_MAX } from '../../core/tiers/limits.ts';
 import { CopyState } from '../../gen/ringfs/v1/block.ts';
+import { FormState } from '../../gen/ringfs/v1/tiers.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
-import { FSCK_CALL_BYTES_MAX, FSCK_CALL_TIMEOUT_MS, FSCK_LOOKUP_TIMEOUT_MS } from './limits.ts';
+import {
+  FSCK_CALL_BYTES_MAX,
+  FSCK_CALL_TIMEOUT_MS,
+  FSCK_FORM_CALLS_MAX,
+  FSCK_LOOKUP_TIMEOUT_MS,
+} from './limits.ts';
 
 /** A block that a file refers to. */
 export interface ReferencedBlock {
@@ -18,6 +26,15 @@ export interface ReferencedBlock {
 /** `unreachable`: the node did not answer. */
 export type CopyFinding = 'good' | 'missing' | 'corrupt' | 'unreachable';
 
+export type FormFinding = 'whole' | 'thin' | 'unavailable' | 'lost';
+
+const FORM_FINDINGS: ReadonlyMap<FormState, FormFinding> = new Map([
+  [FormState.WHOLE, 'whole'],
+  [FormState.THIN, 'thin'],
+  [FormState.UNAVAILABLE, 'unavailable'],
+  [FormState.LOST, 'lost'],
+]);
+
 export interface FoundCopy {
   readonly address: string;
   readonly state: CopyFinding;
@@ -27,6 +44,8 @@ export interface FoundCopy {
 
 export interface BlockFinding extends ReferencedBlock {
   readonly copies: readonly FoundCopy[];
+  /** Absent unless the block is in a tier. */
+  readonly form?: FormFinding | undefined;
 }
 
 export interface CensusComponents {
@@ -36,6 +55,7 @@ export interface CensusComponents {
   readonly logger: Logger;
   /** Addresses of all block nodes of the registry. */
   readonly nodes: readonly string[];
+  readonly hasTiers?: boolean | undefined;
 }
 
 /** `presence`: which copies exist. `verify`: read and hash them. `heal`: repair them first. */
@@ -62,10 +82,53 @@ export class Census {
     const owners = [];
     for (const { id } of blocks) owners.push(await this.owners(id));
     const findings = await this.#ask(blocks, owners, question);
+    // After the copies: they go only once the block has a form.
+    const forms = this.#components.hasTiers === true ? await this.#forms(blocks, owners, question) : [];
     return findings.map((copies, i) => ({
-      ...blocks[i]!,
-      copies: copies.map((copy) => ({ ...copy, owner: true })),
+      id: blocks[i]!.id,
+      length: blocks[i]!.length,
+      // A block in a tier needs no copies.
+      copies: copies.flatMap((copy) =>
+        forms[i] && forms[i] !== 'lost' && copy.state === 'missing' ? [] : { ...copy, owner: true },
+      ),
+      ...(forms[i] && { form: forms[i] }),
     }));
+  }
+
+  /** Any node can tell. The first owner that answers does, which spreads the work. */
+  async #forms(
+    blocks: readonly ReferencedBlock[],
+    owners: readonly (readonly string[])[],
+    question: Question,
+  ): Promise<(FormFinding | undefined)[]> {
+    const found: (FormFinding | undefined)[] = blocks.map(() => 'unavailable');
+    const groups = new Map<string, number[]>();
+    for (const [at, each] of owners.entries()) {
+      groups.set(each.join(), [...(groups.get(each.join()) ?? []), at]);
+    }
+    await forEachLimited([...groups.values()], FSCK_FORM_CALLS_MAX, async (group) => {
+      for (
+        let part = group.splice(0, FORM_QUESTIONS_MAX);
+        part.length > 0;
+        part = group.splice(0, FORM_QUESTIONS_MAX)
+      ) {
+        const value = {
+          blockIds: part.map((at) => blocks[at]!.id),
+          read: question !== 'presence',
+          heal: question === 'heal',
+        };
+        for (const address of owners[part[0]!]!) {
+          const call = { $case: 'tier', value: { body: { $case: 'check', value } } } as const;
+          const reply = await this.#components.pool
+            .call(address, call, { silenceMs: FSCK_CALL_TIMEOUT_MS })
+            .catch(() => undefined);
+          if (reply?.$case !== 'tier' || reply.value.states.length !== part.length) continue;
+          for (const [k, at] of part.entries()) found[at] = FORM_FINDINGS.get(reply.value.states[k]!);
+          break;
+        }
+      }
+    });
+    return found;
   }
 
   /**

@@ -9,7 +9,7 @@ import {
 import { chunkKey, readU32, readU64 } from '../../core/namespace/keys.ts';
 import { CHUNK } from '../../core/namespace/rows.ts';
 import type { RowSource } from '../../core/namespace/types.ts';
-import type { BlockFinding, FoundCopy } from './census.ts';
+import type { BlockFinding, FormFinding, FoundCopy } from './census.ts';
 import { pathOf } from './paths.ts';
 
 /**
@@ -30,6 +30,8 @@ export interface DamagedRange {
   readonly verdict: Verdict;
   /** All copies, as they were before the repair. */
   readonly copies: readonly FoundCopy[];
+  /** Absent unless the block is in a tier. */
+  readonly form?: FormFinding | undefined;
 }
 
 export interface DamagedFile {
@@ -46,6 +48,7 @@ const ID_BYTES = 32;
 interface BlockRecord {
   readonly length: number;
   readonly copies: readonly FoundCopy[];
+  readonly form?: FormFinding | undefined;
   readonly verdict: Verdict;
 }
 interface RangeRecord {
@@ -66,8 +69,8 @@ export class DamageBook {
     this.#writer = new ScratchWriter(store);
   }
 
-  async put({ id, length, copies, verdict }: DamagedBlock): Promise<void> {
-    await this.#writer.put(blockRowKey(id), encode({ length, copies, verdict } satisfies BlockRecord));
+  async put({ id, length, copies, form, verdict }: DamagedBlock): Promise<void> {
+    await this.#writer.put(blockRowKey(id), encode({ length, copies, form, verdict } satisfies BlockRecord));
   }
 
   /** All damaged blocks as of this call, in order. */
@@ -124,8 +127,8 @@ export class DamageBook {
       const { length, id } = decode(value) as RangeRecord;
       const block = await this.#store.get(blockRowKey(Buffer.from(id, 'hex')));
       if (block === undefined) continue;
-      const { verdict, copies } = decode(block) as BlockRecord;
-      ranges.push({ offset: readU64(key, 9), length, block: id, verdict, copies });
+      const { verdict, copies, form } = decode(block) as BlockRecord;
+      ranges.push({ offset: readU64(key, 9), length, block: id, verdict, copies, ...(form && { form }) });
     }
     if (ranges.length > 0) yield { ino, path: await pathOf(sorted, ino), ranges };
   }

@@ -64,7 +64,9 @@ export interface FsckResult {
   readonly sums: FsckSums;
   /** Copies on each node before any repair, by address. */
   readonly nodes: ReadonlyMap<string, NodeSums>;
-  /** Highest number of owners of a block. Less than R if the ring is too small. */
+  /**
+   * Highest number of owners of a block. Less than R if the ring is too small. 0 if tiers have all.
+   */
   readonly ownersMax: number;
   readonly book: DamageBook;
   /** Damaged blocks that only snapshots have. `book` lists no file for them. */
@@ -171,7 +173,7 @@ export class Fsck {
       const verdict = this.#verdict(after[i]!) ?? 'repaired';
       this.#sums[verdict]++;
       // The report has the copies as they were before the repair.
-      await this.#book.put({ ...block, copies: before[i]!.copies, verdict });
+      await this.#book.put({ ...block, copies: before[i]!.copies, form: before[i]!.form, verdict });
     }
   }
 
@@ -194,7 +196,7 @@ export class Fsck {
   async #look(blocks: readonly ReferencedBlock[], question: Question): Promise<BlockFinding[]> {
     const { census } = this.#components;
     const found = await census.take(blocks, question);
-    const none = found.filter((finding) => goodCopies(finding) === 0);
+    const none = found.filter((finding) => !isReadable(finding));
     if (none.length === 0) return found;
     // Nodes that are not owners must not fetch copies.
     const elsewhere = await census.elsewhere(none, question === 'presence' ? 'presence' : 'verify');
@@ -205,12 +207,16 @@ export class Fsck {
   /** Undefined if the block is not damaged. */
   #verdict(finding: BlockFinding): Exclude<Verdict, 'repaired'> | undefined {
     const owners = finding.copies.filter((copy) => copy.owner);
-    this.#ownersMax = Math.max(this.#ownersMax, owners.length);
+    if (finding.form === undefined) this.#ownersMax = Math.max(this.#ownersMax, owners.length);
     const good = owners.filter((copy) => copy.state === 'good').length;
     // If the ring has fewer nodes than copies, the report says so once, not for every block.
     const wanted = Math.min(this.#options.replicas, owners.length);
-    if (good >= wanted && wanted > 0) return undefined;
-    if (goodCopies(finding) > 0) return 'degraded';
+    const { form } = finding;
+    if (form === 'whole' || (good >= (form === undefined ? wanted : this.#options.replicas) && wanted > 0)) {
+      return undefined;
+    }
+    if (isReadable(finding)) return 'degraded';
+    if (form === 'unavailable') return form;
     return finding.copies.some((copy) => copy.state === 'unreachable') ? 'unavailable' : 'lost';
   }
 
@@ -226,8 +232,8 @@ export class Fsck {
   }
 }
 
-function goodCopies(finding: BlockFinding): number {
-  return finding.copies.filter((copy) => copy.state === 'good').length;
+function isReadable({ copies, form }: BlockFinding): boolean {
+  return form === 'whole' || form === 'thin' || copies.some((copy) => copy.state === 'good');
 }
 
 /** All blocks of files and snapshots, in order. `sorted` has the output of checkNamespace(). */

@@ -8,3 +8,5 @@ export const FSCK_CALL_BYTES_MAX = 64 * MIB;
 /** To heal one block, a node may have to ask all others. */
 export const FSCK_CALL_TIMEOUT_MS = 120_000;
 export const FSCK_LOOKUP_TIMEOUT_MS = 10_000;
+/** Calls about the forms of blocks that are under way at a time. */
+export const FSCK_FORM_CALLS_MAX = 4;

@@ -1,7 +1,8 @@
 import { numbered } from '../../text/output.ts';
 import { type Finding, warning } from './finding.ts';
 import { lackingCopies, unsettledNodes } from './ring-state.ts';
-import type { RegisteredNode, Registry, ServerReport } from './server-report.ts';
+import { type RegisteredNode, type Registry, type ServerReport, tierWorkOf } from './server-report.ts';
+import { tierRisks } from './tier-report.ts';
 import { followerProblem, votersThatMayFail } from './voters.ts';
 
 /**
@@ -17,7 +18,8 @@ export interface Seen {
 }
 
 export function risksOf(seen: Seen): readonly Finding[] {
-  return [...memberRisks(seen), ...nodeRisks(seen), ...copyRisks(seen)];
+  const ofTiers = tierRisks(seen.leader.tiers ?? [], tierWorkOf(seen.servers));
+  return [...memberRisks(seen), ...nodeRisks(seen), ...copyRisks(seen), ...ofTiers];
 }
 
 const isDown = ({ servers }: Seen, id: string): boolean =>

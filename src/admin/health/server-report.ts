@@ -16,7 +16,9 @@ import type {
 import type { NodeInfo, ScrubStatus } from '../../gen/ringfs/v1/block.ts';
 import type { ClientCounts, HistoryStatus } from '../../gen/ringfs/v1/meta.ts';
 import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
+import type { TierWork } from '../../gen/ringfs/v1/tiers.ts';
 import { modeName, type NodeMode } from './node-mode.ts';
+import { type TierReport, tierReports } from './tier-report.ts';
 
 /** What a report of the cluster says of one server, and of the leader's registry of block nodes. */
 
@@ -47,6 +49,8 @@ export interface ServerReport {
   readonly silentClients?: readonly SilentClient[] | undefined;
   /** Only of the leader, and not for the key of a client. */
   readonly history?: HistoryStatus | undefined;
+  /** The same. Absent without tiers. */
+  readonly tiers?: readonly TierReport[] | undefined;
   /** Only of the leader. */
   readonly grace?: GraceStatus | undefined;
   /** Only of the leader. */
@@ -121,6 +125,7 @@ export function reportOf(status: ServerStatus): ServerReport {
     clients: status.clients,
     silentClients: status.silentClients?.clients,
     history: status.history,
+    ...(status.tiers.length > 0 && { tiers: tierReports(status.tiers) }),
     grace: status.grace,
     suspendedClients: status.suspendedClients,
     choices: status.choices,
@@ -147,6 +152,7 @@ function ringReport(block: NodeInfo) {
     quarantinedBytes: block.quarantinedBytes ?? 0,
     scrub: block.scrub === undefined ? null : scrubOf(block.scrub),
     readOnly: block.readOnly,
+    ...(block.tiers && { tierWork: block.tiers }),
     ...placementReport(block),
   };
 }
@@ -184,3 +190,7 @@ function placementReport(block: NodeInfo) {
     repair: repair === undefined ? null : { ...repair, surplusBlocks: repair.excessReplicas },
   };
 }
+
+/** What the block nodes do for tiers. */
+export const tierWorkOf = (servers: readonly ServerReport[]): TierWork[] =>
+  servers.flatMap(({ ring }) => ring?.tierWork ?? []);

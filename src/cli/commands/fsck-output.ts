@@ -132,18 +132,19 @@ async function reportText(report: FsckReport, files: AsyncIterable<DamagedFile>)
 }
 
 function rangeText(
-  { offset, length, block, verdict, copies }: DamagedRange,
+  { offset, length, block, verdict, copies, form }: DamagedRange,
   names: ReadonlyMap<string, string>,
 ): string {
   const bad = copies
     .filter((copy) => copy.state !== 'good')
     .map(({ address, state }) => `${names.get(address) ?? address} ${state}`)
+    .concat(form === undefined ? [] : `${form === 'thin' ? 'fragments missing' : form} in its tier`)
     .join(', ');
   return `bytes ${offset} to ${offset + length - 1} ${verdict} (block ${block}: ${bad})`;
 }
 
 function tooSmall({ result, replicas }: FsckReport): boolean {
-  return result.sums.blocks > 0 && result.ownersMax < replicas;
+  return result.ownersMax > 0 && result.ownersMax < replicas;
 }
 
 /** Message and exit status of the command; undefined if nothing is wrong. */

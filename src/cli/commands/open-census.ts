@@ -25,7 +25,7 @@ export async function openCensus(
   client: { readonly name: string; readonly clusterId: string },
   topology: () => Promise<Topology>,
 ): Promise<OpenCensus> {
-  const { replicas, blockNodes } = await topology();
+  const { replicas, blockNodes, hasTiers } = await topology();
   const random = jitterRandom();
   const pool = new BlockNodePool({ connector: blockConnector(), timers, random, logger }, client);
   const names = new Map(
@@ -34,6 +34,6 @@ export async function openCensus(
   const copies = replicas === 0 ? REPLICAS_DEFAULT : replicas;
   const nodes = new NodeList({ timers, logger, source: () => topology().then(livingOf) });
   const ring = new RingCache({ pool, random, nodes }, { replicas: copies });
-  const census = new Census({ pool, ring, timers, logger, nodes: [...names.keys()] });
+  const census = new Census({ pool, ring, timers, logger, nodes: [...names.keys()], hasTiers });
   return { census, replicas: copies, names, close: () => pool.close() };
 }

@@ -1,5 +1,9 @@
+import { existsSync } from 'node:fs';
+import path from 'node:path';
 import type { StatusCalls } from '../../admin/server-statuses.ts';
 import { REPLICAS_DEFAULT } from '../../base/limits.ts';
+import { diskTask, diskValues, untilDiskFails } from '../../daemon/disks/disk-node.ts';
+import { DiskNodes } from '../../daemon/disks/disk-nodes.ts';
 import type { GatewayProcess, GatewayProcessOptions } from '../../daemon/gateway/gateway-process.ts';
 import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
 import { listenForMetrics } from '../../daemon/metrics-listener.ts';
@@ -16,8 +20,9 @@ import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { MetricsSource } from '../../ports/metrics.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
-import { formatPeers, type Peer, type Role } from '../../text/values.ts';
-import { withFormerNames } from './former-names.ts';
+import { numbered } from '../../text/output.ts';
+import { formatPeers, type Peer } from '../../text/values.ts';
+import { type NamedValues, withFormerNames } from './former-names.ts';
 import { gatewayOptionsOf } from './gateway-options.ts';
 
 function required<T>(value: T | undefined, name: string): T {
@@ -87,6 +92,8 @@ export async function optionsOf(
     scrubBytesPerSecond: values.scrubRate,
     repairBytesPerSecond: values.repairRate,
     repairDelayMs: values.repairDelay * 1000,
+    rebuildDelayMs: values.rebuildDelay * 1000,
+    tierCacheBytes: values.tierCache,
     version,
   };
 }
@@ -105,7 +112,36 @@ export async function runServer(
   version: string,
   stopSignal: Promise<string>,
 ): Promise<void> {
-  const { values, notes } = withFormerNames(given);
+  const task = diskTask();
+  if (task === undefined) return await runRoles(withFormerNames(given), version, stopSignal);
+  const orphaned = new Promise<string>((resolve) =>
+    process.once('disconnect', () => resolve('its server has ended')),
+  );
+  const values = await diskValues(withFormerNames(given).values, task);
+  // An orderly stop would wait for the disk. No block is acknowledged before it is durable.
+  const failed = untilDiskFails(task.disk).then((reason) => Promise.reject(new CliError(reason)));
+  await Promise.race([
+    runRoles({ values, notes: [] }, version, Promise.race([stopSignal, orphaned])),
+    failed,
+  ]);
+}
+
+/**
+ * With disks, this process is a block node only if it was one before. Its domain is that of the
+ * disks.
+ */
+function ownValues(values: ServerValues): ServerValues {
+  const { disk, roles, data, domain, id } = values;
+  if (disk === undefined) return values;
+  if (!roles.includes('block')) throw usageError('--disk needs the role block');
+  required(values.listen, 'listen');
+  const keepsBlocks = data !== undefined && existsSync(path.join(data, 'block'));
+  return { ...values, domain: domain ?? id, roles: roles.filter((role) => role !== 'block' || keepsBlocks) };
+}
+
+async function runRoles(named: NamedValues, version: string, stopSignal: Promise<string>): Promise<void> {
+  const values = ownValues(named.values);
+  let disks: DiskNodes | undefined;
   const failpoint = parseFailpoint(process.env[FAILPOINT_VARIABLE]);
   const isServer = values.roles.some((role) => role !== 'gateway');
   const id = required(values.id, 'id');
@@ -117,6 +153,7 @@ export async function runServer(
         keys,
         contentKey: keys?.contentKey?.id,
         acceptsPlain,
+        diskProblem: () => disks?.problem,
         ...(failpoint && { failpoint }),
       }
     : undefined;
@@ -126,7 +163,7 @@ export async function runServer(
     format: values.logFormat,
     base: { server: id, pid: process.pid },
   });
-  for (const note of notes) logger.warn({}, note);
+  for (const note of named.notes) logger.warn({}, note);
   const auditLogger = auditLoggerOf(values, id);
   keys?.watch(new SystemTimers(), logger);
   if (keys !== undefined && gatewayOptions === undefined) warnOfContentKey(keys, logger);
@@ -134,15 +171,19 @@ export async function runServer(
   try {
     const server = options && (await startServer(options, { logger, auditLogger }, stopSignal));
     if (options !== undefined && server === undefined) return;
+    disks = values.disk && new DiskNodes(values.disk, logger);
+    void stopSignal.then(() => disks?.stop());
+    await disks?.start(options?.clusterId, values.roles.length > 0);
     const gateway =
       gatewayOptions && (await startGateway(gatewayOptions, { logger, auditLogger }, stopSignal, server));
     if (gatewayOptions !== undefined && gateway === undefined) return;
-    const parts = [server, gateway].filter(isDefined);
+    const parts = [server, disks, gateway].filter(isDefined);
     metrics?.serve(togetherOf(parts));
-    tellReady(id, values.roles, options, gatewayOptions);
+    tellReady(id, named.values, options, gatewayOptions);
     const failed = server?.failed ?? new Promise<never>(() => undefined);
     await serveUntil({ failed, stop: () => stopAll(parts) }, stopSignal, { id, logger });
   } finally {
+    await disks?.stop();
     metrics?.close();
   }
 }
@@ -237,7 +278,7 @@ async function startServer(
 
 function tellReady(
   id: string,
-  roles: readonly Role[],
+  { roles, disk }: ServerValues,
   server: ServerOptions | undefined,
   gateway: GatewayProcessOptions | undefined,
 ): void {
@@ -246,6 +287,7 @@ function tellReady(
   if (process.send === undefined) {
     const does = [
       ...(server === undefined ? [] : [`listens on ${server.listen}`]),
+      ...(disk === undefined ? [] : [`has ${numbered(disk.length, 'disk')}`]),
       ...(gateway?.listen === undefined
         ? []
         : [`serves ${gateway.certificate ? 'https' : 'http'}://${gateway.listen}`]),

@@ -3,6 +3,8 @@ import { type ClusterReport, clusterReport, type ServerReport } from '../../admi
 import { lineOf } from '../../admin/health/finding.ts';
 import { historyLine } from '../../admin/health/history-line.ts';
 import { noticesOf } from '../../admin/health/notices.ts';
+import { tierWorkOf } from '../../admin/health/server-report.ts';
+import { tierLines } from '../../admin/health/tier-report.ts';
 import { allDownError, isRejection } from '../../admin/no-servers.ts';
 import type { ClusterChoice } from '../../daemon/cluster-choice.ts';
 import { CliError } from '../../text/cli-error.ts';
@@ -85,6 +87,7 @@ function notesOn(report: ClusterReport): string[] {
   return [
     ...contentNotes(servers),
     ...servers.flatMap(({ history }) => (history === undefined ? [] : [historyLine(history)])),
+    ...servers.flatMap(({ tiers = [] }) => tierLines(tiers, tierWorkOf(servers))),
     ...servers.flatMap(clientNotes),
     ...servers.flatMap(silentClientFindings).map(lineOf),
     ...servers.flatMap(drainFinding).map(lineOf),

@@ -1,7 +1,9 @@
 import type { Command } from 'commander';
+import { VIRTUAL_NODES_MAX } from '../../base/limits.ts';
 import { SERVER_SETTINGS } from '../../daemon/server/server-settings.ts';
 import { addSettings, settingsOf } from '../../text/settings.ts';
-import { commands, stopSignal } from './common.ts';
+import { integer } from '../../text/values.ts';
+import { commands, json, lazily, stopSignal } from './common.ts';
 
 const SERVER_HELP = `
 Every setting is also a key of the config file, such as cluster-id. Flags win over
@@ -28,4 +30,28 @@ export function addServer(root: Command, version: string): void {
       const stopped = stopSignal();
       await (await commands.server()).runServer(settings, version, stopped);
     });
+}
+
+const DISK_HELP = `
+A server uses only marked directories, so a disk that is not mounted never fills the root file system.
+Example:
+  ringfs disk add /mnt/d1 /mnt/d2
+  ringfs server --id s1 ... --disk /mnt/d1 --disk /mnt/d2`;
+
+export function addDisk(root: Command): void {
+  root
+    .command('disk')
+    .description('disks of a server with several: add')
+    .command('add')
+    .description('mark empty directories as disks for: ringfs server --disk')
+    .argument('<dir...>', 'mount point of a disk, or a directory on it')
+    .option(
+      '--virtual-nodes <n>',
+      'its share of the blocks (default: one for each 128 GiB, at least 16)',
+      integer(1, VIRTUAL_NODES_MAX),
+    )
+    .option('--force', 'even on the root file system')
+    .addOption(json())
+    .addHelpText('after', DISK_HELP)
+    .action(lazily(commands.disk, (module) => module.runDiskAdd));
 }

@@ -6,9 +6,11 @@ import type {
   MetaReply,
   MetaRequest,
   ReadPoint,
+  RequestError,
   Topology,
 } from '../../gen/ringfs/v1/meta.ts';
 import type { BlockCopy, BlockNodeInfo } from '../../gen/ringfs/v1/namespace.ts';
+import type { FormsReply, FormsRequest, TiersReply, TiersRequest } from '../../gen/ringfs/v1/tiers.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { BodyOf, RpcConnection, RpcConnector, ValuesOf } from '../../ports/rpc.ts';
@@ -28,6 +30,11 @@ type Request = NonNullable<BodyOf<MetaRequest>>;
 /** The leader has metadata that does not describe the blocks of this node. */
 export class ReportRefused extends Error {
   override readonly name = 'ReportRefused';
+}
+
+/** The request is invalid, or the key does not allow it. Another attempt is useless. */
+export class RequestRefused extends Error {
+  override readonly name = 'RequestRefused';
 }
 
 interface Components {
@@ -91,6 +98,16 @@ export class MetaObserver {
     return (await this.#ask('knownBlocks', { blockIds: [...blockIds] })).known;
   }
 
+  /** Throws if no leader answers. A change may have taken effect then. */
+  async forms(request: FormsRequest): Promise<FormsReply> {
+    return await this.#ask('forms', request);
+  }
+
+  /** Throws if no leader answers. A change may have taken effect then. */
+  async tiers(request: TiersRequest): Promise<TiersReply> {
+    return await this.#ask('tiers', request);
+  }
+
   async topology(): Promise<Topology> {
     return await this.#ask('topology', {});
   }
@@ -130,7 +147,7 @@ export class MetaObserver {
         const connection = await this.#connect(hint);
         const reply = await connection.call(body, { silenceMs: CALL_TIMEOUT_MS, signal });
         if (reply.$case === 'error' && reply.value.errno === ERRNO.EXDEV) return reply;
-        if (reply.$case === 'error') throw new Error(reply.value.message);
+        if (reply.$case === 'error') throw errorOf(reply.value);
         if (reply.$case !== 'notLeader') return reply;
         hint = reply.value.leaderAddress === '' ? undefined : reply.value.leaderAddress;
         last = new Error('the metadata cluster has no leader');
@@ -169,3 +186,6 @@ export class MetaObserver {
     return connection;
   }
 }
+
+const errorOf = ({ errno, message }: RequestError): Error =>
+  errno === ERRNO.EINVAL || errno === ERRNO.EACCES ? new RequestRefused(message) : new Error(message);

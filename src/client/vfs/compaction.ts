@@ -177,7 +177,9 @@ export class Compactor {
     this.#core.logger.warn({ ino, errno: error.code, err: error }, 'compaction failed');
   }
 
-  /** Compacts a part that is above its limit. `isFull`: its row has no room, so a quarter is enough. */
+  /**
+   * Compacts a part that is above its limit. `isFull`: its row has no room, so a quarter is enough.
+   */
   async #compact({ ino, what, index }: Part, isFull: boolean): Promise<void> {
     const divisor = isFull ? 4 : 1;
     const { extentsPerWindowMax, inlineBytesPerChunkMax } = this.#core.options;

@@ -8,7 +8,6 @@ import type { Chunk, Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { VfsCore } from './core.ts';
 import { VFS_INLINE_EXTENTS_MAX } from './limits.ts';
 import { writeExtents } from './op.ts';
-import { needsCredit } from './write-credit.ts';
 
 /**
  * These functions keep the content and change only how it is stored. The commit takes effect only
@@ -40,7 +39,7 @@ export async function joinWindow(
   if (extents.length <= max) return false;
   // Holes are kept, unless there are so many that the result would be fragmented again.
   const fills = runsOf(extents).length > max / 2;
-  const isAllowed = (): boolean => !fills || isFull || !needsCredit(core);
+  const isAllowed = (): boolean => !fills || isFull || !core.meta.credit?.isNeeded;
   if (!isAllowed()) return false;
   const pieces = await fetchExtents(core, extents);
   const spans = fills ? [withoutHoles(pieces)] : joinAdjacent(pieces);

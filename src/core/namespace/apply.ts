@@ -22,6 +22,8 @@ import { condemnBlocks, dropBlocks, markBlocks } from './reclaim.ts';
 import { repack } from './repack.ts';
 import { CLUSTER } from './rows.ts';
 import { expireSessions, openSession } from './sessions.ts';
+import { changeForms, forgetForms } from './tiers/forms.ts';
+import { removeTier, setTier, tickTiers } from './tiers/tiers.ts';
 import type { ApplyOutcome, Rows } from './types.ts';
 import { countInodes, countReaped, countUsage } from './usage/count.ts';
 import { setQuota } from './usage/quotas.ts';
@@ -138,6 +140,16 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
       return movePack(rows, index, body.value);
     case 'dropJournal':
       return dropJournal(rows, index, body.value);
+    case 'setTier':
+      return setTier(rows, index, body.value);
+    case 'removeTier':
+      return removeTier(rows, index, body.value);
+    case 'tickTiers':
+      return tickTiers(rows, index, body.value);
+    case 'changeForms':
+      return changeForms(rows, index, body.value);
+    case 'forgetForms':
+      return forgetForms(rows, index, body.value);
     case undefined:
       return refused(index, 'EINVAL', 'not a command');
     default:

@@ -62,3 +62,11 @@ export function setBlockNodeMode(rows: Rows, index: number, command: SetBlockNod
   rows.write(key, BLOCK_NODE, decidedRow(row, mode, index));
   return done(index);
 }
+
+/**
+ * The disk can have less space left than the configured capacity. Other programs use the disk too,
+ * and deleted blocks take space until compaction.
+ */
+export function availableBytes({ capacityBytes, usedBytes, availableBytes: onDisk }: BlockNodeInfo): number {
+  return Math.max(0, Math.min(capacityBytes - usedBytes, onDisk ?? Number.POSITIVE_INFINITY));
+}

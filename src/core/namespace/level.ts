@@ -14,10 +14,12 @@ export const LEVEL = {
   epochs: 2,
   /** RingFS 0.2.0 too: history, its journal, usage and quotas. */
   history: 3,
+  /** RingFS 0.2.0 too: buckets and erasure codes. */
+  tiers: 4,
 } as const;
 
 /** The highest level that this program knows. */
-export const LEVEL_MAX: number = LEVEL.history;
+export const LEVEL_MAX: number = LEVEL.tiers;
 
 /**
  * The level is stored as the format version of the rows. So a release that knows nothing of levels
@@ -74,6 +76,11 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   notePurge: LEVEL.history,
   movePack: LEVEL.history,
   dropJournal: LEVEL.history,
+  setTier: LEVEL.tiers,
+  removeTier: LEVEL.tiers,
+  tickTiers: LEVEL.tiers,
+  changeForms: LEVEL.tiers,
+  forgetForms: LEVEL.tiers,
 };
 
 /**

@@ -29,6 +29,7 @@ import { RELATIVE_INO_MAX } from './limits.ts';
 import { entriesNamedBy, nodeMadeBy, operationOf } from './operations.ts';
 import { preconditionKeys } from './preconditions.ts';
 import { repackKeys } from './repack.ts';
+import { deadFormKey, formKey, TIERS_KEY } from './tiers/keys.ts';
 
 /**
  * The keys of the rows that a command will read, as far as they follow from the command itself.
@@ -97,6 +98,19 @@ export function prefetchKeys(command: Command): Uint8Array[] {
       return [CLUSTER_KEY, HISTORY_KEY, RETENTIONS_KEY];
     case 'countInodes':
       return body.value.inos.map(inodeKey);
+    case 'changeForms':
+      return [
+        TIERS_KEY,
+        ...body.value.changes.flatMap(({ blockId }) => [blockKey(blockId), formKey(blockId)]),
+      ];
+    case 'forgetForms':
+      return [
+        TIERS_KEY,
+        ...body.value.forms.flatMap(({ blockId, form }) => (form ? [deadFormKey(blockId, form)] : [])),
+      ];
+    case 'setTier':
+    case 'removeTier':
+    case 'tickTiers':
     case 'rollUp':
     case 'setQuota':
     case 'checkState':
@@ -109,8 +123,9 @@ export function prefetchKeys(command: Command): Uint8Array[] {
 function commitKeys(commit: Commit): Uint8Array[] {
   const keys = [sessionKey(commit.session), COUNTERS_KEY, HISTORY_KEY];
   for (const precondition of commit.preconditions) keys.push(...preconditionKeys(precondition));
-  for (const op of commit.ops)
+  for (const op of commit.ops) {
     for (const key of opKeys(op, commit.session)) if (!isOfNewInode(key)) keys.push(key);
+  }
   for (const key of [...keys]) if (key[0] === TABLE.inode) keys.push(delegationKey(numberOfKey(key)));
   if (commit.delegatesFiles === true) keys.push(CLUSTER_KEY, sessionGrantsKey(commit.session));
   return keys;

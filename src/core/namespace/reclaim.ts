@@ -4,6 +4,7 @@ import type { CondemnBlocks, DropBlocks, MarkBlocks } from '../../gen/ringfs/v1/
 import { blockKey, condemnedKey, RECLAIM_KEY } from './keys.ts';
 import { done, refused } from './outcome.ts';
 import { BLOCK, CONDEMNED, RECLAIM } from './rows.ts';
+import { endForms } from './tiers/forms.ts';
 import type { ApplyOutcome, Rows } from './types.ts';
 
 /**
@@ -50,7 +51,7 @@ export function markBlocks(rows: Rows, index: number, { blocks }: MarkBlocks): A
     return refused(index, 'EINVAL', 'not a block id');
   }
   rows.require(blocks.flatMap((b) => [blockKey(b.blockId), condemnedKey(b.condemnedAt, b.blockId)]));
-  let marked = 0;
+  const marked: Uint8Array[] = [];
   for (const { blockId, condemnedAt } of blocks) {
     const row = rows.read(blockKey(blockId), BLOCK);
     if (row === undefined || row.condemnedAt === 0 || row.condemnedAt !== condemnedAt) continue;
@@ -58,9 +59,10 @@ export function markBlocks(rows: Rows, index: number, { blocks }: MarkBlocks): A
     if ((rows.read(key, CONDEMNED)?.markedAt ?? 0) !== 0) continue;
     rows.write(blockKey(blockId), BLOCK, { ...row, version: index, fence: index });
     rows.write(key, CONDEMNED, { length: row.length, markedAt: index });
-    marked++;
+    marked.push(blockId);
   }
-  return done(index, marked);
+  endForms(rows, marked);
+  return done(index, marked.length);
 }
 
 /**

@@ -113,8 +113,9 @@ export class RowView implements Rows {
   }
 
   require(keys: readonly Uint8Array[]): void {
-    for (const key of keys)
+    for (const key of keys) {
       if (this.#findOrRead(key) === undefined) throw new RowNotLoaded(this.missing(keys));
+    }
   }
 
   knownAbsent(key: Uint8Array): void {

@@ -36,6 +36,7 @@ import {
   XattrNamesRow,
   XattrRow,
 } from '../../gen/ringfs/v1/rows.ts';
+import { Form, TiersRow } from '../../gen/ringfs/v1/tiers.ts';
 import { DirectoryUsageRow, Quota, Usage, UsageQueueRow, UsageStateRow } from '../../gen/ringfs/v1/usage.ts';
 import { withStamp } from './stamp.ts';
 import type { RowCodec } from './types.ts';
@@ -144,3 +145,5 @@ export const DIRECTORY_USAGE: RowCodec<DirectoryUsageRow> = codec(DirectoryUsage
 export const USAGE_QUEUE: RowCodec<UsageQueueRow> = codec(UsageQueueRow);
 export const QUOTA: RowCodec<Quota> = codec(Quota);
 export const OWNER_USAGE: RowCodec<Usage> = codec(Usage);
+export const TIERS: RowCodec<TiersRow> = codec(TiersRow);
+export const FORM: RowCodec<Form> = codec(Form);

@@ -92,10 +92,12 @@ export const META_ACCESS: Table<MetaCase> = {
   wantCredit: ALL,
   returnCredit: ALL,
   changeQuota: ADMINS,
+  tiers: ADMINS,
   changeSnapshots: ADMINS,
   blockNodeReport: SERVERS,
   reconcileBlocks: SERVERS,
   readPoint: SERVERS,
+  forms: SERVERS,
 };
 
 export const BLOCK_ACCESS: Table<BlockCase> = {
@@ -108,6 +110,8 @@ export const BLOCK_ACCESS: Table<BlockCase> = {
   ring: SERVERS,
   delete: SERVERS,
   confirm: SERVERS,
+  fragments: SERVERS,
+  tier: ADMINS,
   has: OPERATION,
   list: OPERATION,
   verify: OPERATION,

@@ -24,6 +24,7 @@ import {
   textUpTo,
   upTo,
 } from './rule.ts';
+import { fragmentsRequest, tierCall } from './tiers.ts';
 
 /** Requests of clients and other nodes to a block node. */
 
@@ -54,6 +55,7 @@ export const blockRequest = oneOf<NonNullable<BlockRequest['body']>>({
     blockId,
     data: bytesUpTo(BLOCK_SIZE_BYTES_MAX),
     replicate: free,
+    asCopies: free,
     uploadedAt: optional(logIndex),
     length: optional(upTo(BLOCK_SIZE_BYTES_MAX)),
   }),
@@ -69,6 +71,7 @@ export const blockRequest = oneOf<NonNullable<BlockRequest['body']>>({
     ),
     compressed: free,
     place: free,
+    forwarded: free,
   }),
   locate: message({ blockIds: listOf(blockId, LOCATE_BLOCKS_PER_CALL_MAX) }),
   has: message({ blockIds, uploadedAt: optional(logIndex) }),
@@ -76,6 +79,8 @@ export const blockRequest = oneOf<NonNullable<BlockRequest['body']>>({
   ring: message({ exchanges: listOf(ringExchange, RING_EXCHANGES_PER_CALL_MAX) }),
   // The handler cuts `limit` to its own maximum.
   list: message({ after: blockIdOrNone, until: blockIdOrNone, limit: free }),
+  fragments: fragmentsRequest,
+  tier: tierCall,
   info: message({ withRing: free }),
   // `before` is only compared, so any index is valid.
   delete: message({ blockIds, before: between(1, Number.MAX_SAFE_INTEGER) }),

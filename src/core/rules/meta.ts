@@ -55,6 +55,7 @@ import {
   textUpTo,
   upTo,
 } from './rule.ts';
+import { formsRequest, tiersRequest } from './tiers.ts';
 import { holdTree, readVersions } from './versions.ts';
 
 /**
@@ -217,4 +218,6 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
   lockWait: message({ ino: judgedLater, ticket: free }),
   wantDelegation: message({ ino: judgedLater, changesEntries: free }),
   readPoint: nothing,
+  forms: formsRequest,
+  tiers: tiersRequest,
 });

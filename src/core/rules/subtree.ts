@@ -79,6 +79,8 @@ const READ: Table<RequestBody, readonly number[]> = {
   blockNodeReport: none,
   reconcileBlocks: none,
   readPoint: none,
+  forms: none,
+  tiers: none,
 };
 
 const NAMED: Table<OpBody, readonly number[]> = {

@@ -9,8 +9,12 @@ export interface RingNode extends PlacedNode {
 }
 
 /** The part of all new blocks of which each living node gets a copy. */
-export function sharesOf(nodes: readonly RingNode[], replicas: number): Map<string, number> {
-  const placement = placementOf(nodes, replicas);
+export function sharesOf(
+  nodes: readonly RingNode[],
+  replicas: number,
+  balancesDomains = false,
+): Map<string, number> {
+  const placement = placementOf(nodes, replicas, balancesDomains);
   const living = nodes.filter(({ alive }) => alive);
   if (living.length <= replicas) return new Map(living.map(({ nodeId }) => [nodeId, 1]));
   const ring = living

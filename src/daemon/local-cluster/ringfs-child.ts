@@ -38,11 +38,18 @@ export function spawnRingfs(args: readonly string[], logFile: string, entry = ri
   const log = openSync(logFile, 'a', LOG_MODE);
   // An earlier version made logs that every user can read.
   fchmodSync(log, LOG_MODE);
+  // A mount never needs the key of a bucket.
+  const withheld = args[0] === 'mount' && { AWS_SECRET_ACCESS_KEY: undefined, AWS_SESSION_TOKEN: undefined };
   try {
     return spawn(process.execPath, [...process.execArgv, entry, ...args], {
       stdio: ['ignore', log, log, 'ipc'],
       detached: true,
-      env: { UV_THREADPOOL_SIZE: THREADS_DEFAULT, ...process.env, [METRICS_VARIABLE]: undefined },
+      env: {
+        UV_THREADPOOL_SIZE: THREADS_DEFAULT,
+        ...process.env,
+        [METRICS_VARIABLE]: undefined,
+        ...withheld,
+      },
     });
   } finally {
     closeSync(log);

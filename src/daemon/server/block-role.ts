@@ -5,7 +5,7 @@ import { MetaObserver, ReportRefused } from '../../client/meta/meta-observer.ts'
 import { LEVEL_MAX } from '../../core/namespace/level.ts';
 import { ClientTable } from '../../core/rules/client-rights.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
-import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
+import type { BlockNodeReportReply } from '../../gen/ringfs/v1/meta.ts';
 import { type BlockCopy, BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { blockConnector, metaConnector } from '../../io/grpc/connectors.ts';
 import { freeBuffer } from '../../io/os/own-buffer.ts';
@@ -20,6 +20,7 @@ import { numbered } from '../../text/output.ts';
 import { openPinFile } from './pin-file.ts';
 import type { RoleComponents } from './role-components.ts';
 import type { ServerOptions } from './server-options.ts';
+import { TierDisk } from './tier-adapters.ts';
 
 const REMOVED_MESSAGE =
   'this block node was removed from the cluster; it serves no blocks until an operator adds it again';
@@ -40,6 +41,13 @@ export function replicasMismatch(own: number, cluster: number): string | undefin
   return `--replicas is ${own}, but the cluster has ${numbered(cluster, 'copy', 'copies')} of each block: start this server with --replicas ${cluster}`;
 }
 
+interface Stores {
+  readonly store: BlockStore;
+  readonly pin: ClusterPin;
+  readonly tierDisk: TierDisk;
+  readonly hadFragments: boolean;
+}
+
 /**
  * A block node, composed with the disk and network of this machine. It joins and leaves the ring as
  * the registry of the metadata cluster says.
@@ -53,6 +61,10 @@ export class BlockRole {
   readonly #observer: MetaObserver;
   /** A separate connection, so that a walk over all blocks does not delay reports. */
   readonly #reconciler: MetaObserver;
+  /** Another one, because reads of cold blocks wait for it. */
+  readonly #formReader: MetaObserver;
+  readonly #tierDisk: TierDisk;
+  readonly #hadFragments: boolean;
   /** Replaced when a removed node is added again. */
   #server: BlockServer;
   /** An operator has removed this node, so it serves no blocks. */
@@ -66,9 +78,10 @@ export class BlockRole {
   private constructor(
     components: RoleComponents,
     options: ServerOptions,
-    store: BlockStore,
-    pin: ClusterPin,
+    { store, pin, tierDisk, hadFragments }: Stores,
   ) {
+    this.#tierDisk = tierDisk;
+    this.#hadFragments = hadFragments;
     this.#components = components;
     this.#options = options;
     this.#store = store;
@@ -78,6 +91,7 @@ export class BlockRole {
     this.#metaServers = new KnownServers([...options.contacts, ...own]);
     this.#observer = this.#makeObserver(`block node ${options.id}`);
     this.#reconciler = this.#makeObserver(`copies of block node ${options.id}`);
+    this.#formReader = this.#makeObserver(`tiers of block node ${options.id}`);
     this.#server = this.#makeServer();
   }
 
@@ -90,6 +104,7 @@ export class BlockRole {
     const { id, clusterId, data, capacityBytes } = options;
     const onIndexDamaged = (reason: string): void =>
       fail(`the index of the blocks is damaged; the next start rebuilds it: ${reason}`);
+    let role: BlockRole | undefined;
     const store = await openBlockStore(
       path.join(data, 'block'),
       { timers, random: systemRandom, logger, onIndexDamaged },
@@ -97,12 +112,20 @@ export class BlockRole {
         clusterId,
         nodeId: id,
         keptBytes: blockDisk.keptBytes,
+        otherBytes: () => role?.server.tiers?.held.bytes ?? 0,
         ...(capacityBytes === undefined ? {} : { capacityBytes }),
       },
     );
     const pinFile = await openPinFile(path.join(data, 'block'), logger);
-    const pin = new ClusterPin({ store: pinFile, timers, logger }, { blocks: (await store.stats()).blocks });
-    return new BlockRole(components, options, store, pin);
+    const stats = await store.stats();
+    const tierDisk = new TierDisk(components, options, stats);
+    const hadFragments = await tierDisk.hasFragments();
+    const pin = new ClusterPin(
+      { store: pinFile, timers, logger },
+      { blocks: stats.blocks + Number(hadFragments) },
+    );
+    role = new BlockRole(components, options, { store, pin, tierDisk, hadFragments });
+    return role;
   }
 
   /** Clients with keys of their own. Undefined until the first answer of the cluster. */
@@ -131,6 +154,7 @@ export class BlockRole {
     if (badCopies > 0) {
       return `${numbered(badCopies, 'copy of a block is', 'copies of blocks are')} damaged, and no other node had a good one: run ringfs fsck`;
     }
+    if (info.tiers?.problem) return info.tiers.problem;
     if (quarantinedSegments === 0) return undefined;
     const folder = path.join(data, 'block', QUARANTINE_FOLDER);
     return `${numbered(quarantinedSegments, 'damaged segment was', 'damaged segments were')} moved to ${folder}: check the disk, then delete them`;
@@ -138,6 +162,8 @@ export class BlockRole {
 
   /** Returns the number of segments that may still have deleted blocks. */
   async erase(): Promise<number> {
+    if (!this.#removed) await this.#server.tiers?.sweep();
+    await this.#tierDisk.cache.clear();
     return (await this.#store.erase?.()) ?? 0;
   }
 
@@ -147,6 +173,7 @@ export class BlockRole {
     this.#reportTimer?.cancel();
     this.#observer.close();
     this.#reconciler.close();
+    this.#formReader.close();
   }
 
   async stop(): Promise<void> {
@@ -171,7 +198,7 @@ export class BlockRole {
     const { timers, random, logger } = this.#components;
     const { id, clusterId, contacts, advertise, replicas, virtualNodes, domain } = this.#options;
     const { gcGraceMs = GC_GRACE_MS_DEFAULT, scrubIntervalMs, scrubBytesPerSecond } = this.#options;
-    const { repairBytesPerSecond, repairDelayMs } = this.#options;
+    const { repairBytesPerSecond, repairDelayMs, rebuildDelayMs } = this.#options;
     const seeds = (): readonly string[] =>
       [...new Set([...this.#knownNodes, ...contacts])].filter((address) => address !== advertise);
     const reconcile = (copies: readonly BlockCopy[]): Promise<number> => this.#reconciler.reconcile(copies);
@@ -181,6 +208,7 @@ export class BlockRole {
         connector: blockConnector(),
         free: freeBuffer,
         reconcile,
+        tiers: this.#tierDisk.adapters((request) => this.#formReader.forms(request)),
         timers,
         random,
         logger,
@@ -198,6 +226,7 @@ export class BlockRole {
         scrubBytesPerSecond,
         repairBytesPerSecond,
         repairDelayMs,
+        rebuildDelayMs,
         awaitRegistry: true,
       },
     );
@@ -220,8 +249,11 @@ export class BlockRole {
 
   async #report(): Promise<void> {
     const { id, advertise, virtualNodes, replicas, domain } = this.#options;
-    const { blocks, fileBytes, capacityBytes, availableBytes, diskAvailableBytes } =
-      await this.#store.stats();
+    const stats = await this.#store.stats();
+    const { fileBytes, capacityBytes, availableBytes, diskAvailableBytes } = stats;
+    const { fragments = 0, bytes: fragmentBytes = 0 } = this.#server.tiers?.held ?? {};
+    const blocks = stats.blocks + fragments + Number(this.#hadFragments);
+    this.#tierDisk.noteSpace(stats);
     const disk = { id: this.#components.blockDisk.id, availableBytes: diskAvailableBytes ?? availableBytes };
     const reply = await this.#observer.report(
       {
@@ -229,7 +261,7 @@ export class BlockRole {
         address: advertise,
         virtualNodes,
         capacityBytes,
-        usedBytes: fileBytes,
+        usedBytes: fileBytes + fragmentBytes,
         availableBytes,
         domain,
       },
@@ -248,11 +280,11 @@ export class BlockRole {
     if (mismatch !== undefined) return this.#components.fail(mismatch);
     const serving = reply.nodes.filter((node) => node.mode !== BlockNodeMode.REMOVED);
     this.#knownNodes = serving.flatMap((node) => (node.info === undefined ? [] : [node.info.address]));
-    await this.#followRegistry(reply.nodes);
+    await this.#followRegistry(reply);
   }
 
   /** Applies the registry: the placement of blocks, and whether this node is in the ring. */
-  async #followRegistry(nodes: readonly BlockNodeState[]): Promise<void> {
+  async #followRegistry({ nodes, ...rest }: BlockNodeReportReply): Promise<void> {
     const { id } = this.#options;
     if (this.#stopping) return;
     const removed = nodes.find((node) => node.info?.id === id)?.mode === BlockNodeMode.REMOVED;
@@ -266,6 +298,6 @@ export class BlockRole {
       this.#server.start();
       this.#components.logger.info({ id }, 'this block node was added again and joins the ring');
     }
-    this.#server.setRegistry(nodes);
+    this.#server.setRegistry(nodes, rest);
   }
 }

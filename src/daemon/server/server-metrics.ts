@@ -5,6 +5,7 @@ import type { HistoryStatus } from '../../gen/ringfs/v1/meta.ts';
 import { counter, flag, gauge, type MetricFamily, requestFamilies } from '../../ports/metrics.ts';
 import type { MetaServerStats } from '../../server/meta/meta-server.ts';
 import type { RaftCountersSnapshot } from '../../server/meta/raft/raft-counters.ts';
+import { tierMetrics, tierWorkMetrics } from './tier-metrics.ts';
 
 export interface ServerMetricsInput {
   /** The status that `ringfs status` shows. */
@@ -29,6 +30,8 @@ export function serverMetrics({ status, meta, blockRequests }: ServerMetricsInpu
     ...(keys === undefined ? [] : keyMetrics(keys)),
     ...(raft === undefined ? [] : raftMetrics(raft)),
     ...(history === undefined ? [] : historyMetrics(history)),
+    ...tierMetrics(status.tiers),
+    ...(block?.tiers === undefined ? [] : tierWorkMetrics(block.tiers)),
     ...(metadataRoomBytes === undefined
       ? []
       : [gauge('ringfs_meta_room_bytes', 'Room for more metadata on this disk', metadataRoomBytes)]),

@@ -36,6 +36,12 @@ export interface ServerOptions {
   readonly scrubBytesPerSecond: number;
   readonly repairBytesPerSecond: number;
   readonly repairDelayMs: number;
+  /** Time for which the fragments of an absent node are expected back. */
+  readonly rebuildDelayMs?: number;
+  /** Of the cache of what was read from a bucket. Undefined: a part of the capacity. */
+  readonly tierCacheBytes?: number | undefined;
+  /** Why a disk of this server has no running node. */
+  readonly diskProblem?: (() => string | undefined) | undefined;
   readonly version: string;
   /** Undefined: everybody who reaches the port may do everything. */
   readonly keys?: KeyRing | undefined;

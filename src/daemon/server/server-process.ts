@@ -250,6 +250,7 @@ export class ServerProcess implements MetricsSource {
       clients: this.#meta?.server.clientCounts(),
       silentClients: this.#meta?.server.silentClients(),
       history: await this.#meta?.server.history(),
+      tiers: (await this.#meta?.server.tiers()) ?? [],
       choices: this.#choices(),
       suspendedClients: await this.#suspendedClients(),
       levelMax: LEVEL_MAX,
@@ -350,6 +351,7 @@ export class ServerProcess implements MetricsSource {
     const problem = block === undefined ? undefined : this.#block?.problem(block);
     const detail =
       problem ??
+      this.#options.diskProblem?.() ??
       this.#meta?.server.doubt() ??
       this.#meta?.server.scheduleAlarm() ??
       this.#meta?.withoutLeader(block !== undefined) ??

@@ -1,6 +1,8 @@
+import path from 'node:path';
 import { InvalidArgumentError } from 'commander';
 import {
   GC_GRACE_MS_DEFAULT,
+  REBUILD_DELAY_MS_DEFAULT,
   REPAIR_BYTES_PER_SECOND_DEFAULT,
   REPLICAS_DEFAULT,
   SCRUB_BYTES_PER_SECOND_DEFAULT,
@@ -50,6 +52,12 @@ function parseTreeDirectory(value: string): string {
   throw new InvalidArgumentError('Write an absolute path of the tree, such as /.redis.');
 }
 
+function parseDisks(list: string, before: readonly string[] = []): readonly string[] {
+  const disks = [...before, ...list.split(',').map((each) => path.resolve(parseLocalPath(each)))];
+  if (new Set(disks).size === disks.length) return disks;
+  throw new InvalidArgumentError('Name each disk once.');
+}
+
 const parseAddressOrNone = (address: string): string =>
   address === 'none' ? address : parseAddress(address);
 
@@ -69,6 +77,11 @@ export const SERVER_SETTINGS = {
     parseAddress,
   ),
   data: setting('--data <dir>', 'data directory of this server; required but for a gateway', parseLocalPath),
+  disk: setting(
+    '--disk <dir,...>',
+    'run a block node on each of these disks, at the ports after that of --listen; may be repeated: see ringfs disk add',
+    parseDisks,
+  ),
   peers: setting(
     '--peers <id=host:port,...>',
     'all meta servers of a new cluster, the same list on each server',
@@ -148,6 +161,19 @@ export const SERVER_SETTINGS = {
       duration(0, DAY_SECONDS),
     ),
     0,
+  ),
+  rebuildDelay: withDefault(
+    setting(
+      '--rebuild-delay <seconds>',
+      'time for which the fragments of an erasure code wait for their node to come back',
+      duration(0, DAY_SECONDS),
+    ),
+    REBUILD_DELAY_MS_DEFAULT / 1000,
+  ),
+  tierCache: setting(
+    '--tier-cache <size>',
+    'disk space for what was read from a bucket (default: a tenth of the capacity)',
+    space('tier-cache'),
   ),
   scrubRate: withDefault(
     setting('--scrub-rate <size>', 'bytes per second that the scrubber reads', parseRate),

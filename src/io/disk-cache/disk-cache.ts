@@ -100,6 +100,13 @@ export class DiskCache implements LeafCache {
     this.#enqueue(() => this.#delete(id));
   }
 
+  /** Deletes all files. Rejects with errors of the disk. */
+  async clear(): Promise<void> {
+    await this.#work;
+    await this.#count();
+    for (const id of [...this.#files.keys()]) await this.#delete(id);
+  }
+
   stats(): LeafCacheStats {
     return { hits: this.#hits, hitBytes: this.#hitBytes, bytes: this.#bytes, failures: this.#failures };
   }

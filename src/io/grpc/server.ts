@@ -160,7 +160,9 @@ export class GrpcServer {
       status: unary(admit, 'status', statusRequest, async (_request, { who }) => {
         const all = await handlers.status();
         // A client must not learn the machines and mount points of the others.
-        return who?.role === 'client' ? { ...all, silentClients: undefined, history: undefined } : all;
+        return who?.role === 'client'
+          ? { ...all, silentClients: undefined, history: undefined, tiers: [] }
+          : all;
       }),
       changeMembers: unary(
         admit,

@@ -15,7 +15,9 @@ export function sealRow(key: Uint8Array, content: Uint8Array): Uint8Array {
   return out;
 }
 
-/** The content of a row, as a plain view. Undefined if it is not what was written under this key. */
+/**
+ * The content of a row, as a plain view. Undefined if it is not what was written under this key.
+ */
 export function unsealRow(key: Uint8Array, row: Uint8Array): Uint8Array | undefined {
   const length = row.length - SEAL_BYTES;
   if (length < 0) return undefined;

@@ -13,6 +13,8 @@ export interface DiskSpaceOptions {
   readonly reserveBytes: number | undefined;
   /** Free bytes that puts must leave, if that is more. Another store on this disk needs them. */
   readonly keptBytes: (() => number) | undefined;
+  /** Bytes of the capacity that other files of the node take. */
+  readonly otherBytes?: (() => number) | undefined;
   /** More free bytes, which only deletes and compaction may use. So a full store can make room. */
   readonly headroomBytes: number;
 }
@@ -87,11 +89,11 @@ export class DiskSpace {
   }
 
   #estimate(reserveBytes: number): number {
-    const { capacityBytes } = this.#options;
+    const { capacityBytes, otherBytes } = this.#options;
     const onDisk = this.#onDisk(reserveBytes);
     return capacityBytes === undefined
       ? onDisk
-      : Math.min(onDisk, capacityBytes - this.#components.fileBytes());
+      : Math.min(onDisk, capacityBytes - this.#components.fileBytes() - (otherBytes?.() ?? 0));
   }
 
   #onDisk(reserveBytes: number): number {

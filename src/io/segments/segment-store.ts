@@ -63,6 +63,8 @@ export interface SegmentStoreOptions {
   readonly reserveBytes?: number;
   /** Free bytes that puts must leave, if that is more. Another store on this disk needs them. */
   readonly keptBytes?: (() => number) | undefined;
+  /** Bytes of the capacity that other files of the node take. */
+  readonly otherBytes?: (() => number) | undefined;
   /** Default: a small part of the capacity, because compaction needs free space for one segment. */
   readonly segmentSizeBytesMax?: number;
   /** Content at the end of the segments that a rebuild of the index hashes. Default 512 MiB. */
@@ -108,6 +110,7 @@ export async function openSegmentStore(
       capacityBytes: options.capacityBytes,
       reserveBytes: options.reserveBytes,
       keptBytes: options.keptBytes,
+      otherBytes: options.otherBytes,
       headroomBytes: Math.min(segmentSizeBytesMax, Math.floor(roomBytes)),
     },
   );

@@ -19,7 +19,7 @@ import {
   type BlockRequest,
   type NodeInfo,
 } from '../../gen/ringfs/v1/block.ts';
-import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
+import type { BlockNodeReportReply, BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode, type DrainProgress } from '../../gen/ringfs/v1/namespace.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
 import type { Timers } from '../../ports/clock.ts';
@@ -28,7 +28,7 @@ import type { RpcAcceptor, RpcConnector } from '../../ports/rpc.ts';
 import type { BlockContext } from './context.ts';
 import { ExcessReplicas } from './excess-replicas.ts';
 import { afterHello } from './greeting.ts';
-import { nodeInfo } from './handlers/info.ts';
+import { drainProgress, nodeInfo } from './handlers/info.ts';
 import { handle } from './handlers/table.ts';
 import {
   BLOCK_GETS_IN_FLIGHT_MAX,
@@ -43,7 +43,8 @@ import { RegistryView } from './registry-view.ts';
 import { Repair } from './repair.ts';
 import { Replication } from './replication.ts';
 import { RingDriver } from './ring-driver.ts';
-import { Scrub } from './scrub.ts';
+import { Scrub, type ScrubOptions } from './scrub.ts';
+import { type TierAdapters, type TierOptions, Tiers } from './tiers/tiers.ts';
 import { errorReply, expectedErrorReply, outcomeOf, type ReplyBody, type RequestBody } from './wire.ts';
 
 export interface BlockServerComponents {
@@ -54,12 +55,14 @@ export interface BlockServerComponents {
   readonly reconcile?: ReconcileComponents['report'];
   /** Frees the content of a put that is not needed any more. Default: it becomes garbage. */
   readonly free?: BlockContext['free'];
+  /** Without them, the node knows only copies. */
+  readonly tiers?: TierAdapters | undefined;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
 }
 
-export interface BlockServerOptions {
+export interface BlockServerOptions extends Omit<TierOptions, 'scrub'> {
   readonly nodeId: string;
   /** host:port at which other nodes and clients reach this node. */
   readonly address: string;
@@ -85,6 +88,11 @@ export interface BlockServerOptions {
   /** Excess replicas stay for at least this long. */
   readonly excessGraceMs?: number;
 }
+
+const scrubOptionsOf = (options: BlockServerOptions): ScrubOptions => ({
+  intervalMs: options.scrubIntervalMs ?? SCRUB_INTERVAL_MS_DEFAULT,
+  bytesPerSecond: options.scrubBytesPerSecond ?? SCRUB_BYTES_PER_SECOND_DEFAULT,
+});
 
 /** One node of the block ring. */
 export class BlockServer {
@@ -117,20 +125,25 @@ export class BlockServer {
     );
     const rateLimiter = new RateLimiter({ timers }, options.repairBytesPerSecond);
     const registry = new RegistryView({ logger }, { nodeId, replicas });
+    const scrubOptions = scrubOptionsOf(options);
+    const shared = { ring, pool, local, rateLimiter, timers, logger };
+    const tiers =
+      components.tiers &&
+      new Tiers(
+        { ...components.tiers, ...shared, nodeId, replicas, random },
+        { ...options, scrub: scrubOptions },
+      );
     const repair = new Repair(
-      { ring, pool, local, rateLimiter, timers, logger },
+      { ...shared, replaced: tiers?.replaced.bind(tiers) },
       { nodeId, replicas, delayMs: options.repairDelayMs ?? 0 },
     );
     const excess = new ExcessReplicas(
-      { ring, registry, pool, local, rateLimiter, timers, logger },
+      { ...shared, registry },
       { nodeId, replicas, graceMs: options.excessGraceMs ?? EXCESS_GRACE_MS_DEFAULT },
     );
     const scrub = new Scrub(
       { local, repair, timers, random, logger, joined: () => ring.joined },
-      {
-        intervalMs: options.scrubIntervalMs ?? SCRUB_INTERVAL_MS_DEFAULT,
-        bytesPerSecond: options.scrubBytesPerSecond ?? SCRUB_BYTES_PER_SECOND_DEFAULT,
-      },
+      scrubOptions,
     );
     this.#reconcile =
       components.reconcile &&
@@ -144,7 +157,7 @@ export class BlockServer {
     );
     const queue = { waitersMax: BLOCK_REQUESTS_WAITING_MAX };
     const own = { nodeId, address, clusterId, domain, replicas };
-    const parts = { ring, local, registry, replication, repair, excess, scrub, rateLimiter };
+    const parts = { ring, local, registry, replication, repair, excess, scrub, tiers, rateLimiter };
     this.#context = {
       ...own,
       ...parts,
@@ -171,11 +184,14 @@ export class BlockServer {
    * decide where blocks belong. The caller sends the next report only after this call:
    * ExcessReplicas relies on that.
    */
-  setRegistry(nodes: readonly BlockNodeState[]): void {
+  setRegistry(
+    nodes: readonly BlockNodeState[],
+    rest: Pick<BlockNodeReportReply, 'tiers' | 'cluster'> = {},
+  ): void {
     if (this.#state !== 'running') return;
     const { ring, registry, repair, excess } = this.#context;
     const { known } = registry;
-    const placement = registry.update(nodes);
+    const placement = registry.update(nodes, rest.cluster?.level);
     if (placement !== undefined) ring.place(placement);
     if (registry.takeRestarts() || (known && placement !== undefined)) repair.copiesInDoubt();
     excess.registryUpdated(placement !== undefined);
@@ -183,18 +199,24 @@ export class BlockServer {
     const { own, ownersExpected } = registry;
     const draining = own?.mode === BlockNodeMode.DRAINING;
     repair.setDrain(draining, own?.agreed === true, ownersExpected);
+    this.#context.tiers?.update({ ...rest, nodes: [...nodes] });
+  }
+
+  get tiers(): Tiers | undefined {
+    return this.#context.tiers;
   }
 
   /** Details for this node's next report to the registry. */
   async registryDetails(): Promise<{ readonly placedAt: number; readonly drain: DrainProgress | undefined }> {
-    const { registry, repair } = this.#context;
-    const drain = await repair.drainProgress();
-    return { placedAt: registry.placedAt, drain };
+    const drain = await drainProgress(this.#context);
+    return { placedAt: this.#context.registry.placedAt, drain };
   }
 
   /** Frees the space of deleted blocks, looks for unreferenced copies. Throws BlockStoreError. */
   async reclaim(): Promise<void> {
     this.#reconcile?.kick();
+    // The status tells of a failure.
+    void this.tiers?.sweep().catch(() => undefined);
     await this.#components.store.reclaim();
   }
 
@@ -203,7 +225,13 @@ export class BlockServer {
     if (this.#state !== 'running') return;
     this.#state = 'stopped';
     const { ring, repair, excess, scrub } = this.#context;
-    await Promise.all([repair.stop(), excess.stop(), scrub.stop(), this.#reconcile?.stop()]);
+    await Promise.all([
+      repair.stop(),
+      excess.stop(),
+      scrub.stop(),
+      this.#reconcile?.stop(),
+      this.tiers?.stop(),
+    ]);
     await ring.leave();
     ring.stop();
     this.#pool.close();

@@ -7,6 +7,7 @@ import type { Repair } from './repair.ts';
 import type { Replication } from './replication.ts';
 import type { RingDriver } from './ring-driver.ts';
 import type { Scrub } from './scrub.ts';
+import type { Tiers } from './tiers/tiers.ts';
 
 /** The parts of a block node that request handlers use. */
 export interface BlockContext {
@@ -19,6 +20,7 @@ export interface BlockContext {
   readonly repair: Repair;
   readonly excess: ExcessReplicas;
   readonly scrub: Scrub;
+  readonly tiers: Tiers | undefined;
   readonly registry: RegistryView;
   readonly rateLimiter: RateLimiter;
   /** Copies of each block. */

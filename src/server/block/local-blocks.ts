@@ -152,6 +152,11 @@ export class LocalBlocks {
     return { deleted: count('deleted'), deletedBytes: bytes, kept: count('kept') };
   }
 
+  /** Deletes a copy that a form replaces, unless its upload index is `before` or more. */
+  async dropCold(id: BlockId, before: number): Promise<void> {
+    if ((await this.#store.delete(id, before)) !== 'kept') this.#bad.delete(id);
+  }
+
   /** Copies that `collect` has deleted since the start. */
   get deleted(): { readonly blocks: number; readonly bytes: number } {
     return this.#deleted;

@@ -1,6 +1,7 @@
 import { virtualPositions } from '../../content/ring/virtual-positions.ts';
 import { type Placement, placementOf } from '../../core/chord/placement.ts';
 import { takesBlocks } from '../../core/namespace/block-nodes.ts';
+import { LEVEL } from '../../core/namespace/level.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import type { Logger } from '../../ports/logger.ts';
 
@@ -27,7 +28,7 @@ export class RegistryView {
   }
 
   /** Returns the new placement if it has changed. */
-  update(nodes: readonly BlockNodeState[]): Placement | undefined {
+  update(nodes: readonly BlockNodeState[], level: number = LEVEL.base): Placement | undefined {
     this.#nodes = nodes;
     this.#checkDomains();
     const placed = nodes.flatMap((node) => {
@@ -36,14 +37,15 @@ export class RegistryView {
       return [{ nodeId: id, domain: domainOf(node), takesBlocks: takesBlocks(node), virtualNodes }];
     });
     placed.sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
-    const text = JSON.stringify(placed.map((node) => Object.values(node)));
+    const balancesDomains = level >= LEVEL.tiers && placed.some(({ domain }) => domain !== undefined);
+    const text = JSON.stringify([balancesDomains, placed.map((node) => Object.values(node))]);
     if (text === this.#placed) return undefined;
     this.#placed = text;
     const located = placed.map(({ virtualNodes, ...node }) => ({
       ...node,
       positions: virtualPositions(node.nodeId, virtualNodes),
     }));
-    return placementOf(located, this.#options.replicas);
+    return placementOf(located, this.#options.replicas, balancesDomains);
   }
 
   /** Whether a node has restarted since the last call. Its disk may be older or empty now. */

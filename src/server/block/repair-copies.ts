@@ -19,6 +19,8 @@ export interface RepairComponents {
   readonly pool: BlockNodePool;
   readonly local: LocalBlocks;
   readonly rateLimiter: RateLimiter;
+  /** Those of the blocks that a tier has, and that need no copies. Never rejects. */
+  readonly replaced?: ((ids: readonly BlockId[]) => Promise<ReadonlySet<BlockId>>) | undefined;
   readonly timers: Timers;
   readonly logger: Logger;
 }

@@ -331,8 +331,19 @@ export class Repair {
         presence.set(other, await this.#copies.ask(entry.member, entry.ids)),
       ),
     );
+    // Otherwise the owners of a cold block would restore each other's copies.
+    const lacking = blocks.filter(({ id, owners }) =>
+      owners.some((owner) => owner.nodeId !== nodeId && presence.get(owner.nodeId)?.get(id) !== true),
+    );
+    const { replaced } = this.#components;
+    const cold = replaced && lacking.length > 0 ? await replaced(lacking.map(({ id }) => id)) : undefined;
     const outcomes = await Promise.all(
-      blocks.map((block) => this.#repairBlock(block, presence, lastCopiesOnly)),
+      blocks.map(
+        async (block): Promise<Outcome> =>
+          cold?.has(block.id)
+            ? { failed: false, everywhere: true }
+            : await this.#repairBlock(block, presence, lastCopiesOnly),
+      ),
     );
     const left = blocks.filter((_, i) => !outcomes[i]!.everywhere);
     blocks.forEach(({ id }, i) => {

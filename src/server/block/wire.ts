@@ -12,6 +12,7 @@ import {
   type RingMember,
 } from '../../gen/ringfs/v1/block.ts';
 import { BlockStoreError } from '../../ports/block-store.ts';
+import { ObjectStoreError } from '../../ports/object-store.ts';
 
 export type RequestBody = NonNullable<BlockRequest['body']>;
 export type ReplyBody = NonNullable<BlockReply['body']>;
@@ -44,7 +45,9 @@ export function outcomeOf(reply: ReplyBody): string {
 /** The reply for an expected error, otherwise undefined. */
 export function expectedErrorReply(error: unknown): ReplyBody | undefined {
   if (error instanceof BlockRequestError) return errorReply(error.code, error.message);
-  if (error instanceof QueueFullError) return errorReply(BlockErrorCode.UNAVAILABLE, error.message);
+  if (error instanceof QueueFullError || error instanceof ObjectStoreError) {
+    return errorReply(BlockErrorCode.UNAVAILABLE, error.message);
+  }
   if (!(error instanceof BlockStoreError)) return undefined;
   const code = {
     corrupt: BlockErrorCode.CORRUPT,

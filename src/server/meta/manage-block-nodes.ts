@@ -1,4 +1,7 @@
 import { takesBlocks } from '../../core/namespace/block-nodes.ts';
+import { readTiers } from '../../core/namespace/tiers/read.ts';
+import { candidatesOf, codeRefusal } from '../../core/tiers/members.ts';
+import { activeTier } from '../../core/tiers/tier.ts';
 import type {
   BlockNodesReply,
   BlockNodesRequest,
@@ -78,7 +81,10 @@ async function applyChange(
   if ((node.mode ?? BlockNodeMode.UNSPECIFIED) === change.mode) return undefined;
   const others = states.filter((other) => other !== node && other.mode !== BlockNodeMode.REMOVED);
   let cost: RemovalCost | undefined;
-  if (change.mode === BlockNodeMode.DRAINING) checkDrain(components, node, others, change);
+  if (change.mode === BlockNodeMode.DRAINING) {
+    checkDrain(components, node, others, change);
+    if (!change.force) await checkCode(components, others);
+  }
   if (change.mode === BlockNodeMode.REMOVED) cost = await checkRemoval(components, node, others, change);
   await registry.setMode(change.id, change.mode);
   return cost;
@@ -100,6 +106,17 @@ function checkDrain(
       `start it, or remove it: ringfs node remove ${id}`,
     );
   }
+}
+
+/** The fragments of the node need other nodes. */
+async function checkCode(
+  { replica }: ManageBlockNodesComponents,
+  others: readonly BlockNodeState[],
+): Promise<void> {
+  const tier = activeTier(await readTiers(replica.state));
+  const refusal = tier?.code && codeRefusal(tier.code, candidatesOf(others));
+  if (refusal === undefined) return;
+  throw new Refusal(`without this node, ${refusal}`, `add a node first, or: ringfs tier drain ${tier?.name}`);
 }
 
 function checkRemaining(replicas: number, others: readonly BlockNodeState[], force: boolean): void {

@@ -13,6 +13,7 @@ import type {
   SessionsReply,
   SessionsRequest,
   SilentClients,
+  TierStatus,
   UpgradeReply,
   UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
@@ -30,6 +31,7 @@ import { manageClients } from './manage-clients.ts';
 import { eraseGarbage } from './purge/erase-garbage.ts';
 import { raiseLevel } from './raise-level.ts';
 import { NotLeaderError } from './replica.ts';
+import { tierStatuses } from './tiers/manage-tiers.ts';
 import { UnleasedReads } from './unleased-reads.ts';
 
 export interface MetaServerOptions {
@@ -222,6 +224,12 @@ export class MetaServer {
     const { garbage, signal, past, registry } = lead;
     const nodes = (): ReturnType<typeof servingNodes> => servingNodes(registry);
     return await eraseGarbage({ ...this.#c, garbage, signal, sweeper: past.sweeper, nodes, listCopies });
+  }
+
+  /** None if this server does not lead. */
+  async tiers(): Promise<TierStatus[]> {
+    const registry = this.#leadership?.registry;
+    return registry === undefined ? [] : await tierStatuses({ replica: this.#c.replica, registry });
   }
 
   /** The grace period in force. Undefined: this server does not lead. */

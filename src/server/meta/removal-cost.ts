@@ -1,9 +1,12 @@
 import { BLOCK_IDS_PER_CALL_MAX } from '../../base/limits.ts';
 import { takesBlocks } from '../../core/namespace/block-nodes.ts';
 import { type LiveBlock, listLiveBlocks } from '../../core/namespace/read-reclaim.ts';
+import { readForms, readTiers } from '../../core/namespace/tiers/read.ts';
 import type { RowSource } from '../../core/namespace/types.ts';
+import { tierOf } from '../../core/tiers/tier.ts';
 import type { RemovalCost } from '../../gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
+import { TierMode } from '../../gen/ringfs/v1/tiers.ts';
 
 /** Asks the block node at `address` which of the blocks it has. Throws if it does not answer. */
 export type HasCopies = (
@@ -38,7 +41,7 @@ export async function removalCost(
     signal.throwIfAborted();
     if (last === undefined) return cost;
     after = last;
-    await addPage(cost, live, others, wanted, (node, ids) => hasCopies(node, ids, signal));
+    await addPage(cost, live, { state, others, wanted }, (node, ids) => hasCopies(node, ids, signal));
     signal.throwIfAborted();
   }
 }
@@ -46,8 +49,11 @@ export async function removalCost(
 async function addPage(
   cost: RemovalCost,
   blocks: readonly LiveBlock[],
-  others: readonly BlockNodeState[],
-  wanted: number,
+  {
+    state,
+    others,
+    wanted,
+  }: { readonly state: RowSource; readonly others: readonly BlockNodeState[]; readonly wanted: number },
   ask: (address: string, ids: readonly Uint8Array[]) => Promise<readonly boolean[]>,
 ): Promise<void> {
   if (blocks.length === 0) return;
@@ -55,8 +61,14 @@ async function addPage(
   const answers = await Promise.all(others.map((node) => ask(node.info?.address ?? '', ids)));
   const copies = (i: number, counts: (node: BlockNodeState) => boolean): number =>
     others.filter((node, k) => answers[k]![i] === true && counts(node)).length;
+  // After the copies: they go only once the block has a form.
+  const [forms, tiers] = await Promise.all([readForms(state, ids), readTiers(state)]);
   for (const [i, { length }] of blocks.entries()) {
-    if (copies(i, () => true) === 0) {
+    const form = forms[i];
+    const counts = form !== undefined && tierOf(tiers, form)?.mode !== TierMode.ABANDONED;
+    const holders = others.filter(({ info }) => form?.fragments.some(({ node }) => node === info?.id));
+    if (counts && holders.filter(takesBlocks).length === form.fragments.length) continue;
+    if (copies(i, () => true) === 0 && !(counts && holders.length >= form.dataFragments)) {
       cost.lostBlocks++;
       cost.lostBytes += length;
     } else if (copies(i, takesBlocks) < wanted) {

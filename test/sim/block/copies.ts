@@ -16,6 +16,8 @@ export interface CopyChecksComponents {
   /** All nodes that ever existed. */
   readonly nodes: () => readonly SimNode[];
   readonly hasGood: (node: SimNode, id: BlockId) => boolean;
+  /** Absent without tiers. The active one has the block. */
+  readonly isCold: ((id: BlockId) => boolean) | undefined;
 }
 
 /** Checks that the copies of blocks are on the right nodes. */
@@ -34,6 +36,10 @@ export class CopyChecks {
    */
   onDrop(node: SimNode, { id, uploadedAt }: BlockEntry): void {
     const { world, counts, nodes } = this.#c;
+    // A form may be the reason, also one that is gone by now.
+    if (this.#c.isCold !== undefined) {
+      return void world.trace(`${node.name} drops ${id.slice(0, 6)} with ${uploadedAt}`);
+    }
     counts.dropped++;
     world.trace(`${node.name} drops its copy of ${id.slice(0, 6)} with ${uploadedAt}`);
     const sinceMs = world.nowMs - CONFIRMED_MS_MAX;
@@ -70,6 +76,7 @@ export class CopyChecks {
     const { taking } = places;
     const domains = new Set(taking.map((node) => places.domainOf(node))).size;
     for (const id of this.#c.metadata.referenced()) {
+      if (this.#c.isCold?.(id)) continue;
       const owners = places.ownersOf(id);
       const without = owners.find(
         (node) => !this.#c.hasGood(node, id) && node.disk.goneAtMs(id) < excusedSinceMs,
@@ -84,6 +91,6 @@ export class CopyChecks {
 
   #places(): Places {
     const members = this.#c.nodes().filter(({ isMember }) => isMember);
-    return new Places(members, this.#c.metadata.registry(), this.#replicas);
+    return new Places(members, this.#c.metadata.registry(), this.#replicas, this.#c.isCold !== undefined);
   }
 }

@@ -14,6 +14,7 @@ import type {
   StoreInspection,
 } from '../../../src/ports/block-store.ts';
 import { MemoryBlockStore } from '../../support/blocks/memory-block-store.ts';
+import { MemoryObjectStore } from '../../support/objects/memory-object-store.ts';
 import type { SimProcess } from '../harness/world.ts';
 
 const CAPACITY_BYTES = 64 * 1024 * 1024;
@@ -21,6 +22,7 @@ const CAPACITY_BYTES = 64 * 1024 * 1024;
 /** The data that outlives the process. */
 export class SimDisk {
   content: MemoryBlockStore;
+  readonly fragments = new MemoryObjectStore();
   stalledUntilMs = 0;
   #lostMs = Number.NEGATIVE_INFINITY;
   readonly #goneMs = new Map<BlockId, number>();
@@ -37,6 +39,7 @@ export class SimDisk {
 
   lose(nowMs: number): void {
     this.#lostMs = nowMs;
+    this.fragments.objects.clear();
     this.content = new MemoryBlockStore(this.content.files.directory);
   }
 

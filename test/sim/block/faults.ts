@@ -165,6 +165,17 @@ export class BlockFaults {
     const node = this.#pick(random);
     if (node === undefined) return;
     const last = new Set(this.#c.lastCopies(node));
+    const fragments = [...node.disk.fragments.objects].filter(
+      ([name]) => !last.has(name.slice(4, 68) as BlockId),
+    );
+    if (fragments.length > 0 && random.below(2) === 0) {
+      const [name, bytes] = fragments[random.below(fragments.length)]!;
+      const at = random.below(bytes.length);
+      this.#c.counts.rotten++;
+      this.#c.world.trace(`${node.name} has a bit flipped in a fragment of ${name.slice(4, 10)}`);
+      node.disk.fragments.objects.set(name, bytes.with(at, bytes[at]! ^ 4));
+      return;
+    }
     const ids = [...node.disk.content.blocks.keys()].filter((id) => !last.has(id));
     const id = ids[random.below(ids.length)];
     if (id === undefined) return;

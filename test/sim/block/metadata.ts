@@ -2,12 +2,23 @@ import { EMPTY_BYTES, fromHex, toHex } from '../../../src/base/bytes.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { TABLE, tableRange } from '../../../src/core/namespace/keys.ts';
+import { LEVEL } from '../../../src/core/namespace/level.ts';
 import { listBlockNodes } from '../../../src/core/namespace/read.ts';
-import { BLOCK, BLOCK_NODE } from '../../../src/core/namespace/rows.ts';
+import { BLOCK, BLOCK_NODE, FORM, TIERS } from '../../../src/core/namespace/rows.ts';
+import { formKey, TIERS_KEY } from '../../../src/core/namespace/tiers/keys.ts';
+import { UseSum } from '../../../src/core/namespace/tiers/use.ts';
+import { NO_TIERS } from '../../../src/core/tiers/tier.ts';
 import type { BlockNodesReply, ChangeBlockNode } from '../../../src/gen/ringfs/v1/admin.ts';
 import type { BlockReply, BlockRequest } from '../../../src/gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { BlockCopy, BlockNodeInfo, Extent, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import {
+  type Form,
+  type FormsReply,
+  FormsRequest,
+  type TiersRequest,
+  type TiersRow,
+} from '../../../src/gen/ringfs/v1/tiers.ts';
 import { RpcError } from '../../../src/ports/rpc.ts';
 import {
   BlockNodeRegistry,
@@ -17,15 +28,19 @@ import {
 import { GarbageCollector } from '../../../src/server/meta/leader/garbage-collector.ts';
 import { servingNodes } from '../../../src/server/meta/leader/leader-state.ts';
 import { manageBlockNodes } from '../../../src/server/meta/manage-block-nodes.ts';
+import { FormService } from '../../../src/server/meta/tiers/form-service.ts';
+import { manageTiers } from '../../../src/server/meta/tiers/manage-tiers.ts';
 import type { TestBlock } from '../../support/blocks/test-blocks.ts';
 import { MemoryReplica } from '../../support/meta/memory-replica.ts';
+import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
 import { NamespaceFixture } from '../../support/namespace/namespace-fixture.ts';
 import { mkfile, truncate, write } from '../../support/namespace/namespace-ops.ts';
 import { SimLogger, SimProcess, type World } from '../harness/world.ts';
-import type { BlockNetwork } from './node.ts';
+import type { BlockNetwork, Reported } from './node.ts';
 import type { BlocksCounts, BlocksOptions } from './options.ts';
 
 const CALL_TIMEOUT_MS = 5_000;
+const LATE_CHANGE_MS_MAX = 20_000;
 
 export interface SimMetadataComponents {
   readonly world: World;
@@ -50,6 +65,7 @@ interface Lead {
   readonly replica: MemoryReplica;
   readonly collector: GarbageCollector;
   readonly registry: BlockNodeRegistry;
+  readonly forms: FormService;
 }
 
 /**
@@ -67,6 +83,7 @@ export class SimMetadata {
   readonly #signal = new AbortController().signal;
   #lead: Lead | undefined;
   #leaders = 0;
+  #epoch = '';
   /** The referenced blocks as of a commit index. */
   #referenced: { readonly index: number; readonly ids: ReadonlySet<BlockId> } = { index: -1, ids: new Set() };
 
@@ -78,6 +95,9 @@ export class SimMetadata {
     this.#process = new SimProcess(components.world, 'meta', { rate: 1, wallMs: 0 });
     components.processes.set('meta', this.#process);
     for (let i = 0; i < options.files; i++) this.#files.push(this.#fs.ino(mkfile(1, `f${i}`)));
+    if (options.tierChanges > 0) {
+      this.#fs.machine.apply({ body: { $case: 'raiseLevel', value: { level: LEVEL.tiers } } });
+    }
     this.elect();
   }
 
@@ -108,9 +128,9 @@ export class SimMetadata {
   /** Number of rows of blocks, both referenced and condemned. */
   rows(): number {
     const { store } = this.#fs.machine;
-    return (
-      store.scanSync(tableRange(TABLE.block)).length + store.scanSync(tableRange(TABLE.condemned)).length
-    );
+    return [TABLE.block, TABLE.condemned, TABLE.form, TABLE.deadForm].flatMap((table) =>
+      store.scanSync(tableRange(table)),
+    ).length;
   }
 
   write(file: number, block: TestBlock, uploadedAt: number): 'ok' | 'missing' {
@@ -145,7 +165,14 @@ export class SimMetadata {
       { graceMs: this.#options.graceMs },
     );
     collector.start();
-    this.#lead = { replica, collector, registry };
+    const parts = {
+      replica,
+      timers: this.#process,
+      logger: new SimLogger(this.#process),
+      brake: collector.brake,
+    };
+    const forms = new FormService({ ...parts, graceMs: () => this.#options.graceMs / 2 });
+    this.#lead = { replica, collector, registry, forms };
     world.trace(`leader ${replica.id}`);
     if (former !== undefined) world.queue.after(this.#random.below(5_000), () => former.collector.close());
   }
@@ -161,7 +188,7 @@ export class SimMetadata {
    * A node reports its state and receives the states of all nodes. Throws RpcError, or the error of
    * a deposed leader.
    */
-  async report(from: SimProcess, info: BlockNodeInfo, details: ReportDetails): Promise<BlockNodeState[]> {
+  async report(from: SimProcess, info: BlockNodeInfo, details: ReportDetails): Promise<Reported> {
     const { latencyMs } = this.#options;
     await from.sleep(this.#reports.next() * latencyMs);
     const lead = this.#lead;
@@ -169,10 +196,84 @@ export class SimMetadata {
       throw new RpcError('unavailable', 'no leader');
     }
     await lead.registry.report(info, details);
-    const states = await lead.registry.states();
+    const nodes = await lead.registry.states();
+    const cluster = { identity: 'sim', epoch: this.#epoch, level: LEVEL.tiers, index: this.index };
+    const rest = this.#options.tierChanges > 0 && { cluster, tiers: await lead.forms.state() };
     await from.sleep(this.#reports.next() * latencyMs);
     if (!this.#c.reachable(info.address)) throw new RpcError('unavailable', 'no answer');
-    return states;
+    return { nodes, ...rest };
+  }
+
+  /** Throws RpcError, or the error of a deposed leader. */
+  async forms(from: SimProcess, address: string, request: FormsRequest): Promise<FormsReply> {
+    const { world, counts, reachable } = this.#c;
+    const [random, epoch] = [this.#reports, this.#epoch];
+    const ask = async (): Promise<FormsReply> => {
+      if (epoch !== this.#epoch) throw new RpcError('unavailable', 'the servers were restored');
+      return await this.#lead!.forms.answer(FormsRequest.decode(FormsRequest.encode(request).finish()));
+    };
+    const isChange = request.body?.$case === 'change';
+    const isTroubled = (): boolean => isChange && !world.healing && random.next() < this.#options.lateChanges;
+    await from.sleep(random.next() * this.#options.latencyMs);
+    if (!reachable(address)) throw new RpcError('unavailable', 'no leader');
+    if (isTroubled()) {
+      world.queue.after(random.below(LATE_CHANGE_MS_MAX), () => void ask().catch(() => undefined));
+    }
+    if (isTroubled()) throw new RpcError('unavailable', 'no answer');
+    const reply = await ask();
+    if (isChange) {
+      counts.formChanges++;
+      const shown = reply.forms.map(
+        ({ blockId, form }) =>
+          `${toHex(blockId).slice(0, 6)} ${JSON.stringify({ ...form, nonce: undefined })}`,
+      );
+      world.trace(`${address} has changed forms at ${reply.index}: ${shown.join()}`);
+    }
+    await from.sleep(random.next() * this.#options.latencyMs);
+    if (!reachable(address) || isTroubled()) throw new RpcError('unavailable', 'no answer');
+    return reply;
+  }
+
+  /** Resolves with the reason of a refusal. */
+  async manageTiers(change: TiersRequest['change']): Promise<string> {
+    return (await manageTiers(this.#lead!, { change, dryRun: false })).refused;
+  }
+
+  tiers(): TiersRow {
+    const bytes = this.#fs.machine.store.getSync(TIERS_KEY);
+    return bytes === undefined ? NO_TIERS : TIERS.decode(bytes);
+  }
+
+  formOf(id: BlockId): Form | undefined {
+    const bytes = this.#fs.machine.store.getSync(formKey(fromHex(id)));
+    return bytes && FORM.decode(bytes);
+  }
+
+  /**
+   * As if a dump from before all conversions were loaded: the files are as now, and no block has a
+   * form.
+   */
+  restore(): void {
+    const { store, view } = this.#fs.machine;
+    const row = this.tiers();
+    const tiers = row.tiers.map((tier) => ({ ...tier, use: new UseSum(undefined).use }));
+    const keys = [TABLE.form, TABLE.deadForm].flatMap((table) =>
+      store.scanSync(tableRange(table)).map(([key]) => key),
+    );
+    store.writeSync([
+      ...keys.map((key) => ({ type: 'del', key }) as const),
+      { type: 'put', key: TIERS_KEY, value: TIERS.encode({ ...row, tiers }) },
+    ]);
+    view.clear();
+    this.#epoch = 'restored';
+    this.#fs.commit([truncate(this.#files[0]!, 1 << 30)]);
+    this.elect();
+  }
+
+  async findings(): Promise<string[]> {
+    return (await namespaceFindings(this.#fs.machine.store)).findings.map(
+      ({ check, detail }) => `${check}: ${detail}`,
+    );
   }
 
   /** The registry, with the latest reports that this leader received. */

@@ -20,7 +20,7 @@ function answering(answer: (body: RequestBody) => ReplyBody | undefined): (accep
 }
 
 /** Changes requests before they reach the node. */
-function receiving(change: (body: RequestBody) => RequestBody): (acceptor: Acceptor) => Acceptor {
+export function receiving(change: (body: RequestBody) => RequestBody): (acceptor: Acceptor) => Acceptor {
   return (acceptor) => (peer) => {
     const handler = acceptor(peer);
     return {
@@ -57,7 +57,7 @@ function believing(isBelieved: (address: string) => boolean): (connector: Connec
 }
 
 /** `store` with some methods replaced. */
-function changed(store: BlockStore, changes: Partial<BlockStore>): BlockStore {
+export function changed(store: BlockStore, changes: Partial<BlockStore>): BlockStore {
   return new Proxy(store, {
     get(target, name) {
       const value: unknown = Reflect.get(changes, name) ?? Reflect.get(target, name, target);

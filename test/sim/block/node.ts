@@ -1,13 +1,15 @@
 import { defined } from '../../../src/base/assert.ts';
+import type { Random } from '../../../src/base/random.ts';
 import { virtualPositions } from '../../../src/content/ring/virtual-positions.ts';
 import type { Position } from '../../../src/core/chord/identifiers.ts';
 import type { BlockReply, BlockRequest } from '../../../src/gen/ringfs/v1/block.ts';
-import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
+import type { BlockNodeReportReply } from '../../../src/gen/ringfs/v1/meta.ts';
 import { type BlockCopy, type BlockNodeInfo, BlockNodeMode } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { BlockEntry, BlockStore } from '../../../src/ports/block-store.ts';
 import { type RpcAcceptor, type RpcConnector, RpcError } from '../../../src/ports/rpc.ts';
 import { BlockServer } from '../../../src/server/block/block-server.ts';
 import { afterHello } from '../../../src/server/block/greeting.ts';
+import type { TierAdapters } from '../../../src/server/block/tiers/tiers.ts';
 import type { ReportDetails } from '../../../src/server/meta/leader/block-node-registry.ts';
 import { isTransient } from '../../../src/server/meta/replica.ts';
 import type { MemoryNetwork } from '../../support/net/memory-rpc.ts';
@@ -17,8 +19,10 @@ import type { BlocksOptions } from './options.ts';
 
 const SCRUB_INTERVAL_MS = 15_000;
 const RECONCILE_INTERVAL_MS = 12_000;
+const REBUILD_DELAY_MS = 6_000;
 const REPORT_INTERVAL_MS = 1_000;
 
+export type Reported = Pick<BlockNodeReportReply, 'nodes' | 'tiers' | 'cluster'>;
 export type BlockNetwork = MemoryNetwork<BlockRequest, BlockReply>;
 
 /** The changes of planted mistakes to a node. */
@@ -27,6 +31,7 @@ export interface NodeTampering {
   acceptor?(acceptor: RpcAcceptor<BlockRequest, BlockReply>): RpcAcceptor<BlockRequest, BlockReply>;
   connector?(connector: RpcConnector<BlockRequest, BlockReply>): RpcConnector<BlockRequest, BlockReply>;
   report?(details: ReportDetails): ReportDetails;
+  tiers?(adapters: TierAdapters): TierAdapters;
 }
 
 export interface SimNodeComponents {
@@ -36,11 +41,8 @@ export interface SimNodeComponents {
   readonly seeds: () => readonly string[];
   readonly reconcile: (process: SimProcess, copies: readonly BlockCopy[]) => Promise<number>;
   /** Reports the node's state to the metadata leader. */
-  readonly report: (
-    from: SimProcess,
-    info: BlockNodeInfo,
-    details: ReportDetails,
-  ) => Promise<readonly BlockNodeState[]>;
+  readonly report: (from: SimProcess, info: BlockNodeInfo, details: ReportDetails) => Promise<Reported>;
+  readonly tiers: { adapters(node: SimNode, process: SimProcess, random: Random): TierAdapters } | undefined;
   /** Called after the node dropped an excess copy. */
   readonly onDrop: (node: SimNode, entry: BlockEntry) => void;
   readonly tampering: NodeTampering;
@@ -131,11 +133,13 @@ export class SimNode {
       onDrop: (entry) => this.#c.onDrop(this, entry),
     });
     const connector = network.connector(this.address);
+    const tiers = this.#c.tiers?.adapters(this, process, random);
     const server = new BlockServer(
       {
         store: tampering.store?.(disk, world) ?? disk,
         connector: tampering.connector?.(connector) ?? connector,
         reconcile: (copies) => this.#c.reconcile(process, copies),
+        tiers: tiers && (tampering.tiers?.(tiers) ?? tiers),
         timers: process,
         random,
         logger: new SimLogger(process),
@@ -152,6 +156,8 @@ export class SimNode {
         reconcileIntervalMs: RECONCILE_INTERVAL_MS,
         excessGraceMs: this.#options.excessGraceMs,
         awaitRegistry: true,
+        rebuildDelayMs: REBUILD_DELAY_MS,
+        coldBytesMin: 0,
       },
     );
     this.server = server;
@@ -190,7 +196,7 @@ export class SimNode {
     const { name: id, address } = this;
     const { virtualNodes, domain } = this.#machine;
     // Real amounts would only cause more commits.
-    const info: BlockNodeInfo = { id, address, virtualNodes, domain, capacityBytes: 1, usedBytes: 0 };
+    const info: BlockNodeInfo = { id, address, virtualNodes, domain, capacityBytes: 2 ** 30, usedBytes: 0 };
     for (;;) {
       try {
         const { server } = this;
@@ -207,8 +213,8 @@ export class SimNode {
     }
   }
 
-  async #heed(process: SimProcess, states: readonly BlockNodeState[]): Promise<void> {
-    const removed = states.find(({ info }) => info?.id === this.name)?.mode === BlockNodeMode.REMOVED;
+  async #heed(process: SimProcess, { nodes, ...rest }: Reported): Promise<void> {
+    const removed = nodes.find(({ info }) => info?.id === this.name)?.mode === BlockNodeMode.REMOVED;
     if (removed && !this.#out) {
       this.#c.world.trace(`${this.name} learns that it was removed`);
       this.#out = true;
@@ -217,6 +223,6 @@ export class SimNode {
       this.#out = false;
       this.#serve(process);
     }
-    this.server?.setRegistry(states);
+    this.server?.setRegistry(nodes, rest);
   }
 }

@@ -80,6 +80,24 @@ export const DEFAULTS = {
   diskLosses: 0.02,
   /** Bit flips in copies. Another good copy always exists. */
   rot: 0.15,
+
+  // Tiers.
+  /** 0: the cluster has none. Otherwise an operator changes them at this rate. */
+  tierChanges: 0,
+  /** Share of the new tiers that are codes, and of the buckets that are written through. */
+  coding: 0.45,
+  writingThrough: 0.45,
+  bucketMs: 40,
+  /**
+   * Shares of the requests to a bucket that it refuses, and that it applies after their timeout.
+   */
+  throttling: 0.04,
+  lateRequests: 0.02,
+  outages: 0.02,
+  /** Share of the changes of forms whose answer is lost, or that arrive a second time. */
+  lateChanges: 0.05,
+  /** Share of the runs in which the metadata is restored from before all conversions. */
+  restores: 0.15,
 };
 
 export type BlocksOptions = Readonly<typeof DEFAULTS>;
@@ -102,9 +120,17 @@ export const FAULTS = [
   'diskFull',
   'diskLosses',
   'rot',
+  'throttling',
+  'lateRequests',
+  'outages',
+  'lateChanges',
+  'restores',
 ] as const satisfies readonly (keyof BlocksOptions)[];
 
-export const PROFILES: Readonly<Record<string, Partial<BlocksOptions>>> = { blocks: {} };
+export const PROFILES: Readonly<Record<string, Partial<BlocksOptions>>> = {
+  blocks: {},
+  tiers: { tierChanges: 0.07, virtualNodes: 1, big: 0.2, contents: 14, large: 1, fibers: 2 },
+};
 
 export type BlocksCounts = ReturnType<typeof noCounts>;
 
@@ -136,6 +162,10 @@ export function noCounts() {
     reclaimed: 0,
     /** Excess copies dropped by nodes. */
     dropped: 0,
+    tiers: 0,
+    tierDrains: 0,
+    formChanges: 0,
+    restores: 0,
     healMs: 0,
     events: 0,
     simulatedMs: 0,

@@ -15,7 +15,12 @@ export class Places {
   readonly #nodes: ReadonlyMap<string, SimNode>;
   readonly #replicas: number;
 
-  constructor(nodes: readonly SimNode[], registry: readonly BlockNodeState[], replicas: number) {
+  constructor(
+    nodes: readonly SimNode[],
+    registry: readonly BlockNodeState[],
+    replicas: number,
+    balancesDomains = false,
+  ) {
     this.#replicas = replicas;
     this.#nodes = new Map(nodes.map((node) => [node.name, node]));
     const placed = registry.flatMap((state) => {
@@ -25,7 +30,7 @@ export class Places {
       return [{ nodeId: id, domain, takesBlocks: takesBlocks(state), positions }];
     });
     placed.sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
-    this.#placement = placementOf(placed, replicas);
+    this.#placement = placementOf(placed, replicas, balancesDomains);
     this.#members = nodes
       .flatMap(({ name, address, positions }) =>
         positions.map((position): Member => ({ position, nodeId: name, address })),

@@ -15,6 +15,8 @@ import { SimMetadata, type SimMetadataComponents } from './metadata.ts';
 import { type BlockNetwork, type NodeTampering, SimNode } from './node.ts';
 import { SimOperator } from './operator.ts';
 import { type BlocksOptions, noCounts } from './options.ts';
+import { FormChecks } from './tiers/form-checks.ts';
+import { SimTiers } from './tiers/sim-tiers.ts';
 import { type Holding, SimUser } from './user.ts';
 
 const WATCH_MS = 100;
@@ -28,6 +30,7 @@ const END_MS_MAX = 60_000;
 const HEAL_MS_MAX = 240_000;
 /** Unreferenced blocks must be gone within this time. */
 const EMPTY_MS_MAX = 600_000;
+const SPARE_NODES = 6;
 const KEEPALIVE_MS = 3_000;
 const STRAGGLING_MS_MAX = 2_000;
 /** The registry lists a node until it has not reported for this long. */
@@ -78,6 +81,10 @@ class BlocksSimulation {
   readonly #metadata: SimMetadata;
   readonly #operator: SimOperator;
   readonly #copies: CopyChecks;
+  readonly #tiers: SimTiers | undefined;
+  readonly #forms: FormChecks | undefined;
+  /** After a restore, blocks depend on forms that no row names. */
+  #restored = false;
   readonly #shapes: Random;
   /** Whether this run has failure domains. */
   readonly #domained: boolean;
@@ -111,6 +118,9 @@ class BlocksSimulation {
       },
       options,
     );
+    const parts = { world: this.world, metadata: this.#metadata, counts: this.counts };
+    this.#tiers = options.tierChanges > 0 ? new SimTiers(parts, options) : undefined;
+    this.#forms = this.#tiers && new FormChecks(this.#metadata, this.#tiers, () => this.#members());
     this.#copies = new CopyChecks(
       {
         world: this.world,
@@ -118,6 +128,7 @@ class BlocksSimulation {
         metadata: this.#metadata,
         nodes: () => this.#nodes,
         hasGood: (node, id) => this.#hasGood(node, id),
+        isCold: this.#forms?.isCold.bind(this.#forms),
       },
       options.replicas,
     );
@@ -129,7 +140,9 @@ class BlocksSimulation {
       counts: this.counts,
       metadata: this.#metadata,
       lastCopies: (node) => this.#lastCopies(node),
-      elsewhere: (node, id) => this.#members().some((other) => other !== node && other.disk.has(id)),
+      elsewhere: (node, id) =>
+        this.#members().some((other) => other !== node && other.disk.has(id)) ||
+        this.#metadata.formOf(id) !== undefined,
     });
   }
 
@@ -181,6 +194,7 @@ class BlocksSimulation {
       this.#options,
     ).start();
     this.#watch();
+    this.#tiers?.start();
     for (const user of this.#users) user.start();
   }
 
@@ -194,6 +208,10 @@ class BlocksSimulation {
       node.disk.full = false;
       node.disk.stalledUntilMs = 0;
       if (!node.leaving) node.start();
+    }
+    // A code needs spare nodes in further domains.
+    for (let spare = 0; this.#tiers && (spare < 1 || this.#members().length < SPARE_NODES); spare++) {
+      this.#addNode(true);
     }
     const startMs = this.world.nowMs;
     await this.#passage.until(
@@ -213,6 +231,7 @@ class BlocksSimulation {
       () => 'a drain does not end',
       WATCH_MS,
     );
+    if (this.#forms !== undefined) await this.#settleTiers(this.#forms);
     await this.#untilNone(() => this.#copies.lacking());
     const healedMs = this.world.nowMs;
     this.counts.healMs = Math.round(healedMs - startMs);
@@ -234,6 +253,27 @@ class BlocksSimulation {
     if (!stored) this.world.fail(new Violation('liveness', 'a put failed after all faults were repaired'));
   }
 
+  async #settleTiers(forms: FormChecks): Promise<void> {
+    await this.#untilNone(() => forms.unsettled());
+    const [finding] = await this.#resolve(this.#metadata.findings());
+    if (finding !== undefined) this.world.fail(new Violation('rows', finding));
+    if (this.world.random('restore').next() >= this.#options.restores) return;
+    this.world.trace('the metadata is restored');
+    this.counts.restores++;
+    this.#restored = true;
+    for (const node of this.#nodes) node.kill();
+    this.#metadata.restore();
+    for (const node of this.#nodes) node.start();
+    const unsafe = (): BlockId | undefined =>
+      [...this.#metadata.referenced()].find((id) => !this.#isKept(id));
+    await this.#untilNone(() => (unsafe() ? `${unsafe()?.slice(0, 6)} was not restored` : forms.unsettled()));
+    this.#restored = false;
+  }
+
+  #isKept(id: BlockId): boolean {
+    return this.#members().some((node) => this.#hasGood(node, id)) || this.#forms?.isReadable(id) === true;
+  }
+
   #untilNone(problem: () => string | undefined): Promise<void> {
     return this.#passage.until(
       () => problem() === undefined,
@@ -251,7 +291,10 @@ class BlocksSimulation {
   async #empty(): Promise<void> {
     for (let i = 0; i < this.#metadata.fileCount; i++) this.#metadata.truncate(i);
     const left = (): number =>
-      this.#members().reduce((sum, { disk }) => sum + disk.content.blocks.size, this.#metadata.rows());
+      this.#members().reduce(
+        (sum, { disk }) => sum + disk.content.blocks.size,
+        this.#metadata.rows() + (this.#forms?.objects() ?? 0),
+      );
     await this.#passage.until(
       () => left() === 0,
       EMPTY_MS_MAX,
@@ -279,11 +322,12 @@ class BlocksSimulation {
     const precious = new Set([...this.#metadata.referenced(), ...this.#uploads.keys()]);
     const others = this.#members().filter((other) => other !== node);
     const indexAt = ({ disk }: SimNode, id: BlockId): number => disk.content.uploadedAt.get(id) ?? 0;
-    return [...precious].filter(
+    const last = [...precious].filter(
       (id) =>
         node.disk.has(id) &&
         !others.some((other) => this.#hasGood(other, id) && indexAt(other, id) >= indexAt(node, id)),
     );
+    return [...last, ...(this.#forms?.needing(node) ?? [])];
   }
 
   /** Nodes that have a good copy and can answer this client now. */
@@ -300,7 +344,7 @@ class BlocksSimulation {
     for (const node of this.#nodes) if (node.up) this.#reported.set(node, this.world.nowMs);
     const referenced = this.#metadata.referenced();
     for (const id of referenced) {
-      if (this.#members().some((node) => this.#hasGood(node, id))) continue;
+      if (this.#restored || this.#isKept(id)) continue;
       this.world.fail(new Violation('lost', `no disk has the referenced block ${id.slice(0, 6)}`));
     }
     for (const holding of this.#holdings) this.#observe(holding, referenced);
@@ -314,10 +358,10 @@ class BlocksSimulation {
 
   // Construction
 
-  #addNode(): void {
+  #addNode(isApart = false): void {
     const { virtualNodes, big, domains } = this.#options;
     const weight = this.#shapes.next() < big ? 2 : 1;
-    const domain = this.#domained ? `d${this.#shapes.below(domains)}` : undefined;
+    const domain = this.#domained && !isApart ? `d${this.#shapes.below(domains)}` : undefined;
     const node = new SimNode(
       {
         world: this.world,
@@ -328,6 +372,7 @@ class BlocksSimulation {
         report: (process, info, details) => this.#metadata.report(process, info, details),
         onDrop: (node, entry) => this.#copies.onDrop(node, entry),
         tampering: this.#mutation.node ?? {},
+        tiers: this.#tiers,
       },
       this.#options,
       { name: `n${this.#nodes.length + 1}`, virtualNodes: virtualNodes * weight, domain },
@@ -384,6 +429,7 @@ class BlocksSimulation {
         unwatch: (holding) => {
           this.#holdings.delete(holding);
         },
+        hasForm: (id) => this.#forms?.isReadable(id) === true,
         ended: (holding) => this.#observe(holding, this.#metadata.referenced()),
       },
       this.#options,

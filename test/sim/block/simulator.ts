@@ -37,6 +37,9 @@ export const BLOCKS: Simulator = {
     ['commits refused', 'commitsRefused'],
     ['copies reclaimed', 'reclaimed'],
     ['copies dropped', 'dropped'],
+    ['tiers', 'tiers'],
+    ['changes of forms', 'formChanges'],
+    ['restores', 'restores'],
   ],
   run: (seed, options, more) => runBlocks(seed, options as BlocksOptions, more),
 };

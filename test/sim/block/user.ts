@@ -36,6 +36,8 @@ export interface SimUserComponents {
   readonly uploads: Map<BlockId, number>;
   readonly watch: (holding: Holding) => void;
   readonly unwatch: (holding: Holding) => void;
+  /** The block has a form that can be read. */
+  readonly hasForm: (id: BlockId) => boolean;
   /** Updates the holders a last time. */
   readonly ended: (holding: Holding) => void;
 }
@@ -104,7 +106,10 @@ export class SimUser {
     } catch (error) {
       ended(holding);
       world.trace(`${this.name} cannot read ${block.id.slice(0, 6)}: ${(error as Error).message}`);
-      if (holding.holders.length === 0 || holding.unreferenced) counts.getsExcused++;
+      // A form that is out of reach makes a read wait. It is never called lost.
+      const isCold =
+        this.#c.hasForm(block.id) && (world.healing || (error as { code?: string }).code === 'EIO');
+      if ((holding.holders.length === 0 && !isCold) || holding.unreferenced) counts.getsExcused++;
       else {
         const names = holding.holders.map(({ name }) => name).join();
         const ms = Math.round(world.nowMs - startMs);

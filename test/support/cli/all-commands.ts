@@ -24,6 +24,7 @@ export function requiredWords(command: Command, word = 'x'): string[] {
     '--id': 'x',
     '--every': '1h',
     '--keep': '1',
+    '--after': '1h',
   };
   return [
     ...command.registeredArguments

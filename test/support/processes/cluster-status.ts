@@ -3,6 +3,7 @@
  * would keep a core busy.
  */
 import { clusterReport } from '../../../src/admin/health/cluster-report.ts';
+import type { TierReport } from '../../../src/admin/health/tier-report.ts';
 import { addressesFor, findServers, namesServers } from '../../../src/cli/find-servers.ts';
 import type { ClusterChoice } from '../../../src/daemon/cluster-choice.ts';
 import { keyFileFor } from '../../../src/daemon/keys.ts';
@@ -11,6 +12,7 @@ import { KeyRing } from '../../../src/io/tls/key-ring.ts';
 import { processKeys, setProcessKeys } from '../../../src/io/tls/process-keys.ts';
 
 export interface ServerStatusJson {
+  readonly tiers?: readonly TierReport[];
   readonly id: string;
   readonly pid: number | null;
   readonly address: string;

@@ -77,12 +77,14 @@ export async function until<T>(
   what: string,
   condition: () => T | Promise<T | undefined> | undefined,
   timeoutMs = READY_TIMEOUT_MS,
-): Promise<NonNullable<T>> {
+): Promise<Exclude<NonNullable<T>, false>> {
   const end = performance.now() + timeoutMs;
   for (;;) {
     const start = performance.now();
     const value = await condition();
-    if (value !== undefined && value !== null && value !== false) return value as NonNullable<T>;
+    if (value !== undefined && value !== null && value !== false) {
+      return value as Exclude<NonNullable<T>, false>;
+    }
     if (performance.now() > end) throw new Error(`timed out waiting until ${what}`);
     await pollPause(start);
   }

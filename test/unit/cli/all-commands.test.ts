@@ -14,7 +14,7 @@ import { REPOSITORY } from '../../support/releases/fixtures.ts';
 const ONLY_DATA = ['up', 'down', 'migrate', 'meta load', 'meta check', 'meta recover'];
 /** These work on local files or on a mount point. All others must take all three options. */
 const NO_CLUSTER = [
-  ...['umount', 'warmup', 'profile', 'conflicts', 'key new', 'key rotate', 'key for-servers'],
+  ...['umount', 'warmup', 'profile', 'conflicts', 'key new', 'key rotate', 'key for-servers', 'disk add'],
   ...['version', 'completion', 'complete'],
 ];
 

@@ -1,4 +1,4 @@
-import type { Census, FoundCopy, ReferencedBlock } from '../../../admin/fsck/census.ts';
+import type { Census, FormFinding, FoundCopy, ReferencedBlock } from '../../../admin/fsck/census.ts';
 import { toHex } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { CHUNK_SIZE_BYTES } from '../../../base/limits.ts';
@@ -33,6 +33,7 @@ interface Copy {
 interface Located {
   readonly id: Uint8Array;
   readonly copies: readonly { readonly address: string; readonly state: Copy['state'] }[];
+  readonly form?: FormFinding | undefined;
 }
 
 interface ShownExtent {
@@ -42,6 +43,8 @@ interface ShownExtent {
   readonly block: string | null;
   readonly blockOffset: number;
   readonly copies: readonly Copy[];
+  /** Absent unless the block is in a tier. */
+  readonly tier?: FormFinding;
 }
 
 /** Shows what the cluster knows of files: attributes, extents, blocks, and where the copies are. */
@@ -93,12 +96,12 @@ async function locate(
   const findings: readonly Located[] = mayAsk
     ? await census.take([...blocks.values()], 'presence')
     : await ownersOf(census, [...blocks.values()]);
-  const copies = new Map(findings.map((finding) => [toHex(finding.id), finding.copies]));
+  const byBlock = new Map(findings.map((finding) => [toHex(finding.id), finding]));
   return extents.map(({ offset, length, blockId, blockOffset }) => {
     const block = blockId.length === 0 ? null : toHex(blockId);
-    const found = block === null ? [] : (copies.get(block) ?? []);
-    const shown = found.map(({ address, state }) => ({ node: names.get(address) ?? address, state }));
-    return { offset, length, block, blockOffset, copies: shown };
+    const { copies = [], form } = byBlock.get(block ?? '') ?? {};
+    const shown = copies.map(({ address, state }) => ({ node: names.get(address) ?? address, state }));
+    return { offset, length, block, blockOffset, copies: shown, ...(form && { tier: form }) };
   });
 }
 
@@ -136,12 +139,18 @@ export function infoText(
       `copies    ${complete} of ${numbered(blocks.size, 'block has', 'blocks have')} ${numbered(replicas, 'copy', 'copies')}`,
     );
   }
+  const cold = new Set(extents.flatMap(({ block, tier }) => (tier === undefined ? [] : block))).size;
+  if (cold > 0) {
+    lines.push(`tier      ${numbered(cold, 'block is', 'blocks are')} in a tier, and need no copies`);
+  }
   const shown = all ? extents : extents.slice(0, EXTENTS_SHOWN);
-  const rows = shown.map(({ offset, length, block, copies }) => [
+  const rows = shown.map(({ offset, length, block, copies, tier }) => [
     offset,
     formatBytes(length),
     block?.slice(0, HASH_SHOWN) ?? '-',
-    block === null ? 'in the metadata' : copies.map(copyText).join(', '),
+    block === null
+      ? 'in the metadata'
+      : [...copies.map(copyText), ...(tier ? [`a tier (${tier})`] : [])].join(', '),
   ]);
   if (rows.length > 0) {
     lines.push(table(['offset', 'length', 'block', unchecked ? 'owners' : 'copies on'], rows));

@@ -2,6 +2,7 @@ import { styleText } from 'node:util';
 import type { ClusterReport } from '../../../admin/health/cluster-report.ts';
 import { entriesBehind, type Load, loadBetween, type Sample } from '../../../admin/health/load.ts';
 import type { Rate } from '../../../admin/health/rates.ts';
+import { tierWorkOf } from '../../../admin/health/server-report.ts';
 import { formatBytes, numbered, plainTable } from '../../../text/output.ts';
 
 export interface FrameOptions {
@@ -31,7 +32,7 @@ export function frame(
   const color = health === 'ok' ? 'green' : health === 'degraded' ? 'yellow' : 'red';
   const title = `${health}: ${healthy} of ${numbered(servers.length, 'server')} healthy, leader ${leader ?? 'none'}`;
   const load = loadBetween(before, now);
-  const sections = [metadataTable(now.report, load), blockTable(now.report, load)];
+  const sections = [metadataTable(now.report, load), blockTable(now.report, load), tierTable(now.report)];
   const body = sections.flatMap((lines) =>
     lines.map((line, i) => (i === 0 ? paint('bold', cut(line, columns)) : cut(line, columns))),
   );
@@ -92,4 +93,21 @@ function blockTable({ servers, registry, lackingCopies }: ClusterReport, loads: 
     ];
   });
   return plainTable(head, rows);
+}
+
+/** Nothing without tiers. The counts are those of all nodes since their starts. */
+function tierTable({ servers, leader }: ClusterReport): readonly string[] {
+  const tiers = servers.find(({ id }) => id === leader)?.tiers ?? [];
+  const sum = (name: 'converted' | 'rebuilt' | 'drained'): number =>
+    tierWorkOf(servers).reduce((total, work) => total + work[name], 0);
+  const rows = tiers.map(({ name, blocks, storedBytes, margin, state }) => [
+    name,
+    blocks,
+    formatBytes(storedBytes),
+    margin ?? '-',
+    ...(state === 'active' ? [sum('converted'), sum('rebuilt'), '-'] : ['-', '-', sum('drained')]),
+    state,
+  ]);
+  const head = ['tiers', 'blocks', 'stored', 'may fail', 'converted', 'rebuilt', 'drained', 'state'];
+  return rows.length === 0 ? [] : plainTable(head, rows);
 }

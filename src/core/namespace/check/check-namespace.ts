@@ -13,6 +13,7 @@ import { checkJournal } from './journal.ts';
 import { type Scratch, ScratchWriter } from './scratch.ts';
 import { checkSessions } from './sessions.ts';
 import { rowsOf } from './streams.ts';
+import { checkTiers } from './tiers.ts';
 import { checkInodes, checkReachable, sortLinks, type TreeSums } from './tree.ts';
 import { checkUsage } from './usage.ts';
 
@@ -51,6 +52,7 @@ export async function checkNamespace(
   const sessions = await checkSessions(source, scratch, writer, onFinding);
   await checkGrants(source, onFinding);
   await checkJournal(source, onFinding);
+  await checkTiers(source, onFinding);
   // A recount of damaged inodes would only repeat their findings.
   if (treeFindings === 0) await checkUsage(source, scratch, writer, onFinding);
   // These rows only have to be decodable.

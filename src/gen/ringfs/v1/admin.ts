@@ -9,6 +9,7 @@ import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
 import { NodeInfo } from "./block.ts";
 import { BlockNodeState, ClientCounts, HistoryStatus } from "./meta.ts";
 import { BlockNodeMode, ClientRights, ClusterStamp, LockRange, Time } from "./namespace.ts";
+import { Tier } from "./tiers.ts";
 
 export const protobufPackage = "ringfs.v1";
 
@@ -164,6 +165,8 @@ export interface ErasedGarbage {
   packsLeft: number;
   /** that may have copies of deleted blocks */
   nodesLeft: string[];
+  /** that have forms of deleted blocks */
+  tiersLeft: string[];
 }
 
 export interface GarbageOfCluster {
@@ -266,7 +269,21 @@ export interface ServerStatus {
     | SilentClients
     | undefined;
   /** on the leader; not for the key of a client */
-  history?: HistoryStatus | undefined;
+  history?:
+    | HistoryStatus
+    | undefined;
+  /** the same */
+  tiers: TierStatus[];
+}
+
+export interface TierStatus {
+  tier:
+    | Tier
+    | undefined;
+  /** nodes that have fragments of it, and do not answer or were removed */
+  absent: string[];
+  /** why the living nodes cannot carry its code, for people; empty if they can */
+  refusal: string;
 }
 
 /** Clients that have a session, but have sent nothing for some seconds. */
@@ -1446,7 +1463,7 @@ export const GarbageReply: MessageFns<GarbageReply> = {
 };
 
 function createBaseErasedGarbage(): ErasedGarbage {
-  return { index: 0, openFiles: 0, packsLeft: 0, nodesLeft: [] };
+  return { index: 0, openFiles: 0, packsLeft: 0, nodesLeft: [], tiersLeft: [] };
 }
 
 export const ErasedGarbage: MessageFns<ErasedGarbage> = {
@@ -1462,6 +1479,9 @@ export const ErasedGarbage: MessageFns<ErasedGarbage> = {
     }
     for (const v of message.nodesLeft) {
       writer.uint32(34).string(v!);
+    }
+    for (const v of message.tiersLeft) {
+      writer.uint32(42).string(v!);
     }
     return writer;
   },
@@ -1509,6 +1529,14 @@ export const ErasedGarbage: MessageFns<ErasedGarbage> = {
             }
 
             message.nodesLeft.push(reader.string());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.tiersLeft.push(reader.string());
             continue;
           }
         }
@@ -1869,6 +1897,7 @@ function createBaseServerStatus(): ServerStatus {
     cluster: undefined,
     silentClients: undefined,
     history: undefined,
+    tiers: [],
   };
 }
 
@@ -1954,6 +1983,9 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     if (message.history !== undefined) {
       HistoryStatus.encode(message.history, writer.uint32(498).fork()).join();
+    }
+    for (const v of message.tiers) {
+      TierStatus.encode(v!, writer.uint32(506).fork()).join();
     }
     return writer;
   },
@@ -2185,6 +2217,82 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.history = HistoryStatus.decode(reader, reader.uint32());
+            continue;
+          }
+          case 63: {
+            if (tag !== 506) {
+              break;
+            }
+
+            message.tiers.push(TierStatus.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseTierStatus(): TierStatus {
+  return { tier: undefined, absent: [], refusal: "" };
+}
+
+export const TierStatus: MessageFns<TierStatus> = {
+  encode(message: TierStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.tier !== undefined) {
+      Tier.encode(message.tier, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.absent) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.refusal !== "") {
+      writer.uint32(26).string(message.refusal);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TierStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTierStatus();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.tier = Tier.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.absent.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.refusal = reader.string();
             continue;
           }
         }

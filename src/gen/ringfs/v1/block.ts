@@ -7,6 +7,7 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
 import { BlockNodeMode, DrainProgress } from "./namespace.ts";
+import { FragmentsReply, FragmentsRequest, TierCall, TierCallReply, TierWork } from "./tiers.ts";
 
 export const protobufPackage = "ringfs.v1";
 
@@ -77,6 +78,8 @@ export interface BlockRequest {
     | { $case: "verify"; value: VerifyBlocks }
     | { $case: "confirm"; value: ConfirmReplicas }
     | { $case: "locate"; value: LocateBlocks }
+    | { $case: "fragments"; value: FragmentsRequest }
+    | { $case: "tier"; value: TierCall }
     | undefined;
 }
 
@@ -101,6 +104,8 @@ export interface BlockReply {
     | { $case: "verify"; value: VerifyReply }
     | { $case: "confirm"; value: ConfirmReply }
     | { $case: "locate"; value: LocateReply }
+    | { $case: "fragments"; value: FragmentsReply }
+    | { $case: "tier"; value: TierCallReply }
     | undefined;
 }
 
@@ -146,7 +151,11 @@ export interface PutBlock {
     | number
     | undefined;
   /** Length of the content. If `data` is shorter, it is compressed (FORMAT.md). Absent: that of `data`. */
-  length?: number | undefined;
+  length?:
+    | number
+    | undefined;
+  /** with `replicate`: even if a tier is written through */
+  asCopies?: boolean | undefined;
 }
 
 export interface PutReply {
@@ -168,7 +177,11 @@ export interface GetBlock {
     | boolean
     | undefined;
   /** tell where the block lies instead of sending it */
-  place?: boolean | undefined;
+  place?:
+    | boolean
+    | undefined;
+  /** by a node, for its client; it is not forwarded again */
+  forwarded?: boolean | undefined;
 }
 
 /** Leaves are the parts of 64 KiB of which a block consists. The last one may be shorter. */
@@ -445,7 +458,11 @@ export interface NodeInfo {
     | number
     | undefined;
   /** that the blocks take in the segments, after compression */
-  liveBytes?: number | undefined;
+  liveBytes?:
+    | number
+    | undefined;
+  /** absent without tiers */
+  tiers?: TierWork | undefined;
 }
 
 /** Repair walks over all blocks of the node and completes their copies. */
@@ -545,6 +562,12 @@ export const BlockRequest: MessageFns<BlockRequest> = {
         break;
       case "locate":
         LocateBlocks.encode(message.body.value, writer.uint32(178).fork()).join();
+        break;
+      case "fragments":
+        FragmentsRequest.encode(message.body.value, writer.uint32(186).fork()).join();
+        break;
+      case "tier":
+        TierCall.encode(message.body.value, writer.uint32(194).fork()).join();
         break;
     }
     return writer;
@@ -667,6 +690,22 @@ export const BlockRequest: MessageFns<BlockRequest> = {
             message.body = { $case: "locate", value: LocateBlocks.decode(reader, reader.uint32()) };
             continue;
           }
+          case 23: {
+            if (tag !== 186) {
+              break;
+            }
+
+            message.body = { $case: "fragments", value: FragmentsRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 24: {
+            if (tag !== 194) {
+              break;
+            }
+
+            message.body = { $case: "tier", value: TierCall.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -731,6 +770,12 @@ export const BlockReply: MessageFns<BlockReply> = {
         break;
       case "locate":
         LocateReply.encode(message.body.value, writer.uint32(178).fork()).join();
+        break;
+      case "fragments":
+        FragmentsReply.encode(message.body.value, writer.uint32(186).fork()).join();
+        break;
+      case "tier":
+        TierCallReply.encode(message.body.value, writer.uint32(194).fork()).join();
         break;
     }
     return writer;
@@ -867,6 +912,22 @@ export const BlockReply: MessageFns<BlockReply> = {
             }
 
             message.body = { $case: "locate", value: LocateReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 23: {
+            if (tag !== 186) {
+              break;
+            }
+
+            message.body = { $case: "fragments", value: FragmentsReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 24: {
+            if (tag !== 194) {
+              break;
+            }
+
+            message.body = { $case: "tier", value: TierCallReply.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -1150,6 +1211,7 @@ function createBasePutBlock(): PutBlock {
     replicate: false,
     uploadedAt: undefined,
     length: undefined,
+    asCopies: undefined,
   };
 }
 
@@ -1169,6 +1231,9 @@ export const PutBlock: MessageFns<PutBlock> = {
     }
     if (message.length !== undefined) {
       writer.uint32(40).uint32(message.length);
+    }
+    if (message.asCopies !== undefined) {
+      writer.uint32(48).bool(message.asCopies);
     }
     return writer;
   },
@@ -1224,6 +1289,14 @@ export const PutBlock: MessageFns<PutBlock> = {
             }
 
             message.length = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.asCopies = reader.bool();
             continue;
           }
         }
@@ -1303,6 +1376,7 @@ function createBaseGetBlock(): GetBlock {
     leaves: undefined,
     compressed: undefined,
     place: undefined,
+    forwarded: undefined,
   };
 }
 
@@ -1322,6 +1396,9 @@ export const GetBlock: MessageFns<GetBlock> = {
     }
     if (message.place !== undefined) {
       writer.uint32(40).bool(message.place);
+    }
+    if (message.forwarded !== undefined) {
+      writer.uint32(48).bool(message.forwarded);
     }
     return writer;
   },
@@ -1377,6 +1454,14 @@ export const GetBlock: MessageFns<GetBlock> = {
             }
 
             message.place = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.forwarded = reader.bool();
             continue;
           }
         }
@@ -3219,6 +3304,7 @@ function createBaseNodeInfo(): NodeInfo {
     quarantinedSegments: undefined,
     quarantinedBytes: undefined,
     liveBytes: undefined,
+    tiers: undefined,
   };
 }
 
@@ -3313,6 +3399,9 @@ export const NodeInfo: MessageFns<NodeInfo> = {
     }
     if (message.liveBytes !== undefined) {
       writer.uint32(352).uint64(message.liveBytes);
+    }
+    if (message.tiers !== undefined) {
+      TierWork.encode(message.tiers, writer.uint32(362).fork()).join();
     }
     return writer;
   },
@@ -3568,6 +3657,14 @@ export const NodeInfo: MessageFns<NodeInfo> = {
             }
 
             message.liveBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 45: {
+            if (tag !== 362) {
+              break;
+            }
+
+            message.tiers = TierWork.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -30,6 +30,7 @@ import {
   Snapshot,
   Time,
 } from "./namespace.ts";
+import { FormsReply, FormsRequest, TiersReply, TiersRequest, TiersState } from "./tiers.ts";
 import {
   ChangeQuota,
   CreditReply,
@@ -89,6 +90,8 @@ export interface MetaRequest {
     | { $case: "changeQuota"; value: ChangeQuota }
     | { $case: "wantCredit"; value: WantCredit }
     | { $case: "returnCredit"; value: ReturnCredit }
+    | { $case: "forms"; value: FormsRequest }
+    | { $case: "tiers"; value: TiersRequest }
     | undefined;
 }
 
@@ -160,6 +163,8 @@ export interface MetaReply {
     | //
     /** push */
     { $case: "recallCredit"; value: RecallCredit }
+    | { $case: "forms"; value: FormsReply }
+    | { $case: "tiers"; value: TiersReply }
     | undefined;
 }
 
@@ -524,6 +529,7 @@ export interface Topology {
     | undefined;
   /** as in InitCluster */
   contentKey?: string | undefined;
+  hasTiers?: boolean | undefined;
 }
 
 export interface MetaMember {
@@ -601,7 +607,11 @@ export interface BlockNodeReportReply {
   replicas: number;
   /** only if the node has another version */
   clients?: ClientList | undefined;
-  members?: MemberAddresses | undefined;
+  members?:
+    | MemberAddresses
+    | undefined;
+  /** absent if the cluster has never had one */
+  tiers?: TiersState | undefined;
   cluster?: ClusterStamp | undefined;
 }
 
@@ -1047,6 +1057,12 @@ export const MetaRequest: MessageFns<MetaRequest> = {
       case "returnCredit":
         ReturnCredit.encode(message.body.value, writer.uint32(994).fork()).join();
         break;
+      case "forms":
+        FormsRequest.encode(message.body.value, writer.uint32(1122).fork()).join();
+        break;
+      case "tiers":
+        TiersRequest.encode(message.body.value, writer.uint32(1130).fork()).join();
+        break;
     }
     return writer;
   },
@@ -1360,6 +1376,22 @@ export const MetaRequest: MessageFns<MetaRequest> = {
             message.body = { $case: "returnCredit", value: ReturnCredit.decode(reader, reader.uint32()) };
             continue;
           }
+          case 140: {
+            if (tag !== 1122) {
+              break;
+            }
+
+            message.body = { $case: "forms", value: FormsRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 141: {
+            if (tag !== 1130) {
+              break;
+            }
+
+            message.body = { $case: "tiers", value: TiersRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1517,6 +1549,12 @@ export const MetaReply: MessageFns<MetaReply> = {
         break;
       case "recallCredit":
         RecallCredit.encode(message.body.value, writer.uint32(1002).fork()).join();
+        break;
+      case "forms":
+        FormsReply.encode(message.body.value, writer.uint32(1122).fork()).join();
+        break;
+      case "tiers":
+        TiersReply.encode(message.body.value, writer.uint32(1130).fork()).join();
         break;
     }
     return writer;
@@ -1901,6 +1939,22 @@ export const MetaReply: MessageFns<MetaReply> = {
             }
 
             message.body = { $case: "recallCredit", value: RecallCredit.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 140: {
+            if (tag !== 1122) {
+              break;
+            }
+
+            message.body = { $case: "forms", value: FormsReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 141: {
+            if (tag !== 1130) {
+              break;
+            }
+
+            message.body = { $case: "tiers", value: TiersReply.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -4396,6 +4450,7 @@ function createBaseTopology(): Topology {
     appliedIndex: 0,
     rights: undefined,
     contentKey: undefined,
+    hasTiers: undefined,
   };
 }
 
@@ -4424,6 +4479,9 @@ export const Topology: MessageFns<Topology> = {
     }
     if (message.contentKey !== undefined) {
       writer.uint32(66).string(message.contentKey);
+    }
+    if (message.hasTiers !== undefined) {
+      writer.uint32(1120).bool(message.hasTiers);
     }
     return writer;
   },
@@ -4503,6 +4561,14 @@ export const Topology: MessageFns<Topology> = {
             }
 
             message.contentKey = reader.string();
+            continue;
+          }
+          case 140: {
+            if (tag !== 1120) {
+              break;
+            }
+
+            message.hasTiers = reader.bool();
             continue;
           }
         }
@@ -4908,7 +4974,15 @@ export const BlockNodeDisk: MessageFns<BlockNodeDisk> = {
 };
 
 function createBaseBlockNodeReportReply(): BlockNodeReportReply {
-  return { nodes: [], clusterId: "", replicas: 0, clients: undefined, members: undefined, cluster: undefined };
+  return {
+    nodes: [],
+    clusterId: "",
+    replicas: 0,
+    clients: undefined,
+    members: undefined,
+    tiers: undefined,
+    cluster: undefined,
+  };
 }
 
 export const BlockNodeReportReply: MessageFns<BlockNodeReportReply> = {
@@ -4927,6 +5001,9 @@ export const BlockNodeReportReply: MessageFns<BlockNodeReportReply> = {
     }
     if (message.members !== undefined) {
       MemberAddresses.encode(message.members, writer.uint32(42).fork()).join();
+    }
+    if (message.tiers !== undefined) {
+      TiersState.encode(message.tiers, writer.uint32(1122).fork()).join();
     }
     if (message.cluster !== undefined) {
       ClusterStamp.encode(message.cluster, writer.uint32(322).fork()).join();
@@ -4985,6 +5062,14 @@ export const BlockNodeReportReply: MessageFns<BlockNodeReportReply> = {
             }
 
             message.members = MemberAddresses.decode(reader, reader.uint32());
+            continue;
+          }
+          case 140: {
+            if (tag !== 1122) {
+              break;
+            }
+
+            message.tiers = TiersState.decode(reader, reader.uint32());
             continue;
           }
           case 40: {

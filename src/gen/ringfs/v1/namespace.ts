@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { ChangeForms, ForgetForms, RemoveTier, TickTiers, Tier } from "./tiers.ts";
 import { CountInodes, Quota, RollUp } from "./usage.ts";
 
 export const protobufPackage = "ringfs.v1";
@@ -651,6 +652,11 @@ export interface Command {
     | { $case: "notePurge"; value: NotePurge }
     | { $case: "movePack"; value: MovePack }
     | { $case: "dropJournal"; value: DropJournal }
+    | { $case: "setTier"; value: Tier }
+    | { $case: "removeTier"; value: RemoveTier }
+    | { $case: "tickTiers"; value: TickTiers }
+    | { $case: "changeForms"; value: ChangeForms }
+    | { $case: "forgetForms"; value: ForgetForms }
     | undefined;
 }
 
@@ -5427,6 +5433,21 @@ export const Command: MessageFns<Command> = {
       case "dropJournal":
         DropJournal.encode(message.body.value, writer.uint32(402).fork()).join();
         break;
+      case "setTier":
+        Tier.encode(message.body.value, writer.uint32(642).fork()).join();
+        break;
+      case "removeTier":
+        RemoveTier.encode(message.body.value, writer.uint32(650).fork()).join();
+        break;
+      case "tickTiers":
+        TickTiers.encode(message.body.value, writer.uint32(658).fork()).join();
+        break;
+      case "changeForms":
+        ChangeForms.encode(message.body.value, writer.uint32(666).fork()).join();
+        break;
+      case "forgetForms":
+        ForgetForms.encode(message.body.value, writer.uint32(674).fork()).join();
+        break;
     }
     return writer;
   },
@@ -5730,6 +5751,46 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "dropJournal", value: DropJournal.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 80: {
+            if (tag !== 642) {
+              break;
+            }
+
+            message.body = { $case: "setTier", value: Tier.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 81: {
+            if (tag !== 650) {
+              break;
+            }
+
+            message.body = { $case: "removeTier", value: RemoveTier.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 82: {
+            if (tag !== 658) {
+              break;
+            }
+
+            message.body = { $case: "tickTiers", value: TickTiers.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 83: {
+            if (tag !== 666) {
+              break;
+            }
+
+            message.body = { $case: "changeForms", value: ChangeForms.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 84: {
+            if (tag !== 674) {
+              break;
+            }
+
+            message.body = { $case: "forgetForms", value: ForgetForms.decode(reader, reader.uint32()) };
             continue;
           }
         }

@@ -2,6 +2,7 @@
 import { showCharts, startCharts } from './charts.js';
 import { showHistory } from './cluster-history.js';
 import { eventRow, findingItem, mark, nodeRow, raftRow, serverRow, showRows } from './cluster-tables.js';
+import { showTiers } from './cluster-tiers.js';
 import { ask, byId, bytes, make, messageOf, say, timeOf, update } from './dom.js';
 import { drawRing } from './ring.js';
 
@@ -13,12 +14,12 @@ import { drawRing } from './ring.js';
  * @typedef {{
  *   share: number, positions: string[], blocks: number, storedBytes: number, fileBytes: number,
  *   availableBytes: number, underReplicated: number, readOnly: boolean, mode: string,
- *   drain: Drain | null, repair: Repair | null
+ *   drain: Drain | null, repair: Repair | null, tierWork?: import('./cluster-tiers.js').TierWork
  * }} Ring
  * @typedef {{
  *   id: string, address: string, roles: string[], health: string, detail: string,
  *   raft: Raft | null, ring: Ring | null, uptimeMs?: number, rssBytes?: number, version?: string,
- *   history?: import('./cluster-history.js').History
+ *   history?: import('./cluster-history.js').History, tiers?: import('./cluster-tiers.js').Tier[]
  * }} Server
  * @typedef {{ blocks: number, all: boolean, complete: boolean }} Lacking
  * @typedef {{
@@ -92,7 +93,12 @@ function showActivity(activity) {
   if (now === undefined) return;
   byId('as-of').textContent = `As of ${timeOf(reportAtUnixMs)}`;
   showSummary(report);
-  showHistory(servers.find(({ id }) => id === report.leader)?.history);
+  const leader = servers.find(({ id }) => id === report.leader);
+  showHistory(leader?.history);
+  showTiers(
+    leader?.tiers ?? [],
+    servers.flatMap(({ ring }) => ring?.tierWork ?? []),
+  );
   showHealth(report.health);
   update(
     byId('findings'),

@@ -5,5 +5,7 @@ import { blockIdFromWire, type ReplyBody } from '../wire.ts';
 /** Deletes copies that garbage collection has marked. Copies that were put since then stay. */
 export async function deleteBlocks(context: BlockContext, request: DeleteBlocks): Promise<ReplyBody> {
   const { blockIds, before } = request;
-  return { $case: 'delete', value: await context.local.collect(blockIds.map(blockIdFromWire), before) };
+  const ids = blockIds.map(blockIdFromWire);
+  context.tiers?.forget(ids);
+  return { $case: 'delete', value: await context.local.collect(ids, before) };
 }

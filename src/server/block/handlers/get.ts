@@ -7,8 +7,33 @@ import type { BlockContext } from '../context.ts';
 import { BlockRequestError, blockIdFromWire, type ReplyBody } from '../wire.ts';
 
 /** The reader checks the hashes. A check here too would cost a second pass over every byte. */
-export async function get(context: BlockContext, request: GetBlock): Promise<ReplyBody> {
+export async function get(
+  context: BlockContext,
+  request: GetBlock,
+  progress?: () => void,
+): Promise<ReplyBody> {
+  const { tiers } = context;
   const id = blockIdFromWire(request.blockId);
+  // Other nodes ask for copies only.
+  if (tiers?.mayHaveForms !== true || request.withUploadedAt === true) {
+    return await getCopy(context, id, request);
+  }
+  // All other nodes send their readers here, so a bad copy would hide the form.
+  if (request.forwarded === true) await context.gets.run(() => context.local.verify(id));
+  try {
+    return await getCopy(context, id, request);
+  } catch (error) {
+    const value = lacksCopy(error) ? await tiers.get(id, request, progress) : undefined;
+    // A drain may have brought a copy since.
+    return value === undefined ? await getCopy(context, id, request) : { $case: 'get', value };
+  }
+}
+
+const lacksCopy = (error: unknown): boolean =>
+  (error instanceof BlockRequestError && error.code === BlockErrorCode.NOT_FOUND) ||
+  (error instanceof BlockStoreError && error.code === 'corrupt');
+
+async function getCopy(context: BlockContext, id: BlockId, request: GetBlock): Promise<ReplyBody> {
   // No healing here: it asks other nodes with this same request, and nodes without a good copy
   // would ask each other without end. The scrubber tries again.
   if (context.local.isBad(id)) throw new BlockStoreError('corrupt', `block ${id} is damaged`);

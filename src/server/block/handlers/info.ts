@@ -1,6 +1,6 @@
 import { BLOCK_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import type { NodeInfo, NodeInfoRequest } from '../../../gen/ringfs/v1/block.ts';
-import { BlockNodeMode } from '../../../gen/ringfs/v1/namespace.ts';
+import { BlockNodeMode, type DrainProgress } from '../../../gen/ringfs/v1/namespace.ts';
 import type { BlockContext } from '../context.ts';
 import { memberToWire, type ReplyBody } from '../wire.ts';
 
@@ -38,11 +38,20 @@ export async function nodeInfo(context: BlockContext, request: NodeInfoRequest):
     liveBytes: stats.liveBytes,
     domain,
     mode: registry.own?.mode ?? BlockNodeMode.UNSPECIFIED,
-    drain: await repair.drainProgress(),
+    drain: await drainProgress(context),
+    tiers: context.tiers?.status(),
     // A node without blocks has no copies to make.
     repair: { ...repair.progress(), ...excess.progress(), ...(stats.blocks === 0 && { unsettled: false }) },
     domains: registry.domains,
     replicas,
     readOnly: stats.availableBytes < BLOCK_SIZE_BYTES_MAX,
   };
+}
+
+/** Undefined unless this node drains. Its fragments count as blocks. */
+export async function drainProgress({ repair, tiers }: BlockContext): Promise<DrainProgress | undefined> {
+  const copies = await repair.drainProgress();
+  const { fragments = 0, bytes = 0 } = tiers?.held ?? {};
+  if (copies === undefined || fragments === 0) return copies;
+  return { blocksLeft: copies.blocksLeft + fragments, bytesLeft: copies.bytesLeft + bytes, done: false };
 }

@@ -20,6 +20,8 @@ export async function put(
     if (!context.ring.joined) {
       throw new BlockRequestError(BlockErrorCode.UNAVAILABLE, 'this node has not joined the ring');
     }
+    const through = request.asCopies === true ? undefined : context.tiers?.put(block, progress);
+    if (through !== undefined) return { $case: 'put', value: { durableCopies: 1, ...(await through) } };
     const upload = { block, uploadedAt, progress, onAllDurable: () => context.free?.(request.data) };
     return { $case: 'put', value: await context.replication.put(upload) };
   }

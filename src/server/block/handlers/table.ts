@@ -11,6 +11,7 @@ import { list } from './list.ts';
 import { locate } from './locate.ts';
 import { put } from './put.ts';
 import { ring } from './ring.ts';
+import { fragments, tier } from './tiers.ts';
 import { verify } from './verify.ts';
 
 /** Expected errors are those of `expectedErrorReply`. A slow handler calls `progress` often. */
@@ -36,6 +37,8 @@ const HANDLERS: {
   findOwners,
   ring,
   info,
+  fragments,
+  tier,
 };
 
 export function handle(

@@ -21,10 +21,13 @@ export async function blockNodeReport(
   ctx.lead.check();
   await ctx.clients.refresh();
   const nodes = await ctx.lead.registry.states();
+  // After the nodes: a node that hears of its drain then knows all fragments that it will ever get.
+  const tiers = await ctx.lead.forms.state();
   ctx.lead.check();
   const { list } = ctx.clients.table;
   return {
     nodes,
+    tiers,
     cluster: stamp,
     clusterId: cluster?.clusterId ?? '',
     replicas: cluster?.replicas ?? 0,

@@ -90,7 +90,9 @@ function asGap(error: unknown): never {
   throw new FsError('ENODATA', 'this version of the file was not kept; see: ringfs history');
 }
 
-/** `nextFiles` are those that `read` asks for in advance. `leased` lets the client keep the answer. */
+/**
+ * `nextFiles` are those that `read` asks for in advance. `leased` lets the client keep the answer.
+ */
 async function answer(
   ctx: SessionContext,
   view: View,

@@ -1,12 +1,19 @@
 import { addSaturating } from '../../../base/saturate.ts';
+import { levelOf } from '../../../core/namespace/level.ts';
 import { readCounters } from '../../../core/namespace/read.ts';
+import { readTiers } from '../../../core/namespace/tiers/read.ts';
+import { activeTier } from '../../../core/tiers/tier.ts';
 import type { StatFsReply, StatFsRequest } from '../../../gen/ringfs/v1/meta.ts';
+import type { TiersRow } from '../../../gen/ringfs/v1/tiers.ts';
 import type { LeaderContext } from '../context.ts';
+import type { Capacity } from '../leader/capacity.ts';
 import { withinQuotas } from '../usage/tightest.ts';
 
 /** Room of the metadata that the rows of one empty file take, and those of one block of 1 MiB. */
 const ROOM_BYTES_PER_INODE = 1024;
 const CONTENT_BYTES_PER_ROOM_BYTE = 1024;
+/** A bucket does not tell its size. */
+const BUCKET_BYTES = 2 ** 50;
 
 /**
  * Inodes and bytes of the whole tree, and what still fits on the block nodes and in the metadata.
@@ -15,11 +22,13 @@ export async function statFs(ctx: LeaderContext, { place }: StatFsRequest): Prom
   const { replica, lead } = ctx;
   await replica.readBarrier();
   const cluster = await ctx.cluster();
-  const [counters, blocks] = await Promise.all([
+  const [counters, ring, tiers] = await Promise.all([
     readCounters(replica.state),
-    lead.registry.capacity(cluster?.replicas ?? 1),
+    lead.registry.capacity(cluster?.replicas ?? 1, levelOf(cluster)),
+    readTiers(replica.state),
   ]);
   lead.check();
+  const blocks = withBuckets(ring, tiers);
   const { roomBytes } = lead.space;
   const availableBytes = Math.min(blocks.availableBytes, roomBytes * CONTENT_BYTES_PER_ROOM_BYTE);
   const whole = {
@@ -31,4 +40,11 @@ export async function statFs(ctx: LeaderContext, { place }: StatFsRequest): Prom
     inodesFree: Number.isFinite(roomBytes) ? Math.floor(roomBytes / ROOM_BYTES_PER_INODE) : undefined,
   };
   return place === undefined ? whole : await withinQuotas(ctx, place, whole);
+}
+
+function withBuckets(ring: Capacity, row: TiersRow): Capacity {
+  const sizes = row.tiers.map(({ bucket, use }) => (bucket && use?.storedBytes) ?? 0);
+  const usedBytes = sizes.reduce(addSaturating, ring.usedBytes);
+  if (activeTier(row)?.writeThrough !== true) return { ...ring, usedBytes };
+  return { usedBytes, availableBytes: BUCKET_BYTES, possibleBytes: BUCKET_BYTES };
 }

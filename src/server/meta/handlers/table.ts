@@ -30,6 +30,7 @@ import { readPoint } from './read-point.ts';
 import { readVersions } from './read-versions.ts';
 import { reconcileBlocks } from './reconcile-blocks.ts';
 import { statFs } from './stat-fs.ts';
+import { forms, tiers } from './tiers.ts';
 import { topology } from './topology.ts';
 import { wantDelegation } from './want-delegation.ts';
 
@@ -65,6 +66,8 @@ const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: 
   blockNodeReport: { needs: 'leader', run: blockNodeReport },
   reconcileBlocks: { needs: 'leader', run: reconcileBlocks },
   knownBlocks: { needs: 'leader', run: knownBlocks },
+  forms: { needs: 'leader', run: forms },
+  tiers: { needs: 'leader', run: tiers },
   readPoint: { needs: 'leader', run: readPoint },
   lookup: { needs: 'session', run: lookup },
   getAttr: { needs: 'session', run: getAttr },

@@ -1,4 +1,5 @@
 import { listBlockNodes } from '../../../core/namespace/read.ts';
+import { readTiers } from '../../../core/namespace/tiers/read.ts';
 import type { Topology } from '../../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../../gen/ringfs/v1/namespace.ts';
 import type { ServerContext } from '../context.ts';
@@ -28,5 +29,6 @@ export async function topology(ctx: ServerContext): Promise<Topology> {
     appliedIndex: ctx.replica.appliedIndex(),
     rights: ctx.rights,
     contentKey: cluster?.contentKey,
+    hasTiers: (await readTiers(ctx.replica.state)).tiers.length > 0 ? true : undefined,
   };
 }

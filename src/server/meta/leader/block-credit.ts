@@ -1,4 +1,4 @@
-import { takesBlocks } from '../../../core/namespace/block-nodes.ts';
+import { availableBytes, takesBlocks } from '../../../core/namespace/block-nodes.ts';
 import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import {
@@ -7,7 +7,6 @@ import {
   BLOCK_CREDIT_MARGIN_BYTES,
   BLOCK_NODE_ALIVE_MS,
 } from '../limits.ts';
-import { availableBytes } from './capacity.ts';
 
 /**
  * The bytes of blocks that a mount may have answered and not stored yet. Mounts have this credit

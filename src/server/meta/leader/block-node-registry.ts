@@ -1,6 +1,6 @@
 import { FsError } from '../../../base/errno.ts';
 import { BLOCK_NODES_MAX, VIRTUAL_NODES_MAX, VIRTUAL_NODES_OF_ALL_MAX } from '../../../base/limits.ts';
-import { decidedRow, reportedRow, takesBlocks } from '../../../core/namespace/block-nodes.ts';
+import { availableBytes, decidedRow, reportedRow, takesBlocks } from '../../../core/namespace/block-nodes.ts';
 import type { RegistryRow } from '../../../core/namespace/read.ts';
 import type { BlockNodeDisk, BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
 import { type BlockNodeInfo, BlockNodeMode, type DrainProgress } from '../../../gen/ringfs/v1/namespace.ts';
@@ -9,7 +9,7 @@ import { BLOCK_NODE_ALIVE_MS, BLOCK_NODE_USED_CHANGE_BYTES } from '../limits.ts'
 import { proposeCommand } from '../propose.ts';
 import type { Replica } from '../replica.ts';
 import { BlockCredit } from './block-credit.ts';
-import { availableBytes, type Capacity, CapacityMeter } from './capacity.ts';
+import { type Capacity, CapacityMeter } from './capacity.ts';
 
 export interface BlockNodeRegistryComponents {
   readonly replica: Replica;
@@ -122,7 +122,7 @@ export class BlockNodeRegistry {
   }
 
   /** What fits on the block nodes, if each block is stored `replicas` times. */
-  async capacity(replicas: number): Promise<Capacity> {
+  async capacity(replicas: number, level?: number): Promise<Capacity> {
     // A new leader uses the rows until all nodes have had time to report.
     const fresh = this.#c.timers.nowMs() - this.#sinceMs <= BLOCK_NODE_ALIVE_MS;
     const nodes = (await this.states()).filter(takesBlocks).flatMap(({ info, alive }) => {
@@ -130,7 +130,7 @@ export class BlockNodeRegistry {
       const report = this.#reports.get(info.id);
       return [{ info, alive: alive || (fresh && report === undefined), disk: report?.disk }];
     });
-    return this.#meter.measure(nodes, replicas);
+    return this.#meter.measure(nodes, replicas, level);
   }
 
   #load(): Promise<Map<string, RegistryRow>> {

@@ -101,7 +101,7 @@ export class GarbageCollector {
     this.#history = options.retention?.history ?? new IndexHistory();
   }
 
-  get #graceMs(): number {
+  get graceMs(): number {
     return this.#options.retention?.chosenMs ?? this.#options.graceMs;
   }
 
@@ -115,7 +115,7 @@ export class GarbageCollector {
     const chosen = this.#options.retention?.chosenMs !== undefined;
     const shortened = !chosen && nearlyFull.length > 0;
     return {
-      graceMs: shortened ? Math.min(this.#graceMs, GC_GRACE_FULL_MS) : this.#graceMs,
+      graceMs: shortened ? Math.min(this.graceMs, GC_GRACE_FULL_MS) : this.graceMs,
       chosen,
       nearlyFull,
     };
@@ -143,7 +143,7 @@ export class GarbageCollector {
   async deleteNow(): Promise<void> {
     const { replica, timers } = this.#c;
     const index = replica.appliedIndex();
-    await timers.sleep(Math.min(this.#graceMs, GC_GRACE_FULL_MS), this.#abort.signal);
+    await timers.sleep(Math.min(this.graceMs, GC_GRACE_FULL_MS), this.#abort.signal);
     this.#releasedIndex = Math.max(this.#releasedIndex, index);
     // Repair may have brought a copy back.
     for (const batch of this.#batches.values()) batch.deletedBy.clear();
@@ -162,7 +162,7 @@ export class GarbageCollector {
    */
   async reconcile(copies: readonly BlockCopy[], upTo?: number): Promise<number> {
     const { replica, timers } = this.#c;
-    const age = Math.min(this.#graceMs, GC_PACE_MS_MAX) * GC_UNREFERENCED_GRACES;
+    const age = Math.min(this.graceMs, GC_PACE_MS_MAX) * GC_UNREFERENCED_GRACES;
     const old = upTo ?? this.#history.before(timers.nowMs() - age);
     if (old === undefined) return 0;
     await replica.readBarrier();
@@ -345,7 +345,7 @@ export class GarbageCollector {
     for (const batch of [...this.#batches.values()]) {
       this.#abort.signal.throwIfAborted();
       const age = timers.nowMs() - batch.sinceMs;
-      if (age < Math.min(this.#graceMs, GC_SETTLE_MS) || alive.length === 0) continue;
+      if (age < Math.min(this.graceMs, GC_SETTLE_MS) || alive.length === 0) continue;
       const all = alive.every(({ info }) => info === undefined || batch.deletedBy.has(info.id));
       if (!all && age < GC_DELETE_WAIT_MS) continue;
       const { markedAt } = batch;

@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
+import { GC_GRACE_MS_DEFAULT, READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { isCreated, renamedDirectories } from '../../../core/namespace/change-set.ts';
 import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import { levelOf } from '../../../core/namespace/level.ts';
@@ -21,6 +21,7 @@ import type { Logger } from '../../../ports/logger.ts';
 import { DELEGATION_CHECK_MS } from '../limits.ts';
 import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
 import { Past } from '../snapshots/past.ts';
+import { FormService } from '../tiers/form-service.ts';
 import { Quotas } from '../usage/quotas.ts';
 import { UsageCounter } from '../usage/usage-counter.ts';
 import { BlockNodeGate } from './block-node-gate.ts';
@@ -83,6 +84,7 @@ export class LeaderState {
   readonly nodeGate: BlockNodeGate;
   readonly space: SpaceAdmission;
   readonly garbage: GarbageCollector | undefined;
+  readonly forms: FormService;
   readonly past: Past;
   readonly usage: UsageCounter;
   readonly quotas: Quotas;
@@ -192,10 +194,16 @@ export class LeaderState {
       listBlockNodes: () => listBlockNodes(state),
     });
     this.nodeGate = new BlockNodeGate({ replica, timers, logger, nodes: () => this.registry.states() });
-    this.past = new Past({ ...components, lead: this, nodes: () => servingNodes(this.registry) });
+    this.past = new Past({
+      ...components,
+      lead: this,
+      nodes: () => servingNodes(this.registry),
+    });
     this.usage = new UsageCounter({ ...components, signal: this.signal });
     this.quotas = new Quotas({ ...components, lead: this });
     this.garbage = components.garbage && this.#garbageCollector(components.garbage);
+    const graceMs = (): number => this.garbage?.graceMs ?? GC_GRACE_MS_DEFAULT;
+    this.forms = new FormService({ ...components, brake: this.garbage?.brake, graceMs });
   }
 
   #fileGrants(): FileGrants {

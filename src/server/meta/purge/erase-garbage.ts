@@ -3,12 +3,14 @@ import { blockKey } from '../../../core/namespace/keys.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
 import { listOrphans } from '../../../core/namespace/read.ts';
 import { BLOCK } from '../../../core/namespace/rows.ts';
+import { readTiers } from '../../../core/namespace/tiers/read.ts';
 import type { ErasedGarbage } from '../../../gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
 import type { BlockCopy } from '../../../gen/ringfs/v1/namespace.ts';
 import { checkLevel } from '../check-level.ts';
 import type { GarbageCollector } from '../leader/garbage-collector.ts';
 import type { RepackerComponents } from '../leader/repacker.ts';
+import { proposeCommand } from '../propose.ts';
 import type { Sweeper } from '../snapshots/sweeper.ts';
 import { ERASE_ROUNDS_MAX } from './limits.ts';
 import { untilReaped } from './orphans.ts';
@@ -26,6 +28,8 @@ export interface EraseComponents extends RepackerComponents {
 
 /** More orphans than this are not waited for. */
 const ORPHANS_MAX = 500_000;
+const FORMS_SILENCE_MS = 30_000;
+const FORMS_POLL_MS = 200;
 
 /**
  * Deletes all that no file and no kept version refers to, and checks that no node has it any more.
@@ -52,7 +56,24 @@ export async function eraseGarbage(c: EraseComponents): Promise<ErasedGarbage> {
       if (strays !== 0) nodesLeft.push(info.id);
       mayHelp ||= (strays ?? 0) > 0;
     }
-    if (!mayHelp || round === ERASE_ROUNDS_MAX) return { index, openFiles, packsLeft, nodesLeft };
+    if (mayHelp && round < ERASE_ROUNDS_MAX) continue;
+    return { index, openFiles, packsLeft, nodesLeft, tiersLeft: await untilFormsAreDeleted(c) };
+  }
+}
+
+/**
+ * Returns the tiers whose dead forms do not become fewer. The sweeps of the nodes find the rest.
+ */
+async function untilFormsAreDeleted({ replica, timers, signal }: EraseComponents): Promise<string[]> {
+  if ((await readTiers(replica.state)).tiers.length === 0) return [];
+  const value = { sec: timers.wallTime().sec, floor: Number.MAX_SAFE_INTEGER };
+  await proposeCommand(replica, { $case: 'tickTiers', value });
+  for (let [fewest, sinceMs] = [Number.POSITIVE_INFINITY, 0]; ; ) {
+    const left = (await readTiers(replica.state)).tiers.filter(({ use }) => use?.deadForms !== 0);
+    const forms = left.reduce((sum, { use }) => sum + (use?.deadForms ?? 0), 0);
+    if (forms < fewest) [fewest, sinceMs] = [forms, timers.nowMs()];
+    if (forms === 0 || timers.nowMs() - sinceMs > FORMS_SILENCE_MS) return left.map(({ name }) => name);
+    await timers.sleep(FORMS_POLL_MS, signal);
   }
 }
 

@@ -1,3 +1,4 @@
+import { availableBytes } from '../../../core/namespace/block-nodes.ts';
 import { horizonOf, NEVER } from '../../../core/namespace/history/horizons.ts';
 import { listMoments } from '../../../core/namespace/history/moments.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
@@ -5,7 +6,6 @@ import { type Shortage, shortageOf } from '../../../core/space/history.ts';
 import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
 import type { HistoryRow } from '../../../gen/ringfs/v1/rows.ts';
 import type { Pruner } from '../journal/pruner.ts';
-import { availableBytes } from '../leader/capacity.ts';
 import {
   EXPIRY_CHECK_MS,
   EXPIRY_SLACK_MS_MAX,

@@ -31,6 +31,10 @@ function filled(codec: RowCodec<object>, value: number): object {
     'everySeconds',
     'keep',
     'keepSeconds',
+    'tier',
+    'size',
+    'dataFragments',
+    'lastId',
   ]);
   const signed = /Sec$|Nsec$/;
   return Object.fromEntries(

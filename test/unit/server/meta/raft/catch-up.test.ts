@@ -18,8 +18,9 @@ const LARGE_DISK = { totalBytes: 2 ** 36, otherBytes: 0 };
 async function withAbsentFollower(disk?: typeof LARGE_DISK) {
   const storages = new Map<string, MemoryMetaStorage>();
   const storage = async (id: ServerId) => {
-    if (!storages.has(id))
+    if (!storages.has(id)) {
       storages.set(id, Object.assign(new MemoryMetaStorage(), { disk: disk && { ...disk } }));
+    }
     return storages.get(id)!;
   };
   const cluster = new ReplicaCluster({ storage, logLimits: SHORT_LOG });

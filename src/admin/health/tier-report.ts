@@ -1,0 +1,119 @@
+import { marginOf } from '../../core/tiers/members.ts';
+import { bucketUrl } from '../../core/tiers/names.ts';
+import type { TierStatus } from '../../gen/ringfs/v1/admin.ts';
+import { TierMode, type TierWork } from '../../gen/ringfs/v1/tiers.ts';
+import { formatDuration } from '../../text/duration.ts';
+import { formatBytes, numbered } from '../../text/output.ts';
+import { type Finding, failure, warning } from './finding.ts';
+
+/** A tier, as `ringfs status`, `ringfs tier list` and the page show it. */
+export interface TierReport {
+  readonly name: string;
+  /** `s3://bucket/prefix`, or a code such as `8+3`. */
+  readonly place: string;
+  readonly endpoint: string | null;
+  readonly state: 'active' | 'draining' | 'drained' | 'abandoned';
+  readonly afterSeconds: number;
+  readonly writeThrough: boolean;
+  readonly blocks: number;
+  readonly contentBytes: number;
+  readonly storedBytes: number;
+  /** Deleted blocks that are still in the tier. */
+  readonly deletingBlocks: number;
+  /** At least so many more nodes may fail. Null for a bucket. */
+  readonly margin: number | null;
+  /** Nodes that have fragments, and are down or were removed. */
+  readonly absentNodes: readonly string[];
+  /** Why the code takes no blocks now. */
+  readonly refusal: string | null;
+}
+
+type Work = Pick<TierWork, 'converted' | 'rebuilt' | 'drained' | 'waiting' | 'thin' | 'lost'>;
+
+export function tierReports(statuses: readonly TierStatus[]): TierReport[] {
+  return statuses.flatMap(({ tier, absent, refusal }) => {
+    if (tier === undefined) return [];
+    const { name, bucket, code, mode, afterSeconds, writeThrough } = tier;
+    const { forms = 0, contentBytes = 0, storedBytes = 0, deadForms = 0 } = tier.use ?? {};
+    const leaving =
+      forms + deadForms === 0 ? 'drained' : mode === TierMode.DRAINING ? 'draining' : 'abandoned';
+    return {
+      name,
+      place: bucket === undefined ? `${code?.data}+${code?.parity}` : bucketUrl(bucket),
+      endpoint: bucket?.endpoint || null,
+      state: mode === TierMode.UNSPECIFIED ? 'active' : leaving,
+      afterSeconds,
+      writeThrough,
+      blocks: forms,
+      contentBytes,
+      storedBytes,
+      deletingBlocks: deadForms,
+      margin: marginOf(tier, absent) ?? null,
+      absentNodes: absent,
+      refusal: refusal || null,
+    };
+  });
+}
+
+export function takesText({ state, writeThrough, afterSeconds }: TierReport): string {
+  if (state !== 'active') return state;
+  if (writeThrough) return 'written through';
+  return afterSeconds === 0
+    ? 'takes blocks at once'
+    : `takes blocks after ${formatDuration(afterSeconds * 1000)}`;
+}
+
+function sumOf(works: readonly Work[], name: keyof Work): number {
+  return works.reduce((sum, work) => sum + work[name], 0);
+}
+
+/** One line for each tier, and one for the work of the nodes since their starts. */
+export function tierLines(tiers: readonly TierReport[], works: readonly Work[]): string[] {
+  const lines = tiers.map((tier) => {
+    const { name, place, blocks, contentBytes, storedBytes, margin } = tier;
+    const mayFail = margin === null ? '' : `; nodes that may fail: ${Math.max(0, margin)}`;
+    const amount = `${numbered(blocks, 'block')} (${formatBytes(contentBytes)}) in ${formatBytes(storedBytes)}`;
+    return `tier ${name} (${place}), ${takesText(tier)}: ${amount}${mayFail}`;
+  });
+  if (lines.length === 0) return [];
+  const [converted, rebuilt, drained] = (['converted', 'rebuilt', 'drained'] as const).map((name) =>
+    sumOf(works, name),
+  );
+  return [
+    ...lines,
+    `since their starts, the nodes have converted ${numbered(converted!, 'block')}, drained ${drained}, and rebuilt ${numbered(rebuilt!, 'fragment')}`,
+  ];
+}
+
+export function tierRisks(tiers: readonly TierReport[], works: readonly Work[]): Finding[] {
+  const risks = tiers.flatMap(({ name, margin, absentNodes, refusal }) => {
+    const found =
+      refusal === null
+        ? []
+        : [warning(`the tier ${name} takes no blocks: ${refusal}`, 'start or add block nodes')];
+    if (margin === null || absentNodes.length === 0) return found;
+    const what = `the fragments of ${name} on ${absentNodes.join(', ')} are out of reach`;
+    const advice = 'start these nodes, or wait for the rebuild, which needs spare nodes';
+    return [
+      ...found,
+      margin < 0
+        ? failure(`${what}, so some blocks may be unreadable`, advice)
+        : warning(`${what}; further nodes that may fail: ${margin}`, advice),
+    ];
+  });
+  const [thin, lost] = [sumOf(works, 'thin'), sumOf(works, 'lost')];
+  if (thin > 0) {
+    risks.push(
+      warning(
+        `${numbered(thin, 'block lacks', 'blocks lack')} a fragment`,
+        'start the nodes that are down, or add one',
+      ),
+    );
+  }
+  if (lost > 0) {
+    risks.push(
+      failure(`${numbered(lost, 'block')} cannot be read in a tier`, 'find the files with: ringfs fsck'),
+    );
+  }
+  return risks;
+}

@@ -1,0 +1,79 @@
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { DAY } from '../../base/duration.ts';
+import type { Code } from '../../gen/ringfs/v1/tiers.ts';
+import { parseEndpoint } from '../../text/bucket-url.ts';
+import { duration } from '../../text/duration.ts';
+import { parseServerId } from '../../text/values.ts';
+import { askingLeader, commands, lazily } from './common.ts';
+
+const TIER_HELP = `
+A tier replaces the copies of old blocks: by one object in a bucket, or by fragments of an erasure
+code. Mounts notice nothing. Each block node needs the key of a bucket, in AWS_ACCESS_KEY_ID and
+AWS_SECRET_ACCESS_KEY or in ~/.aws/credentials. No other process needs it.
+Examples:
+  ringfs tier add cold s3://bucket/prefix --after 7d
+  ringfs tier add home s3://bucket/prefix --endpoint https://minio.example:9000 --write-through
+  ringfs tier add cold --code 8+3 --after 24h
+  ringfs tier drain cold && ringfs tier remove cold`;
+
+const parseAge = duration(0, 3_650 * DAY);
+
+function parseCode(text: string): Code {
+  const [, data, parity] = /^(\d{1,3})\+(\d{1,3})$/.exec(text) ?? [];
+  if (parity === undefined) throw new InvalidArgumentError('Write data+parity, such as 8+3.');
+  return { data: Number(data), parity: Number(parity) };
+}
+
+/** The options that say where a bucket is. */
+export const ofBucket = (command: Command): Command =>
+  command
+    .option('--endpoint <url>', 'of an S3-compatible store (default: Amazon S3)', parseEndpoint)
+    .option('--region <name>', 'of the bucket (default: us-east-1)')
+    .option('--profile <name>', 'take the key from this profile of ~/.aws/credentials');
+
+export function addTier(root: Command): void {
+  const tier = root
+    .command('tier')
+    .description('a bucket or an erasure code for old blocks: add, list, set, drain, resume, remove')
+    .addHelpText('after', TIER_HELP);
+  const add = (name: string, timeoutHelp = 'give up when no server answers for this time'): Command =>
+    askingLeader(tier.command(name), timeoutHelp);
+  const named = (command: Command): Command => command.argument('<name>', 'tier', parseServerId);
+  ofBucket(named(add('add')).argument('[bucket]', 's3://BUCKET/PREFIX; the prefix must be empty'))
+    .description('add a tier; each block node tries a bucket first')
+    .addOption(
+      new Option(
+        '--code <k+m>',
+        'in place of a bucket: k fragments of data and m of parity; any m nodes may fail',
+      )
+        .argParser(parseCode)
+        .conflicts(['endpoint', 'region', 'profile', 'writeThrough']),
+    )
+    .option('--after <time>', 'age at which a block goes there, such as 7d; or 0', parseAge)
+    .addOption(
+      new Option(
+        '--write-through',
+        'write each block to the bucket at once; the ring is only a cache',
+      ).conflicts('after'),
+    )
+    .action(lazily(commands.tier, (module) => module.runAdd));
+  add('list')
+    .description('show the tiers, and what they hold')
+    .action(lazily(commands.tier, (module) => module.runList));
+  named(add('set'))
+    .description('change the age at which blocks go to a tier')
+    .requiredOption('--after <time>', 'such as 7d; or 0', parseAge)
+    .action(lazily(commands.tier, (module) => module.runSet));
+  named(add('drain', 'give up when no block has moved for this time; the nodes go on'))
+    .description('take all blocks out of a tier: into a tier that is added meanwhile, or else the ring')
+    .option('--no-wait', 'return at once')
+    .option('--force', 'even if the ring has no room for them')
+    .action(lazily(commands.tier, (module) => module.runDrain));
+  named(add('resume'))
+    .description('end a drain; the tier takes blocks again')
+    .action(lazily(commands.tier, (module) => module.runResume));
+  named(add('remove'))
+    .description('remove a drained tier')
+    .option('--lose-data', 'give up what a draining tier still has, because it is gone for good')
+    .action(lazily(commands.tier, (module) => module.runRemove));
+}

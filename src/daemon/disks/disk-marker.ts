@@ -1,0 +1,111 @@
+import { open, readdir, readFile, rename, stat, statfs, writeFile } from 'node:fs/promises';
+import path from 'node:path';
+import { z } from 'zod';
+import { toHex } from '../../base/bytes.ts';
+import { GIB, VIRTUAL_NODES_MAX } from '../../base/limits.ts';
+import { syncDirectory } from '../../io/os/sync-directory.ts';
+import { systemRandom } from '../../io/os/system-random.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { refuseVersion } from '../../text/versions.ts';
+
+/**
+ * A file says that a directory is a disk of RingFS. The empty mount point of a missing disk has
+ * none.
+ */
+
+const MARKER = 'ringfs-disk.json';
+const PROBE = '.probe';
+const FORMAT = 1;
+/**
+ * A disk gets blocks in proportion to its virtual nodes. With fewer, its share would be a matter of
+ * luck.
+ */
+const BYTES_PER_VIRTUAL_NODE = 128 * GIB;
+const VIRTUAL_NODES_MIN = 16;
+
+const schema = z.object({
+  format: z.literal(FORMAT),
+  name: z.string().regex(/^[0-9a-f]{6}$/),
+  virtualNodes: z.int().min(1).max(VIRTUAL_NODES_MAX),
+});
+
+export type DiskMarker = z.infer<typeof schema>;
+
+/** The data directory of the block node of a disk. */
+export const dataOnDisk = (disk: string): string => path.join(disk, 'node');
+
+/** Throws CliError. */
+export async function readMarker(disk: string): Promise<DiskMarker> {
+  const file = path.join(disk, MARKER);
+  try {
+    const raw: unknown = JSON.parse(await readFile(file, 'utf8'));
+    refuseVersion(file, raw, { oldest: FORMAT, newest: FORMAT });
+    return schema.parse(raw);
+  } catch (error) {
+    if (error instanceof CliError) throw error;
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (code === undefined) throw new CliError(`${file} is damaged`, 'replace the disk, and remove its node');
+    if (code !== 'ENOENT') {
+      throw new CliError(`the disk ${disk} cannot be read: ${message}`, 'check the disk');
+    }
+    throw new CliError(
+      `${disk} has no ${MARKER}`,
+      `mount the disk; if it is a new one, run: ringfs disk add ${disk}`,
+    );
+  }
+}
+
+/** Reads the marker, and makes a write durable. A full disk works. Throws CliError. */
+export async function tryDisk(disk: string): Promise<DiskMarker> {
+  const marker = await readMarker(disk);
+  try {
+    const file = await open(path.join(disk, PROBE), 'w', 0o600);
+    await file
+      .writeFile(systemRandom.bytes(16))
+      .then(() => file.datasync())
+      .finally(() => file.close());
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (code !== 'ENOSPC' && code !== 'EDQUOT') {
+      throw new CliError(`the disk ${disk} fails: ${message}`, 'check the disk');
+    }
+  }
+  return marker;
+}
+
+export interface NewDisk {
+  readonly virtualNodes?: number | undefined;
+  /** Even on the root file system. */
+  readonly force?: boolean | undefined;
+}
+
+/**
+ * Marks an empty directory. Marking it again changes nothing. Throws CliError, and errors of the
+ * disk.
+ */
+export async function markDisk(disk: string, { virtualNodes, force }: NewDisk): Promise<DiskMarker> {
+  const names = await readdir(disk);
+  if (names.includes(MARKER)) return await readMarker(disk);
+  if (force !== true && (await stat(disk)).dev === (await stat('/')).dev) {
+    throw new CliError(`${disk} is on the root file system`, 'mount the disk first; or use --force');
+  }
+  const other = names.find((name) => name !== 'lost+found' && name !== `${MARKER}.tmp`);
+  if (other !== undefined) {
+    throw new CliError(`${disk} is not empty: it has ${other}`, 'name an empty directory on that disk');
+  }
+  const { blocks, bsize } = await statfs(disk);
+  const bySize = Math.min(
+    Math.max(Math.round((blocks * bsize) / BYTES_PER_VIRTUAL_NODE), VIRTUAL_NODES_MIN),
+    VIRTUAL_NODES_MAX,
+  );
+  const marker = {
+    format: FORMAT,
+    name: toHex(systemRandom.bytes(3)),
+    virtualNodes: virtualNodes ?? bySize,
+  } as const;
+  const file = path.join(disk, MARKER);
+  await writeFile(`${file}.tmp`, `${JSON.stringify(marker, null, 2)}\n`, { flush: true });
+  await rename(`${file}.tmp`, file);
+  await syncDirectory(disk);
+  return marker;
+}

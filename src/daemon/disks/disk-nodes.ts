@@ -1,0 +1,121 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { deferred } from '../../base/async.ts';
+import type { Logger } from '../../ports/logger.ts';
+import type { Health, MetricFamily } from '../../ports/metrics.ts';
+import { gauge } from '../../ports/metrics.ts';
+import { CliError } from '../../text/cli-error.ts';
+import type { ChildMessage } from '../local-cluster/ringfs-child.ts';
+import { tryDisk } from './disk-marker.ts';
+import { DISK_VARIABLE, type DiskTask } from './disk-node.ts';
+
+/** A node that ends soon after its start waits twice as long each time. */
+const RESTART_MS_MIN = 2_000;
+const RESTART_MS_MAX = 60_000;
+const STOP_MS = 30_000;
+
+/** Runs a block node for each disk of a server, as a process, whenever that disk works. */
+export class DiskNodes {
+  readonly #disks: readonly string[];
+  readonly #logger: Logger;
+  readonly #abort = new AbortController();
+  /** Why the node of a disk is not running. */
+  readonly #problems = new Map<string, string>();
+  readonly #children = new Map<string, { readonly child: ChildProcess; readonly ended: Promise<void> }>();
+
+  constructor(disks: readonly string[], logger: Logger) {
+    this.#disks = disks;
+    this.#logger = logger;
+  }
+
+  /**
+   * Resolves when each node serves or has failed once. Throws CliError if none serves, unless
+   * `mayBeNone`.
+   */
+  async start(clusterId: string | undefined, mayBeNone: boolean): Promise<void> {
+    await Promise.all(
+      this.#disks.map(
+        (disk, at) => new Promise<void>((tried) => void this.#keep({ disk, at, clusterId }, tried)),
+      ),
+    );
+    if (mayBeNone || this.#problems.size < this.#disks.length || this.#abort.signal.aborted) return;
+    await this.stop();
+    throw new CliError(`no disk can be used: ${this.problem}`);
+  }
+
+  get problem(): string | undefined {
+    return [...this.#problems.values()][0];
+  }
+
+  async health(): Promise<Health> {
+    const { problem } = this;
+    return problem === undefined ? { status: 'ok', detail: '' } : { status: 'degraded', detail: problem };
+  }
+
+  async metrics(): Promise<readonly MetricFamily[]> {
+    const samples = this.#disks.map((disk) => ({
+      labels: { disk },
+      value: Number(!this.#problems.has(disk)),
+    }));
+    return [gauge('ringfs_disk_up', '1 if the block node of this disk runs', samples)];
+  }
+
+  async stop(): Promise<void> {
+    this.#abort.abort();
+    await Promise.all(
+      [...this.#children.values()].map(async ({ child, ended }) => {
+        child.kill('SIGTERM');
+        // A process that waits for a dead disk may never end.
+        await Promise.race([ended, sleep(STOP_MS, undefined, { ref: false })]);
+        child.kill('SIGKILL');
+      }),
+    );
+  }
+
+  /** Never rejects. */
+  async #keep(task: DiskTask, tried: () => void): Promise<void> {
+    const { signal } = this.#abort;
+    for (let pauseMs = RESTART_MS_MIN; !signal.aborted; ) {
+      const startMs = performance.now();
+      const unusable = await tryDisk(task.disk).then(
+        () => undefined,
+        ({ message, hint }: CliError) => `${message}: ${hint}`,
+      );
+      if (signal.aborted) break;
+      const problem = unusable ?? `the node of ${task.disk} has ended: ${await this.#run(task, tried)}`;
+      if (signal.aborted) break;
+      if (problem !== this.#problems.get(task.disk)) this.#logger.error({ disk: task.disk }, problem);
+      this.#problems.set(task.disk, problem);
+      tried();
+      const isRepeated = unusable === undefined && performance.now() - startMs < RESTART_MS_MAX;
+      await sleep(isRepeated ? pauseMs : RESTART_MS_MIN, undefined, { signal }).catch(() => undefined);
+      pauseMs = isRepeated ? Math.min(2 * pauseMs, RESTART_MS_MAX) : RESTART_MS_MIN;
+    }
+    tried();
+  }
+
+  /** Resolves with the reason when the process has ended. */
+  async #run(task: DiskTask, onReady: () => void): Promise<string> {
+    const child = spawn(process.execPath, [...process.execArgv, ...process.argv.slice(1)], {
+      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+      env: { ...process.env, [DISK_VARIABLE]: JSON.stringify(task) },
+    });
+    const ended = deferred();
+    let reason: string | undefined;
+    this.#children.set(task.disk, { child, ended: ended.promise });
+    child.on('message', ({ ready, error }: ChildMessage) => {
+      reason = error;
+      if (ready === undefined) return;
+      this.#problems.delete(task.disk);
+      onReady();
+    });
+    child.on('error', ({ message }) => {
+      reason = message;
+      if (child.pid === undefined) ended.resolve();
+    });
+    child.once('close', () => ended.resolve());
+    await ended.promise;
+    this.#children.delete(task.disk);
+    return reason ?? child.signalCode ?? `status ${child.exitCode}`;
+  }
+}

@@ -1,0 +1,129 @@
+import { randomBytes } from 'node:crypto';
+import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import path from 'node:path';
+import { assert } from '../../base/assert.ts';
+import { type ByteRange, type ObjectStore, ObjectStoreError } from '../../ports/object-store.ts';
+import { syncDirectory } from '../os/sync-directory.ts';
+
+const DRAFT = '.draft-';
+/** A draft of this age is that of a process that has died. A listing deletes it. */
+const DRAFT_AGE_MS_MAX = 3_600_000;
+
+const isAbsence = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'ENOENT';
+
+/**
+ * Objects as files below a folder. It makes that folder, but none above it. So nothing is written
+ * where a disk is not mounted.
+ */
+export class FolderStore implements ObjectStore {
+  readonly #root: string;
+  /** Folders whose names are durable. */
+  readonly #made = new Set<string>();
+
+  constructor(root: string) {
+    this.#root = path.resolve(root);
+  }
+
+  async put(name: string, bytes: Uint8Array): Promise<void> {
+    const target = this.#fileOf(name);
+    const folder = path.dirname(target);
+    const draft = path.join(folder, `${DRAFT}${randomBytes(8).toString('hex')}`);
+    try {
+      await this.#make(folder);
+      const file = await open(draft, 'wx', 0o600);
+      try {
+        await file.writeFile(bytes);
+        await file.datasync();
+      } finally {
+        await file.close();
+      }
+      await rename(draft, target);
+      await syncDirectory(folder);
+    } catch (error) {
+      this.#made.clear();
+      await rm(draft, { force: true }).catch(() => undefined);
+      throw this.#failure(error);
+    }
+  }
+
+  async #make(folder: string): Promise<void> {
+    if (this.#made.has(folder)) return;
+    if (folder !== this.#root) await this.#make(path.dirname(folder));
+    await mkdir(folder, { mode: 0o700 }).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'EEXIST') throw error;
+    });
+    await syncDirectory(path.dirname(folder));
+    this.#made.add(folder);
+  }
+
+  async get(name: string, range?: ByteRange): Promise<Uint8Array | undefined> {
+    try {
+      const file = await open(this.#fileOf(name), 'r');
+      try {
+        if (range === undefined) return await file.readFile();
+        const { buffer, bytesRead } = await file.read(
+          Buffer.allocUnsafe(range.length),
+          0,
+          range.length,
+          range.offset,
+        );
+        return buffer.subarray(0, bytesRead);
+      } finally {
+        await file.close();
+      }
+    } catch (error) {
+      if (isAbsence(error)) return undefined;
+      throw this.#failure(error);
+    }
+  }
+
+  async delete(names: readonly string[]): Promise<void> {
+    for (const name of names) {
+      await rm(this.#fileOf(name), { force: true }).catch((error: unknown) => {
+        throw this.#failure(error);
+      });
+    }
+  }
+
+  list(prefix: string, after = ''): AsyncIterable<string> {
+    return this.#below(prefix.slice(0, prefix.lastIndexOf('/') + 1), prefix, after);
+  }
+
+  /** `folder` is empty or ends with a slash. */
+  async *#below(folder: string, prefix: string, after: string): AsyncIterableIterator<string> {
+    const entries = await readdir(path.join(this.#root, folder), { withFileTypes: true }).catch(
+      (error: unknown) => {
+        if (isAbsence(error)) return [];
+        throw this.#failure(error);
+      },
+    );
+    for (const name of entries
+      .map((entry) => `${folder}${entry.name}${entry.isDirectory() ? '/' : ''}`)
+      .sort()) {
+      if (name.startsWith(DRAFT, folder.length)) await this.#deleteIfOld(path.join(this.#root, name));
+      else if (!name.startsWith(prefix)) continue;
+      else if (!name.endsWith('/')) {
+        if (name > after) yield name;
+      } else if (name > after || after.startsWith(name)) yield* this.#below(name, prefix, after);
+    }
+  }
+
+  async #deleteIfOld(draft: string): Promise<void> {
+    const { mtimeMs = Date.now() } = await stat(draft).catch(() => ({ mtimeMs: undefined }));
+    if (Date.now() - mtimeMs > DRAFT_AGE_MS_MAX) await rm(draft, { force: true }).catch(() => undefined);
+  }
+
+  close(): void {
+    this.#made.clear();
+  }
+
+  #fileOf(name: string): string {
+    const file = path.join(this.#root, name);
+    assert(file.startsWith(path.join(this.#root, '/')), 'an object lies inside its folder');
+    return file;
+  }
+
+  #failure(cause: unknown): ObjectStoreError {
+    return new ObjectStoreError(`${this.#root}: ${(cause as Error).message}`, { cause });
+  }
+}

@@ -1,0 +1,30 @@
+export interface ByteRange {
+  readonly offset: number;
+  /** At least 1. */
+  readonly length: number;
+}
+
+/** The store did not do it, or did not answer. A put or a delete may still take effect later. */
+export class ObjectStoreError extends Error {
+  override readonly name = 'ObjectStoreError';
+}
+
+/**
+ * Named, immutable objects: a place in a bucket, or a folder. A name is a relative path. All
+ * methods throw ObjectStoreError, with a message for people.
+ */
+export interface ObjectStore {
+  /** Atomic, and durable when resolved. */
+  put(name: string, bytes: Uint8Array): Promise<void>;
+  /** Undefined only if the store says that it has no such object. A range is cut at its end. */
+  get(name: string, range?: ByteRange): Promise<Uint8Array | undefined>;
+  /** Idempotent. */
+  delete(names: readonly string[]): Promise<void>;
+  /**
+   * The names that begin with `prefix` and follow `after`, in order. It may miss recent changes.
+   */
+  list(prefix: string, after?: string): AsyncIterable<string>;
+  /** Settings of the store that would keep or delete objects by themselves, for people. */
+  warnings?(): Promise<string[]>;
+  close(): void;
+}

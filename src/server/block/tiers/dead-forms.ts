@@ -1,0 +1,39 @@
+import { toHex } from '../../../base/bytes.ts';
+import type { BlockId } from '../../../base/ids.ts';
+import { ROUND_INTERVAL_MS } from './limits.ts';
+import type { TierParts } from './parts.ts';
+import type { Round, TaskPlan } from './task.ts';
+
+/** Deletes the objects of the dead forms in the share of this node. No row will name them again. */
+export class DeadForms implements TaskPlan {
+  readonly name = 'deletion';
+  readonly #parts: TierParts;
+
+  constructor(parts: TierParts) {
+    this.#parts = parts;
+  }
+
+  occasion(): string | undefined {
+    return this.#parts.view.row.tiers.some(({ use }) => use?.deadForms !== 0) ? '' : undefined;
+  }
+
+  intervalMs(): number {
+    return ROUND_INTERVAL_MS;
+  }
+
+  async run(round: Round): Promise<void> {
+    const { view, rows, forms, counts } = this.#parts;
+    if (view.share === undefined) return;
+    for await (const page of rows.list(view.share, true)) {
+      const tiers = [...new Set(page.map(({ form }) => form!.tier))];
+      await round.each(tiers, async (tier) => {
+        const dead = page.filter(({ form }) => form!.tier === tier);
+        await forms
+          .storeOf(dead[0]!.form!)
+          ?.delete(dead.map(({ blockId, form }) => [toHex(blockId) as BlockId, form!]));
+        await rows.forget(dead);
+        counts.deleted += dead.length;
+      });
+    }
+  }
+}

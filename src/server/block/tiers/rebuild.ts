@@ -1,0 +1,152 @@
+import { fromHex, toHex } from '../../../base/bytes.ts';
+import type { BlockId } from '../../../base/ids.ts';
+import { formOf } from '../../../content/block-form.ts';
+import { takesBlocks } from '../../../core/namespace/block-nodes.ts';
+import { candidateOf, chooseMembers } from '../../../core/tiers/members.ts';
+import { codeOf, isSameForm } from '../../../core/tiers/tier.ts';
+import { type Form, FormState } from '../../../gen/ringfs/v1/tiers.ts';
+import { type Presence, stateOf } from './coded-forms.ts';
+import type { TierParts } from './parts.ts';
+import { Round, type TaskPlan } from './task.ts';
+
+export interface RebuildOptions {
+  /** Time for which the fragments of an absent node are expected back. */
+  readonly delayMs: number;
+  readonly intervalMs: number;
+}
+
+/**
+ * Looks at the fragments of the forms in the share of this node, and replaces those that are gone.
+ */
+export class Rebuild implements TaskPlan {
+  readonly name = 'the rebuild';
+  readonly #parts: TierParts;
+  readonly #options: RebuildOptions;
+
+  constructor(parts: TierParts, options: RebuildOptions) {
+    this.#parts = parts;
+    this.#options = options;
+  }
+
+  /** A node that has restarted may have an empty disk. */
+  occasion(): string | undefined {
+    const { view } = this.#parts;
+    if (view.active?.code === undefined) return undefined;
+    const states = view.nodes.map(({ info, alive, mode, startId }) => [
+      info?.id,
+      alive,
+      mode,
+      startId,
+      this.#isOverdue(info?.id ?? ''),
+    ]);
+    return `${view.active.modeSince} ${view.epoch} ${states.join(' ')}`;
+  }
+
+  intervalMs(): number {
+    return this.#options.intervalMs;
+  }
+
+  async run(round: Round): Promise<void> {
+    const { view, rows, coded } = this.#parts;
+    if (view.share === undefined) return;
+    for await (const page of rows.list(view.share, false)) {
+      const own = page.filter(({ form }) => form!.tier === view.active?.id && form!.dataFragments > 0);
+      const forms = own.map(({ blockId, form }) => [toHex(blockId) as BlockId, form!] as const);
+      const presence = await coded.presence(forms);
+      await round.each([...forms.entries()], ([at, [id, form]]) =>
+        this.#mend(round, id, form, presence[at]!),
+      );
+    }
+  }
+
+  /** Rebuilds the missing fragments of one block now, also those of absent nodes. Never rejects. */
+  async block(id: BlockId, { hurries }: { readonly hurries: boolean }): Promise<void> {
+    const { rows, coded, view, logger, signal } = this.#parts;
+    try {
+      const { form } = await rows.read(id);
+      if (form === undefined || form.dataFragments === 0 || form.tier !== view.active?.id) return;
+      const [presence] = await coded.presence([[id, form]], true);
+      await this.#mend(new Round(signal), id, form, presence!, hurries);
+    } catch (error) {
+      logger.debug({ err: error, block: id }, 'a form was not rebuilt');
+    }
+  }
+
+  #isOverdue(node: string): boolean {
+    const { view } = this.#parts;
+    return !view.isPresent(node) && view.absentMs(node) >= this.#options.delayMs;
+  }
+
+  async #mend(round: Round, id: BlockId, form: Form, presence: Presence, hurries = false): Promise<void> {
+    const { view, rows, forms, coded, rateLimiter, counts, signal } = this.#parts;
+    const state = stateOf(form, presence);
+    const positions = this.#positionsToReplace(form, presence, hurries);
+    // A node that the registry calls alive has not answered, so no change of the registry will
+    // follow.
+    if (form.fragments.some(({ node }, at) => presence[at] === undefined && view.isPresent(node))) {
+      round.left++;
+    }
+    const nodes =
+      state === FormState.WHOLE || state === FormState.THIN
+        ? this.#newNodes(id, form, positions)
+        : new Map<number, string>();
+    if (nodes.size === 0) {
+      if (state === FormState.THIN || state === FormState.UNAVAILABLE) round.thin++;
+      if (state === FormState.LOST && isSameForm((await rows.read(id)).form, form)) round.lost++;
+      return;
+    }
+    await rateLimiter.take(form.length, signal);
+    const block = await forms.read(id, form);
+    const { form: now, index } = await rows.read(id);
+    if (!isSameForm(now, form)) return void round.left++;
+    if (block === undefined) return void round.lost++;
+    const fragments = form.fragments.map((old, at) =>
+      nodes.has(at) ? { node: nodes.get(at)!, index } : old,
+    );
+    const after = { ...form, fragments };
+    await coded.put(id, after, formOf(block), [...nodes.keys()]);
+    if (!isSameForm((await rows.change(id, { before: form, after })).form, after)) return void round.left++;
+    counts.rebuilt += nodes.size;
+    if (presence.some((there, at) => there !== true && !nodes.has(at))) round.thin++;
+  }
+
+  /**
+   * First those that are gone. A single absent node is waited for, and more while two others may
+   * still fail.
+   */
+  #positionsToReplace(form: Form, presence: Presence, hurries: boolean): number[] {
+    const { view } = this.#parts;
+    const lacking = [...presence.keys()].filter((at) => presence[at] !== true);
+    const isUrgent = hurries || lacking.length >= Math.max(2, codeOf(form).parity - 1);
+    const isGone = (at: number): boolean => {
+      const { node } = form.fragments[at]!;
+      return presence[at] === false || this.#isOverdue(node) || (isUrgent && !view.isPresent(node));
+    };
+    const leaving = [...presence.keys()].filter(
+      (at) => !takesBlocks(view.node(form.fragments[at]!.node) ?? {}),
+    );
+    return [...new Set([...lacking.filter(isGone), ...leaving])];
+  }
+
+  /**
+   * By position. A position without a new node keeps its old one, which no other position may get.
+   */
+  #newNodes(id: BlockId, form: Form, positions: readonly number[]): Map<number, string> {
+    const { view, coded } = this.#parts;
+    const candidates = positions.length === 0 ? [] : coded.candidates(form);
+    const members = form.fragments.map(({ node }) => node);
+    const nodes = new Map<number, string>();
+    for (const at of positions) {
+      const kept = members.flatMap((node, other) =>
+        other === at || !view.node(node) ? [] : candidateOf(view.node(node)!),
+      );
+      const [node] = candidates.some((each) => each.id === members[at])
+        ? [members[at]]
+        : chooseMembers(fromHex(id), candidates, { kept, wanted: 1, ...codeOf(form) });
+      if (node === undefined) continue;
+      nodes.set(at, node);
+      members[at] = node;
+    }
+    return nodes;
+  }
+}

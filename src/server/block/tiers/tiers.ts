@@ -1,0 +1,263 @@
+import { defined } from '../../../base/assert.ts';
+import { forEachLimited } from '../../../base/async.ts';
+import { toHex } from '../../../base/bytes.ts';
+import type { BlockId } from '../../../base/ids.ts';
+import { REBUILD_DELAY_MS_DEFAULT } from '../../../base/limits.ts';
+import type { Random } from '../../../base/random.ts';
+import { fragmentsOn } from '../../../core/tiers/tier.ts';
+import type { GetBlock, GetReply } from '../../../gen/ringfs/v1/block.ts';
+import type { BlockNodeReportReply } from '../../../gen/ringfs/v1/meta.ts';
+import {
+  type Bucket,
+  type CheckForms,
+  FormState,
+  type TierCall,
+  type TierCallReply,
+  type TierWork,
+} from '../../../gen/ringfs/v1/tiers.ts';
+import type { HashedBlock } from '../../../ports/block-store.ts';
+import type { LeafCache } from '../../../ports/leaf-cache.ts';
+import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts';
+import type { ScrubOptions } from '../scrub.ts';
+import { CodedForms } from './coded-forms.ts';
+import { ColdReads } from './cold-reads.ts';
+import { Conversion } from './conversion.ts';
+import { DeadForms } from './dead-forms.ts';
+import { type AskForms, FormRows } from './form-rows.ts';
+import { Forms } from './forms.ts';
+import { FragmentCalls } from './fragment-calls.ts';
+import { FragmentScrub } from './fragment-scrub.ts';
+import { FORMS_IN_FLIGHT_MAX, PROGRESS_INTERVAL_MS, PROGRESS_MS_MAX } from './limits.ts';
+import { LocalFragments } from './local-fragments.ts';
+import type { TierParts } from './parts.ts';
+import { Rebuild } from './rebuild.ts';
+import { RingCopies, type RingCopiesComponents } from './ring-copies.ts';
+import { Sweep } from './sweep.ts';
+import { Task } from './task.ts';
+import { TierDrain } from './tier-drain.ts';
+import { TierView } from './tier-view.ts';
+import { WriteThrough } from './write-through.ts';
+
+/** What a block node needs from its process to take part in tiers. */
+export interface TierAdapters {
+  readonly ask: AskForms;
+  /** For the fragments of this node. */
+  readonly files: ObjectStore;
+  readonly openBucket: (bucket: Bucket) => ObjectStore;
+  readonly cache: LeafCache;
+  /** False while the disk is too full for the cache to grow. */
+  readonly cacheHasRoom: () => boolean;
+}
+
+export interface TierOptions {
+  readonly rebuildDelayMs?: number | undefined;
+  readonly scrub: ScrubOptions;
+  /** Default: COLD_BLOCK_BYTES_MIN. */
+  readonly coldBytesMin?: number | undefined;
+}
+
+export type TiersComponents = TierAdapters &
+  Pick<TierParts, 'local' | 'rateLimiter' | 'timers' | 'logger'> &
+  Omit<RingCopiesComponents, 'signal'> & { readonly random: Random };
+
+/** The part of a block node in buckets and erasure codes. See docs/internals/tiers.md. */
+export class Tiers {
+  readonly fragments: LocalFragments;
+  readonly #c: TiersComponents;
+  readonly #abort = new AbortController();
+  readonly #parts: TierParts;
+  readonly #reads: ColdReads;
+  readonly #writeThrough: WriteThrough;
+  readonly #rebuild: Rebuild;
+  readonly #tasks: Readonly<Record<'conversion' | 'dead' | 'drain' | 'rebuild' | 'sweep' | 'scrub', Task>>;
+  #identity = '';
+  #pinging = false;
+
+  constructor(
+    c: TiersComponents,
+    { rebuildDelayMs = REBUILD_DELAY_MS_DEFAULT, scrub, coldBytesMin }: TierOptions,
+  ) {
+    this.#c = c;
+    const { signal } = this.#abort;
+    const view = new TierView(c.timers, c.nodeId);
+    const rows = new FormRows(c.ask);
+    const onDamaged = (id: BlockId): void => void this.#rebuild.block(id, { hurries: false });
+    const fragments = new LocalFragments({ ...c, store: c.local.store, onDamaged });
+    const coded = new CodedForms({
+      ...c,
+      view,
+      calls: new FragmentCalls({ ...c, view, local: fragments, signal }),
+    });
+    const forms = new Forms({ ...c, view, rows, coded, signal, identity: () => this.#identity });
+    const copies = new RingCopies({ ...c, signal });
+    const counts = { converted: 0, convertedBytes: 0, rebuilt: 0, drained: 0, deleted: 0 };
+    const parts = { ...c, view, rows, coded, forms, copies, counts, signal };
+    const conversion = new Conversion(parts, coldBytesMin);
+    this.fragments = fragments;
+    this.#parts = parts;
+    this.#reads = new ColdReads({
+      rows,
+      forms,
+      cache: (purpose) =>
+        forms.buckets.length > 0 && (purpose === 'read' || c.cacheHasRoom()) ? c.cache : undefined,
+      forward: (id, request) => copies.forward(id, request),
+    });
+    this.#writeThrough = new WriteThrough(parts);
+    this.#rebuild = new Rebuild(parts, { delayMs: rebuildDelayMs, intervalMs: scrub.intervalMs });
+    this.#tasks = {
+      conversion: new Task(parts, conversion),
+      dead: new Task(parts, new DeadForms(parts)),
+      drain: new Task(parts, new TierDrain(parts, conversion)),
+      rebuild: new Task(parts, this.#rebuild),
+      sweep: new Task(parts, new Sweep(parts, c.files, scrub.intervalMs)),
+      scrub: new Task(parts, new FragmentScrub({ ...parts, fragments }, scrub)),
+    };
+  }
+
+  /** Takes the leader's answer to a report, and begins the work that is due. */
+  update({ nodes, tiers, cluster }: Pick<BlockNodeReportReply, 'nodes' | 'tiers' | 'cluster'>): void {
+    this.#identity = cluster?.identity ?? '';
+    this.#parts.view.update(nodes, tiers, cluster?.epoch ?? '');
+    if (this.#c.ring.joined) for (const task of Object.values(this.#tasks)) task.poll();
+    if (!this.#pinging) void this.#pingFailedBuckets();
+  }
+
+  async #pingFailedBuckets(): Promise<void> {
+    this.#pinging = true;
+    for (const bucket of this.#parts.forms.buckets) if (bucket.problem !== undefined) await bucket.ping();
+    this.#pinging = false;
+  }
+
+  /** False if no block has a form. Until the leader has answered, any may. */
+  get mayHaveForms(): boolean {
+    const { view } = this.#parts;
+    return !view.known || view.row.tiers.length > 0;
+  }
+
+  /** The fragments that rows name on this node. */
+  get held(): { readonly fragments: number; readonly bytes: number } {
+    return fragmentsOn(this.#parts.view.row, this.#c.nodeId);
+  }
+
+  /** See ColdReads.get. */
+  get(id: BlockId, request: GetBlock, progress?: () => void): Promise<GetReply | undefined> {
+    return this.#withProgress(this.#reads.get(id, request), progress);
+  }
+
+  /** Undefined unless a tier is written through. See WriteThrough.put. */
+  put(block: HashedBlock, progress?: () => void): Promise<{ readonly existed: boolean }> | undefined {
+    const tier = this.#parts.view.active;
+    if (tier?.writeThrough !== true) return undefined;
+    return this.#withProgress(this.#writeThrough.put(block, tier), progress).then((result) => {
+      this.#reads.keep(block);
+      return result;
+    });
+  }
+
+  /** Those of the blocks that need no copies. None if the leader does not answer. Never rejects. */
+  async replaced(ids: readonly BlockId[]): Promise<ReadonlySet<BlockId>> {
+    const { view, rows } = this.#parts;
+    if (view.active === undefined) return new Set();
+    const found = await Promise.all(ids.map((id) => rows.read(id))).catch(() => []);
+    return new Set(ids.filter((_, at) => found[at]?.replacesCopies));
+  }
+
+  /** These blocks were deleted. */
+  forget(ids: readonly BlockId[]): void {
+    this.#reads.forget(ids);
+  }
+
+  /** Deletes the objects that no row names. Throws ObjectStoreError if some may be left. */
+  async sweep(): Promise<void> {
+    const { sweep } = this.#tasks;
+    await sweep.now();
+    if (sweep.problem !== undefined) throw new ObjectStoreError(sweep.problem);
+  }
+
+  /** Throws ObjectStoreError, BlockRequestError. */
+  async serve(call: TierCall, progress?: () => void): Promise<TierCallReply> {
+    const { $case, value } = defined(call.body, 'a checked request');
+    const work = async (): Promise<TierCallReply> => {
+      if ($case === 'check') return { states: await this.#check(value), warnings: [] };
+      if ($case === 'probe') return { states: [], warnings: await this.#probe(value) };
+      await this.sweep();
+      return { states: [], warnings: [] };
+    };
+    return await this.#withProgress(work(), progress, true);
+  }
+
+  async #probe(bucket: Bucket): Promise<string[]> {
+    if (this.#identity === '') throw new ObjectStoreError('this node has not heard from the leader yet');
+    const forms = this.#parts.forms.newBucket(bucket);
+    try {
+      return await forms.probe(this.#c.random);
+    } finally {
+      forms.close();
+    }
+  }
+
+  async #check({ blockIds, read, heal }: CheckForms): Promise<FormState[]> {
+    const { rows, forms } = this.#parts;
+    const states = blockIds.map((): FormState => FormState.UNSPECIFIED);
+    await forEachLimited([...blockIds.keys()], FORMS_IN_FLIGHT_MAX, async (at) => {
+      const id = toHex(blockIds[at]!) as BlockId;
+      if (heal) await this.#rebuild.block(id, { hurries: true });
+      const { form } = await rows.read(id);
+      if (form === undefined) return;
+      const state = (await forms.storeOf(form)?.look(id, form, read)) ?? FormState.LOST;
+      const isRead = read && (state === FormState.WHOLE || state === FormState.THIN);
+      const block = isRead && (await forms.read(id, form).catch(() => 'away'));
+      states[at] = block === 'away' ? FormState.UNAVAILABLE : block === undefined ? FormState.LOST : state;
+    });
+    return states;
+  }
+
+  /** Undefined without tiers. */
+  status(): TierWork | undefined {
+    const { view, forms, counts } = this.#parts;
+    if (view.row.tiers.length === 0) return undefined;
+    const { conversion, rebuild, drain } = this.#tasks;
+    const problems = [...forms.buckets, ...Object.values(this.#tasks)].map(({ problem }) => problem);
+    return {
+      ...counts,
+      problem: problems.find((problem) => problem !== undefined) ?? '',
+      coldReads: this.#reads.reads,
+      cacheHits: this.#reads.cacheHits,
+      cacheBytes: this.#c.cache.stats().bytes,
+      waiting: conversion.last?.left ?? 0,
+      thin: rebuild.last?.thin ?? 0,
+      lost: (rebuild.last?.lost ?? 0) + (drain.last?.lost ?? 0),
+    };
+  }
+
+  async stop(): Promise<void> {
+    this.#abort.abort();
+    this.#parts.forms.close();
+    await Promise.all(Object.values(this.#tasks).map((task) => task.ended()));
+  }
+
+  /**
+   * A bucket is slower than a disk, and a client that hears nothing asks other nodes. But it must
+   * hear nothing while a bucket fails, so that its time limit runs.
+   */
+  async #withProgress<T>(
+    work: Promise<T>,
+    progress: (() => void) | undefined,
+    isPatient = false,
+  ): Promise<T> {
+    const { timers, forms } = this.#parts;
+    if (progress === undefined) return await work;
+    const endMs = timers.nowMs() + PROGRESS_MS_MAX;
+    const tell = (): void => {
+      const isWorking = timers.nowMs() < endMs && forms.buckets.every(({ problem }) => problem === undefined);
+      if (isPatient || isWorking) progress();
+      timer = timers.after(PROGRESS_INTERVAL_MS, tell);
+    };
+    let timer = timers.after(PROGRESS_INTERVAL_MS, tell);
+    try {
+      return await work;
+    } finally {
+      timer.cancel();
+    }
+  }
+}

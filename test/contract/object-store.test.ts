@@ -1,0 +1,23 @@
+import assert from 'node:assert/strict';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, describe, it } from 'node:test';
+import { FolderStore } from '../../src/io/objects/folder-store.ts';
+import { MemoryObjectStore } from '../support/objects/memory-object-store.ts';
+import { objectStoreSuite } from './object-store-suite.ts';
+
+// integration/tiers.test.ts runs the suite on a bucket.
+describe('objects in memory', () => objectStoreSuite(() => new MemoryObjectStore()));
+
+describe('objects in a folder', () => {
+  const root = mkdtempSync(path.join(tmpdir(), 'ringfs-objects-'));
+  after(() => rmSync(root, { recursive: true }));
+  objectStoreSuite(() => new FolderStore(path.join(mkdtempSync(path.join(root, 'each')), 'store')));
+
+  it('are not written where the folder above is missing', async () => {
+    const store = new FolderStore(path.join(root, 'unmounted/store'));
+    await assert.rejects(store.put('a/b', Uint8Array.of(1)), { name: 'ObjectStoreError' });
+    assert.equal(existsSync(path.join(root, 'unmounted')), false);
+  });
+});

@@ -1,0 +1,73 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { addCounts, type Counts } from '../harness/simulator.ts';
+import { type BlocksOptions, DEFAULTS, PROFILES } from './options.ts';
+import { runBlocks } from './simulation.ts';
+import { TIER_MUTATIONS } from './tiers/mutations.ts';
+
+const TIERS: BlocksOptions = { ...DEFAULTS, ...PROFILES['tiers'] };
+const SEEDS = 6;
+/** A planted mistake must be found within this many seeds. `from` was the first that found it. */
+const MUTATION_SEEDS_MAX = 60;
+
+describe('simulated block nodes with tiers', () => {
+  it(`lose no block, convert, rebuild and drain all, and leave nothing behind, with ${SEEDS} seeds`, async () => {
+    const total: Counts = {};
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const { violation, counts } = await runBlocks(seed, { ...TIERS, restores: seed % 2 });
+      assert.equal(violation, undefined, `seed ${seed}: ${violation?.message}`);
+      addCounts(total, counts);
+    }
+    for (const name of ['tiers', 'tierDrains', 'formChanges', 'restores', 'diskLosses', 'rotten']) {
+      assert.ok(total[name]! >= 2, `${name}: ${total[name]}`);
+    }
+  });
+});
+
+/** Few contents that come and go, so that one block gets several forms. */
+const BUSY = { contents: 4, files: 2, truncating: 0.25, reading: 0.2, thinkMs: 3_000, seconds: 90, large: 0 };
+const THROUGH = { coding: 0, writingThrough: 1, tierChanges: 0.001 };
+/** A slow bucket, and drains that begin while copies are being deleted. */
+const DRAINS = {
+  coding: 0,
+  writingThrough: 0,
+  tierChanges: 0.15,
+  bucketMs: 400,
+  seconds: 120,
+  large: 0,
+  thinkMs: 5_000,
+};
+
+const CASES: readonly (readonly [
+  keyof typeof TIER_MUTATIONS,
+  check: string,
+  from: number,
+  Partial<BlocksOptions>,
+])[] = [
+  ['name-without-index', 'lost', 1, { ...BUSY, ...THROUGH, lateRequests: 0.2 }],
+  ['row-before-form', 'lost', 2, THROUGH],
+  ['throttled-is-missing', 'unreadable', 9, { ...THROUGH, throttling: 0.7, large: 0 }],
+  ['no-parity', 'liveness', 1, { coding: 1, seconds: 10, tierChanges: 0.001 }],
+  ['sweep-only-form', 'liveness', 1, { restores: 1, seconds: 10, tierChanges: 0.001 }],
+  ['stale-row', 'lost', 1, { ...BUSY, ...THROUGH }],
+  [
+    'replace-while-draining',
+    'lost',
+    8,
+    { ...DRAINS, tierChanges: 0.3, bucketMs: 40, lateChanges: 0.3, contents: 30, coding: 0.5 },
+  ],
+  ['drop-without-fence', 'lost', 16, DRAINS],
+];
+
+describe('the checkers of tiers notice', () => {
+  for (const [mistake, check, from, options] of CASES) {
+    it(`${mistake}, by ${check}`, async (t) => {
+      for (let seed = from; seed < from + MUTATION_SEEDS_MAX; seed++) {
+        const run = { mutation: TIER_MUTATIONS[mistake], only: [check] };
+        const { violation } = await runBlocks(seed, { ...TIERS, ...options }, run);
+        if (violation !== undefined) return t.diagnostic(`seed ${seed}: ${violation.message.slice(0, 120)}`);
+      }
+      assert.fail(`no violation from seed ${from} on`);
+    });
+  }
+});
