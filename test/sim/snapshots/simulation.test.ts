@@ -162,6 +162,12 @@ describe('snapshots in a simulation', () => {
     });
   }
 
+  it('keep their promises with the seeds that have found a fault', async () => {
+    // History let the log of an old image grow while it was fenced, until the log was compacted.
+    const { violation } = await run('past-operator', 1734179784);
+    assert.equal(violation, undefined, violation?.message);
+  });
+
   for (const [name, profile, check, plant] of MISTAKES) {
     it(`are checked so that it is noticed if ${name} (${profile})`, async (t) => {
       plant(t);

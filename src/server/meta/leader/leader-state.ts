@@ -197,6 +197,7 @@ export class LeaderState {
     this.past = new Past({
       ...components,
       lead: this,
+      isFenced: () => this.nodeGate.fence() !== undefined,
       nodes: () => servingNodes(this.registry),
     });
     this.usage = new UsageCounter({ ...components, signal: this.signal });

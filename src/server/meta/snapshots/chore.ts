@@ -7,6 +7,11 @@ export interface ChoreComponents {
   readonly logger: Logger;
   /** Aborted when the term ends. */
   readonly signal: AbortSignal;
+  /**
+   * The metadata may be that of an old disk. Its log must not grow then: once the entries that the
+   * block nodes know are compacted, nothing tells it from the right one.
+   */
+  readonly isFenced?: () => boolean;
 }
 
 export interface ChoreOptions {
@@ -40,15 +45,17 @@ export class Chore {
   }
 
   async #runWhileDue(): Promise<void> {
-    const { timers, logger, signal } = this.#c;
+    const { timers, logger, signal, isFenced } = this.#c;
     const { run, failure, intervalMs } = this.#options;
     let goesOn: boolean;
     do {
       this.#isDue = false;
-      goesOn = await run().catch((error: unknown) => {
-        if (!isTransient(error) && !signal.aborted) logger.error({ err: error }, failure);
-        return true;
-      });
+      goesOn =
+        isFenced?.() ||
+        (await run().catch((error: unknown) => {
+          if (!isTransient(error) && !signal.aborted) logger.error({ err: error }, failure);
+          return true;
+        }));
     } while (this.#isDue && !signal.aborted);
     this.#running = undefined;
     if (goesOn && !signal.aborted) this.#timer = timers.after(intervalMs, () => void this.wake());

@@ -17,6 +17,7 @@ import { Ticker } from './ticker.ts';
 
 export interface PastComponents extends Pick<SnapshotsComponents, 'replica' | 'timers' | 'logger'> {
   readonly nodes: () => Promise<readonly BlockNodeState[]>;
+  readonly isFenced: () => boolean;
   readonly lead: SnapshotsComponents['lead'] & { readonly noticedIndex: number };
 }
 
@@ -49,6 +50,7 @@ export class Past {
       catalog: this.catalog,
       scopes: this.scopes,
       roomBytes,
+      isFenced: components.isFenced,
     };
     const onTick = (): void => this.watches.ticked();
     const ticker = new Ticker({ ...shared, noticedIndex: () => lead.noticedIndex, onTick });

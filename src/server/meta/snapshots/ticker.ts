@@ -79,7 +79,7 @@ export class Ticker {
   }
 
   #wait(): void {
-    const { timers, signal, roomBytes } = this.#c;
+    const { timers, signal, roomBytes, isFenced } = this.#c;
     this.#timer?.cancel();
     if (signal.aborted || !this.#isOn) {
       this.#pending = undefined;
@@ -93,7 +93,7 @@ export class Ticker {
     }
     const wantedMs = Math.min(pending.lastMs + TICK_QUIET_MS, pending.firstMs + TICK_INTERVAL_MS);
     const leftMs = Math.max(wantedMs, this.#tickedMs + TICK_INTERVAL_MS) - timers.nowMs();
-    if (leftMs <= 0 && roomBytes() > 0) void this.#tick(pending);
+    if (leftMs <= 0 && roomBytes() > 0 && !isFenced?.()) void this.#tick(pending);
     else this.#timer = timers.after(leftMs > 0 ? leftMs : TICK_INTERVAL_MS, () => this.#wait());
   }
 
