@@ -23,7 +23,14 @@ describe('the codec of messages that carry blocks', () => {
         id,
         body: {
           $case: 'put',
-          value: { blockId: new Uint8Array(32).fill(7), data, replicate, uploadedAt: id, length: size * 2 },
+          value: {
+            blockId: new Uint8Array(32).fill(7),
+            data,
+            replicate,
+            uploadedAt: id,
+            length: size * 2,
+            asCopies: replicate,
+          },
         },
       };
       const put = frameOf(blockRequestCodec, request);
