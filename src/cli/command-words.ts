@@ -2,6 +2,7 @@ import { leadingOptions } from '../base/leading-options.ts';
 
 /** Commands that only have subcommands. */
 const GROUPS: readonly string[] = [
+  'backup',
   'client',
   'cluster',
   'disk',

@@ -7,6 +7,7 @@ import { CliError } from '../text/cli-error.ts';
 import { OutputClosedError } from '../text/output.ts';
 import { guardTerminal, printableLines } from '../text/terminal-text.ts';
 import { addCluster, addNode, addStatus } from './usage/administration.ts';
+import { addBackup } from './usage/backup.ts';
 import { CLUSTER_HELP, chooseCluster, withCommandFirst } from './usage/cluster-options.ts';
 import { addCompletion, addDiagnosis } from './usage/diagnosis.ts';
 import { addFiles } from './usage/files.ts';
@@ -73,6 +74,7 @@ export function program(): Command {
   addNode(root);
   addDisk(root);
   addTier(root);
+  addBackup(root);
   addMeta(root);
   addMigrate(root);
   addKey(root);

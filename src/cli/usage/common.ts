@@ -7,6 +7,9 @@ import { parseAddresses } from '../../text/values.ts';
  * Modules of the commands, loaded when one runs: to load them all takes longer than most commands.
  */
 export const commands = {
+  backupCreate: () => import('../commands/backup/create.ts'),
+  backupRestore: () => import('../commands/backup/restore.ts'),
+  backupUpkeep: () => import('../commands/backup/upkeep.ts'),
   bench: () => import('../commands/bench/bench.ts'),
   cat: () => import('../commands/files/cat.ts'),
   client: () => import('../commands/client.ts'),

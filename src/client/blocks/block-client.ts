@@ -212,6 +212,28 @@ export class BlockClient implements BlockService {
     return id;
   }
 
+  /** `put` for a block as the nodes have it, so it is not encrypted again. */
+  async putStored({ id, data }: HashedBlock): Promise<void> {
+    const deadline = this.#deadline('storing a block');
+    await this.#window.run(data.length, deadline, () => this.#put.store(id, fromHex(id), data, deadline));
+  }
+
+  /** The block as the nodes have it, past the caches. Throws as `read` does. */
+  async getStored(id: BlockId): Promise<HashedBlock> {
+    const checked = (block: HashedBlock | undefined): HashedBlock | undefined =>
+      block?.id === id ? block : undefined;
+    const { content, bad } = await this.#get.fetch(
+      {
+        id,
+        request: { blockId: fromHex(id), compressed: true },
+        check: (reply) => checked(receivedBlock(reply)),
+      },
+      this.#deadline('reading a block'),
+    );
+    if (bad.length > 0) void this.#repairs.replace(id, bad, content.data);
+    return content;
+  }
+
   /** The whole block. Throws as `read` does. */
   async get(id: BlockId, signal?: AbortSignal, pins?: Pins): Promise<Uint8Array> {
     this.#counts.gets++;

@@ -22,6 +22,7 @@ import { partitionMount } from './partition-mount.ts';
 import { partitionRing } from './partition-ring.ts';
 import { pauseLeader } from './pause-leader.ts';
 import { pauseMount } from './pause-mount.ts';
+import { rebuildFragments } from './rebuild-fragments.ts';
 import { forcedRecovery, restoreDump } from './recoveries.ts';
 import { rollingRestart } from './rolling-restart.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
@@ -51,6 +52,7 @@ export const SCENARIOS: readonly Scenario[] = [
   changeMetas,
   changeBlockNodes,
   loseBlockVolume,
+  rebuildFragments,
   loseMetaVolume,
   oldDiskImage,
   newAddresses,

@@ -145,11 +145,12 @@ export class TreeBuilder {
   }
 }
 
-function* inParts(extents: readonly Extent[]): Generator<Extent[], void> {
+/** The extents of each operation. An inline one ends its part. */
+export function* inParts(extents: readonly Extent[], countMax = EXTENTS_PER_OP): Generator<Extent[], void> {
   let part: Extent[] = [];
   for (const extent of extents) {
     part.push(extent);
-    if (part.length < EXTENTS_PER_OP && extent.inline.length === 0) continue;
+    if (part.length < countMax && extent.inline.length === 0) continue;
     yield part;
     part = [];
   }

@@ -1,0 +1,96 @@
+import { readFileSync, readlinkSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { BackupError } from '../../../client/backup/backup-error.ts';
+import type { LockComponents } from '../../../client/backup/lock.ts';
+import { type Marker, readMarker } from '../../../client/backup/marker.ts';
+import { FolderStore } from '../../../io/objects/folder-store.ts';
+import { S3Store } from '../../../io/objects/s3-store.ts';
+import { hasDied, processState } from '../../../io/os/process-state.ts';
+import { systemRandom } from '../../../io/os/system-random.ts';
+import { SystemTimers } from '../../../io/os/system-timers.ts';
+import { processKeys } from '../../../io/tls/process-keys.ts';
+import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts';
+import type { ContentKey } from '../../../ports/transport-keys.ts';
+import { type BucketFlags, bucketOf } from '../../../text/bucket-url.ts';
+import { CliError, usageError } from '../../../text/cli-error.ts';
+import { parseLocalPath } from '../../../text/local-path.ts';
+import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
+import { printable } from '../../../text/terminal-text.ts';
+import type { FileFlags } from '../files/session.ts';
+
+export type BackupFlags = FileFlags & BucketFlags;
+
+export interface Place extends LockComponents {
+  readonly key: ContentKey | undefined;
+  readonly signal: AbortSignal;
+  readonly bar: ProgressBar;
+}
+
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+
+/** By a signal. */
+export class Stopped extends CliError {}
+
+function storeAt(place: string, flags: BucketFlags): ObjectStore {
+  if (/^[a-z0-9]+:\/\//i.test(place)) return new S3Store(bucketOf(place, flags));
+  if ((flags.endpoint ?? flags.region ?? flags.profile) !== undefined) {
+    throw usageError('--endpoint, --region and --profile are for a bucket', 'write it as s3://BUCKET/PREFIX');
+  }
+  return new FolderStore(parseLocalPath(place));
+}
+
+/** A pid means the same only within one boot and one namespace. */
+function self(): Place['self'] {
+  const boot = `${readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim()} ${readlinkSync('/proc/self/ns/pid')} ${process.getuid?.()} `;
+  const nameOf = (pid: number): string | undefined => {
+    const state = processState(pid);
+    return state && !hasDied(state) ? `${boot}${pid} ${state.startTicks}` : undefined;
+  };
+  return {
+    holder: `${hostname()} (pid ${process.pid})`,
+    process: nameOf(process.pid) ?? '',
+    hasEnded: (other) =>
+      other.startsWith(boot) && nameOf(Number.parseInt(other.slice(boot.length), 10)) !== other,
+  };
+}
+
+/** Runs `work` with a directory or a bucket. A signal aborts it. Throws CliError. */
+export async function withPlace<T>(
+  place: string,
+  flags: BackupFlags,
+  work: (place: Place) => Promise<T>,
+): Promise<T> {
+  const store = storeAt(place, flags);
+  const bar = new ProgressBar({ quiet: false, lines: false, delayMs: PROGRESS_DELAY_MS });
+  const stop = new AbortController();
+  const onSignal = (): void => stop.abort(new Stopped('stopped', 'the same command goes on from here'));
+  for (const name of SIGNALS) process.once(name, onSignal);
+  try {
+    const key = processKeys()?.contentKey;
+    return await work({
+      store,
+      bar,
+      key,
+      signal: stop.signal,
+      timers: new SystemTimers(),
+      random: systemRandom,
+      self: self(),
+    });
+  } catch (error) {
+    stop.signal.throwIfAborted();
+    if (error instanceof BackupError) throw new CliError(printable(`${place}: ${error.message}`), error.hint);
+    throw error instanceof ObjectStoreError ? new CliError(printable(error.message)) : error;
+  } finally {
+    for (const name of SIGNALS) process.off(name, onSignal);
+    bar.end();
+    store.close();
+  }
+}
+
+/** Throws BackupError if the place is no repository. */
+export async function markerOf(store: ObjectStore): Promise<Marker> {
+  const marker = await readMarker(store);
+  if (marker === undefined)
+    throw new BackupError('there are no backups', 'make one with: ringfs backup create');
+  return marker;
+}

@@ -1,0 +1,101 @@
+import { chosen, readManifests, shortName } from '../../../client/backup/manifests.ts';
+import { prune } from '../../../client/backup/prune.ts';
+import { Repository } from '../../../client/backup/repository.ts';
+import { type Verified, verify } from '../../../client/backup/verify.ts';
+import { CliError, usageError } from '../../../text/cli-error.ts';
+import { formatBytes, numbered, printJson, table } from '../../../text/output.ts';
+import { printable } from '../../../text/terminal-text.ts';
+import { whenText } from '../history/session.ts';
+import { jsonOf, prunedText, report, textOf } from './report.ts';
+import { type BackupFlags, markerOf, withPlace } from './session.ts';
+
+/** The commands that need no cluster: list, verify and prune. */
+
+function refuseDamaged(ids: readonly string[]): void {
+  if (ids.length > 0)
+    throw new CliError(`damaged, and of no use: the backup ${ids.map(shortName).join(', ')}`);
+}
+
+export const runList = (typed: string, flags: BackupFlags): Promise<void> =>
+  withPlace(typed, flags, async ({ store }) => {
+    await markerOf(store);
+    const { backups, unreadable } = await readManifests(store);
+    const all = backups.map(jsonOf);
+    const rows = all.map(({ name, time, path, files, bytes }) => [
+      name,
+      whenText(time),
+      printable(path),
+      files,
+      formatBytes(bytes),
+    ]);
+    if (flags.json === true) printJson(all);
+    else
+      process.stdout.write(
+        `${all.length === 0 ? 'no backup is finished' : table(['backup', 'as of', 'directory', 'files', 'size'], rows).trimEnd()}\n`,
+      );
+    refuseDamaged(unreadable);
+  });
+
+export const runVerify = (
+  typed: string,
+  flags: BackupFlags & { readonly backup?: string; readonly fast?: boolean },
+): Promise<void> =>
+  withPlace(typed, flags, async ({ store, key, signal, bar }) => {
+    const marker = await markerOf(store);
+    const manifests = await readManifests(store);
+    const backups = flags.backup === undefined ? manifests.backups : [chosen(manifests, flags.backup)];
+    const unreadable = flags.backup === undefined ? manifests.unreadable : [];
+    if (backups.length + unreadable.length === 0) throw new CliError('no backup is finished');
+    const fast = flags.fast === true;
+    const onProgress = (bytes: number, total: number): void => bar.show(bytes, total, formatBytes(total));
+    const found = await verify(await Repository.open(store, marker, key), backups, {
+      fast,
+      signal,
+      onProgress,
+    });
+    bar.end();
+    const { blocks, bytes, damagedBlocks, damagedObjects, isNoted } = found;
+    const affected = found.affected.map(({ backup, ...rest }) => ({ name: shortName(backup.id), ...rest }));
+    const ok = damagedBlocks + unreadable.length === 0;
+    const sum = `${fast ? 'looked for' : 'read'} ${numbered(blocks, 'block')} of ${numbered(backups.length, 'backup')}, in ${formatBytes(bytes)}`;
+    report(flags, { ok, backups: backups.length, blocks, bytes, damagedBlocks, damagedObjects, affected }, [
+      ...damageLines(found),
+      `${sum}${ok ? ': no damage' : ''}`,
+    ]);
+    refuseDamaged(unreadable);
+    if (ok) return;
+    throw new CliError(
+      `${numbered(damagedBlocks, 'block is', 'blocks are')} missing or damaged`,
+      isNoted
+        ? 'the next backup sends again what the cluster still has'
+        : 'run this with a key that may write, so that the next backup sends them again',
+    );
+  });
+
+const damageLines = ({ damagedObjects, affected }: Verified): string[] => [
+  ...damagedObjects.map((name) => `missing or damaged: ${name}`),
+  ...affected.flatMap(({ backup, count, paths }) => [
+    `the backup ${textOf(backup)} lacks parts of:`,
+    ...paths.map((path) => `  ${path}`),
+    ...(count > paths.length ? [`  and ${count - paths.length} more`] : []),
+  ]),
+];
+
+export async function runPrune(
+  typed: string,
+  flags: BackupFlags & { readonly keep?: number; readonly keepWithin?: number; readonly dryRun?: boolean },
+): Promise<void> {
+  const { keep, keepWithin, dryRun = false } = flags;
+  if ((keep ?? keepWithin) === undefined) throw usageError('say what stays, with --keep or --keep-within');
+  const keeping = {
+    newest: keep ?? 1,
+    sinceMs: keepWithin === undefined ? Number.POSITIVE_INFINITY : Date.now() - keepWithin * 1000,
+  };
+  await withPlace(typed, flags, async (place) => {
+    const pruned = await prune({ ...place, marker: await markerOf(place.store) }, keeping, dryRun);
+    report(flags, { ...pruned, removed: pruned.removed.map(jsonOf), dryRun }, [
+      ...pruned.removed.map((backup) => `  ${textOf(backup)}`),
+      prunedText(pruned, dryRun ? 'would delete' : 'deleted'),
+    ]);
+  });
+}

@@ -1,0 +1,17 @@
+/** A refusal, or damage in a repository. The texts are for people. */
+export class BackupError extends Error {
+  override readonly name = 'BackupError';
+  readonly hint: string | undefined;
+
+  constructor(message: string, hint?: string) {
+    super(message);
+    this.hint = hint;
+  }
+}
+
+/** An object is missing, or does not match its hash. */
+export class DamageError extends BackupError {
+  constructor(message: string) {
+    super(message, 'see what is affected with: ringfs backup verify');
+  }
+}

@@ -1,0 +1,73 @@
+import type { BlockId } from '../../base/ids.ts';
+import type { Random } from '../../base/random.ts';
+import { formOf } from '../../content/block-form.ts';
+import type { BackupPage, Bundle } from '../../gen/ringfs/v1/backup.ts';
+import type { HashedBlock } from '../../ports/block-store.ts';
+import type { Clock } from '../../ports/clock.ts';
+import { BundleWriter } from './bundle-writer.ts';
+import { BLOCKS_IN_FLIGHT_MAX, INDEX_INTERVAL_MS } from './limits.ts';
+import type { Lock } from './lock.ts';
+import type { Repository } from './repository.ts';
+import { TaskWindow } from './task-window.ts';
+
+export interface BlockSenderComponents {
+  readonly repository: Repository;
+  readonly lock: Lock;
+  readonly timers: Clock;
+  readonly random: Random;
+}
+
+/** Stores the blocks that a repository lacks. A method throws what an earlier block has thrown. */
+export class BlockSender {
+  readonly #c: BlockSenderComponents;
+  readonly #bundles: BundleWriter;
+  readonly #fetches = new TaskWindow(BLOCKS_IN_FLIGHT_MAX);
+  readonly #sent = new Set<BlockId>();
+  readonly #unindexed: Bundle[] = [];
+  #indexedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(components: BlockSenderComponents) {
+    this.#c = components;
+    this.#bundles = new BundleWriter({
+      store: components.repository.store,
+      random: components.random,
+      onStored: async (bundle) => {
+        this.#unindexed.push(bundle);
+        if (components.timers.nowMs() - this.#indexedMs >= INDEX_INTERVAL_MS) await this.writeIndex();
+      },
+    });
+  }
+
+  get sent(): { readonly blocks: number; readonly bytes: number } {
+    return { blocks: this.#sent.size, bytes: this.#bundles.bytes };
+  }
+
+  /** Resolves when the block is on its way. */
+  async block(id: BlockId, fetch: () => Promise<HashedBlock>): Promise<void> {
+    if (this.#sent.has(id) || this.#c.repository.index.has(id)) return;
+    this.#sent.add(id);
+    await this.#fetches.start(async () => await this.#bundles.add(id, formOf(await fetch())));
+  }
+
+  async page(page: BackupPage): Promise<BlockId> {
+    const block = this.#c.repository.blockOfPage(page);
+    await this.block(block.id, async () => block);
+    return block.id;
+  }
+
+  /** Resolves when an index has all blocks. */
+  async finish(): Promise<void> {
+    await this.#fetches.finish();
+    await this.#bundles.finish();
+    await this.writeIndex();
+  }
+
+  /** For the bundles that are stored so far. The next run leaves their blocks out. */
+  async writeIndex(): Promise<void> {
+    const { repository, lock, timers } = this.#c;
+    this.#indexedMs = timers.nowMs();
+    // Without the lock, a prune may have deleted them.
+    lock.check();
+    if (this.#unindexed.length > 0) await repository.index.write(this.#unindexed.splice(0));
+  }
+}

@@ -1,0 +1,65 @@
+import { z } from 'zod';
+import type { ObjectStore } from '../../ports/object-store.ts';
+import { BackupError } from './backup-error.ts';
+import { decoded } from './named-objects.ts';
+
+const MARKER = 'ringfs-backup.json';
+const FORMAT = 1;
+
+const schema = z.object({
+  format: z.number(),
+  /** Of the cluster. */
+  identity: z.string().default(''),
+  /** The name of its content key. Empty without encryption. */
+  contentKey: z.string().default(''),
+});
+
+export type Marker = Omit<z.infer<typeof schema>, 'format'>;
+
+/** Undefined if there is none. Throws BackupError, ObjectStoreError. */
+export async function readMarker(store: ObjectStore): Promise<Marker | undefined> {
+  const bytes = await store.get(MARKER);
+  if (bytes === undefined) return undefined;
+  const marker = decoded((text) => schema.parse(JSON.parse(new TextDecoder().decode(text))), bytes);
+  if (marker === undefined)
+    throw new BackupError(`${MARKER} is damaged`, 'FORMAT.md tells how to write it again');
+  if (marker.format === FORMAT) return marker;
+  throw new BackupError(
+    `${MARKER} has format version ${marker.format}; this RingFS reads version ${FORMAT}`,
+    'use the newer RingFS',
+  );
+}
+
+/** Blocks go in and out as they are, so both sides need the same content key. Throws BackupError. */
+export function checkContentKey({ contentKey }: Marker, ofCluster: string): void {
+  if (contentKey === ofCluster) return;
+  if (contentKey === '') throw new BackupError('the cluster is encrypted, and these backups are not');
+  throw new BackupError(
+    `these backups are encrypted, and the cluster ${ofCluster === '' ? 'is not' : 'has another content key'}`,
+    'start a new cluster with the key file of the old one',
+  );
+}
+
+/** Makes an empty store the repository of a cluster. `adopts`: also that of another one. Throws BackupError, ObjectStoreError. */
+export async function claim(store: ObjectStore, own: Marker, adopts: boolean): Promise<void> {
+  const marker = await readMarker(store);
+  if (marker === undefined) {
+    for await (const name of store.list('')) {
+      if (name !== MARKER)
+        throw new BackupError(
+          `it is not empty, and has no backups: there is ${name}`,
+          'name an empty directory or prefix',
+        );
+    }
+  } else {
+    if (marker.identity !== own.identity && !adopts) {
+      throw new BackupError(
+        'it has the backups of another cluster',
+        'name another place; if this cluster replaces that one, add --adopt',
+      );
+    }
+    checkContentKey(marker, own.contentKey);
+    if (marker.identity === own.identity) return;
+  }
+  await store.put(MARKER, new TextEncoder().encode(`${JSON.stringify({ format: FORMAT, ...own })}\n`));
+}

@@ -1,0 +1,48 @@
+import { forEachLimited } from '../../base/async.ts';
+import type { BlockId } from '../../base/ids.ts';
+import type { BackupPage } from '../../gen/ringfs/v1/backup.ts';
+import { DamageError } from './backup-error.ts';
+import { BLOCKS_IN_FLIGHT_MAX } from './limits.ts';
+import type { Backup } from './manifests.ts';
+import { idOf, type Repository } from './repository.ts';
+
+export interface Reach {
+  /** Of content and of pages. */
+  readonly blocks: ReadonlySet<BlockId>;
+  /** Pages that could not be read. What is below them is unknown. */
+  readonly lostPages: ReadonlySet<BlockId>;
+}
+
+/** All that these backups need. It reads each page once. Throws ObjectStoreError. */
+export async function reachOf(
+  repository: Repository,
+  backups: readonly Backup[],
+  signal?: AbortSignal,
+): Promise<Reach> {
+  const blocks = new Set<BlockId>();
+  const lostPages = new Set<BlockId>();
+  // A file may have the bytes of a page as its content, so `blocks` does not tell what was read.
+  const pages = new Set(backups.map(({ page }) => idOf(page)));
+  const todo = [...pages];
+  const note = ({ entries, extents }: BackupPage): void => {
+    for (const { blockId } of extents) if (blockId.length > 0) blocks.add(idOf(blockId));
+    for (const entry of entries) {
+      if (entry.last !== undefined) note({ ...entry.last, entries: [] });
+      for (const id of entry.pages.map(idOf)) {
+        if (!pages.has(id)) todo.push(id);
+        pages.add(id);
+      }
+    }
+  };
+  while (todo.length > 0) {
+    await forEachLimited(todo.splice(0), BLOCKS_IN_FLIGHT_MAX, async (id) => {
+      signal?.throwIfAborted();
+      blocks.add(id);
+      await repository.page(id).then(note, (error: unknown) => {
+        if (!(error instanceof DamageError)) throw error;
+        lostPages.add(id);
+      });
+    });
+  }
+  return { blocks, lostPages };
+}

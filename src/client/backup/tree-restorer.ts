@@ -1,0 +1,122 @@
+import { toBinary } from '../../base/bytes.ts';
+import { pathBelow } from '../../base/path-bytes.ts';
+import { fileType, isDirectory, isRegular, isSymlink } from '../../base/posix.ts';
+import { endOf } from '../../core/namespace/extents.ts';
+import type { BackupSums, BackupXattr } from '../../gen/ringfs/v1/backup.ts';
+import type { Attr, Extent, Owner } from '../../gen/ringfs/v1/namespace.ts';
+import type { MetaService } from '../../ports/meta-service.ts';
+import * as op from '../vfs/op.ts';
+import { entriesOf } from '../vfs/restore/entries.ts';
+import type { NewInode, OpQueue } from '../vfs/restore/op-queue.ts';
+import { inParts, PRIVATE_DIRECTORY, withTimes } from '../vfs/restore/tree-builder.ts';
+import type { BlockRestorer } from './block-restorer.ts';
+import { UNCOMMITTED_BYTES_MAX } from './limits.ts';
+import type { Entry, Repository } from './repository.ts';
+
+/** So that the blocks of one operation are stored in a short time. */
+const EXTENTS_PER_OP = 16;
+
+export interface TreeRestorerComponents {
+  readonly repository: Repository;
+  readonly present: MetaService;
+  readonly queue: OpQueue;
+  readonly blocks: BlockRestorer;
+  /** The owner of all copies, for a client whose key has one. */
+  readonly squash: Owner | undefined;
+  readonly signal: AbortSignal | undefined;
+  readonly onProgress: (sums: BackupSums) => void;
+}
+
+/** The times of an inode are set last. */
+const isFinished = (found: Attr, attr: Attr): boolean =>
+  fileType(found) === fileType(attr) &&
+  found.size === attr.size &&
+  found.mtimeSec === attr.mtimeSec &&
+  found.mtimeNsec === attr.mtimeNsec;
+
+/** Queues the operations that build a tree of a backup. It goes on with what a killed run has left. */
+export class TreeRestorer {
+  readonly sums: BackupSums = { files: 0, directories: 0, bytes: 0 };
+  readonly #c: TreeRestorerComponents;
+  /** The copies of files with several names, by their old numbers. */
+  readonly #linked = new Map<number, NewInode>();
+
+  constructor(components: TreeRestorerComponents) {
+    this.#c = components;
+  }
+
+  /** `parent` must hand down neither a group nor an access list. `found` has the name already. */
+  async restore(entry: Entry, path: Uint8Array, parent: NewInode, found: Attr | undefined): Promise<void> {
+    const { queue, signal, onProgress } = this.#c;
+    const { name, attr } = entry;
+    signal?.throwIfAborted();
+    if (isDirectory(attr)) {
+      await this.#fill(entry, path, found ?? (await this.#make(entry, parent)), found !== undefined);
+      this.sums.directories++;
+    } else {
+      let made: NewInode | undefined = found && isFinished(found, attr) ? { ino: found.ino } : undefined;
+      if (made === undefined) {
+        if (found !== undefined) await queue.add(() => op.unlink(parent.ino, name));
+        const known = this.#linked.get(attr.ino);
+        made = known ?? (await this.#make(entry, parent));
+        if (known === undefined) await this.#fill(entry, path, made, false);
+        else await queue.add(() => op.link(known.ino, parent.ino, name));
+      }
+      if (attr.nlink > 1) this.#linked.set(attr.ino, made);
+      this.sums.files++;
+      this.sums.bytes += attr.size;
+    }
+    onProgress(this.sums);
+  }
+
+  /** Gives an inode the extended attributes, the mode and the times of an entry. */
+  async finish({ attr }: Entry, xattrs: readonly BackupXattr[], made: NewInode): Promise<void> {
+    const { queue } = this.#c;
+    for (const xattr of xattrs)
+      await queue.add(() => op.setXattr({ ...xattr, ino: made.ino, flags: 0, clearSgid: false }));
+    await queue.add(() => withTimes(made.ino, attr, isSymlink(attr) ? undefined : attr.mode & 0o7777));
+  }
+
+  #make({ name, attr }: Entry, parent: NewInode): Promise<NewInode> {
+    const { uid, gid } = this.#c.squash ?? attr;
+    // A directory gets its mode and its access lists last, because new entries would inherit them.
+    const mode = isDirectory(attr) ? PRIVATE_DIRECTORY : attr.mode;
+    const node = { name, mode, uid, gid, rdev: attr.rdev, symlinkTarget: attr.symlinkTarget, umask: 0 };
+    return this.#c.queue.make(() => op.makeNode({ ...node, parent: parent.ino }));
+  }
+
+  async #fill(entry: Entry, path: Uint8Array, made: NewInode, hasExisted: boolean): Promise<void> {
+    const { repository, present, queue, signal } = this.#c;
+    const found = new Map<string, Attr | undefined>();
+    if (hasExisted)
+      for await (const { name, attr } of entriesOf({ tree: present, ino: made.ino }, signal))
+        found.set(toBinary(name), attr);
+    const xattrs: BackupXattr[] = [];
+    let end = 0;
+    for await (const page of repository.pagesOf(entry)) {
+      for (const child of page.entries as Entry[])
+        await this.restore(child, pathBelow(path, child.name), made, found.get(toBinary(child.name)));
+      for (const extents of inParts(page.extents, EXTENTS_PER_OP))
+        end = await this.#write(extents, path, made);
+      xattrs.push(...page.xattrs);
+    }
+    const { size } = entry.attr;
+    if (isRegular(entry.attr) && end < size)
+      await queue.add(() => op.setAttr({ ino: made.ino, size, clearSuidSgid: false }));
+    await this.finish(entry, xattrs, made);
+  }
+
+  /** Returns the end of the last extent. */
+  async #write(extents: Extent[], path: Uint8Array, made: NewInode): Promise<number> {
+    const { queue, blocks, signal, onProgress } = this.#c;
+    signal?.throwIfAborted();
+    if (blocks.uncommittedBytes >= UNCOMMITTED_BYTES_MAX) await queue.flush();
+    for (const extent of extents) await blocks.prepare(extent, path);
+    await queue.add(() =>
+      op.writeExtents({ ino: made.ino, extents, clearSuidSgid: false, keepSize: false, keepTimes: false }),
+    );
+    const end = endOf(extents.at(-1)!);
+    onProgress({ ...this.sums, bytes: this.sums.bytes + end });
+    return end;
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * The speed of the coder, and a code on a real cluster: its space, reads with and without failed
+ * nodes, and what is rebuilt while a node is away. Prints JSON.
+ *
+ *     node dist/test/bench/tiers.js [--code 8+3] [--mib 256] [--away-seconds 300]
+ */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { positionsBelow } from '../../src/content/erasure/fragments.ts';
+import { derivePieces } from '../../src/content/erasure/reed-solomon.ts';
+import { connect } from '../../src/library/index.ts';
+import { succeeds } from '../support/processes/run-ringfs.ts';
+import { shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
+import { rounded } from './bench-servers.ts';
+
+const MIB = 2 ** 20;
+const { values } = parseArgs({
+  options: {
+    code: { type: 'string', default: '8+3' },
+    mib: { type: 'string', default: '256' },
+    'away-seconds': { type: 'string', default: '300' },
+  },
+});
+const [data, parity] = values.code.split('+').map(Number) as [number, number];
+const content = randomBytes(Number(values.mib) * MIB);
+const print = (figures: object): boolean => process.stdout.write(`${JSON.stringify(figures)}\n`);
+
+function coderMibPerS(): number {
+  const pieces = new Map(positionsBelow(data).map((at) => [at, randomBytes((4 * MIB) / data)]));
+  const startMs = performance.now();
+  for (let block = 0; block < 256; block++) derivePieces(pieces, positionsBelow(data + parity));
+  return Math.round((1_024 * 1_000) / (performance.now() - startMs));
+}
+
+/** The median of three new clients. */
+async function readMibPerS(addresses: readonly string[]): Promise<number> {
+  const speeds: number[] = [];
+  while (speeds.length < 3) {
+    const fs = await connect({ servers: addresses });
+    const startMs = performance.now();
+    const read = await fs.readFile('/file');
+    speeds.push(Math.round((1_000 * content.length) / MIB / (performance.now() - startMs)));
+    assert.ok(content.equals(read));
+    await fs.close();
+  }
+  return speeds.sort((a, b) => a - b)[1]!;
+}
+
+print({ coderMibPerS: coderMibPerS() });
+const cluster = await TestCluster.start('--nodes', `${data + parity + 1}`);
+try {
+  const addresses = cluster.addresses.slice(0, 3);
+  const { servers } = await cluster.healthy();
+  const signal = (count: number, name: string): void => {
+    for (const { pid } of servers.slice(-count)) process.kill(pid!, name);
+  };
+  const total = async (field: string): Promise<number> => {
+    const status = await succeeds('status', '--json', '--data', cluster.data).catch(
+      (error: Error) => error.message,
+    );
+    return [...status.matchAll(new RegExp(`"${field}": *(\\d+)`, 'g'))].reduce(
+      (sum, [, count]) => sum + Number(count),
+      0,
+    );
+  };
+  const fs = await connect({ servers: addresses });
+  await fs.write('/file', content);
+  await fs.close();
+  print({ copiesReadMibPerS: await readMibPerS(addresses) });
+  const startMs = performance.now();
+  await succeeds('tier', 'add', 'cold', '--code', values.code, '--after', '0', '--data', cluster.data);
+  await until('all copies are gone', async () =>
+    (await cluster.status()).servers.every(({ ring }) => ring?.blocks === 0),
+  );
+  const onDisk = Number.parseInt(await shAsync(`du -scB1 ${cluster.data}/*/block/fragments | tail -1`), 10);
+  print({
+    convertedInS: Math.round((performance.now() - startMs) / 1_000),
+    diskPerContent: rounded(onDisk / content.length, 3),
+  });
+  print({ codeReadMibPerS: await readMibPerS(addresses) });
+  signal(1, 'SIGSTOP');
+  await sleep(Number(values['away-seconds']) * 1_000);
+  signal(1, 'SIGCONT');
+  await cluster.healthy();
+  print({ awaySeconds: Number(values['away-seconds']), rebuilt: await total('rebuilt') });
+  // `ringfs up` would start a killed server again.
+  signal(parity, 'SIGSTOP');
+  try {
+    await sleep(15_000);
+    print({ nodesOff: parity, codeReadMibPerS: await readMibPerS(addresses) });
+  } finally {
+    signal(parity, 'SIGCONT');
+  }
+} finally {
+  await cluster.remove();
+}

@@ -1,0 +1,110 @@
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync, rmSync } from 'node:fs';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { RealStore } from '../support/objects/real-store.ts';
+import { fails, succeeds } from '../support/processes/run-ringfs.ts';
+import {
+  environment,
+  RINGFS_MAIN,
+  shAsync,
+  TestCluster,
+  until,
+  useSmallRing,
+} from '../support/processes/test-cluster.ts';
+
+useSmallRing();
+
+const SECRET = 'a-secret-in-names-and-content';
+const TREE = `
+  mkdir -p project/src project/empty shared && cd project
+  for i in $(seq 60); do seq $((i * 30)) > src/$i.c; done
+  head -c 9000000 /dev/urandom > large && truncate -s 200M sparse && echo ${SECRET} >> sparse
+  echo ${SECRET} > ${SECRET} && : > "$(printf 'odd\\377\\nname')"
+  ln large ../shared/second-name && ln -s src/1.c link && mkfifo fifo && mknod null c 1 3
+  chown -h 1000:2000 link large && chmod 4755 large && chmod 2770 ../shared
+  python3 -c "import os; os.setxattr('large', 'user.color', b'red'); os.setxattr('..', 'user.top', b'1')"
+  setfacl -m u:1000:rw src/2.c && setfacl -d -m g:2000:rx src && touch -d 2001-02-03T04:05:06.789 src/3.c src`;
+
+describe('backups of a cluster', () => {
+  let store: RealStore;
+  let cluster: TestCluster;
+  const local = (name: string): string => path.join(store.root, name);
+  const backup = (...args: string[]): string[] => ['backup', ...args, '--data', cluster.data];
+  const json = async (...args: string[]) => JSON.parse(await succeeds(...backup(...args, '--json')));
+  const differences = (from: string, to: string) =>
+    shAsync(`rsync -aHAXnc --delete --itemize-changes ${from}/ ${to}/`);
+
+  before(async () => {
+    [store, cluster] = await Promise.all([RealStore.start(), TestCluster.startSingle()]);
+    await shAsync(`mkdir ${local('original')} && cd ${local('original')} && set -e ${TREE}`);
+    await shAsync(`rsync -aHAXS ${local('original')}/ ${cluster.mount}/`);
+  });
+  after(async () => {
+    await cluster.remove();
+    await store.close();
+  });
+
+  it('in a bucket bring everything back after all servers and disks are gone', async () => {
+    const bucket = ['s3://bucket/backups', '--endpoint', store.endpoint];
+    await fails(
+      /it is not empty, and has no backups/,
+      ...backup('create', 's3://bucket/ready', ...bucket.slice(1)),
+    );
+    assert.ok((await json('create', ...bucket)).sentBytes > 9e6);
+    for (const top of [local('original'), cluster.mount])
+      await shAsync(`cd ${top}/project/src && echo new > 1.c && touch -d 2020-01-01 1.c`);
+    assert.ok((await json('create', ...bucket, '--keep', '1')).sentBytes < 500_000);
+    await cluster.remove();
+    assert.match(await succeeds('backup', 'verify', ...bucket), /of 1 backup, in .*: no damage/);
+    cluster = await TestCluster.startSingle();
+    await succeeds(...backup('restore', ...bucket));
+    assert.equal(await differences(local('original'), cluster.mount), '');
+    await succeeds('fsck', '--data', cluster.data);
+    await fails(/\/ is not empty/, ...backup('restore', ...bucket));
+    await fails(/the backups of another cluster/, ...backup('create', ...bucket));
+  });
+
+  it('in a directory follow a schedule, and bring one path back', async (t) => {
+    const args = backup('create', local('disk'), '--path', '/project', '--every', '1', '--keep', '2');
+    const child = spawn(process.execPath, [RINGFS_MAIN, ...args], { env: environment() });
+    t.after(() => child.kill('SIGKILL'));
+    let output = '';
+    child.stdout.on('data', (text) => {
+      output += text;
+    });
+    await until('an old backup is deleted', () => output.includes('deleted 1 backup; 2 left'));
+    child.kill('SIGKILL');
+    await once(child, 'close');
+    await succeeds('backup', 'prune', local('disk'), '--keep', '1');
+    assert.match(await succeeds('backup', 'list', local('disk')), /\/project +│ 67 /);
+    await fails(
+      /of \/project does not have \/shared/,
+      ...backup('restore', local('disk'), '--path', '/shared'),
+    );
+    await succeeds(...backup('restore', local('disk'), '--path', '/project/src', '--to', '/again'));
+    assert.equal(await differences(local('original/project/src'), cluster.path('again')), '');
+    rmSync(
+      local(
+        `disk/data/${readdirSync(local('disk/data')).find((name) => readdirSync(local(`disk/data/${name}`)).length > 0)}`,
+      ),
+      { recursive: true },
+    );
+    await fails(/missing or damaged/, 'backup', 'verify', local('disk'), '--fast');
+  });
+
+  it('of an encrypted cluster show neither names nor content, and need its key', async (t) => {
+    const encrypted = await TestCluster.startSingle('--encrypt');
+    t.after(() => encrypted.remove());
+    const on = [local('secret'), '--data', encrypted.data];
+    await shAsync(`rsync -aHAXS ${local('original')}/ ${encrypted.mount}/`);
+    await succeeds('backup', 'create', ...on);
+    assert.equal(await shAsync(`grep -rl ${SECRET} ${local('secret')} || true`), '');
+    await fails(/encrypted, and their key is missing/, ...backup('verify', local('secret')));
+    await fails(/encrypted, and the cluster is not/, ...backup('restore', local('secret'), '--to', '/x'));
+    await succeeds('backup', 'restore', ...on, '--to', '/again');
+    assert.equal(await differences(local('original'), encrypted.path('again')), '');
+  });
+});

@@ -1,0 +1,127 @@
+import assert from 'node:assert/strict';
+import { fromHex, toHex } from '../../../src/base/bytes.ts';
+import type { BlockId } from '../../../src/base/ids.ts';
+import { seededRandom } from '../../../src/base/random.ts';
+import { type CreateComponents, createBackup } from '../../../src/client/backup/create.ts';
+import { type Backup, readManifests } from '../../../src/client/backup/manifests.ts';
+import { prune } from '../../../src/client/backup/prune.ts';
+import { Repository } from '../../../src/client/backup/repository.ts';
+import { Restore } from '../../../src/client/backup/restore.ts';
+import { verify } from '../../../src/client/backup/verify.ts';
+import { hashBlock } from '../../../src/content/block-hash.ts';
+import type { Extent } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { HashedBlock } from '../../../src/ports/block-store.ts';
+import type { MetaService } from '../../../src/ports/meta-service.ts';
+import { type ObjectStore, ObjectStoreError } from '../../../src/ports/object-store.ts';
+import * as op from '../namespace/namespace-ops.ts';
+import { MemoryObjectStore } from '../objects/memory-object-store.ts';
+import type { HistorySite } from './history-site.ts';
+
+const MARKER = { identity: 'one', contentKey: '' };
+
+/** A repository in memory, for the directory /src of a cluster in virtual time. */
+export class BackupSite {
+  readonly store = new MemoryObjectStore();
+  /** The blocks of the cluster. */
+  readonly ring = new Map<BlockId, HashedBlock>();
+  readonly site: HistorySite;
+  readonly random;
+  /** The next run is killed after so many writes. */
+  writesLeft = Number.POSITIVE_INFINITY;
+  #runs = 0;
+
+  constructor(site: HistorySite, seed = 1) {
+    this.site = site;
+    this.random = seededRandom(seed);
+  }
+
+  extent(offset: number, length = 100): Extent {
+    const block = hashBlock(this.random.bytes(length));
+    this.ring.set(block.id, block);
+    return { ...op.inline(offset, ''), length, blockId: fromHex(block.id), blockLength: length };
+  }
+
+  /** Of a new process. All earlier ones have ended, unless a test says otherwise. */
+  components(more: Partial<CreateComponents> = {}) {
+    const { admin, cluster } = this.site;
+    const write = <T>(work: () => Promise<T>): Promise<T> =>
+      this.writesLeft-- > 0 ? work() : Promise.reject(new ObjectStoreError('killed'));
+    const store: ObjectStore = {
+      put: (name, bytes) => write(() => this.store.put(name, bytes)),
+      delete: async (names) => {
+        for (const name of names) await write(() => this.store.delete([name]));
+      },
+      get: (name, range) => this.store.get(name, range),
+      list: (prefix) => this.store.list(prefix),
+      close: () => undefined,
+    };
+    return {
+      store,
+      timers: cluster.timers,
+      random: this.random,
+      self: { holder: 'a test', process: `${this.#runs++}`, hasEnded: () => true },
+      snapshots: admin.snapshots,
+      versions: admin.versions,
+      cluster: { ...MARKER, epoch: '' },
+      marker: MARKER,
+      key: undefined,
+      signal: undefined,
+      fetch: async (id: BlockId) => this.ring.get(id)!,
+      onProgress: () => undefined,
+      ...more,
+    };
+  }
+
+  async create(more: Partial<CreateComponents> = {}, adopts = false) {
+    return await createBackup(
+      this.components(more),
+      { ino: await this.site.ino('/src'), path: '/src' },
+      adopts,
+    );
+  }
+
+  prune(newest: number, more: Partial<CreateComponents> = {}) {
+    return prune(this.components(more), { newest, sinceMs: Number.POSITIVE_INFINITY }, false);
+  }
+
+  async backups() {
+    return (await readManifests(this.store)).backups;
+  }
+
+  async verify(fast = false) {
+    return await verify(await this.#open(), await this.backups(), { fast, onProgress: () => undefined });
+  }
+
+  /** Fails if a commit names a block that was not put. It is killed after `commitsLeft` commits. */
+  async restore(backup: Backup, to: string, commitsLeft = Number.POSITIVE_INFINITY) {
+    const repository = await this.#open();
+    const { admin } = this.site;
+    const put = new Set<string>(['']);
+    const commit: MetaService['commit'] = (ops, options) => {
+      if (commitsLeft-- <= 0) throw new ObjectStoreError('killed');
+      for (const { body } of ops) {
+        for (const { blockId } of body?.$case === 'writeExtents' ? body.value.extents : [])
+          assert.ok(put.has(toHex(blockId)));
+      }
+      return admin.commit(ops, options);
+    };
+    const present = new Proxy(admin, {
+      get(target, name) {
+        const value = Reflect.get(target, name);
+        return name === 'commit' ? commit : typeof value === 'function' ? value.bind(target) : value;
+      },
+    });
+    const rest = {
+      owner: { uid: 0, gid: 0 },
+      squash: undefined,
+      signal: undefined,
+      onProgress: () => undefined,
+    };
+    const components = { ...rest, repository, present, put: async ({ id }: HashedBlock) => void put.add(id) };
+    return await new Restore(components, await repository.rootOf(backup), [op.bytes(to.slice(1))]).run();
+  }
+
+  #open(): Promise<Repository> {
+    return Repository.open(this.store, MARKER, undefined);
+  }
+}

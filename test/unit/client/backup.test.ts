@@ -1,0 +1,160 @@
+import assert from 'node:assert/strict';
+import { describe, it, type TestContext } from 'node:test';
+import { deferred } from '../../../src/base/async.ts';
+import { LOCK_AGE_MS_MAX } from '../../../src/client/backup/limits.ts';
+import { Lock } from '../../../src/client/backup/lock.ts';
+import { chosen, readManifests } from '../../../src/client/backup/manifests.ts';
+import { TreeSaver } from '../../../src/client/backup/tree-saver.ts';
+import { BackupSite } from '../../support/meta/backup-site.ts';
+import { HistorySite } from '../../support/meta/history-site.ts';
+import * as op from '../../support/namespace/namespace-ops.ts';
+
+const OTHERS_LIVE = { self: { holder: 'another', process: 'x', hasEnded: () => false } };
+
+function test(
+  name: string,
+  body: (backups: BackupSite, site: HistorySite, t: TestContext) => Promise<void>,
+): void {
+  it(name, (t) =>
+    HistorySite.run(async (site) => {
+      const backups = new BackupSite(site);
+      await site.make('/src/', '/src/a/', '/src/a/f', '/src/b/', '/src/b/g');
+      await site.commit(op.write(await site.ino('/src/a/f'), [backups.extent(0, 50_000)]));
+      await body(backups, site, t);
+    }),
+  );
+}
+
+const named = ({ store }: BackupSite, prefix: string): string[] =>
+  [...store.objects.keys()].filter((name) => name.startsWith(prefix));
+
+describe('a backup', () => {
+  test('sends only new blocks, and does not enter what has not changed or was only moved', async (backups, site, t) => {
+    await backups.create();
+    await site.write('/src/b/g', 'other');
+    const saves = t.mock.method(TreeSaver.prototype, 'save');
+    const { sent, backup } = await backups.create({ fetch: () => assert.fail('no block is new') });
+    assert.deepEqual(
+      saves.mock.calls.map(({ arguments: [, path] }) => op.text(path)),
+      ['/src', '/src/a', '/src/b', '/src/b/g'],
+    );
+    assert.deepEqual([sent.blocks, backup.sums], [3, { files: 2, directories: 3, bytes: 50_005 }]);
+    await site.move('/src/a', '/src/b/a');
+    await backups.create({ fetch: () => assert.fail('no block is new') });
+  });
+
+  test('of a large directory changes one of its pages', async (backups, site) => {
+    const ino = await site.ino('/src/b');
+    for (let part = 0; part < 4; part++)
+      await site.commit(...Array.from({ length: 250 }, (_, at) => op.mkfile(ino, `${part}-${at}`)));
+    const first = await backups.create();
+    await site.make('/src/b/0-new');
+    const { sent, backup } = await backups.create();
+    assert.ok(first.sent.blocks > 6 && sent.blocks === 3, `${first.sent.blocks}, ${sent.blocks}`);
+    await assert.rejects(backups.restore(backup, '/copy', 4), /killed/);
+    const made = await site.admin.statfs();
+    await backups.restore(backup, '/copy');
+    assert.deepEqual(await site.tree('/copy'), await site.tree('/src'));
+    assert.ok((await site.admin.statfs()).inodes - made.inodes < 600, 'it has gone on');
+  });
+
+  test('refuses a place that is not empty, of another cluster, or of a later release', async (backups) => {
+    await backups.store.put('photo', Uint8Array.of(1));
+    await assert.rejects(backups.create(), /it is not empty, and has no backups: there is photo/);
+    assert.deepEqual(named(backups, ''), ['photo']);
+    await backups.store.delete(['photo']);
+    await backups.create();
+    const cluster = { identity: 'two', contentKey: '', epoch: '' };
+    await assert.rejects(backups.create({ cluster }), /the backups of another cluster/);
+    await assert.rejects(
+      backups.create({ cluster: { ...cluster, contentKey: 'k' } }, true),
+      /the cluster is encrypted/,
+    );
+    await backups.create({ cluster }, true);
+    await backups.store.put('ringfs-backup.json', op.bytes('{"format":2}'));
+    await assert.rejects(backups.create(), /has format version 2/);
+  });
+
+  test('with a damaged block names the file, restores nothing, and is healed by the next one', async (backups, site) => {
+    const { backup } = await backups.create();
+    const [bundle] = named(backups, 'data/');
+    backups.store.objects.get(bundle!)![25_000]! ^= 1;
+    assert.equal((await backups.verify(true)).damagedBlocks, 0);
+    await assert.rejects(backups.restore(backup, '/copy'), /\/copy\/a\/f: data\/.* is damaged/);
+    assert.equal(await site.attr('/copy'), undefined);
+    const { damagedObjects, affected } = await backups.verify();
+    assert.deepEqual([damagedObjects, affected[0]!.paths], [[bundle], ['/src/a/f']]);
+    await backups.create();
+    await backups.prune(2);
+    assert.equal((await backups.verify()).damagedBlocks, 0);
+    await backups.restore(backup, '/copy');
+    assert.deepEqual(await site.tree('/copy'), await site.tree('/src'));
+  });
+
+  test('is not pruned while one that would stay is damaged', async (backups) => {
+    await backups.create();
+    await backups.create();
+    for (const prefix of ['index/', 'backups/']) {
+      for (const name of named(backups, prefix)) backups.store.objects.get(name)![20]! ^= 1;
+      const before = named(backups, '');
+      await assert.rejects(backups.prune(1), /is damaged/);
+      assert.deepEqual(named(backups, ''), before);
+    }
+    const manifests = await readManifests(backups.store);
+    assert.throws(() => chosen(manifests, undefined), /is damaged, and may be the newest/);
+  });
+
+  test('gives its space back when it is pruned', async (backups, site) => {
+    await backups.create();
+    await site.remove('/src/a');
+    await backups.create();
+    const { bytes, removed } = await backups.prune(1);
+    const stored = named(backups, 'data/').reduce(
+      (sum, name) => sum + backups.store.objects.get(name)!.length,
+      0,
+    );
+    assert.ok(removed.length === 1 && stored === bytes && bytes < 2_000, `${stored}`);
+  });
+
+  test('replaces nothing', async (backups, site) => {
+    const { backup } = await backups.create();
+    await site.make('/file');
+    await assert.rejects(backups.restore(backup, '/src'), /\/src is not empty/);
+    await assert.rejects(backups.restore(backup, '/file'), /\/file exists/);
+  });
+
+  test('and a prune keep each other out, for as long as they run', async (backups, site) => {
+    await backups.create();
+    for (const work of ['create', 'prune'] as const) {
+      const [begun, end] = [deferred(), deferred()];
+      const holding = Lock.holding(backups.components(), work, () => {
+        begun.resolve();
+        return end.promise;
+      });
+      await begun.promise;
+      if (work === 'create') await site.cluster.timers.sleep(LOCK_AGE_MS_MAX + 1_000);
+      await assert.rejects(backups.prune(1, OTHERS_LIVE), /a test is (pruning|making a backup)/);
+      if (work === 'create') await backups.create(OTHERS_LIVE);
+      else await assert.rejects(backups.create(OTHERS_LIVE), /a test is pruning/);
+      end.resolve();
+      await holding;
+    }
+    assert.deepEqual(named(backups, 'locks/'), []);
+  });
+
+  test('that has slept for longer than its lock holds is not finished', async (backups, site) => {
+    let sleptSeconds = 0;
+    const { timers } = site.cluster;
+    const sleepy = {
+      nowMs: () => timers.nowMs(),
+      after: timers.after.bind(timers),
+      sleep: timers.sleep.bind(timers),
+      wallTime: () => ({ sec: timers.wallTime().sec + sleptSeconds, nsec: 0 }),
+    };
+    const onProgress = (): void => {
+      sleptSeconds = 3_600;
+    };
+    await assert.rejects(backups.create({ timers: sleepy, onProgress }), /the lock has expired/);
+    assert.deepEqual([...named(backups, 'backups/'), ...named(backups, 'index/')], []);
+  });
+});
