@@ -54,8 +54,9 @@ describe('backups of a cluster', () => {
       ...backup('create', 's3://bucket/ready', ...bucket.slice(1)),
     );
     assert.ok((await json('create', ...bucket)).sentBytes > 9e6);
-    for (const top of [local('original'), cluster.mount])
+    for (const top of [local('original'), cluster.mount]) {
       await shAsync(`cd ${top}/project/src && echo new > 1.c && touch -d 2020-01-01 1.c`);
+    }
     assert.ok((await json('create', ...bucket, '--keep', '1')).sentBytes < 500_000);
     await cluster.remove();
     assert.match(await succeeds('backup', 'verify', ...bucket), /of 1 backup, in .*: no damage/);

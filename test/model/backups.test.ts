@@ -3,13 +3,14 @@ import { describe, it, type TestContext } from 'node:test';
 import { FsError } from '../../src/base/errno.ts';
 import { BlockIndex } from '../../src/client/backup/block-index.ts';
 import { VersionClient } from '../../src/client/meta/past/version-client.ts';
+import { orLong } from '../support/long.ts';
 import { BackupSite } from '../support/meta/backup-site.ts';
 import { type Described, HistorySite } from '../support/meta/history-site.ts';
 import * as op from '../support/namespace/namespace-ops.ts';
 
 /** RINGFS_SEEDS and RINGFS_FIRST_SEED make a hunt of it. */
 const [SEEDS, FIRST] = [
-  Number(process.env['RINGFS_SEEDS'] ?? 6),
+  Number(process.env['RINGFS_SEEDS'] ?? orLong(4, 40)),
   Number(process.env['RINGFS_FIRST_SEED'] ?? 1),
 ];
 const ROUNDS = 8;
@@ -69,15 +70,18 @@ function run(seed: number): Promise<void> {
       await site.make('/out/', '/src/', '/src/a/', '/src/a/b/', '/src/a/b/f', '/src/c/', '/src/c/g');
       await backups.create();
       for (let [round, count] = [0, 0]; round < ROUNDS; round++) {
-        for (const { id } of await backups.backups())
+        for (const { id } of await backups.backups()) {
           if (!expected.has(id)) expected.set(id, await site.tree('/src'));
-        if (round > 0 && random.below(3) === 0)
+        }
+        if (round > 0 && random.below(3) === 0) {
           await sometimesKilled(() => backups.prune(1 + random.below(3)));
+        }
         const backup = (await backups.backups()).at(-1 - random.below(2)) ?? (await backups.backups())[0]!;
         const to = `/copy${round}`;
         if (random.below(2) === 0) await site.make(`${to}/`);
-        if ((await unlessKilled(backups.restore(backup, to, random.below(6)))) === undefined)
+        if ((await unlessKilled(backups.restore(backup, to, random.below(6)))) === undefined) {
           await backups.restore(backup, to);
+        }
         assert.deepEqual(await site.tree(to), expected.get(backup.id), `seed ${seed}, round ${round}`);
         assert.equal((await backups.verify()).damagedBlocks, 0, `seed ${seed}, round ${round}`);
         for (let left = 1 + random.below(6); left > 0; left--) {

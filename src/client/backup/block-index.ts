@@ -44,8 +44,9 @@ export class BlockIndex {
       for (const each of object?.replaces ?? []) index.#replaced.add(each);
       if (object?.damaged !== true) continue;
       index.notesOfDamage.add(name);
-      for (const bundle of object.bundles)
+      for (const bundle of object.bundles) {
         for (const { id } of bundle.blocks) damaged.add(`${bundle.name} ${toHex(id)}`);
+      }
     }
     for (const [, object] of objects) {
       for (const bundle of object?.damaged === false ? object.bundles : []) index.add(bundle, damaged);
@@ -100,7 +101,9 @@ export class BlockIndex {
     return [...bundles.values()];
   }
 
-  /** Stores the list in as many objects as it needs, and at least one. The last one has `replaces`. */
+  /**
+   * Stores the list in as many objects as it needs, and at least one. The last one has `replaces`.
+   */
   async write(
     bundles: readonly Bundle[],
     { replaces = [], damaged = false }: Partial<BackupIndex> = {},

@@ -71,8 +71,9 @@ export class BlockRestorer {
     const { repository, present, put } = this.#c;
     this.#stored.set(idOf(blockId), present.seenIndex());
     const block = await repository.block(idOf(blockId));
-    if (block.data.length !== blockLength)
+    if (block.data.length !== blockLength) {
       throw new DamageError(`the block ${block.id} has another length than its file says`);
+    }
     await put(block);
   }
 }

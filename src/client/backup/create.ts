@@ -39,8 +39,9 @@ interface Directory {
 /** Undefined if history does not have the moment. */
 function unlessGone<T>(work: Promise<T>): Promise<T | undefined> {
   return work.catch((error: unknown) => {
-    if (error instanceof FsError && ['ENOENT', 'ESTALE', 'EOPNOTSUPP', 'EACCES'].includes(error.code))
+    if (error instanceof FsError && ['ENOENT', 'ESTALE', 'EOPNOTSUPP', 'EACCES'].includes(error.code)) {
       return undefined;
+    }
     throw error;
   });
 }

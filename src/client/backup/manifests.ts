@@ -34,7 +34,10 @@ export async function readManifests(store: ObjectStore): Promise<Manifests> {
   };
 }
 
-/** By the beginning of its id. Without one: the newest, if it is clear which that is. Throws BackupError. */
+/**
+ * By the beginning of its id. Without one: the newest, if it is clear which that is. Throws
+ * BackupError.
+ */
 export function chosen({ backups, unreadable }: Manifests, name: string | undefined): Backup {
   const refusal = (message: string): BackupError => new BackupError(message, 'see: ringfs backup list');
   const [damaged] = unreadable.filter((id) => id.startsWith(name ?? ''));
@@ -45,9 +48,11 @@ export function chosen({ backups, unreadable }: Manifests, name: string | undefi
   }
   const found = backups.filter(({ id }) => id.startsWith(name ?? ''));
   if (found.length === 0) throw refusal(`there is no backup${name === undefined ? '' : ` ${name}`}`);
-  if (name !== undefined && found.length > 1)
+  if (name !== undefined && found.length > 1) {
     throw refusal(`the names of several backups begin with ${name}`);
-  if (new Set(found.map(({ path }) => path)).size > 1)
+  }
+  if (new Set(found.map(({ path }) => path)).size > 1) {
     throw refusal('there are backups of several directories; name one with --backup');
+  }
   return found.at(-1)!;
 }

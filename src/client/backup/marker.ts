@@ -21,8 +21,9 @@ export async function readMarker(store: ObjectStore): Promise<Marker | undefined
   const bytes = await store.get(MARKER);
   if (bytes === undefined) return undefined;
   const marker = decoded((text) => schema.parse(JSON.parse(new TextDecoder().decode(text))), bytes);
-  if (marker === undefined)
+  if (marker === undefined) {
     throw new BackupError(`${MARKER} is damaged`, 'FORMAT.md tells how to write it again');
+  }
   if (marker.format === FORMAT) return marker;
   throw new BackupError(
     `${MARKER} has format version ${marker.format}; this RingFS reads version ${FORMAT}`,
@@ -30,7 +31,9 @@ export async function readMarker(store: ObjectStore): Promise<Marker | undefined
   );
 }
 
-/** Blocks go in and out as they are, so both sides need the same content key. Throws BackupError. */
+/**
+ * Blocks go in and out as they are, so both sides need the same content key. Throws BackupError.
+ */
 export function checkContentKey({ contentKey }: Marker, ofCluster: string): void {
   if (contentKey === ofCluster) return;
   if (contentKey === '') throw new BackupError('the cluster is encrypted, and these backups are not');
@@ -40,16 +43,20 @@ export function checkContentKey({ contentKey }: Marker, ofCluster: string): void
   );
 }
 
-/** Makes an empty store the repository of a cluster. `adopts`: also that of another one. Throws BackupError, ObjectStoreError. */
+/**
+ * Makes an empty store the repository of a cluster. `adopts`: also that of another one. Throws
+ * BackupError, ObjectStoreError.
+ */
 export async function claim(store: ObjectStore, own: Marker, adopts: boolean): Promise<void> {
   const marker = await readMarker(store);
   if (marker === undefined) {
     for await (const name of store.list('')) {
-      if (name !== MARKER)
+      if (name !== MARKER) {
         throw new BackupError(
           `it is not empty, and has no backups: there is ${name}`,
           'name an empty directory or prefix',
         );
+      }
     }
   } else {
     if (marker.identity !== own.identity && !adopts) {

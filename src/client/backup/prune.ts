@@ -90,8 +90,9 @@ export function prune(c: PruneComponents, keeping: Keeping, dryRun: boolean): Pr
     await remove(old.filter((name) => !written.includes(name)).map((name) => `${INDEXES}/${name}`));
     const stays = new Set(bundles.map(({ name }) => name));
     const unused: string[] = [];
-    for await (const name of store.list('data/'))
+    for await (const name of store.list('data/')) {
       if (BUNDLE_NAME.test(name) && !stays.has(name)) unused.push(name);
+    }
     await remove(unused);
     return { removed, kept: kept.length, bytes };
   });

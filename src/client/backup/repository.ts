@@ -59,8 +59,9 @@ export class Repository {
     const { bundle, offset, size } = location;
     const form = await this.store.get(bundle.name, { offset, length: size });
     const block = form && blockOfForm(id, form);
-    if (block === undefined)
+    if (block === undefined) {
       throw new DamageError(`${bundle.name} is ${form === undefined ? 'missing' : 'damaged'}`);
+    }
     return block;
   }
 
@@ -68,8 +69,9 @@ export class Repository {
   blockOfPage(page: BackupPage): HashedBlock {
     const encoded = BackupPage.encode(page).finish();
     const bytes = Buffer.alloc(LENGTH_BYTES + encoded.length);
-    if (bytes.length > BLOCK_SIZE_BYTES_MAX)
+    if (bytes.length > BLOCK_SIZE_BYTES_MAX) {
       throw new BackupError('a file or a directory is too large for a backup');
+    }
     bytes.writeUInt32LE(encoded.length);
     bytes.set(encoded, LENGTH_BYTES);
     return this.#cipher === undefined
@@ -83,8 +85,9 @@ export class Repository {
       const length = Buffer.from(bytes.subarray(0, LENGTH_BYTES)).readUInt32LE();
       return BackupPage.decode(bytes.subarray(LENGTH_BYTES, LENGTH_BYTES + length));
     }, this.#cipher?.decrypt(0, data) ?? data);
-    if (page === undefined || page.entries.some(({ attr }) => attr === undefined))
+    if (page === undefined || page.entries.some(({ attr }) => attr === undefined)) {
       throw new DamageError(`the block ${id} is no page`);
+    }
     return page;
   }
 

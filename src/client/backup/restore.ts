@@ -20,7 +20,10 @@ import type { Backup } from './manifests.ts';
 import type { Entry, Repository } from './repository.ts';
 import { TreeRestorer, type TreeRestorerComponents } from './tree-restorer.ts';
 
-/** The names of the copy in the staging directory: while it is built, and while its entries move out. */
+/**
+ * The names of the copy in the staging directory: while it is built, and while its entries move
+ * out.
+ */
 const [BUILDING, READY] = [fromBinary('building'), fromBinary('ready')];
 
 export type RestoreComponents = Omit<TreeRestorerComponents, 'queue' | 'blocks'> &
@@ -114,8 +117,9 @@ export class Restore {
       ready = await present.lookup(staging, READY, signal);
     }
     const from = ready!.ino;
-    for await (const { name } of entriesOf({ tree: present, ino: from }, signal))
+    for await (const { name } of entriesOf({ tree: present, ino: from }, signal)) {
       await queue.add(() => move(from, name, target.ino));
+    }
     const xattrs: BackupXattr[] = [];
     for await (const page of repository.pagesOf(entry)) xattrs.push(...page.xattrs);
     const { uid, gid } = squash ?? entry.attr;

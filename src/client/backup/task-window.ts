@@ -1,4 +1,7 @@
-/** Tasks that run beside their caller, a limited number at a time. A later call throws the first failure. */
+/**
+ * Tasks that run beside their caller, a limited number at a time. A later call throws the first
+ * failure.
+ */
 export class TaskWindow {
   readonly #limit: number;
   readonly #running = new Set<Promise<void>>();

@@ -34,7 +34,9 @@ const isFinished = (found: Attr, attr: Attr): boolean =>
   found.mtimeSec === attr.mtimeSec &&
   found.mtimeNsec === attr.mtimeNsec;
 
-/** Queues the operations that build a tree of a backup. It goes on with what a killed run has left. */
+/**
+ * Queues the operations that build a tree of a backup. It goes on with what a killed run has left.
+ */
 export class TreeRestorer {
   readonly sums: BackupSums = { files: 0, directories: 0, bytes: 0 };
   readonly #c: TreeRestorerComponents;
@@ -72,8 +74,9 @@ export class TreeRestorer {
   /** Gives an inode the extended attributes, the mode and the times of an entry. */
   async finish({ attr }: Entry, xattrs: readonly BackupXattr[], made: NewInode): Promise<void> {
     const { queue } = this.#c;
-    for (const xattr of xattrs)
+    for (const xattr of xattrs) {
       await queue.add(() => op.setXattr({ ...xattr, ino: made.ino, flags: 0, clearSgid: false }));
+    }
     await queue.add(() => withTimes(made.ino, attr, isSymlink(attr) ? undefined : attr.mode & 0o7777));
   }
 
@@ -88,21 +91,25 @@ export class TreeRestorer {
   async #fill(entry: Entry, path: Uint8Array, made: NewInode, hasExisted: boolean): Promise<void> {
     const { repository, present, queue, signal } = this.#c;
     const found = new Map<string, Attr | undefined>();
-    if (hasExisted)
+    if (hasExisted) {
       for await (const { name, attr } of entriesOf({ tree: present, ino: made.ino }, signal))
         found.set(toBinary(name), attr);
+    }
     const xattrs: BackupXattr[] = [];
     let end = 0;
     for await (const page of repository.pagesOf(entry)) {
-      for (const child of page.entries as Entry[])
+      for (const child of page.entries as Entry[]) {
         await this.restore(child, pathBelow(path, child.name), made, found.get(toBinary(child.name)));
-      for (const extents of inParts(page.extents, EXTENTS_PER_OP))
+      }
+      for (const extents of inParts(page.extents, EXTENTS_PER_OP)) {
         end = await this.#write(extents, path, made);
+      }
       xattrs.push(...page.xattrs);
     }
     const { size } = entry.attr;
-    if (isRegular(entry.attr) && end < size)
+    if (isRegular(entry.attr) && end < size) {
       await queue.add(() => op.setAttr({ ino: made.ino, size, clearSuidSgid: false }));
+    }
     await this.finish(entry, xattrs, made);
   }
 

@@ -42,7 +42,9 @@ function add(sums: BackupSums, { files, directories, bytes }: BackupSums): void 
 const sumsOf = ({ sums, attr }: BackupEntry): BackupSums =>
   sums ?? { files: 1, directories: 0, bytes: attr!.size };
 
-/** Turns a tree into pages. It does not enter a directory that is the same as in the last backup. */
+/**
+ * Turns a tree into pages. It does not enter a directory that is the same as in the last backup.
+ */
 export class TreeSaver {
   readonly #c: TreeSaverComponents;
   readonly #source: SourceTree;
@@ -62,15 +64,17 @@ export class TreeSaver {
     const { tree, base, signal, sender } = this.#c;
     const { name, attr } = source;
     signal?.throwIfAborted();
-    if (attr === undefined)
+    if (attr === undefined) {
       throw new BackupError(
         `a purge has taken ${Buffer.from(path)} out of the snapshot`,
         'run the command again',
       );
+    }
     const pages = new PageWriter((page) => sender.page(page));
     const sums = isDirectory(attr) ? { files: 0, directories: 1, bytes: 0 } : undefined;
-    if (before?.attr.version === attr.version && base?.changed.has(attr.ino) === false)
+    if (before?.attr.version === attr.version && base?.changed.has(attr.ino) === false) {
       return this.#counted({ ...before, name });
+    }
     if (sums !== undefined) {
       for await (const entry of this.#entries(attr, path, before)) {
         add(sums, sumsOf(entry));
@@ -98,8 +102,9 @@ export class TreeSaver {
     const { tree, signal } = this.#c;
     const known = before && (await this.#knownDirectories(before));
     if (known === undefined || known.size === 0) {
-      for await (const entry of this.#source.entries(ino))
+      for await (const entry of this.#source.entries(ino)) {
         yield await this.save(entry, pathBelow(path, entry.name));
+      }
       return;
     }
     // The source would read ahead in directories that are left out.
@@ -119,8 +124,9 @@ export class TreeSaver {
     const [saved, known] = [new Map<number, Entry>(), new Map<number, Entry>()];
     if (base === undefined || before.attr.nlink === 2) return known;
     try {
-      for await (const entry of repository.entriesOf(before))
+      for await (const entry of repository.entriesOf(before)) {
         if (isDirectory(entry.attr)) saved.set(entry.attr.ino, entry);
+      }
       for await (const { ino, type } of entriesOf({ tree: base.tree, ino: before.attr.ino }, signal)) {
         if (type === S_IFDIR && saved.has(ino)) known.set(ino, saved.get(ino)!);
       }

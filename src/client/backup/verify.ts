@@ -54,8 +54,9 @@ export async function verify(
     options.onProgress(bytes, total);
   });
   const affected = [];
-  for (const backup of damaged.size === 0 ? [] : backups)
+  for (const backup of damaged.size === 0 ? [] : backups) {
     affected.push({ backup, ...(await affectedOf(repository, backup, damaged)) });
+  }
   const fresh = index.bundlesOf([...damaged].filter((id) => index.has(id)));
   const isNoted =
     fresh.length === 0 ||
@@ -84,8 +85,9 @@ async function damagedIn(
     fast &&
     (await store.get(name, { offset: size - 1, length: 1 }))?.length === 1 &&
     ids.every((id) => index.has(id))
-  )
+  ) {
     return [];
+  }
   const bytes = await store.get(name);
   return ids.filter((id, at) => {
     const { offset, size: length } = blocks[at]!;

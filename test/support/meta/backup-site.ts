@@ -100,8 +100,9 @@ export class BackupSite {
     const commit: MetaService['commit'] = (ops, options) => {
       if (commitsLeft-- <= 0) throw new ObjectStoreError('killed');
       for (const { body } of ops) {
-        for (const { blockId } of body?.$case === 'writeExtents' ? body.value.extents : [])
+        for (const { blockId } of body?.$case === 'writeExtents' ? body.value.extents : []) {
           assert.ok(put.has(toHex(blockId)));
+        }
       }
       return admin.commit(ops, options);
     };

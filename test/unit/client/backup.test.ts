@@ -45,8 +45,9 @@ describe('a backup', () => {
 
   test('of a large directory changes one of its pages', async (backups, site) => {
     const ino = await site.ino('/src/b');
-    for (let part = 0; part < 4; part++)
+    for (let part = 0; part < 4; part++) {
       await site.commit(...Array.from({ length: 250 }, (_, at) => op.mkfile(ino, `${part}-${at}`)));
+    }
     const first = await backups.create();
     await site.make('/src/b/0-new');
     const { sent, backup } = await backups.create();

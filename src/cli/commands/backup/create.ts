@@ -78,8 +78,9 @@ async function create(
   const attr = await atPath(
     path,
     attrIn({ meta, root: clientRoot(meta) }, await namesOf(path), place.signal, true).then((found) => {
-      if (found === undefined || !isDirectory(found))
+      if (found === undefined || !isDirectory(found)) {
         throw new FsError(found === undefined ? 'ENOENT' : 'ENOTDIR');
+      }
       return found;
     }),
   );

@@ -37,8 +37,9 @@ async function restore(
   ];
   const isInside = top.every((name, at) => at < names.length && equalBytes(name, names[at]!));
   const entry = isInside ? await entryAt(repository, backup, names.slice(top.length)) : undefined;
-  if (entry === undefined)
+  if (entry === undefined) {
     throw new BackupError(`the backup ${shortName(backup.id)} of ${backup.path} does not have ${path}`);
+  }
   const total = entry.sums ?? { files: 1, bytes: entry.attr.size };
   const components: RestoreComponents = {
     repository,

@@ -90,7 +90,8 @@ export async function withPlace<T>(
 /** Throws BackupError if the place is no repository. */
 export async function markerOf(store: ObjectStore): Promise<Marker> {
   const marker = await readMarker(store);
-  if (marker === undefined)
+  if (marker === undefined) {
     throw new BackupError('there are no backups', 'make one with: ringfs backup create');
+  }
   return marker;
 }

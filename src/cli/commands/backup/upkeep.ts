@@ -12,8 +12,9 @@ import { type BackupFlags, markerOf, withPlace } from './session.ts';
 /** The commands that need no cluster: list, verify and prune. */
 
 function refuseDamaged(ids: readonly string[]): void {
-  if (ids.length > 0)
+  if (ids.length > 0) {
     throw new CliError(`damaged, and of no use: the backup ${ids.map(shortName).join(', ')}`);
+  }
 }
 
 export const runList = (typed: string, flags: BackupFlags): Promise<void> =>
@@ -29,10 +30,11 @@ export const runList = (typed: string, flags: BackupFlags): Promise<void> =>
       formatBytes(bytes),
     ]);
     if (flags.json === true) printJson(all);
-    else
+    else {
       process.stdout.write(
         `${all.length === 0 ? 'no backup is finished' : table(['backup', 'as of', 'directory', 'files', 'size'], rows).trimEnd()}\n`,
       );
+    }
     refuseDamaged(unreadable);
   });
 
