@@ -118,12 +118,15 @@ describe('commands for a running cluster', () => {
       mount: ['-f'],
       'client resume': ['--all'],
       'quota set': ['/', '--files', '1'],
+      'tier add': ['--code', '2+1', '--after', '0'],
       'quota get': ['/'],
       'quota remove': ['/'],
     };
     // A server is refused by its peers, and the other two report the cause among their findings.
     const names = allCommands(program())
       .filter(([name, command]) => hasFlag(command, '--key') && !['server', 'doctor', 'debug'].includes(name))
+      // These ask no server.
+      .filter(([name]) => !/^backup (list|verify|prune)$/.test(name))
       .map(([name, command]) => [
         ...name.split(' '),
         ...requiredWords(command, empty),

@@ -239,6 +239,7 @@ describe('a server that does not lead', () => {
       appliedIndex: 1,
       rights: undefined,
       contentKey: undefined,
+      hasTiers: undefined,
     });
   });
 
