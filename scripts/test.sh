@@ -4,6 +4,9 @@ set -u
 cd "$(dirname "$0")/.."
 . scripts/stages.sh
 unset EXCEPT ISOLATE JOBS
+# npm run test:long has these too: the POSIX cases on the local disk, and eight servers under load.
+long_only='posix/local-disk|integration/churn'
+[ -n "${RINGFS_LONG:-}" ] || export EXCEPT="$long_only"
 
 # Building the images mostly waits for downloads. The stage that needs them reports a failure.
 sh docker/rig-image.sh >/dev/null 2>&1 &

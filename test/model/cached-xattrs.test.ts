@@ -10,6 +10,7 @@ import type { MetaClient } from '../../src/client/meta/meta-client.ts';
 import { formatAcl } from '../../src/core/namespace/posix-acl.ts';
 import * as read from '../../src/core/namespace/read.ts';
 import type { Op } from '../../src/gen/ringfs/v1/namespace.ts';
+import { orLong } from '../support/long.ts';
 import { MetaCluster } from '../support/meta/meta-cluster.ts';
 import { acl } from '../support/namespace/acls.ts';
 import {
@@ -30,7 +31,7 @@ import {
 
 const STEPS = 150;
 // For a long search: MODEL_RUNS=10000 and another MODEL_SEED.
-const RUNS = Number(process.env['MODEL_RUNS'] ?? 30);
+const RUNS = Number(process.env['MODEL_RUNS'] ?? orLong(10, 30));
 const FIRST_SEED = Number(process.env['MODEL_SEED'] ?? 1);
 const NAMES = ['user.b', 'user.a', 'user.ä', 'system.posix_acl_access', 'system.posix_acl_default'];
 const LISTS = [

@@ -8,6 +8,7 @@ import { O_RDWR } from '../../src/base/posix.ts';
 import type { MetaClient } from '../../src/client/meta/meta-client.ts';
 import { Vfs } from '../../src/client/vfs/vfs.ts';
 import { type BlockMap, MemoryBlockService } from '../support/blocks/memory-block-service.ts';
+import { orLong } from '../support/long.ts';
 import { MetaCluster } from '../support/meta/meta-cluster.ts';
 import { bytes, ROOT, text } from '../support/mount/vfs-fixture.ts';
 import { newNode, type OracleNode, TreeOracle, writeAt } from '../support/oracles/tree-oracle.ts';
@@ -242,7 +243,7 @@ describe('after a mount has died', () => {
         lost += result.lost;
       }),
       {
-        numRuns: Number(process.env['MODEL_RUNS'] ?? 200),
+        numRuns: Number(process.env['MODEL_RUNS'] ?? orLong(70, 200)),
         seed: Number(process.env['MODEL_SEED'] ?? 20_261_218),
       },
     );

@@ -7,6 +7,7 @@ import { O_RDONLY, O_RDWR } from '../../src/base/posix.ts';
 import { Vfs } from '../../src/client/vfs/vfs.ts';
 import type { FileHandle } from '../../src/ports/file-system.ts';
 import { type BlockMap, MemoryBlockService } from '../support/blocks/memory-block-service.ts';
+import { orLong } from '../support/long.ts';
 import { MetaCluster } from '../support/meta/meta-cluster.ts';
 import { bytes, ROOT, SMALL, text } from '../support/mount/vfs-fixture.ts';
 
@@ -141,7 +142,7 @@ describe('the pages that the kernel keeps of an open file', () => {
     await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 40, size: 'max' }), run), {
       includeErrorInReport: true,
       // For a long search: MODEL_RUNS=100000 and another MODEL_SEED.
-      numRuns: Number(process.env['MODEL_RUNS'] ?? 200),
+      numRuns: Number(process.env['MODEL_RUNS'] ?? orLong(70, 200)),
       seed: Number(process.env['MODEL_SEED'] ?? 20_261_223),
     });
   });

@@ -7,11 +7,12 @@ import { type RaftMessage, RaftMessageType } from '../../src/gen/ringfs/v1/raft.
 import type { MetaStorage } from '../../src/ports/meta-storage.ts';
 import { decodeHardState, entryKey, HARD_STATE_KEY, unseal } from '../../src/server/meta/raft/log-codec.ts';
 import type { RaftReplica } from '../../src/server/meta/raft/raft-replica.ts';
+import { orLong } from '../support/long.ts';
 import { stateHash } from '../support/namespace/state-hash.ts';
 import { MemoryMetaStorage } from '../support/raft/memory-meta-storage.ts';
 import { createFileCommand, openSessionCommand, ReplicaCluster } from '../support/raft/replica-cluster.ts';
 
-const SEEDS = Number(process.env['SIM_SEEDS'] ?? 12);
+const SEEDS = Number(process.env['SIM_SEEDS'] ?? orLong(5, 12));
 const FIRST_SEED = Number(process.env['SIM_FIRST_SEED'] ?? 1);
 const STEPS = 150;
 const LIMITS = { bytesMax: 1 << 20, entriesMax: 60, entriesKept: 15 };

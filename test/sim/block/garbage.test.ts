@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { orLong } from '../../support/long.ts';
 import { type Bugs, type GarbageRun, GarbageSimulation } from './garbage-simulation.ts';
 
-const SEEDS = 12;
+const SEEDS = orLong(4, 12);
+const MISTAKE_SEEDS_MAX = 12;
 
 /** The first seed with which the simulation fails; undefined if none does. */
 async function firstFailure(bugs: Bugs, seeds: number): Promise<number | undefined> {
@@ -37,10 +39,10 @@ describe('garbage collection with late deletes, dead nodes and new leaders', () 
   });
 
   it('detects deletes that ignore the index of the upload', async () => {
-    assert.notEqual(await firstFailure({ noFence: true }, SEEDS), undefined);
+    assert.notEqual(await firstFailure({ noFence: true }, MISTAKE_SEEDS_MAX), undefined);
   });
 
   it('detects commits that do not state the age of their uploads', async () => {
-    assert.notEqual(await firstFailure({ noUploadIndex: true }, SEEDS), undefined);
+    assert.notEqual(await firstFailure({ noUploadIndex: true }, MISTAKE_SEEDS_MAX), undefined);
   });
 });

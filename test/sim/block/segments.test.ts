@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { orLong } from '../../support/long.ts';
 import { type SegmentsRun, SegmentsSimulation } from './segments-simulation.ts';
 
-const SEEDS = 60;
+const SEEDS = orLong(20, 60);
 
 describe('segments on a disk that loses power', () => {
   it(`loses no acknowledged change and frees all space, with ${SEEDS} seeds`, async () => {

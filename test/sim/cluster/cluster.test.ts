@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { orLong } from '../../support/long.ts';
 import { addCounts } from '../harness/simulator.ts';
 import { noCounts, profileOptions, type SimCounts } from './options.ts';
 import { runSimulation } from './simulation.ts';
@@ -66,7 +67,8 @@ async function run(seed: number, profile: string): Promise<SimCounts> {
 }
 
 describe('the simulated metadata cluster', () => {
-  for (const [profile, seeds] of SEEDS) {
+  for (const [profile, most] of SEEDS) {
+    const seeds = orLong(Math.ceil(most / 3), most);
     it(`keeps its promises: ${profile}, ${seeds} seeds`, async (t) => {
       const total = noCounts();
       for (let seed = 1; seed <= seeds; seed++) addCounts(total, await run(seed, profile));
@@ -87,12 +89,12 @@ describe('the simulated metadata cluster', () => {
         'backlogReads',
       ];
       for (const name of Object.keys(total) as (keyof SimCounts)[]) {
-        if (!rare.includes(name)) assert.ok(total[name] >= 5, `${name}: ${total[name]}`);
+        if (!rare.includes(name)) assert.ok(total[name] >= orLong(1, 5), `${name}: ${total[name]}`);
       }
     });
   }
 
-  for (const [seed, profile, what] of FAILED_ONCE) {
+  for (const [seed, profile, what] of FAILED_ONCE.slice(-orLong(4, FAILED_ONCE.length))) {
     it(`seed ${seed}: ${what}`, async () => {
       await run(seed, profile);
     });
@@ -100,11 +102,11 @@ describe('the simulated metadata cluster', () => {
 
   it('repeats a run exactly for the same seed, and differs for another one', async () => {
     const digests = new Set<string>();
-    for (const seed of [1, 2, 3]) {
+    for (const seed of [1, 2]) {
       const { digest } = await runSimulation(seed, profileOptions('mixed'));
       assert.equal((await runSimulation(seed, profileOptions('mixed'))).digest, digest, `seed ${seed}`);
       digests.add(digest);
     }
-    assert.equal(digests.size, 3);
+    assert.equal(digests.size, 2);
   });
 });

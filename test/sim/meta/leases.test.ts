@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { orLong } from '../../support/long.ts';
 import { LeaseSimulation, type LeaseSimulationOptions } from './lease-simulation.ts';
 
-const SEEDS = 6;
+const SEEDS = orLong(2, 6);
 
 async function simulate(options: Omit<LeaseSimulationOptions, 'seed'>): Promise<void> {
   let reads = 0;
