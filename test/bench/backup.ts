@@ -63,7 +63,6 @@ try {
   await shAsync(
     `cd ${cluster.mount} && cp -a ${values.from} tree && head -c ${values['large-mib']}M /dev/urandom > tree/large && sync .`,
   );
-  process.stdout.write(await ringfs('du', '/tree'));
   const both = (what: string): Promise<void> =>
     compare(
       what,

@@ -49,9 +49,9 @@ async function readMibPerS(addresses: readonly string[]): Promise<number> {
 }
 
 print({ coderMibPerS: coderMibPerS() });
-const cluster = await TestCluster.start('--nodes', `${data + parity + 1}`);
+const cluster = await TestCluster.start('--mode', 'replicated', '--nodes', `${data + parity + 1}`);
 try {
-  const addresses = cluster.addresses.slice(0, 3);
+  const addresses = cluster.addresses.slice(0, 1);
   const { servers } = await cluster.healthy();
   const signal = (count: number, name: string): void => {
     for (const { pid } of servers.slice(-count)) process.kill(pid!, name);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import { BlockIndex } from '../../src/backup/block-index.ts';
 import { FsError } from '../../src/base/errno.ts';
-import { BlockIndex } from '../../src/client/backup/block-index.ts';
 import { VersionClient } from '../../src/client/meta/past/version-client.ts';
 import { orLong } from '../support/long.ts';
 import { BackupSite } from '../support/meta/backup-site.ts';

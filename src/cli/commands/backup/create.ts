@@ -1,9 +1,9 @@
+import { type Created, createBackup } from '../../../backup/create.ts';
+import { readManifests, timeOf } from '../../../backup/manifests.ts';
+import { prune } from '../../../backup/prune.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
-import { type Created, createBackup } from '../../../client/backup/create.ts';
-import { readManifests, timeOf } from '../../../client/backup/manifests.ts';
-import { prune } from '../../../client/backup/prune.ts';
 import { attrIn, namesOf, textOfNames } from '../../../client/files/history/past.ts';
 import { clientRoot } from '../../../client/files/tree.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';

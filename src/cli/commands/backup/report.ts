@@ -1,5 +1,5 @@
-import { type Backup, shortName, timeOf } from '../../../client/backup/manifests.ts';
-import type { Pruned } from '../../../client/backup/prune.ts';
+import { type Backup, shortName, timeOf } from '../../../backup/manifests.ts';
+import type { Pruned } from '../../../backup/prune.ts';
 import type { BackupSums } from '../../../gen/ringfs/v1/backup.ts';
 import { formatBytes, numbered, printJson } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';

@@ -1,9 +1,9 @@
+import { BackupError } from '../../../backup/backup-error.ts';
+import { chosen, readManifests, shortName } from '../../../backup/manifests.ts';
+import { checkContentKey } from '../../../backup/marker.ts';
+import { Repository } from '../../../backup/repository.ts';
+import { entryAt, Restore, type RestoreComponents } from '../../../backup/restore.ts';
 import { equalBytes } from '../../../base/bytes.ts';
-import { BackupError } from '../../../client/backup/backup-error.ts';
-import { chosen, readManifests, shortName } from '../../../client/backup/manifests.ts';
-import { checkContentKey } from '../../../client/backup/marker.ts';
-import { Repository } from '../../../client/backup/repository.ts';
-import { entryAt, Restore, type RestoreComponents } from '../../../client/backup/restore.ts';
 import { namesOf, textOfNames } from '../../../client/files/history/past.ts';
 import { formatBytes, numbered } from '../../../text/output.ts';
 import { atPath, type Session, withFiles } from '../files/session.ts';

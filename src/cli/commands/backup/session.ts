@@ -1,8 +1,8 @@
 import { readFileSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { BackupError } from '../../../client/backup/backup-error.ts';
-import type { LockComponents } from '../../../client/backup/lock.ts';
-import { type Marker, readMarker } from '../../../client/backup/marker.ts';
+import { BackupError } from '../../../backup/backup-error.ts';
+import type { LockComponents } from '../../../backup/lock.ts';
+import { type Marker, readMarker } from '../../../backup/marker.ts';
 import { FolderStore } from '../../../io/objects/folder-store.ts';
 import { S3Store } from '../../../io/objects/s3-store.ts';
 import { hasDied, processState } from '../../../io/os/process-state.ts';

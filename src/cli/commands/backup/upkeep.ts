@@ -1,7 +1,7 @@
-import { chosen, readManifests, shortName } from '../../../client/backup/manifests.ts';
-import { prune } from '../../../client/backup/prune.ts';
-import { Repository } from '../../../client/backup/repository.ts';
-import { type Verified, verify } from '../../../client/backup/verify.ts';
+import { chosen, readManifests, shortName } from '../../../backup/manifests.ts';
+import { prune } from '../../../backup/prune.ts';
+import { Repository } from '../../../backup/repository.ts';
+import { type Verified, verify } from '../../../backup/verify.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered, printJson, table } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';

@@ -1,9 +1,9 @@
 import { z } from 'zod';
-import { toHex } from '../../base/bytes.ts';
-import { msOfInstant } from '../../base/instant.ts';
-import type { Random } from '../../base/random.ts';
-import type { TimerHandle, Timers } from '../../ports/clock.ts';
-import type { ObjectStore } from '../../ports/object-store.ts';
+import { toHex } from '../base/bytes.ts';
+import { msOfInstant } from '../base/instant.ts';
+import type { Random } from '../base/random.ts';
+import type { TimerHandle, Timers } from '../ports/clock.ts';
+import type { ObjectStore } from '../ports/object-store.ts';
 import { BackupError } from './backup-error.ts';
 import { LOCK_AGE_MS_MAX, LOCK_RENEWAL_MS } from './limits.ts';
 import { decoded } from './named-objects.ts';

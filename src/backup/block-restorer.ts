@@ -1,10 +1,10 @@
-import { forEachLimited } from '../../base/async.ts';
-import type { BlockId } from '../../base/ids.ts';
-import { LruMap } from '../../base/lru-map.ts';
-import { extentsSentBy } from '../../core/namespace/operations.ts';
-import type { Extent, Op } from '../../gen/ringfs/v1/namespace.ts';
-import type { HashedBlock } from '../../ports/block-store.ts';
-import { BlocksMissing, type MetaService } from '../../ports/meta-service.ts';
+import { forEachLimited } from '../base/async.ts';
+import type { BlockId } from '../base/ids.ts';
+import { LruMap } from '../base/lru-map.ts';
+import { extentsSentBy } from '../core/namespace/operations.ts';
+import type { Extent, Op } from '../gen/ringfs/v1/namespace.ts';
+import type { HashedBlock } from '../ports/block-store.ts';
+import { BlocksMissing, type MetaService } from '../ports/meta-service.ts';
 import { DamageError } from './backup-error.ts';
 import { BLOCKS_IN_FLIGHT_MAX } from './limits.ts';
 import { idOf, type Repository } from './repository.ts';

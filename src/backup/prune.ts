@@ -1,6 +1,6 @@
-import { blockOfForm, formOf } from '../../content/block-form.ts';
-import type { Bundle } from '../../gen/ringfs/v1/backup.ts';
-import type { ContentKey } from '../../ports/transport-keys.ts';
+import { blockOfForm, formOf } from '../content/block-form.ts';
+import type { Bundle } from '../gen/ringfs/v1/backup.ts';
+import type { ContentKey } from '../ports/transport-keys.ts';
 import { BackupError, DamageError } from './backup-error.ts';
 import { BUNDLE_NAME, INDEXES } from './block-index.ts';
 import { BundleWriter } from './bundle-writer.ts';

@@ -1,9 +1,9 @@
-import { forEachLimited } from '../../base/async.ts';
-import type { BlockId } from '../../base/ids.ts';
-import { pathBelow } from '../../base/path-bytes.ts';
-import { blockOfForm } from '../../content/block-form.ts';
-import type { Bundle } from '../../gen/ringfs/v1/backup.ts';
-import { ObjectStoreError } from '../../ports/object-store.ts';
+import { forEachLimited } from '../base/async.ts';
+import type { BlockId } from '../base/ids.ts';
+import { pathBelow } from '../base/path-bytes.ts';
+import { blockOfForm } from '../content/block-form.ts';
+import type { Bundle } from '../gen/ringfs/v1/backup.ts';
+import { ObjectStoreError } from '../ports/object-store.ts';
 import { DamageError } from './backup-error.ts';
 import { BUNDLES_IN_FLIGHT_MAX } from './limits.ts';
 import type { Backup } from './manifests.ts';

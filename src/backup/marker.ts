@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { ObjectStore } from '../../ports/object-store.ts';
+import type { ObjectStore } from '../ports/object-store.ts';
 import { BackupError } from './backup-error.ts';
 import { decoded } from './named-objects.ts';
 

@@ -1,14 +1,14 @@
-import { toBinary } from '../../base/bytes.ts';
-import { pathBelow } from '../../base/path-bytes.ts';
-import { fileType, isDirectory, isRegular, isSymlink } from '../../base/posix.ts';
-import { endOf } from '../../core/namespace/extents.ts';
-import type { BackupSums, BackupXattr } from '../../gen/ringfs/v1/backup.ts';
-import type { Attr, Extent, Owner } from '../../gen/ringfs/v1/namespace.ts';
-import type { MetaService } from '../../ports/meta-service.ts';
-import * as op from '../vfs/op.ts';
-import { entriesOf } from '../vfs/restore/entries.ts';
-import type { NewInode, OpQueue } from '../vfs/restore/op-queue.ts';
-import { inParts, PRIVATE_DIRECTORY, withTimes } from '../vfs/restore/tree-builder.ts';
+import { toBinary } from '../base/bytes.ts';
+import { pathBelow } from '../base/path-bytes.ts';
+import { fileType, isDirectory, isRegular, isSymlink } from '../base/posix.ts';
+import * as op from '../client/vfs/op.ts';
+import { entriesOf } from '../client/vfs/restore/entries.ts';
+import type { NewInode, OpQueue } from '../client/vfs/restore/op-queue.ts';
+import { inParts, PRIVATE_DIRECTORY, withTimes } from '../client/vfs/restore/tree-builder.ts';
+import { endOf } from '../core/namespace/extents.ts';
+import type { BackupSums, BackupXattr } from '../gen/ringfs/v1/backup.ts';
+import type { Attr, Extent, Owner } from '../gen/ringfs/v1/namespace.ts';
+import type { MetaService } from '../ports/meta-service.ts';
 import type { BlockRestorer } from './block-restorer.ts';
 import { UNCOMMITTED_BYTES_MAX } from './limits.ts';
 import type { Entry, Repository } from './repository.ts';
@@ -92,8 +92,9 @@ export class TreeRestorer {
     const { repository, present, queue, signal } = this.#c;
     const found = new Map<string, Attr | undefined>();
     if (hasExisted) {
-      for await (const { name, attr } of entriesOf({ tree: present, ino: made.ino }, signal))
+      for await (const { name, attr } of entriesOf({ tree: present, ino: made.ino }, signal)) {
         found.set(toBinary(name), attr);
+      }
     }
     const xattrs: BackupXattr[] = [];
     let end = 0;

@@ -1,9 +1,9 @@
-import type { BlockId } from '../../base/ids.ts';
-import type { Random } from '../../base/random.ts';
-import { formOf } from '../../content/block-form.ts';
-import type { BackupPage, Bundle } from '../../gen/ringfs/v1/backup.ts';
-import type { HashedBlock } from '../../ports/block-store.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { BlockId } from '../base/ids.ts';
+import type { Random } from '../base/random.ts';
+import { formOf } from '../content/block-form.ts';
+import type { BackupPage, Bundle } from '../gen/ringfs/v1/backup.ts';
+import type { HashedBlock } from '../ports/block-store.ts';
+import type { Clock } from '../ports/clock.ts';
 import { BundleWriter } from './bundle-writer.ts';
 import { BLOCKS_IN_FLIGHT_MAX, INDEX_INTERVAL_MS } from './limits.ts';
 import type { Lock } from './lock.ts';

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import { LOCK_AGE_MS_MAX } from '../../../src/backup/limits.ts';
+import { Lock } from '../../../src/backup/lock.ts';
+import { chosen, readManifests } from '../../../src/backup/manifests.ts';
+import { TreeSaver } from '../../../src/backup/tree-saver.ts';
 import { deferred } from '../../../src/base/async.ts';
-import { LOCK_AGE_MS_MAX } from '../../../src/client/backup/limits.ts';
-import { Lock } from '../../../src/client/backup/lock.ts';
-import { chosen, readManifests } from '../../../src/client/backup/manifests.ts';
-import { TreeSaver } from '../../../src/client/backup/tree-saver.ts';
 import { BackupSite } from '../../support/meta/backup-site.ts';
 import { HistorySite } from '../../support/meta/history-site.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';

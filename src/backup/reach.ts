@@ -1,6 +1,6 @@
-import { forEachLimited } from '../../base/async.ts';
-import type { BlockId } from '../../base/ids.ts';
-import type { BackupPage } from '../../gen/ringfs/v1/backup.ts';
+import { forEachLimited } from '../base/async.ts';
+import type { BlockId } from '../base/ids.ts';
+import type { BackupPage } from '../gen/ringfs/v1/backup.ts';
 import { DamageError } from './backup-error.ts';
 import { BLOCKS_IN_FLIGHT_MAX } from './limits.ts';
 import type { Backup } from './manifests.ts';

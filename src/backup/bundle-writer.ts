@@ -1,8 +1,8 @@
-import { concatBytes, fromHex, toHex } from '../../base/bytes.ts';
-import type { BlockId } from '../../base/ids.ts';
-import type { Random } from '../../base/random.ts';
-import type { Bundle } from '../../gen/ringfs/v1/backup.ts';
-import type { ObjectStore } from '../../ports/object-store.ts';
+import { concatBytes, fromHex, toHex } from '../base/bytes.ts';
+import type { BlockId } from '../base/ids.ts';
+import type { Random } from '../base/random.ts';
+import type { Bundle } from '../gen/ringfs/v1/backup.ts';
+import type { ObjectStore } from '../ports/object-store.ts';
 import { BUNDLE_BLOCKS_MAX, BUNDLE_BYTES, BUNDLES_IN_FLIGHT_MAX } from './limits.ts';
 import { TaskWindow } from './task-window.ts';
 

@@ -1,8 +1,8 @@
-import { forEachLimited } from '../../base/async.ts';
-import type { BlockId } from '../../base/ids.ts';
-import { blockOfForm, formOf } from '../../content/block-form.ts';
-import { hashBlock } from '../../content/block-hash.ts';
-import type { ObjectStore } from '../../ports/object-store.ts';
+import { forEachLimited } from '../base/async.ts';
+import type { BlockId } from '../base/ids.ts';
+import { blockOfForm, formOf } from '../content/block-form.ts';
+import { hashBlock } from '../content/block-hash.ts';
+import type { ObjectStore } from '../ports/object-store.ts';
 import { BLOCKS_IN_FLIGHT_MAX } from './limits.ts';
 
 /** Objects whose name is the hash of their content. All functions throw ObjectStoreError. */

@@ -1,7 +1,7 @@
-import { fromHex, toHex } from '../../base/bytes.ts';
-import type { BlockId } from '../../base/ids.ts';
-import { BackupIndex, type Bundle } from '../../gen/ringfs/v1/backup.ts';
-import type { ObjectStore } from '../../ports/object-store.ts';
+import { fromHex, toHex } from '../base/bytes.ts';
+import type { BlockId } from '../base/ids.ts';
+import { BackupIndex, type Bundle } from '../gen/ringfs/v1/backup.ts';
+import type { ObjectStore } from '../ports/object-store.ts';
 import { INDEX_BLOCKS_MAX } from './limits.ts';
 import { putNamed, readNamed } from './named-objects.ts';
 

@@ -1,6 +1,6 @@
-import { msOfInstant } from '../../base/instant.ts';
-import { BackupManifest } from '../../gen/ringfs/v1/backup.ts';
-import type { ObjectStore } from '../../ports/object-store.ts';
+import { msOfInstant } from '../base/instant.ts';
+import { BackupManifest } from '../gen/ringfs/v1/backup.ts';
+import type { ObjectStore } from '../ports/object-store.ts';
 import { BackupError } from './backup-error.ts';
 import { readNamed } from './named-objects.ts';
 

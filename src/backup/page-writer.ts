@@ -1,7 +1,7 @@
-import { fromHex } from '../../base/bytes.ts';
-import type { BlockId } from '../../base/ids.ts';
-import { BackupEntry, type BackupPage, type BackupXattr } from '../../gen/ringfs/v1/backup.ts';
-import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
+import { fromHex } from '../base/bytes.ts';
+import type { BlockId } from '../base/ids.ts';
+import { BackupEntry, type BackupPage, type BackupXattr } from '../gen/ringfs/v1/backup.ts';
+import type { Extent } from '../gen/ringfs/v1/namespace.ts';
 import { ENTRY_BYTES_MAX, PAGE_BYTES } from './limits.ts';
 
 /** At least what an extent or an extended attribute takes beside its bytes. */

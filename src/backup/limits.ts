@@ -1,4 +1,4 @@
-import { KIB, MIB } from '../../base/limits.ts';
+import { KIB, MIB } from '../base/limits.ts';
 
 /** Blocks are joined to objects of this size, because a store takes its time for each object. */
 export const BUNDLE_BYTES = 16 * MIB;
