@@ -73,14 +73,23 @@ export class CodedForms implements FormStore {
       dataFragments: code.data,
       fragments: nodes.map((node) => ({ node, index: named.index })),
     };
-    await this.put(id, form, bytes, [...nodes.keys()]);
+    const down = nodes.find((node) => this.#c.calls.isDown(node));
+    if (down !== undefined) throw new ObjectStoreError(`node ${down} does not answer`);
+    try {
+      await this.put(id, form, bytes, [...nodes.keys()]);
+    } catch (error) {
+      // No row will name it. The sweep comes late, and each further try would take space until
+      // then.
+      await this.delete([[id, form]]).catch(() => undefined);
+      throw error;
+    }
     return form;
   }
 
-  /** Stores the fragments at these positions. */
+  /** Stores the fragments at these positions. Settles when all puts have. */
   async put(id: BlockId, form: Form, bytes: Uint8Array, positions: readonly number[]): Promise<void> {
     const fragments = fragmentsOf(bytes, codeOf(form));
-    await Promise.all(
+    const puts = await Promise.allSettled(
       positions.map((at) =>
         this.#c.calls.call(form.fragments[at]!.node, {
           $case: 'put',
@@ -88,6 +97,7 @@ export class CodedForms implements FormStore {
         }),
       ),
     );
+    for (const put of puts) if (put.status === 'rejected') throw put.reason;
   }
 
   async read(id: BlockId, form: Form, range?: ByteRange): Promise<Uint8Array | undefined> {
