@@ -56,7 +56,11 @@ export function prune(c: PruneComponents, keeping: Keeping, dryRun: boolean): Pr
     const removed = backups.filter((backup) => !kept.includes(backup));
     const repository = await Repository.open(store, c.marker, c.key);
     const { index } = repository;
-    const { blocks, lostPages } = await reachOf(repository, kept, c.signal);
+    const { blocks, lostPages } = await reachOf(
+      repository,
+      kept.map(({ page }) => page),
+      c.signal,
+    );
     if (lostPages.size > 0 || [...blocks].some((id) => index.find(id) === undefined)) {
       throw new BackupError(
         'a backup that would stay is damaged, so nothing was deleted',

@@ -1,9 +1,9 @@
 import { forEachLimited } from '../base/async.ts';
 import type { BlockId } from '../base/ids.ts';
+import { isDirectory } from '../base/posix.ts';
 import type { BackupPage } from '../gen/ringfs/v1/backup.ts';
 import { DamageError } from './backup-error.ts';
 import { BLOCKS_IN_FLIGHT_MAX } from './limits.ts';
-import type { Backup } from './manifests.ts';
 import { idOf, type Repository } from './repository.ts';
 
 export interface Reach {
@@ -11,22 +11,29 @@ export interface Reach {
   readonly blocks: ReadonlySet<BlockId>;
   /** Pages that could not be read. What is below them is unknown. */
   readonly lostPages: ReadonlySet<BlockId>;
+  /**
+   * The files that may have several names. An entry that was taken over from an earlier backup
+   * does not know of a later link, but the entry of that link does.
+   */
+  readonly linked: ReadonlySet<number>;
 }
 
-/** All that these backups need. It reads each page once. Throws ObjectStoreError. */
+/** All that is below these pages. It reads each page once. Throws ObjectStoreError. */
 export async function reachOf(
   repository: Repository,
-  backups: readonly Backup[],
+  tops: readonly Uint8Array[],
   signal?: AbortSignal,
 ): Promise<Reach> {
   const blocks = new Set<BlockId>();
   const lostPages = new Set<BlockId>();
+  const linked = new Set<number>();
   // A file may have the bytes of a page as its content, so `blocks` does not tell what was read.
-  const pages = new Set(backups.map(({ page }) => idOf(page)));
+  const pages = new Set(tops.map(idOf));
   const todo = [...pages];
   const note = ({ entries, extents }: BackupPage): void => {
     for (const { blockId } of extents) if (blockId.length > 0) blocks.add(idOf(blockId));
     for (const entry of entries) {
+      if (!isDirectory(entry.attr!) && entry.attr!.nlink > 1) linked.add(entry.attr!.ino);
       if (entry.last !== undefined) note({ ...entry.last, entries: [] });
       for (const id of entry.pages.map(idOf)) {
         if (!pages.has(id)) todo.push(id);
@@ -44,5 +51,5 @@ export async function reachOf(
       });
     });
   }
-  return { blocks, lostPages };
+  return { blocks, lostPages, linked };
 }

@@ -11,6 +11,7 @@ import type { Attr, Extent, Owner } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../ports/meta-service.ts';
 import type { BlockRestorer } from './block-restorer.ts';
 import { UNCOMMITTED_BYTES_MAX } from './limits.ts';
+import { reachOf } from './reach.ts';
 import type { Entry, Repository } from './repository.ts';
 
 /** So that the blocks of one operation are stored in a short time. */
@@ -42,9 +43,15 @@ export class TreeRestorer {
   readonly #c: TreeRestorerComponents;
   /** The copies of files with several names, by their old numbers. */
   readonly #linked = new Map<number, NewInode>();
+  #severalNames: ReadonlySet<number> = new Set();
 
   constructor(components: TreeRestorerComponents) {
     this.#c = components;
+  }
+
+  /** Must come before `restore`. */
+  async findLinks(top: Entry): Promise<void> {
+    this.#severalNames = (await reachOf(this.#c.repository, top.pages, this.#c.signal)).linked;
   }
 
   /** `parent` must hand down neither a group nor an access list. `found` has the name already. */
@@ -64,7 +71,7 @@ export class TreeRestorer {
         if (known === undefined) await this.#fill(entry, path, made, false);
         else await queue.add(() => op.link(known.ino, parent.ino, name));
       }
-      if (attr.nlink > 1) this.#linked.set(attr.ino, made);
+      if (this.#severalNames.has(attr.ino)) this.#linked.set(attr.ino, made);
       this.sums.files++;
       this.sums.bytes += attr.size;
     }

@@ -42,7 +42,11 @@ export async function verify(
   options: VerifyOptions,
 ): Promise<Verified> {
   const { index } = repository;
-  const { blocks, lostPages } = await reachOf(repository, backups, options.signal);
+  const { blocks, lostPages } = await reachOf(
+    repository,
+    backups.map(({ page }) => page),
+    options.signal,
+  );
   const damaged = new Set([...lostPages, ...[...blocks].filter((id) => index.find(id) === undefined)]);
   const bundles = index.bundlesOf(blocks);
   const total = bundles.reduce((sum, { size }) => sum + size, 0);

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { BlockIndex } from '../../src/backup/block-index.ts';
 import { FsError } from '../../src/base/errno.ts';
+import { isSymlink } from '../../src/base/posix.ts';
 import { VersionClient } from '../../src/client/meta/past/version-client.ts';
 import { orLong } from '../support/long.ts';
 import { BackupSite } from '../support/meta/backup-site.ts';
@@ -24,6 +25,8 @@ async function change(backups: BackupSite, tree: Map<string, Described>, count: 
   const [fresh, file] = [`${pick(paths(true))}/n${count}`, pick(paths(false))];
   const any = pick([...paths(true).slice(1), ...paths(false)]);
   const outside = pick([...(await site.tree('/out')).keys()].slice(1).map((path) => `/out${path}`)) ?? any;
+  // Linux cannot change the mode of a symbolic link.
+  const mode = (bits: number) => (isSymlink(tree.get(any.slice('/src'.length))!) ? undefined : bits);
   const ways = [
     () => site.make(`${fresh}/`, `${fresh}/d/`),
     () => site.make(fresh),
@@ -36,7 +39,8 @@ async function change(backups: BackupSite, tree: Map<string, Described>, count: 
       ),
     async () =>
       site.commit(op.setXattr(await site.ino(any), `user.${count % 3}`, random.bytes(pick([5, 60_000])))),
-    async () => site.commit(op.setAttr(await site.ino(any), { mode: pick([0o2770, 0o400]), uid: count })),
+    async () =>
+      site.commit(op.setAttr(await site.ino(any), { mode: mode(pick([0o2770, 0o400])), uid: count })),
     () => site.move(any, pick([fresh, fresh, `/out/n${count}`])),
     () => site.move(outside, fresh),
     async () => site.commit(op.setAttr(await site.ino(outside), { gid: count })),

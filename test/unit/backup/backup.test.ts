@@ -117,6 +117,13 @@ describe('a backup', () => {
     assert.ok(removed.length === 1 && stored === bytes && bytes < 2_000, `${stored}`);
   });
 
+  test('keeps a new hard link of a file in a directory that has not changed', async (backups, site) => {
+    await backups.create();
+    await site.commit(op.link(await site.ino('/src/a/f'), await site.ino('/src/b'), 'second'));
+    await backups.restore((await backups.create()).backup, '/copy');
+    assert.equal(await site.ino('/copy/a/f'), await site.ino('/copy/b/second'));
+  });
+
   test('replaces nothing', async (backups, site) => {
     const { backup } = await backups.create();
     await site.make('/file');
