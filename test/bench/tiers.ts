@@ -49,10 +49,17 @@ async function readMibPerS(addresses: readonly string[]): Promise<number> {
 }
 
 print({ coderMibPerS: coderMibPerS() });
+// All nodes share this machine. At the default rate they would overload it, and time out.
+process.env['RINGFS_REPAIR_RATE'] ??= '512K';
 const cluster = await TestCluster.start('--mode', 'replicated', '--nodes', `${data + parity + 1}`);
 try {
   const addresses = cluster.addresses.slice(0, 1);
-  const { servers } = await cluster.healthy();
+  const healthy = () =>
+    until('all servers are healthy', async () => {
+      const status = await cluster.status();
+      return status.health === 'ok' && status;
+    });
+  const { servers } = await healthy();
   const signal = (count: number, name: string): void => {
     for (const { pid } of servers.slice(-count)) process.kill(pid!, name);
   };
@@ -83,7 +90,7 @@ try {
   signal(1, 'SIGSTOP');
   await sleep(Number(values['away-seconds']) * 1_000);
   signal(1, 'SIGCONT');
-  await cluster.healthy();
+  await healthy();
   print({ awaySeconds: Number(values['away-seconds']), rebuilt: await total('rebuilt') });
   // `ringfs up` would start a killed server again.
   signal(parity, 'SIGSTOP');

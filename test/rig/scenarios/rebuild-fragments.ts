@@ -1,7 +1,10 @@
+import { randomBytes } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { until } from '../commands.ts';
 import type { Scenario } from '../scenario.ts';
 
-const WAIT_MS = 180_000;
+const WAIT_MS = 60_000;
+const BLOCKS = 8;
 
 export const rebuildFragments: Scenario = {
   name: 'rebuild-fragments',
@@ -11,11 +14,15 @@ export const rebuildFragments: Scenario = {
     const { rig } = stage;
     const [emptied, killed] = rig.blockNodes as [string, string];
     const tier = async (): Promise<{ blocks: number }> =>
-      JSON.parse(await rig.operate(rig.metas, 'tier', 'list', '--json'))[0];
+      JSON.parse(await rig.operate(rig.metas, 'tier', 'list', '--json')).tiers[0];
     const isWhole = (): Promise<boolean> =>
       rig.operate(rig.metas, 'fsck', '--fast').then(Boolean, () => false);
+    // The blocks of the workload are too small for a tier.
+    const content = randomBytes(BLOCKS * 4 * 2 ** 20);
+    writeFileSync(rig.scratch('large'), content);
+    await rig.operate(rig.metas, 'put', rig.scratch('large'), '/large');
     await rig.operate(rig.metas, 'tier', 'add', 'cold', '--code', '2+1', '--after', '0');
-    await until('blocks are in the code', WAIT_MS, async () => (await tier()).blocks >= 20);
+    await until('blocks are in the code', WAIT_MS, async () => (await tier()).blocks >= BLOCKS);
     await rig.kill(emptied);
     await rig.loseVolume(emptied);
     await rig.start(emptied);
@@ -26,6 +33,8 @@ export const rebuildFragments: Scenario = {
     await rig.kill(killed);
     stage.note(`killed ${killed}`);
     await stage.hold(5);
+    await rig.operate(rig.metas, 'get', '/large', rig.scratch('read'));
+    if (!content.equals(readFileSync(rig.scratch('read')))) throw new Error('the file has changed');
     await rig.start(killed);
   },
 };
