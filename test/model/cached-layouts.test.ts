@@ -7,7 +7,6 @@ import { ChunkCache } from '../../src/client/meta/cache/chunk-cache.ts';
 import { chunkOf } from '../../src/core/namespace/extents.ts';
 import { getChunks } from '../../src/core/namespace/read.ts';
 import type { Chunk, Op } from '../../src/gen/ringfs/v1/namespace.ts';
-import { orLong } from '../support/long.ts';
 import { MetaCluster } from '../support/meta/meta-cluster.ts';
 import {
   append,
@@ -110,7 +109,7 @@ async function search(worksAhead: boolean): Promise<void> {
       known += await play(steps, worksAhead);
     }),
     {
-      numRuns: Number(process.env['MODEL_RUNS'] ?? orLong(20, 60)),
+      numRuns: Number(process.env['MODEL_RUNS'] ?? 60),
       seed: Number(process.env['MODEL_SEED'] ?? 20_261_225),
     },
   );

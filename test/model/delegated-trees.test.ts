@@ -7,7 +7,6 @@ import { HeldDelegations } from '../../src/client/meta/write-behind/held-delegat
 import type { Op } from '../../src/gen/ringfs/v1/namespace.ts';
 import { DelegationTable } from '../../src/server/meta/leader/delegation-table.ts';
 import { Reach } from '../../src/server/meta/reach.ts';
-import { orLong } from '../support/long.ts';
 import { MetaCluster } from '../support/meta/meta-cluster.ts';
 import {
   append,
@@ -30,7 +29,7 @@ import {
 
 const STEPS = 120;
 // For a long search: MODEL_RUNS=10000 and another MODEL_SEED.
-const RUNS = Number(process.env['MODEL_RUNS'] ?? orLong(20, 60));
+const RUNS = Number(process.env['MODEL_RUNS'] ?? 60);
 const FIRST_SEED = Number(process.env['MODEL_SEED'] ?? 1);
 
 interface Inode {
