@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, equalBytes, fromBinary } from '../base/bytes.ts';
+import { equalBytes, fromBinary } from '../base/bytes.ts';
 import type { Ino } from '../base/ids.ts';
 import { bytesOfNames } from '../base/path-bytes.ts';
 import { isDirectory, RENAME_NOREPLACE } from '../base/posix.ts';
@@ -8,9 +8,9 @@ import { clientRoot } from '../client/files/tree.ts';
 import * as op from '../client/vfs/op.ts';
 import { entriesOf } from '../client/vfs/restore/entries.ts';
 import { OpQueue } from '../client/vfs/restore/op-queue.ts';
+import { Staging } from '../client/vfs/restore/staging.ts';
 import { PRIVATE_DIRECTORY } from '../client/vfs/restore/tree-builder.ts';
 import { hashBlock } from '../content/block-hash.ts';
-import { ACL_DEFAULT_NAME } from '../core/namespace/posix-acl.ts';
 import { STAGING_PREFIX } from '../core/namespace/versions/staging-name.ts';
 import { BackupEntry, type BackupSums, type BackupXattr } from '../gen/ringfs/v1/backup.ts';
 import type { Attr, Op, Owner } from '../gen/ringfs/v1/namespace.ts';
@@ -155,12 +155,8 @@ export class Restore {
         'remove it',
       );
     }
-    const node = { parent: parent.ino, name: this.#stagingName, uid, gid, mode: PRIVATE_DIRECTORY };
-    const made = await this.#queue.make(() =>
-      op.makeNode({ ...node, rdev: 0, symlinkTarget: EMPTY_BYTES, umask: 0 }),
-    );
-    await this.#queue.add(() => op.setAttr({ ino: made.ino, mode: 0o700, clearSuidSgid: false }));
-    if (parent.hasDefaultAcl) await this.#queue.add(() => op.removeXattr(made.ino, ACL_DEFAULT_NAME));
+    const own = { name: this.#stagingName, uid, gid };
+    const made = await new Staging(present, parent, own, signal, this.#queue).directory();
     await this.#queue.flush();
     return made.ino as Ino;
   }

@@ -25,19 +25,28 @@ export class Staging {
   readonly #own: StagingName;
   #made: NewInode | undefined;
 
-  constructor(present: MetaService, parent: Attr, own: StagingName, signal: AbortSignal | undefined) {
+  /** Without `queue`, it commits only blocks that the cluster has. */
+  constructor(
+    present: MetaService,
+    parent: Attr,
+    own: StagingName,
+    signal: AbortSignal | undefined,
+    queue?: OpQueue,
+  ) {
     this.#present = present;
     this.#parent = parent;
     this.#own = own;
     // A commit is not interrupted, because its outcome would be unknown.
-    this.queue = new OpQueue(async (ops) => {
-      signal?.throwIfAborted();
-      return await present.commit(ops, { uid: own.uid }).catch((error: unknown) => {
-        throw error instanceof BlocksMissing
-          ? new FsError('ESTALE', 'that past was deleted meanwhile')
-          : error;
+    this.queue =
+      queue ??
+      new OpQueue(async (ops) => {
+        signal?.throwIfAborted();
+        return await present.commit(ops, { uid: own.uid }).catch((error: unknown) => {
+          throw error instanceof BlocksMissing
+            ? new FsError('ESTALE', 'that past was deleted meanwhile')
+            : error;
+        });
       });
-    });
   }
 
   /** Makes the directory at the first call. It hands down neither a group nor an access list. */
