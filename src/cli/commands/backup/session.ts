@@ -16,6 +16,7 @@ import { CliError, usageError } from '../../../text/cli-error.ts';
 import { parseLocalPath } from '../../../text/local-path.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
+import { untilSignal } from '../../until-signal.ts';
 import type { FileFlags } from '../files/session.ts';
 
 export type BackupFlags = FileFlags & BucketFlags;
@@ -25,8 +26,6 @@ export interface Place extends LockComponents {
   readonly signal: AbortSignal;
   readonly bar: ProgressBar;
 }
-
-const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** By a signal. */
 export class Stopped extends CliError {}
@@ -62,26 +61,19 @@ export async function withPlace<T>(
 ): Promise<T> {
   const store = storeAt(place, flags);
   const bar = new ProgressBar({ quiet: false, lines: false, delayMs: PROGRESS_DELAY_MS });
-  const stop = new AbortController();
-  const onSignal = (): void => stop.abort(new Stopped('stopped', 'the same command goes on from here'));
-  for (const name of SIGNALS) process.once(name, onSignal);
+  const reason = new Stopped('stopped', 'the same command goes on from here');
   try {
     const key = processKeys()?.contentKey;
-    return await work({
-      store,
-      bar,
-      key,
-      signal: stop.signal,
-      timers: new SystemTimers(),
-      random: systemRandom,
-      self: self(),
-    });
+    const parts = { store, bar, key, timers: new SystemTimers(), random: systemRandom, self: self() };
+    return await untilSignal(reason, (signal) =>
+      work({ ...parts, signal }).catch((error: unknown) => {
+        throw signal.aborted ? reason : error;
+      }),
+    );
   } catch (error) {
-    stop.signal.throwIfAborted();
     if (error instanceof BackupError) throw new CliError(printable(`${place}: ${error.message}`), error.hint);
     throw error instanceof ObjectStoreError ? new CliError(printable(error.message)) : error;
   } finally {
-    for (const name of SIGNALS) process.off(name, onSignal);
     bar.end();
     store.close();
   }

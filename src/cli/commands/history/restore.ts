@@ -4,6 +4,7 @@ import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered, printJson } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
+import { untilSignal } from '../../until-signal.ts';
 import type { FileFlags } from '../files/session.ts';
 import { gapLines, seeHistory, whenText, withHistory } from './session.ts';
 
@@ -14,7 +15,6 @@ interface CopyFlags extends FileFlags {
   readonly skipMissing?: boolean;
 }
 
-const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 const NO_ROOM = { EDQUOT: 'a copy counts in full; see: ringfs quota' };
 
 export async function runRestore(
@@ -74,15 +74,12 @@ export async function runClone(source: string, target: string, flags: CopyFlags)
 /** Shows the progress of a copy. A signal ends it, after it has removed what is unfinished. */
 export async function copying<T>(work: (options: CopyingOptions) => Promise<T>): Promise<T> {
   const bar = new ProgressBar({ quiet: false, lines: false, delayMs: PROGRESS_DELAY_MS });
-  const stop = new AbortController();
-  const onSignal = (): void => stop.abort(new CliError('stopped; no unfinished copy is left'));
   const onProgress = ({ files, directories }: RestoreSums, total: number): void =>
     bar.show(files + directories, total, numbered(total, 'entry', 'entries'));
-  for (const name of SIGNALS) process.once(name, onSignal);
   try {
-    return await work({ signal: stop.signal, onProgress });
+    const reason = new CliError('stopped; no unfinished copy is left');
+    return await untilSignal(reason, (signal) => work({ signal, onProgress }));
   } finally {
-    for (const name of SIGNALS) process.off(name, onSignal);
     bar.end();
   }
 }
