@@ -12,6 +12,7 @@ const ROOMS = [
   'src/protocols',
   'src/sync',
   'src/backup',
+  'src/mirror',
   'src/client/files',
   'src/client/vfs',
   'src/client/(?!files|vfs)[^/]+',
@@ -49,13 +50,13 @@ module.exports = {
     forbid(
       'adapters-only-in-roots',
       'The parts meet the world through ports. Commands, daemons and the library wire adapters in.',
-      { path: '^(src/(protocols|sync|backup|client|server|admin/fsck)|mount/(devfuse|fuse-native))/' },
+      { path: '^(src/(protocols|sync|backup|mirror|client|server|admin/fsck)|mount/(devfuse|fuse-native))/' },
       { path: '^src/(io|library)/' },
     ),
     forbid(
       'servers-are-reached-over-the-wire',
       '',
-      { path: '^(mount|src/(library|protocols|sync|backup|client))/' },
+      { path: '^(mount|src/(library|protocols|sync|backup|mirror|client))/' },
       { path: '^src/server/' },
     ),
     forbid(

@@ -8,6 +8,7 @@ const GROUPS: readonly string[] = [
   'disk',
   'key',
   'meta',
+  'mirror',
   'node',
   'quota',
   'retention',

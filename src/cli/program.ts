@@ -19,6 +19,7 @@ import { expandHomeIn, expandHomeInKeyVariable, withDashes } from './usage/lenie
 import { addMcp } from './usage/mcp.ts';
 import { addMeta } from './usage/meta.ts';
 import { addMigrate } from './usage/migrate.ts';
+import { addMirror } from './usage/mirror.ts';
 import { addMount } from './usage/mount.ts';
 import { addPurge } from './usage/purge.ts';
 import { addQuota } from './usage/quota.ts';
@@ -75,6 +76,7 @@ export function program(): Command {
   addDisk(root);
   addTier(root);
   addBackup(root);
+  addMirror(root);
   addMeta(root);
   addMigrate(root);
   addKey(root);

@@ -156,6 +156,8 @@ export interface MetaService {
   readonly blockCredit?: number;
   /** The metadata is large, so small new files belong into blocks. */
   readonly sparesMetadata?: boolean;
+  /** A moment ago the cluster was frozen or a standby, so commits throw EROFS. */
+  readonly isReadOnly?: boolean;
   /** From now on, inline extents that are `packable` may be stored in shared blocks. */
   packInto(blocks: BlockService): void;
   /** Whether that would probably happen to a commit of this file that is made now. */

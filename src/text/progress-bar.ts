@@ -72,5 +72,6 @@ export class ProgressBar {
   end(): void {
     this.#bar?.stop();
     this.#bar = undefined;
+    this.#sinceMs = undefined;
   }
 }

@@ -73,6 +73,7 @@ const META: Readonly<Record<MetaCase, string>> = {
   reconcileBlocks: 's',
   readPoint: 's',
   forms: 's',
+  mirror: 'a',
   tiers: 'a',
 };
 const BLOCK: Readonly<Record<BlockCase, string>> = {

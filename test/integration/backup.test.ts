@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { EVERY_KIND_OF_FILE, rsyncDifferences, SECRET } from '../support/mount/sample-tree.ts';
 import { RealStore } from '../support/objects/real-store.ts';
 import { fails, succeeds } from '../support/processes/run-ringfs.ts';
 import {
@@ -17,29 +18,16 @@ import {
 
 useSmallRing();
 
-const SECRET = 'a-secret-in-names-and-content';
-const TREE = `
-  mkdir -p project/src project/empty shared && cd project
-  for i in $(seq 60); do seq $((i * 30)) > src/$i.c; done
-  head -c 9000000 /dev/urandom > large && truncate -s 200M sparse && echo ${SECRET} >> sparse
-  echo ${SECRET} > ${SECRET} && : > "$(printf 'odd\\377\\nname')"
-  ln large ../shared/second-name && ln -s src/1.c link && mkfifo fifo && mknod null c 1 3
-  chown -h 1000:2000 link large && chmod 4755 large && chmod 2770 ../shared
-  python3 -c "import os; os.setxattr('large', 'user.color', b'red'); os.setxattr('..', 'user.top', b'1')"
-  setfacl -m u:1000:rw src/2.c && setfacl -d -m g:2000:rx src && touch -d 2001-02-03T04:05:06.789 src/3.c src`;
-
 describe('backups of a cluster', () => {
   let store: RealStore;
   let cluster: TestCluster;
   const local = (name: string): string => path.join(store.root, name);
   const backup = (...args: string[]): string[] => ['backup', ...args, '--data', cluster.data];
   const json = async (...args: string[]) => JSON.parse(await succeeds(...backup(...args, '--json')));
-  const differences = (from: string, to: string) =>
-    shAsync(`rsync -aHAXnc --delete --itemize-changes ${from}/ ${to}/`);
 
   before(async () => {
     [store, cluster] = await Promise.all([RealStore.start(), TestCluster.startSingle()]);
-    await shAsync(`mkdir ${local('original')} && cd ${local('original')} && set -e ${TREE}`);
+    await shAsync(`mkdir ${local('original')} && cd ${local('original')} && set -e; ${EVERY_KIND_OF_FILE}`);
     await shAsync(`rsync -aHAXS ${local('original')}/ ${cluster.mount}/`);
   });
   after(async () => {
@@ -62,7 +50,7 @@ describe('backups of a cluster', () => {
     assert.match(await succeeds('backup', 'verify', ...bucket), /of 1 backup, in .*: no damage/);
     cluster = await TestCluster.startSingle();
     await succeeds(...backup('restore', ...bucket));
-    assert.equal(await differences(local('original'), cluster.mount), '');
+    assert.equal(await rsyncDifferences(local('original'), cluster.mount), '');
     await succeeds('fsck', '--data', cluster.data);
     await fails(/\/ is not empty/, ...backup('restore', ...bucket));
     await fails(/the backups of another cluster/, ...backup('create', ...bucket));
@@ -86,7 +74,7 @@ describe('backups of a cluster', () => {
       ...backup('restore', local('disk'), '--path', '/shared'),
     );
     await succeeds(...backup('restore', local('disk'), '--path', '/project/src', '--to', '/again'));
-    assert.equal(await differences(local('original/project/src'), cluster.path('again')), '');
+    assert.equal(await rsyncDifferences(local('original/project/src'), cluster.path('again')), '');
     rmSync(
       local(
         `disk/data/${readdirSync(local('disk/data')).find((name) => readdirSync(local(`disk/data/${name}`)).length > 0)}`,
@@ -106,6 +94,6 @@ describe('backups of a cluster', () => {
     await fails(/encrypted, and their key is missing/, ...backup('verify', local('secret')));
     await fails(/encrypted, and the cluster is not/, ...backup('restore', local('secret'), '--to', '/x'));
     await succeeds('backup', 'restore', ...on, '--to', '/again');
-    assert.equal(await differences(local('original'), encrypted.path('again')), '');
+    assert.equal(await rsyncDifferences(local('original'), encrypted.path('again')), '');
   });
 });

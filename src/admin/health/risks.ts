@@ -1,5 +1,6 @@
 import { numbered } from '../../text/output.ts';
 import { type Finding, warning } from './finding.ts';
+import { mirrorRisks } from './mirror-report.ts';
 import { lackingCopies, unsettledNodes } from './ring-state.ts';
 import { type RegisteredNode, type Registry, type ServerReport, tierWorkOf } from './server-report.ts';
 import { tierRisks } from './tier-report.ts';
@@ -19,7 +20,8 @@ export interface Seen {
 
 export function risksOf(seen: Seen): readonly Finding[] {
   const ofTiers = tierRisks(seen.leader.tiers ?? [], tierWorkOf(seen.servers));
-  return [...memberRisks(seen), ...nodeRisks(seen), ...copyRisks(seen), ...ofTiers];
+  const ofMirror = seen.leader.mirror === undefined ? [] : mirrorRisks(seen.leader.mirror);
+  return [...memberRisks(seen), ...nodeRisks(seen), ...copyRisks(seen), ...ofTiers, ...ofMirror];
 }
 
 const isDown = ({ servers }: Seen, id: string): boolean =>

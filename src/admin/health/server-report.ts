@@ -17,6 +17,7 @@ import type { NodeInfo, ScrubStatus } from '../../gen/ringfs/v1/block.ts';
 import type { ClientCounts, HistoryStatus } from '../../gen/ringfs/v1/meta.ts';
 import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
 import type { TierWork } from '../../gen/ringfs/v1/tiers.ts';
+import { type MirrorReport, mirrorReport } from './mirror-report.ts';
 import { modeName, type NodeMode } from './node-mode.ts';
 import { type TierReport, tierReports } from './tier-report.ts';
 
@@ -51,6 +52,8 @@ export interface ServerReport {
   readonly history?: HistoryStatus | undefined;
   /** The same. Absent without tiers. */
   readonly tiers?: readonly TierReport[] | undefined;
+  /** The same. Absent if the cluster has no part in a mirror. */
+  readonly mirror?: MirrorReport | undefined;
   /** Only of the leader. */
   readonly grace?: GraceStatus | undefined;
   /** Only of the leader. */
@@ -126,6 +129,7 @@ export function reportOf(status: ServerStatus): ServerReport {
     silentClients: status.silentClients?.clients,
     history: status.history,
     ...(status.tiers.length > 0 && { tiers: tierReports(status.tiers) }),
+    ...(status.mirror && { mirror: mirrorReport(status.mirror) }),
     grace: status.grace,
     suspendedClients: status.suspendedClients,
     choices: status.choices,

@@ -2,6 +2,7 @@ import { drainFinding, silentClientFindings } from '../../admin/health/cluster-f
 import { type ClusterReport, clusterReport, type ServerReport } from '../../admin/health/cluster-report.ts';
 import { lineOf } from '../../admin/health/finding.ts';
 import { historyLine } from '../../admin/health/history-line.ts';
+import { mirrorLines } from '../../admin/health/mirror-report.ts';
 import { noticesOf } from '../../admin/health/notices.ts';
 import { tierWorkOf } from '../../admin/health/server-report.ts';
 import { tierLines } from '../../admin/health/tier-report.ts';
@@ -88,6 +89,7 @@ function notesOn(report: ClusterReport): string[] {
     ...contentNotes(servers),
     ...servers.flatMap(({ history }) => (history === undefined ? [] : [historyLine(history)])),
     ...servers.flatMap(({ tiers = [] }) => tierLines(tiers, tierWorkOf(servers))),
+    ...servers.flatMap(({ mirror }) => (mirror === undefined ? [] : mirrorLines(mirror))),
     ...servers.flatMap(clientNotes),
     ...servers.flatMap(silentClientFindings).map(lineOf),
     ...servers.flatMap(drainFinding).map(lineOf),

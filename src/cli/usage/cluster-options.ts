@@ -14,6 +14,9 @@ Which cluster, before or after the name of a command:
   --key <file>           its key (default: the one in --data, or ${KEY_VARIABLE})
 Inside a mount, the default is the cluster and the key of that mount.`;
 
+/** It runs if its group is named alone. */
+export const DEFAULT_SUBCOMMAND = 'run';
+
 const has = (command: Command, flag: string): boolean => command.options.some(({ long }) => long === flag);
 
 /**
@@ -30,7 +33,8 @@ export function withCommandFirst(root: Command, args: readonly string[]): string
     command = next;
     names.push(...rest.splice(0, 1));
   }
-  const takesThem = CLUSTER_FLAGS.some((flag) => has(command, flag));
+  const runs = command.commands.find((each) => each.name() === DEFAULT_SUBCOMMAND) ?? command;
+  const takesThem = CLUSTER_FLAGS.some((flag) => has(runs, flag));
   return [...names, ...(takesThem ? options : []), ...rest];
 }
 

@@ -21,7 +21,8 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'The past:': ['history', 'diff', 'undelete', 'restore', 'clone', 'snapshot', 'retention', 'purge'],
   'Folders and other programs:': ['sync', 'conflicts', 'mcp'],
   'Watch and diagnose:': ['status', 'top', 'doctor', 'bench', 'sessions', 'profile', 'debug'],
-  'Run a cluster:': ['server', 'cluster', 'node', 'disk', 'tier', 'backup', 'key', 'client', 'quota'],
+  'Run a cluster:': ['server', 'cluster', 'node', 'disk', 'tier', 'key', 'client', 'quota'],
+  'Against disasters:': ['backup', 'mirror'],
   'Maintain and repair:': ['gc', 'fsck', 'meta', 'migrate'],
   'This program:': ['version', 'completion', 'help'],
 };

@@ -52,6 +52,8 @@ export class ClientState {
   blockCredit = 0;
   /** See `MetaService.sparesMetadata`. */
   sparesMetadata = false;
+  /** See `MetaService.isReadOnly`. */
+  isReadOnly = false;
   /** No call may begin any more. */
   closing = false;
   readonly #c: MetaClientComponents;
@@ -96,6 +98,7 @@ export class ClientState {
         onPing: (link, reply, sentMs, receivedMs) => {
           this.session.sawIndex(reply.appliedIndex);
           this.sparesMetadata = reply.spareMetadata === true;
+          this.isReadOnly = reply.readOnly === true;
           if (reply.time !== undefined) this.time.sample(reply.time, sentMs, receivedMs);
           this.#confirmedMs = this.#clock.at(sentMs);
           // A closing client does not extend its lease, so it caches no late replies.

@@ -33,6 +33,7 @@ import { ClientState } from './client-state.ts';
 import type { KnownServers } from './connection/known-servers.ts';
 import { LeaderTooOld } from './connection/request-errors.ts';
 import { MetaReads } from './meta-reads.ts';
+import { MirrorClient } from './mirror-client.ts';
 import type { MetaClientComponents, MetaClientOptions } from './options.ts';
 import { SnapshotClient } from './past/snapshot-client.ts';
 import { VersionClient } from './past/version-client.ts';
@@ -62,6 +63,7 @@ export class MetaClient extends MetaReads implements MetaService {
   readonly snapshots: SnapshotClient;
   readonly versions: VersionClient;
   readonly quotas: QuotaClient;
+  readonly mirror: MirrorClient;
   readonly credit: CreditService;
   #commitCount = 0;
   #closed: Promise<void> | undefined;
@@ -74,6 +76,7 @@ export class MetaClient extends MetaReads implements MetaService {
     this.snapshots = new SnapshotClient(state, components.random);
     this.versions = new VersionClient(state, components.random);
     this.quotas = new QuotaClient(state);
+    this.mirror = new MirrorClient(state);
     this.credit = state.credit;
     state.leader.start();
   }
@@ -212,6 +215,10 @@ export class MetaClient extends MetaReads implements MetaService {
 
   get sparesMetadata(): boolean {
     return this.#state.sparesMetadata;
+  }
+
+  get isReadOnly(): boolean {
+    return this.#state.isReadOnly;
   }
 
   packInto(blocks: BlockService): void {

@@ -15,6 +15,7 @@ import { dropMoments, tick } from './history/ticks.ts';
 import { dropJournal } from './journal/upkeep.ts';
 import { CLUSTER_KEY } from './keys.ts';
 import { COMMAND_LEVEL, LEVEL, levelOf } from './level.ts';
+import { changeMirror } from './mirror/commands.ts';
 import { reapOrphans } from './orphans.ts';
 import { done, refused } from './outcome.ts';
 import { movePack, notePurge } from './purge/commands.ts';
@@ -150,6 +151,8 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
       return changeForms(rows, index, body.value);
     case 'forgetForms':
       return forgetForms(rows, index, body.value);
+    case 'changeMirror':
+      return changeMirror(rows, index, body.value);
     case undefined:
       return refused(index, 'EINVAL', 'not a command');
     default:

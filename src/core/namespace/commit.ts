@@ -5,7 +5,8 @@ import { staleUploads } from './blocks.ts';
 import { CommitContext, fail } from './context.ts';
 import { DelegatedElsewhere, delegateNewFiles } from './delegations.ts';
 import { recorderFor } from './journal/recorder.ts';
-import { extentsSentBy, nodeMadeBy, operationOf } from './operations.ts';
+import { mirrorOf, readOnlyReason, takesWrites } from './mirror/row.ts';
+import { extentsSentBy, hasSubject, nodeMadeBy, operationOf } from './operations.ts';
 import { rejectedResult } from './outcome.ts';
 import { failedPreconditions } from './preconditions.ts';
 import { earlierAnswer, hasApplied, recordAnswer } from './sessions.ts';
@@ -43,6 +44,11 @@ function execute(
   if (commit.refusal !== undefined) return resultOf(commit.refusal.body);
   if (time === undefined) return invalid('a commit has a time');
   if (ops.length > OPS_PER_COMMIT_MAX) return invalid('too many ops');
+  const mirror = mirrorOf(rows);
+  const mayWrite = takesWrites(mirror) || mirror.writer === commit.session;
+  if (!mayWrite && !ops.every(({ body }) => hasSubject(body, 'locks'))) {
+    return { result: rejectedResult(index, 'EROFS', readOnlyReason(mirror)) };
+  }
   const ctx = new CommitContext(rows, index, time, commit.session);
   const current = failedPreconditions(ctx, commit.preconditions);
   if (current === undefined) return invalid('an empty precondition');

@@ -179,7 +179,7 @@ export class CommitContext {
       removed: attr.nlink === 0,
     });
     if (isDirectory(attr)) this.#accessible.push(attr.ino);
-    // Inode numbers are never reused, so the store has no row for this one.
+    // The number is new, or an import has found no row for it.
     this.rows.knownAbsent(inodeKey(attr.ino));
     this.rows.write(inodeKey(attr.ino), ATTR, attr);
     if (!isRegular(attr)) return;

@@ -34,6 +34,13 @@ export function takeIno(rows: Rows, index: number): number {
   return ino;
 }
 
+/** Counts a new inode whose number a standby has from its source. */
+export function takeImportedIno(rows: Rows, index: number, ino: number): void {
+  const counters = readCounters(rows);
+  const nextIno = Math.max(counters.nextIno, ino + 1);
+  rows.write(COUNTERS_KEY, COUNTERS, { ...counters, nextIno, inodes: counters.inodes + 1, version: index });
+}
+
 /**
  * Reserves inode numbers that were never used, for one session. They do not count as inodes until
  * they are used.

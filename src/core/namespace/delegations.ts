@@ -6,6 +6,7 @@ import { addToCounters, reserveInos } from './counters.ts';
 import { CLUSTER_KEY, delegationKey, inodeKey, sessionGrantsKey, sessionKey } from './keys.ts';
 import { LEVEL, levelOf } from './level.ts';
 import { RESERVED_INOS, RESERVED_INOS_MIN } from './limits.ts';
+import { mirrorOf, takesWrites } from './mirror/row.ts';
 import { done } from './outcome.ts';
 import { ATTR, CLUSTER, DELEGATION, SESSION, SESSION_GRANTS } from './rows.ts';
 import type { ApplyOutcome, ChangeSet, Granted, Rows } from './types.ts';
@@ -67,7 +68,9 @@ export function holdsAll(rows: Rows, session: number, delegations: readonly Dele
 /** Delegates inodes to a session. Reserves inode numbers for it if it has few left. */
 export function delegate(rows: Rows, index: number, { session, inos }: Delegate): ApplyOutcome {
   rows.require([sessionKey(session), sessionGrantsKey(session), ...inos.flatMap(grantKeys)]);
-  if (rows.read(sessionKey(session), SESSION) === undefined) return done(index);
+  if (rows.read(sessionKey(session), SESSION) === undefined || !takesWrites(mirrorOf(rows))) {
+    return done(index);
+  }
   const grants = grantsOf(rows, session);
   const room = DELEGATIONS_PER_SESSION_MAX - grants.delegated.length;
   const free = inos.filter((ino) => canDelegate(rows, session, ino)).slice(0, room);
@@ -90,7 +93,7 @@ export function delegateNewFiles(
   session: number,
   { inodes }: ChangeSet,
 ): Granted | undefined {
-  if (!delegatesFiles(rows)) return undefined;
+  if (!delegatesFiles(rows) || !takesWrites(mirrorOf(rows))) return undefined;
   const grants = grantsOf(rows, session);
   const inos = inodes
     .filter(({ attr, previousVersion }) => previousVersion === 0 && isRegular(attr) && attr.nlink > 0)

@@ -64,6 +64,13 @@ export const inlineLength = (extent: Extent): number =>
 export const endOf = (extent: Extent): number => extent.offset + extent.length;
 
 /** The first byte of a chunk. */
+export const isSameExtent = (a: Extent, b: Extent): boolean =>
+  a.offset === b.offset &&
+  a.length === b.length &&
+  a.blockOffset === b.blockOffset &&
+  equalBytes(a.blockId, b.blockId) &&
+  equalBytes(a.inline, b.inline);
+
 export const chunkStart = (chunk: number): number => chunk * CHUNK_SIZE_BYTES;
 
 export const chunkOf = (offset: number): number => Math.floor(offset / CHUNK_SIZE_BYTES);

@@ -1,5 +1,5 @@
 import { toHex } from '../../base/bytes.ts';
-import type { Instant } from '../../base/instant.ts';
+import { type Instant, msOfInstant } from '../../base/instant.ts';
 import type { Random } from '../../base/random.ts';
 import type { BeginEpoch, ClusterStamp, KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
 import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
@@ -26,9 +26,14 @@ export const drawId = (random: Random): string => toHex(random.bytes(ID_BYTES));
  * The command that begins an epoch. Its inode numbers follow the clock. So two restores of one dump
  * get different numbers, although neither knows of the other.
  */
-export function newEpoch(random: Random, { sec, nsec }: Instant): BeginEpoch {
-  const first = (sec * 1000 + Math.floor(nsec / 1e6)) * INOS_PER_MS;
-  return { id: drawId(random), nextIno: first > 0 && first < FIRST_INO_MAX ? first : 0 };
+export function newEpoch(random: Random, now: Instant): BeginEpoch {
+  return { id: drawId(random), nextIno: firstInoAt(now) };
+}
+
+/** The inode number that follows the clock. 0 if the clock is far off. */
+export function firstInoAt(now: Instant): number {
+  const first = msOfInstant(now) * INOS_PER_MS;
+  return first > 0 && first < FIRST_INO_MAX ? first : 0;
 }
 
 /** A cluster that was made at level 1 has no random identity. The time of its making stands in. */

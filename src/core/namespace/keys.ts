@@ -35,6 +35,7 @@ export const TABLE = {
   blockNode: 0x50,
   clients: 0x51,
   tiers: 0x52,
+  mirror: 0x53,
   lock: 0x60,
   quota: 0x61,
   snapshot: 0x62,

@@ -16,6 +16,8 @@ export const LEVEL = {
   history: 3,
   /** RingFS 0.2.0 too: buckets and erasure codes. */
   tiers: 4,
+  /** The same level: standbys. */
+  mirror: 4,
 } as const;
 
 /** The highest level that this program knows. */
@@ -81,6 +83,7 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   tickTiers: LEVEL.tiers,
   changeForms: LEVEL.tiers,
   forgetForms: LEVEL.tiers,
+  changeMirror: LEVEL.mirror,
 };
 
 /**

@@ -26,6 +26,7 @@ import {
   TABLE,
 } from './keys.ts';
 import { RELATIVE_INO_MAX } from './limits.ts';
+import { MIRROR_KEY } from './mirror/row.ts';
 import { entriesNamedBy, nodeMadeBy, operationOf } from './operations.ts';
 import { preconditionKeys } from './preconditions.ts';
 import { repackKeys } from './repack.ts';
@@ -108,6 +109,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
         TIERS_KEY,
         ...body.value.forms.flatMap(({ blockId, form }) => (form ? [deadFormKey(blockId, form)] : [])),
       ];
+    case 'changeMirror':
     case 'setTier':
     case 'removeTier':
     case 'tickTiers':
@@ -121,7 +123,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
 }
 
 function commitKeys(commit: Commit): Uint8Array[] {
-  const keys = [sessionKey(commit.session), COUNTERS_KEY, HISTORY_KEY];
+  const keys = [sessionKey(commit.session), COUNTERS_KEY, HISTORY_KEY, MIRROR_KEY];
   for (const precondition of commit.preconditions) keys.push(...preconditionKeys(precondition));
   for (const op of commit.ops) {
     for (const key of opKeys(op, commit.session)) if (!isOfNewInode(key)) keys.push(key);

@@ -1,5 +1,6 @@
 import { BinaryReader, BinaryWriter } from '../../gen/protobuf.ts';
 import { AuthorRow, JournalRow } from '../../gen/ringfs/v1/journal.ts';
+import { MirrorRow } from '../../gen/ringfs/v1/mirror.ts';
 import {
   Attr,
   Chunk,
@@ -147,3 +148,4 @@ export const QUOTA: RowCodec<Quota> = codec(Quota);
 export const OWNER_USAGE: RowCodec<Usage> = codec(Usage);
 export const TIERS: RowCodec<TiersRow> = codec(TiersRow);
 export const FORM: RowCodec<Form> = codec(Form);
+export const MIRROR: RowCodec<MirrorRow> = codec(MirrorRow);

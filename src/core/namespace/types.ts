@@ -1,3 +1,4 @@
+import type { MirrorRow } from '../../gen/ringfs/v1/mirror.ts';
 import type {
   Attr,
   CommitResult,
@@ -169,4 +170,6 @@ export interface ApplyOutcome {
   readonly usages?: readonly Usage[];
   /** The quotas that were set. One without limits was removed, perhaps with its directory. */
   readonly quotas?: readonly Quota[];
+  /** ChangeMirror, if it took effect: the new row. */
+  readonly mirror?: MirrorRow;
 }

@@ -93,6 +93,7 @@ export const META_ACCESS: Table<MetaCase> = {
   returnCredit: ALL,
   changeQuota: ADMINS,
   tiers: ADMINS,
+  mirror: ADMINS,
   changeSnapshots: ADMINS,
   blockNodeReport: SERVERS,
   reconcileBlocks: SERVERS,

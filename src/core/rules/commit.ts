@@ -80,6 +80,7 @@ const op = oneOf<OpBody>({
     umask: free,
     unnamed: optional(message({ linkable: free })),
     ino: free,
+    imported: optional(time),
   }),
   link: message({ ino: judgedLater, parent: judgedLater, name: judgedLater }),
   unlink: message({ parent: judgedLater, name: judgedLater }),

@@ -39,6 +39,7 @@ import {
   nothing,
 } from './fields.ts';
 import { CLIENT_NAME_BYTES_MAX, PATH_LENGTH_MAX, PRINCIPAL_LENGTH_MAX } from './limits.ts';
+import { mirrorRequest } from './mirror.ts';
 import {
   between,
   bytesOf,
@@ -220,4 +221,5 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
   readPoint: nothing,
   forms: formsRequest,
   tiers: tiersRequest,
+  mirror: mirrorRequest,
 });

@@ -81,6 +81,7 @@ const READ: Table<RequestBody, readonly number[]> = {
   readPoint: none,
   forms: none,
   tiers: none,
+  mirror: none,
 };
 
 const NAMED: Table<OpBody, readonly number[]> = {

@@ -5,6 +5,7 @@ import type { HistoryStatus } from '../../gen/ringfs/v1/meta.ts';
 import { counter, flag, gauge, type MetricFamily, requestFamilies } from '../../ports/metrics.ts';
 import type { MetaServerStats } from '../../server/meta/meta-server.ts';
 import type { RaftCountersSnapshot } from '../../server/meta/raft/raft-counters.ts';
+import { mirrorMetrics } from './mirror-metrics.ts';
 import { tierMetrics, tierWorkMetrics } from './tier-metrics.ts';
 
 export interface ServerMetricsInput {
@@ -31,6 +32,7 @@ export function serverMetrics({ status, meta, blockRequests }: ServerMetricsInpu
     ...(raft === undefined ? [] : raftMetrics(raft)),
     ...(history === undefined ? [] : historyMetrics(history)),
     ...tierMetrics(status.tiers),
+    ...(status.mirror === undefined ? [] : mirrorMetrics(status.mirror)),
     ...(block?.tiers === undefined ? [] : tierWorkMetrics(block.tiers)),
     ...(metadataRoomBytes === undefined
       ? []

@@ -251,6 +251,7 @@ export class ServerProcess implements MetricsSource {
       silentClients: this.#meta?.server.silentClients(),
       history: await this.#meta?.server.history(),
       tiers: (await this.#meta?.server.tiers()) ?? [],
+      mirror: await this.#meta?.server.mirror(),
       choices: this.#choices(),
       suspendedClients: await this.#suspendedClients(),
       levelMax: LEVEL_MAX,

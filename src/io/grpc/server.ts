@@ -161,7 +161,7 @@ export class GrpcServer {
         const all = await handlers.status();
         // A client must not learn the machines and mount points of the others.
         return who?.role === 'client'
-          ? { ...all, silentClients: undefined, history: undefined, tiers: [] }
+          ? { ...all, silentClients: undefined, history: undefined, tiers: [], mirror: undefined }
           : all;
       }),
       changeMembers: unary(

@@ -305,8 +305,9 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     const lead = this.#lead();
     if (cluster === undefined) throw new FsError('EAGAIN', 'the cluster has not been initialised yet');
     await checkHistory({ ...server, lead }, hello, cluster);
-    // Every session relies on this.
+    // Every session relies on these.
     await lead.quotas.table.ready();
+    await lead.mirror.load();
     const id = await this.#sessionOf({ ...server, lead }, hello);
     // The client may have attached its session to a newer stream, if this one has ended. The
     // session must stay there.

@@ -1,4 +1,6 @@
+import { msOfInstant } from '../../base/instant.ts';
 import { type RequestSnapshot, RequestStats } from '../../base/request-stats.ts';
+import { readMirror, takesWrites } from '../../core/namespace/mirror/row.ts';
 import { readCluster } from '../../core/namespace/read.ts';
 import type { Principal } from '../../core/rules/access.ts';
 import type {
@@ -9,6 +11,7 @@ import type {
   ErasedGarbage,
   GarbageOfCluster,
   GraceStatus,
+  MirrorStatus,
   ServerLevel,
   SessionsReply,
   SessionsRequest,
@@ -230,6 +233,13 @@ export class MetaServer {
   async tiers(): Promise<TierStatus[]> {
     const registry = this.#leadership?.registry;
     return registry === undefined ? [] : await tierStatuses({ replica: this.#c.replica, registry });
+  }
+
+  /** Undefined if this server does not lead, or the cluster has no part in a mirror. */
+  async mirror(): Promise<MirrorStatus | undefined> {
+    const row = this.#leadership && (await readMirror(this.#c.replica.state));
+    if (row === undefined || (takesWrites(row) && row.standbys.length === 0)) return undefined;
+    return { row, nowMs: msOfInstant(this.#c.timers.wallTime()) };
   }
 
   /** The grace period in force. Undefined: this server does not lead. */

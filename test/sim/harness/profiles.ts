@@ -3,6 +3,7 @@ import { BOOTSTRAP } from '../bootstrap/simulator.ts';
 import { RING } from '../chord/simulator.ts';
 import { METADATA } from '../cluster/simulator.ts';
 import { HOSTILE_COMMITS, HOSTILE_MESSAGES } from '../hostile/simulator.ts';
+import { MIRROR } from '../mirror/simulation.ts';
 import { OPERATOR } from '../operator/simulation.ts';
 import { PACKS } from '../packs/simulation.ts';
 import { PURGE } from '../purge/simulation.ts';
@@ -22,6 +23,7 @@ const SIMULATORS: readonly Simulator[] = [
   PAST_ROWS,
   QUOTA,
   WATCH,
+  MIRROR,
   SPACE,
   BOOTSTRAP,
   HOSTILE_COMMITS,

@@ -61,11 +61,17 @@ export class MemoryReplica implements Replica {
   }
 
   /** The first entry of a cluster. */
-  init(clusterId = 'c1', replicas = 3, level: number = LEVEL_MAX): void {
+  init(clusterId = 'c1', replicas = 3, level: number = LEVEL_MAX, identity?: string): void {
     this.machine.apply({
       body: {
         $case: 'initCluster',
-        value: { clusterId, replicas, formatVersion: rowsVersionOf(level), time: { sec: 1, nsec: 0 } },
+        value: {
+          clusterId,
+          replicas,
+          formatVersion: rowsVersionOf(level),
+          time: { sec: 1, nsec: 0 },
+          identity,
+        },
       },
     });
   }

@@ -29,7 +29,7 @@ interface Member {
  * the test elects the leader. The network encodes every message.
  */
 export class MetaCluster {
-  readonly timers = new VirtualTimers();
+  readonly timers: VirtualTimers;
   readonly machine = new NamespaceMachine();
   readonly network: MemoryNetwork<MetaRequest, MetaReply>;
   readonly members: Member[];
@@ -43,14 +43,18 @@ export class MetaCluster {
   constructor(
     options: {
       readonly members?: number;
-      readonly level?: number;
+      readonly level?: number | undefined;
       readonly seed?: number;
       readonly latencyMs?: () => number;
       readonly endsLate?: boolean;
       readonly relays?: boolean;
       readonly ring?: RingOfServer;
+      /** These two are for a second cluster. */
+      readonly timers?: VirtualTimers;
+      readonly identity?: string;
     } = {},
   ) {
+    this.timers = options.timers ?? new VirtualTimers();
     this.#relays = options.relays ?? true;
     this.#ring = options.ring ?? (() => ({ blocks: new MemoryBlockService() }));
     this.#seed = options.seed ?? 1;
@@ -66,7 +70,7 @@ export class MetaCluster {
     this.members = Array.from({ length: options.members ?? 3 }, (_, i) => this.#member(`s${i + 1}`));
     const all = this.members.map(({ replica, address }) => ({ id: replica.id, address, voter: true }));
     for (const { replica } of this.members) replica.memberList = all;
-    this.members[0]?.replica.init(undefined, undefined, options.level);
+    this.members[0]?.replica.init(undefined, undefined, options.level, options.identity);
     this.elect(0);
   }
 

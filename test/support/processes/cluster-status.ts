@@ -3,6 +3,7 @@
  * would keep a core busy.
  */
 import { clusterReport } from '../../../src/admin/health/cluster-report.ts';
+import type { MirrorReport } from '../../../src/admin/health/mirror-report.ts';
 import type { TierReport } from '../../../src/admin/health/tier-report.ts';
 import { addressesFor, findServers, namesServers } from '../../../src/cli/find-servers.ts';
 import type { ClusterChoice } from '../../../src/daemon/cluster-choice.ts';
@@ -13,6 +14,7 @@ import { processKeys, setProcessKeys } from '../../../src/io/tls/process-keys.ts
 
 export interface ServerStatusJson {
   readonly tiers?: readonly TierReport[];
+  readonly mirror?: MirrorReport;
   readonly id: string;
   readonly pid: number | null;
   readonly address: string;

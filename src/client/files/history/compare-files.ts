@@ -3,7 +3,7 @@ import type { Ino } from '../../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
 import { fetchExtents } from '../../../content/extents.ts';
-import { chunkOf, endOf, extentsIn } from '../../../core/namespace/extents.ts';
+import { chunkOf, endOf, extentsIn, isSameExtent } from '../../../core/namespace/extents.ts';
 import type { Attr, Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../../../ports/block-service.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
@@ -60,7 +60,10 @@ async function hasSameContent(
   while (x.length + y.length > 0) {
     const index = Math.min(indexOf(x), indexOf(y));
     const [ofFirst, ofSecond] = [indexOf(x) === index ? x : [], indexOf(y) === index ? y : []];
-    if (!areSameExtents(ofFirst, ofSecond) && (hasOtherTime || !(await areSameBytes(c, ofFirst, ofSecond)))) {
+    if (
+      !areSameExtents(ofFirst, ofSecond) &&
+      (hasOtherTime || !(await areSameBytes([c, c], ofFirst, ofSecond)))
+    ) {
       return false;
     }
     if (ofFirst === x) x = await next(firsts);
@@ -70,16 +73,11 @@ async function hasSameContent(
 }
 
 const areSameExtents = (firsts: readonly Extent[], seconds: readonly Extent[]): boolean =>
-  firsts.length === seconds.length &&
-  firsts.every((a, at) => {
-    const b = seconds[at]!;
-    const isSamePlace = a.offset === b.offset && a.length === b.length && a.blockOffset === b.blockOffset;
-    return isSamePlace && equalBytes(a.blockId, b.blockId) && equalBytes(a.inline, b.inline);
-  });
+  firsts.length === seconds.length && firsts.every((extent, at) => isSameExtent(extent, seconds[at]!));
 
-/** Of two lists of one chunk. */
-async function areSameBytes(
-  c: Comparing,
+/** Of two lists of one chunk, each with the ring that has its blocks. */
+export async function areSameBytes(
+  [ofFirsts, ofSeconds]: readonly [Comparing, Comparing],
   firsts: readonly Extent[],
   seconds: readonly Extent[],
 ): Promise<boolean> {
@@ -89,12 +87,12 @@ async function areSameBytes(
     const to = Math.min(end, from + BLOCK_SIZE_BYTES_MAX);
     const [a, b] = [extentsIn(firsts, from, to), extentsIn(seconds, from, to)];
     if (areSameExtents(a, b)) continue;
-    const read = async (extents: readonly Extent[]): Promise<Uint8Array> => {
+    const read = async (c: Comparing, extents: readonly Extent[]): Promise<Uint8Array> => {
       const bytes = new Uint8Array(to - from);
       for (const { offset, data } of await fetchExtents(c, extents, c.signal)) bytes.set(data, offset - from);
       return bytes;
     };
-    if (!equalBytes(await read(a), await read(b))) return false;
+    if (!equalBytes(await read(ofFirsts, a), await read(ofSeconds, b))) return false;
   }
   return true;
 }

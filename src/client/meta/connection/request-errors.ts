@@ -14,6 +14,7 @@ const FEATURES: Partial<Record<Request, string>> = {
   getUsage: 'counts of usage',
   listQuotas: 'quotas',
   changeQuota: 'quotas',
+  mirror: 'mirrors',
 };
 
 /** The text with which a server refuses a request that its release lacks. */

@@ -34,10 +34,11 @@ export async function open(ctx: VfsContext, ino: Ino, flags: number): Promise<Op
   // path up again.
   const inUse = core.inodes.isOpen(ino) || core.kernel.inUse(ino);
   if (attr.nlink === 0 && !inUse) throw new FsError('ESTALE', 'deleted');
+  const writable = (flags & O_ACCMODE) !== O_RDONLY;
+  if (writable && core.meta.isReadOnly === true) throw new FsError('EROFS', 'the cluster takes no writes');
   const state = core.inodes.retain(ino, attr);
   try {
     await core.adoptFetched(state, attr, signal);
-    const writable = (flags & O_ACCMODE) !== O_RDONLY;
     // An empty file is truncated too, because O_TRUNC updates its times (open(2)). `: >stamp`
     // relies on this.
     if ((flags & O_TRUNC) !== 0 && writable) await setattr(ctx, ino, { size: 0 });

@@ -10,6 +10,7 @@ import type { OnFinding } from './finding.ts';
 import { checkGrants } from './grants.ts';
 import { checkPast, checkSnapshots } from './history.ts';
 import { checkJournal } from './journal.ts';
+import { checkMirror } from './mirror.ts';
 import { type Scratch, ScratchWriter } from './scratch.ts';
 import { checkSessions } from './sessions.ts';
 import { rowsOf } from './streams.ts';
@@ -53,6 +54,7 @@ export async function checkNamespace(
   await checkGrants(source, onFinding);
   await checkJournal(source, onFinding);
   await checkTiers(source, onFinding);
+  await checkMirror(source, onFinding);
   // A recount of damaged inodes would only repeat their findings.
   if (treeFindings === 0) await checkUsage(source, scratch, writer, onFinding);
   // These rows only have to be decodable.

@@ -8,6 +8,7 @@ import {
   SNAPSHOT_NAME_LENGTH_MAX,
   SNAPSHOTS_MAX,
 } from '../limits.ts';
+import { isUnfinished, mirrorOf, SHOWN_SNAPSHOT, UNFINISHED } from '../mirror/row.ts';
 import { done, refused } from '../outcome.ts';
 import { ATTR, SCHEDULE, SNAPSHOT } from '../rows.ts';
 import type { ApplyOutcome, Rows } from '../types.ts';
@@ -46,6 +47,7 @@ export function createSnapshot(rows: Rows, index: number, snapshot: Snapshot): A
       ? done(index, known.moment, true)
       : refused(index, 'EEXIST', `there is a snapshot ${name} already`);
   }
+  if (isUnfinished(mirrorOf(rows))) return refused(index, 'EBUSY', UNFINISHED);
   if (!isNamedDirectory(rows, root)) return refused(index, 'ENOENT', 'the directory was removed');
   const { snapshots } = historyOf(rows);
   if (snapshots >= SNAPSHOTS_MAX) return refused(index, 'ENOSPC', `there are ${SNAPSHOTS_MAX} snapshots`);
@@ -56,6 +58,7 @@ export function createSnapshot(rows: Rows, index: number, snapshot: Snapshot): A
 
 /** The rows of its past stay until the leader proposes Forget. */
 export function deleteSnapshot(rows: Rows, index: number, { name, moment }: DeleteSnapshot): ApplyOutcome {
+  if (name === SHOWN_SNAPSHOT) return refused(index, 'EBUSY', 'the standby shows this snapshot');
   if (rows.read(snapshotKey(name), SNAPSHOT)?.moment !== moment) return done(index, 0, true);
   rows.del(snapshotKey(name));
   changeHistory(rows, index, { snapshots: historyOf(rows).snapshots - 1 });

@@ -2,6 +2,7 @@ import { isBefore } from '../../../base/instant.ts';
 import type { DropMoments, Moment, Tick } from '../../../gen/ringfs/v1/namespace.ts';
 import { HISTORY_KEY, momentKey } from '../keys.ts';
 import { CLOCK_STEP_BACK_SECONDS_MAX } from '../limits.ts';
+import { isUnfinished, mirrorOf } from '../mirror/row.ts';
 import { done, refused } from '../outcome.ts';
 import { HISTORY, MOMENT } from '../rows.ts';
 import type { ApplyOutcome, Rows } from '../types.ts';
@@ -9,10 +10,14 @@ import { historyOf, withLastMoment } from './totals.ts';
 
 /** The commands that add and drop the moments of history. moments.ts reads them. */
 
-/** Makes a moment. The value is its index, or 0 if the cluster keeps no history. */
+/**
+ * Makes a moment, except within the delta of a standby. The value is the newest moment, or 0 if the
+ * cluster keeps no history.
+ */
 export function tick(rows: Rows, index: number, command: Tick): ApplyOutcome {
   const history = historyOf(rows);
   if (history.keepSeconds === 0) return done(index);
+  if (isUnfinished(mirrorOf(rows))) return done(index, history.newest?.index ?? 0);
   const time = command.quietIndex === index - 1 ? (command.quietSince ?? command.time) : command.time;
   if (time === undefined) return refused(index, 'EINVAL', 'a moment has a time');
   const before = history.newest?.time ?? time;

@@ -1,5 +1,5 @@
 import { checkName, isDirectory } from '../../../base/posix.ts';
-import type { Link, OpResult } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Attr, Link, OpResult } from '../../../gen/ringfs/v1/namespace.ts';
 import { type CommitContext, fail } from '../context.ts';
 import { dentryKey, inodeKey } from '../keys.ts';
 import { LINK_COUNT_MAX } from '../limits.ts';
@@ -19,16 +19,20 @@ function apply(ctx: CommitContext, op: Link): OpResult {
   if (parent.nlink === 0) fail('ENOENT', 'the directory was removed');
   if (isDirectory(attr)) fail('EPERM', 'a directory has one name');
   if (attr.nlink === 0 && !ctx.adoptOrphan(attr)) fail('ENOENT', 'the inode has no name left');
-  if (attr.nlink >= LINK_COUNT_MAX) fail('EMLINK');
 
-  const place =
-    attr.nlink === 0 || attr.parent === parentIno
-      ? { parent: parentIno, names: undefined }
-      : ctx.severalNames(attr, withName(attr, parentIno));
-  const linked = ctx.update(attr, { nlink: attr.nlink + 1, ...place, ...ctx.ctime() }, false);
-  ctx.putDentry(parentIno, op.name, linked);
+  ctx.putDentry(parentIno, op.name, addLink(ctx, attr, parentIno));
   ctx.updateDirectory(parentIno, 1, 0);
   return { ino: attr.ino, offset: 0 };
+}
+
+/** Counts a new name in the directory `parent`, for an inode that is no directory. */
+export function addLink(ctx: CommitContext, attr: Attr, parent: number): Attr {
+  if (attr.nlink >= LINK_COUNT_MAX) fail('EMLINK');
+  const place =
+    attr.nlink === 0 || attr.parent === parent
+      ? { parent, names: undefined }
+      : ctx.severalNames(attr, withName(attr, parent));
+  return ctx.update(attr, { nlink: attr.nlink + 1, ...place, ...ctx.ctime() }, false);
 }
 
 export const link: NameOperation<Link> = {

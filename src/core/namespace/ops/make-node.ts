@@ -22,6 +22,8 @@ import { takeIno } from '../counters.ts';
 import { useReservedIno } from '../delegations.ts';
 import { dentryKey, inodeKey } from '../keys.ts';
 import { LINK_COUNT_MAX } from '../limits.ts';
+import { importInode } from '../mirror/import-inode.ts';
+import { mirrorOf } from '../mirror/row.ts';
 import { lastIn } from '../names.ts';
 import { type NameOperation, NONE } from '../operation.ts';
 import { inheritAcl } from '../posix-acl.ts';
@@ -44,12 +46,24 @@ function apply(ctx: CommitContext, op: MakeNode): OpResult {
   const directory = isDirectory(op);
   if (directory && parent.nlink >= LINK_COUNT_MAX) fail('EMLINK');
 
-  const attr = newInode(ctx, op, parent, inoFor(ctx, op));
-  ctx.insert(attr);
-  if (parent.hasDefaultAcl) inheritAcls(ctx, attr, parent);
+  const isImport = op.imported !== undefined && mirrorOf(ctx.rows).writer === ctx.session;
+  const attr = isImport ? imported(ctx, op, parent) : made(ctx, op, parent);
   ctx.putDentry(parentIno, op.name, attr);
   ctx.updateDirectory(parentIno, 1, directory ? 1 : 0);
   return { ino: attr.ino, offset: 0 };
+}
+
+function made(ctx: CommitContext, op: MakeNode, parent: Attr): Attr {
+  const attr = newInode(ctx, op, parent, inoFor(ctx, op));
+  ctx.insert(attr);
+  if (parent.hasDefaultAcl) inheritAcls(ctx, attr, parent);
+  return attr;
+}
+
+/** The inode inherits nothing, because the source has done that. */
+function imported(ctx: CommitContext, op: MakeNode, parent: Attr): Attr {
+  const plain = { ...parent, mode: S_IFDIR, hasDefaultAcl: false };
+  return importInode(ctx, newInode(ctx, op, plain, op.ino ?? 0), op.imported!);
 }
 
 /** open(2) with O_TMPFILE. The new inode is an orphan from the start. */

@@ -8,6 +8,7 @@
 import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
 import { NodeInfo } from "./block.ts";
 import { BlockNodeState, ClientCounts, HistoryStatus } from "./meta.ts";
+import { MirrorRow } from "./mirror.ts";
 import { BlockNodeMode, ClientRights, ClusterStamp, LockRange, Time } from "./namespace.ts";
 import { Tier } from "./tiers.ts";
 
@@ -274,6 +275,13 @@ export interface ServerStatus {
     | undefined;
   /** the same */
   tiers: TierStatus[];
+  /** the same; absent if the cluster has no part in a mirror */
+  mirror?: MirrorStatus | undefined;
+}
+
+export interface MirrorStatus {
+  row: MirrorRow | undefined;
+  nowMs: number;
 }
 
 export interface TierStatus {
@@ -1898,6 +1906,7 @@ function createBaseServerStatus(): ServerStatus {
     silentClients: undefined,
     history: undefined,
     tiers: [],
+    mirror: undefined,
   };
 }
 
@@ -1986,6 +1995,9 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     for (const v of message.tiers) {
       TierStatus.encode(v!, writer.uint32(506).fork()).join();
+    }
+    if (message.mirror !== undefined) {
+      MirrorStatus.encode(message.mirror, writer.uint32(514).fork()).join();
     }
     return writer;
   },
@@ -2225,6 +2237,71 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.tiers.push(TierStatus.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 64: {
+            if (tag !== 514) {
+              break;
+            }
+
+            message.mirror = MirrorStatus.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMirrorStatus(): MirrorStatus {
+  return { row: undefined, nowMs: 0 };
+}
+
+export const MirrorStatus: MessageFns<MirrorStatus> = {
+  encode(message: MirrorStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.row !== undefined) {
+      MirrorRow.encode(message.row, writer.uint32(10).fork()).join();
+    }
+    if (message.nowMs !== 0) {
+      writer.uint32(16).uint64(message.nowMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MirrorStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMirrorStatus();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.row = MirrorRow.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.nowMs = longToNumber(reader.uint64());
             continue;
           }
         }

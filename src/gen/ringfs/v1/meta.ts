@@ -7,6 +7,7 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
 import { ChangesPage, ReadChanges } from "./journal.ts";
+import { MirrorReply, MirrorRequest } from "./mirror.ts";
 import {
   Attr,
   BlockCopy,
@@ -92,6 +93,7 @@ export interface MetaRequest {
     | { $case: "returnCredit"; value: ReturnCredit }
     | { $case: "forms"; value: FormsRequest }
     | { $case: "tiers"; value: TiersRequest }
+    | { $case: "mirror"; value: MirrorRequest }
     | undefined;
 }
 
@@ -165,6 +167,7 @@ export interface MetaReply {
     { $case: "recallCredit"; value: RecallCredit }
     | { $case: "forms"; value: FormsReply }
     | { $case: "tiers"; value: TiersReply }
+    | { $case: "mirror"; value: MirrorReply }
     | undefined;
 }
 
@@ -298,7 +301,11 @@ export interface PingReply {
     | boolean
     | undefined;
   /** The metadata is large, so small new files belong into blocks. */
-  spareMetadata?: boolean | undefined;
+  spareMetadata?:
+    | boolean
+    | undefined;
+  /** the cluster is frozen, or a standby */
+  readOnly?: boolean | undefined;
 }
 
 /** The metadata servers of now. With them, a process outlives the servers that it was started with. */
@@ -1063,6 +1070,9 @@ export const MetaRequest: MessageFns<MetaRequest> = {
       case "tiers":
         TiersRequest.encode(message.body.value, writer.uint32(1130).fork()).join();
         break;
+      case "mirror":
+        MirrorRequest.encode(message.body.value, writer.uint32(1202).fork()).join();
+        break;
     }
     return writer;
   },
@@ -1392,6 +1402,14 @@ export const MetaRequest: MessageFns<MetaRequest> = {
             message.body = { $case: "tiers", value: TiersRequest.decode(reader, reader.uint32()) };
             continue;
           }
+          case 150: {
+            if (tag !== 1202) {
+              break;
+            }
+
+            message.body = { $case: "mirror", value: MirrorRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1555,6 +1573,9 @@ export const MetaReply: MessageFns<MetaReply> = {
         break;
       case "tiers":
         TiersReply.encode(message.body.value, writer.uint32(1130).fork()).join();
+        break;
+      case "mirror":
+        MirrorReply.encode(message.body.value, writer.uint32(1202).fork()).join();
         break;
     }
     return writer;
@@ -1955,6 +1976,14 @@ export const MetaReply: MessageFns<MetaReply> = {
             }
 
             message.body = { $case: "tiers", value: TiersReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 150: {
+            if (tag !== 1202) {
+              break;
+            }
+
+            message.body = { $case: "mirror", value: MirrorReply.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -2609,6 +2638,7 @@ function createBasePingReply(): PingReply {
     blockCredit: undefined,
     sharedPacks: undefined,
     spareMetadata: undefined,
+    readOnly: undefined,
   };
 }
 
@@ -2634,6 +2664,9 @@ export const PingReply: MessageFns<PingReply> = {
     }
     if (message.spareMetadata !== undefined) {
       writer.uint32(648).bool(message.spareMetadata);
+    }
+    if (message.readOnly !== undefined) {
+      writer.uint32(1200).bool(message.readOnly);
     }
     return writer;
   },
@@ -2705,6 +2738,14 @@ export const PingReply: MessageFns<PingReply> = {
             }
 
             message.spareMetadata = reader.bool();
+            continue;
+          }
+          case 150: {
+            if (tag !== 1200) {
+              break;
+            }
+
+            message.readOnly = reader.bool();
             continue;
           }
         }

@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { ChangeMirror } from "./mirror.ts";
 import { ChangeForms, ForgetForms, RemoveTier, TickTiers, Tier } from "./tiers.ts";
 import { CountInodes, Quota, RollUp } from "./usage.ts";
 
@@ -172,7 +173,11 @@ export interface MakeNode {
     | number
     | undefined;
   /** `name` is ignored; `parent` gives group and defaults, and does not change. */
-  unnamed?: Unnamed | undefined;
+  unnamed?:
+    | Unnamed
+    | undefined;
+  /** From the writer of a standby: the time of birth. `ino` is then the number at the source. */
+  imported?: Time | undefined;
 }
 
 /** O_TMPFILE: a regular file without a name. It is an orphan from the start. */
@@ -657,6 +662,7 @@ export interface Command {
     | { $case: "tickTiers"; value: TickTiers }
     | { $case: "changeForms"; value: ChangeForms }
     | { $case: "forgetForms"; value: ForgetForms }
+    | { $case: "changeMirror"; value: ChangeMirror }
     | undefined;
 }
 
@@ -1760,6 +1766,7 @@ function createBaseMakeNode(): MakeNode {
     umask: 0,
     ino: undefined,
     unnamed: undefined,
+    imported: undefined,
   };
 }
 
@@ -1794,6 +1801,9 @@ export const MakeNode: MessageFns<MakeNode> = {
     }
     if (message.unnamed !== undefined) {
       Unnamed.encode(message.unnamed, writer.uint32(114).fork()).join();
+    }
+    if (message.imported !== undefined) {
+      Time.encode(message.imported, writer.uint32(122).fork()).join();
     }
     return writer;
   },
@@ -1889,6 +1899,14 @@ export const MakeNode: MessageFns<MakeNode> = {
             }
 
             message.unnamed = Unnamed.decode(reader, reader.uint32());
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.imported = Time.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -5448,6 +5466,9 @@ export const Command: MessageFns<Command> = {
       case "forgetForms":
         ForgetForms.encode(message.body.value, writer.uint32(674).fork()).join();
         break;
+      case "changeMirror":
+        ChangeMirror.encode(message.body.value, writer.uint32(722).fork()).join();
+        break;
     }
     return writer;
   },
@@ -5791,6 +5812,14 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "forgetForms", value: ForgetForms.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 90: {
+            if (tag !== 722) {
+              break;
+            }
+
+            message.body = { $case: "changeMirror", value: ChangeMirror.decode(reader, reader.uint32()) };
             continue;
           }
         }

@@ -1,6 +1,7 @@
 // @ts-check
 import { showCharts, startCharts } from './charts.js';
 import { showHistory } from './cluster-history.js';
+import { showMirror } from './cluster-mirror.js';
 import { eventRow, findingItem, mark, nodeRow, raftRow, serverRow, showRows } from './cluster-tables.js';
 import { showTiers } from './cluster-tiers.js';
 import { ask, byId, bytes, make, messageOf, say, timeOf, update } from './dom.js';
@@ -19,7 +20,8 @@ import { drawRing } from './ring.js';
  * @typedef {{
  *   id: string, address: string, roles: string[], health: string, detail: string,
  *   raft: Raft | null, ring: Ring | null, uptimeMs?: number, rssBytes?: number, version?: string,
- *   history?: import('./cluster-history.js').History, tiers?: import('./cluster-tiers.js').Tier[]
+ *   history?: import('./cluster-history.js').History, tiers?: import('./cluster-tiers.js').Tier[],
+ *   mirror?: import('./cluster-mirror.js').Mirror
  * }} Server
  * @typedef {{ blocks: number, all: boolean, complete: boolean }} Lacking
  * @typedef {{
@@ -95,6 +97,7 @@ function showActivity(activity) {
   showSummary(report);
   const leader = servers.find(({ id }) => id === report.leader);
   showHistory(leader?.history);
+  showMirror(leader?.mirror);
   showTiers(
     leader?.tiers ?? [],
     servers.flatMap(({ ring }) => ring?.tierWork ?? []),

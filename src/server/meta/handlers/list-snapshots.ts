@@ -2,6 +2,7 @@ import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { snapshotOfMoment } from '../../../core/namespace/history/moments.ts';
 import { parseWhen } from '../../../core/namespace/history/when.ts';
+import { SHOWN_SNAPSHOT } from '../../../core/namespace/mirror/row.ts';
 import type { ListSnapshots, SnapshotList, TimeSpan } from '../../../gen/ringfs/v1/meta.ts';
 import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
@@ -20,6 +21,7 @@ export async function listSnapshots(ctx: SessionContext, request: ListSnapshots)
   let end = true;
   for (const snapshot of all) {
     if (snapshot.name <= request.after || snapshot.name !== (request.name ?? snapshot.name)) continue;
+    if (snapshot.name === SHOWN_SNAPSHOT && request.name === undefined) continue;
     end = snapshots.length < SNAPSHOTS_PER_REPLY_MAX;
     if (!end) break;
     const shown = await asShown(ctx, snapshot, request.ino);

@@ -23,6 +23,7 @@ export function pingSession(ctx: SessionContext, { counts }: Ping): PingReply {
     appliedIndex: replica.appliedIndex(),
     members: memberAddresses(replica),
     ...(replica.stateBytes() >= METADATA_BYTES_LARGE && { spareMetadata: true }),
+    ...(lead.mirror.isReadOnly && { readOnly: true }),
     ...(session.worksAhead && {
       blockCredit: lead.registry.credit.bytes(lead.space.mounts),
       sharedPacks: lead.space.allowsSharedPacks,

@@ -21,7 +21,7 @@ import { outcomeOf, unwrap } from '../outcome.ts';
 import { scopeOf } from '../snapshots/scope-of.ts';
 import { checkChunkRange, hidePacks, layoutsIn } from './get-chunks.ts';
 
-type Read = NonNullable<ReadAt['read']>;
+export type Read = NonNullable<ReadAt['read']>;
 
 /**
  * Reads a snapshot or a moment of history. That needs no lease and no delegation, because the past
@@ -46,7 +46,7 @@ export async function readAt(ctx: SessionContext, request: ReadAt): Promise<Read
   for (const attr of [...attrs, ...ahead.map((start) => start.attr!)]) {
     if (!(await lead.past.scopes.hasInode(scope, attr, ifUnknown))) throw lacks(request);
   }
-  const outcome = await outcomeOf(answer(ctx, view, read, ahead));
+  const outcome = await outcomeOf(answerFrom(ctx, view, read, ahead));
   // A purge notes itself in the snapshot before it forgets a row.
   const mayHaveGaps = isMoment(request) || (await requireSnapshot(ctx, request)).purged === true;
   // Rows are forgotten one by one, but only after their version, or after their moment.
@@ -93,12 +93,12 @@ function asGap(error: unknown): never {
 /**
  * `nextFiles` are those that `read` asks for in advance. `leased` lets the client keep the answer.
  */
-async function answer(
+export async function answerFrom(
   ctx: SessionContext,
   view: View,
   read: Read,
   nextFiles: FileStart[],
-): Promise<ReadAtReply['read']> {
+): Promise<NonNullable<ReadAtReply['read']>> {
   const { $case, value } = read;
   switch ($case) {
     case 'lookup': {

@@ -1,6 +1,7 @@
 import { inodesRead } from '../../../core/rules/subtree.ts';
 import type { MetaReply, MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { LeaderContext, ReplyBody, RequestBody, ServerContext, SessionContext } from '../context.ts';
+import { isRead, shownRead } from '../mirror/shown-read.ts';
 import { checkInside } from '../permission.ts';
 import { blockNodeReport } from './block-node-report.ts';
 import { changeQuota } from './change-quota.ts';
@@ -23,6 +24,7 @@ import { listSnapshots } from './list-snapshots.ts';
 import { listXattr } from './list-xattr.ts';
 import { lockWait } from './lock-wait.ts';
 import { lookup } from './lookup.ts';
+import { mirror } from './mirror.ts';
 import { readAt } from './read-at.ts';
 import { readChanges } from './read-changes.ts';
 import { readDir } from './read-dir.ts';
@@ -94,6 +96,7 @@ const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: 
   changeQuota: { needs: 'session', run: changeQuota },
   wantCredit: { needs: 'session', run: wantCredit },
   returnCredit: { needs: 'session', run: returnCredit },
+  mirror: { needs: 'session', run: mirror },
   goodbye: { needs: 'session', run: goodbye },
 };
 
@@ -108,7 +111,8 @@ export async function handle(
   const context: ServerContext = contexts[needs]();
   const inos = context.rights?.subtree === undefined ? [] : inodesRead(body);
   if (inos.length > 0) await checkInside(context as SessionContext, inos);
-  const value = await untyped(context, body.value);
+  const answer = (): Promise<unknown> => untyped(context, body.value);
+  const value = await (isRead(body) ? shownRead(context as SessionContext, body, answer) : answer());
   // An inode may have left the subtree before its state was read.
   if (inos.length > 0) await checkInside(context as SessionContext, inos);
   return { $case: body.$case, value } as ReplyBody;

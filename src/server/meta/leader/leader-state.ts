@@ -19,6 +19,7 @@ import type { BlockService } from '../../../ports/block-service.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { DELEGATION_CHECK_MS } from '../limits.ts';
+import { MirrorState } from '../mirror/mirror-state.ts';
 import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
 import { Past } from '../snapshots/past.ts';
 import { FormService } from '../tiers/form-service.ts';
@@ -85,6 +86,7 @@ export class LeaderState {
   readonly space: SpaceAdmission;
   readonly garbage: GarbageCollector | undefined;
   readonly forms: FormService;
+  readonly mirror: MirrorState;
   readonly past: Past;
   readonly usage: UsageCounter;
   readonly quotas: Quotas;
@@ -100,6 +102,7 @@ export class LeaderState {
     this.term = options.term;
     this.#noticed = replica.appliedIndex();
     const { state } = replica;
+    this.mirror = new MirrorState({ replica, timers, startIndex: this.#noticed });
     this.gracePeriod = new GracePeriod({ timers });
     this.parents = new DirectoryParents(async (ino) => {
       // Changes are announced before reads see them.
@@ -141,7 +144,7 @@ export class LeaderState {
     });
     this.delegations = new DelegationTable({
       gracePeriod: this.gracePeriod,
-      hasRoom: () => this.space.allowsDelegations,
+      hasRoom: () => this.space.allowsDelegations && !this.mirror.isReadOnly,
       hasQuotas: () => this.quotas.isEnforcing,
       replica,
       timers,
@@ -187,6 +190,8 @@ export class LeaderState {
       sessions: this.sessions,
       listOrphans: async (after, limit) => (await listOrphans(state, after, limit)).map((row) => row.ino),
       onReaped: (ino) => this.leases.forget(ino),
+      // Clients still see what the delta has unlinked, and it may link it again.
+      isPaused: () => this.mirror.isUnfinished,
     });
     this.registry = new BlockNodeRegistry({
       replica,
@@ -300,6 +305,7 @@ export class LeaderState {
       this.#noticed = index;
       this.usage.applied(index, outcome);
       this.quotas.table.applied(outcome);
+      if (outcome.mirror !== undefined) this.mirror.applied(outcome.mirror);
       // A client that is not connected asks for its locks when it connects again.
       for (const { session, ino, ticket } of outcome.grants ?? []) {
         this.sessions.get(session)?.link?.lockGranted({ ino, ticket });
@@ -314,6 +320,13 @@ export class LeaderState {
       for (const { attr, removed } of inodes) if (removed) this.reaper.add(attr.ino);
       // Orphans count for their owners, so with a quota the restore may need their room.
       if (isBulkCommit(outcome) && !this.quotas.isEnforcing) this.reaper.giveWay();
+      // Until a delta ends, other clients get the earlier versions. So the recall names no version.
+      if (this.mirror.isUnfinished) {
+        this.leases.recallUnchanged(
+          inodes.map(({ attr }) => attr.ino),
+          outcome.session,
+        );
+      }
       changes.push({ session: outcome.session, inodes });
     }
     if (changes.length > 0) {

@@ -25,6 +25,7 @@ export interface OrphanReaperComponents {
   readonly listOrphans: (after: number, limit: number) => Promise<readonly number[]>;
   /** Called for each inode that was deleted. */
   readonly onReaped: (ino: number) => void;
+  readonly isPaused?: () => boolean;
 }
 
 /**
@@ -133,7 +134,7 @@ export class OrphanReaper {
         await this.#reapAll(answer);
         continue;
       }
-      if (this.#isInTheWay) return;
+      if (this.#isInTheWay || this.#c.isPaused?.() === true) return;
       const batch = this.#queue.due(this.#c.timers.nowMs(), ORPHAN_BATCH_MAX);
       if (batch.length === 0) this.#roundsGivenWay = 0;
       if (batch.length === 0 || this.#queries.full) return;

@@ -262,6 +262,11 @@ export class SessionTable {
     await this.#expire([session], { keepLink: true });
   }
 
+  /** Ends sessions whose clients go on with new ones. Throws what propose throws. */
+  async expel(ids: readonly number[]): Promise<void> {
+    for (const id of ids) await this.#expire([this.#ensure(id)]);
+  }
+
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();

@@ -39,9 +39,15 @@ export class Chore {
   /** Resolves after a run that has begun after the call. Never rejects. */
   wake(): Promise<void> {
     this.#timer?.cancel();
+    this.#timer = undefined;
     this.#isDue = true;
     this.#running ??= this.#runWhileDue();
     return this.#running;
+  }
+
+  /** Begins a run, unless one is under way or planned. */
+  soon(): void {
+    if (this.#timer === undefined && this.#running === undefined) void this.wake();
   }
 
   async #runWhileDue(): Promise<void> {

@@ -71,7 +71,12 @@ export class Past {
       pruner: this.#pruner,
       prepareChange: prepare('history needs'),
     });
-    this.purge = new Purge({ ...shared, prepareChange: prepare('a purge needs') });
+    const preparePurge = async (): Promise<string[]> => {
+      // The standby still shows the versions that the delta has replaced.
+      await lead.mirror.untilFinished();
+      return await prepare('a purge needs')();
+    };
+    this.purge = new Purge({ ...shared, prepareChange: preparePurge });
     const snapshots = new Snapshots({
       ...components,
       sweeper,
@@ -88,7 +93,7 @@ export class Past {
       ...shared,
       state: replica.state,
       take: (wanted) => snapshots.take({ ...wanted, strict: false }),
-      remove: (snapshot) => snapshots.delete(snapshot),
+      remove: (snapshot) => snapshots.delete(snapshot, true),
     });
   }
 

@@ -1,7 +1,7 @@
 import { equalBytes, toHex } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { readSnapshot } from '../../../core/namespace/history/read.ts';
-import { nameProblem } from '../../../core/namespace/history/snapshots.ts';
+import { nameProblem, sessionOf } from '../../../core/namespace/history/snapshots.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
 import type { TakeSnapshot } from '../../../gen/ringfs/v1/meta.ts';
 import type { Command, DeleteSnapshot, Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
@@ -16,6 +16,7 @@ import type { Loans } from '../leader/loans.ts';
 import type { SessionTable } from '../leader/sessions.ts';
 import type { SpaceAdmission } from '../leader/space-admission.ts';
 import { SNAPSHOT_SILENT_CLIENTS_MAX } from '../limits.ts';
+import type { MirrorState } from '../mirror/mirror-state.ts';
 import { proposeOrFail } from '../propose.ts';
 import type { Replica } from '../replica.ts';
 import type { Sweeper } from './sweeper.ts';
@@ -24,7 +25,7 @@ export interface SnapshotsComponents {
   readonly replica: Replica;
   readonly timers: Timers;
   readonly logger: Logger;
-  readonly sweeper: Pick<Sweeper, 'wake' | 'deleted'>;
+  readonly sweeper: Pick<Sweeper, 'wake' | 'deleted' | 'released'>;
   /** A schedule was set or removed. */
   readonly onSchedules: () => void;
   readonly lead: {
@@ -33,6 +34,7 @@ export interface SnapshotsComponents {
     readonly leases: LeaseTable;
     readonly sessions: SessionTable;
     readonly space: SpaceAdmission;
+    readonly mirror: MirrorState;
     readonly signal: AbortSignal;
     check(): void;
   };
@@ -67,10 +69,12 @@ export class Snapshots {
     return taking;
   }
 
-  async delete({ name, moment }: DeleteSnapshot): Promise<void> {
+  /** `isRoutine`: nobody waits for the space. */
+  async delete({ name, moment }: DeleteSnapshot, isRoutine = false): Promise<void> {
     await this.#checkLevel();
     await this.#propose({ $case: 'deleteSnapshot', value: { name, moment } });
-    this.#c.sweeper.deleted();
+    if (isRoutine) this.#c.sweeper.released();
+    else this.#c.sweeper.deleted();
   }
 
   async setSchedule(schedule: Schedule): Promise<void> {
@@ -101,12 +105,15 @@ export class Snapshots {
     if (strict && silentClients.length > 0) {
       throw new FsError('EBUSY', `these clients have not sent their changes: ${silentClients.join(', ')}`);
     }
+    await lead.mirror.untilFinished();
     const root = known ?? (await directoryAt(replica.state, path, PURPOSE));
     const { sec, nsec } = timers.wallTime();
     const value = { name, root, path, moment: 0, time: { sec, nsec }, request, schedule, silentClients };
     const moment = await this.#propose({ $case: 'createSnapshot', value });
-    logger.info({ name, path, moment, silentClients }, 'took a snapshot');
-    this.#c.sweeper.wake();
+    // A mirror takes one for its session every few seconds.
+    const level = sessionOf(value) === undefined ? 'info' : 'debug';
+    logger[level]({ name, path, moment, silentClients }, 'took a snapshot');
+    if (sessionOf(value) === undefined) this.#c.sweeper.wake();
     // The snapshot may have a change that a third client does not show yet.
     await lead.leases.allSettled(0);
     lead.check();

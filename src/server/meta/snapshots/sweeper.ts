@@ -49,6 +49,8 @@ export class Sweeper {
   #left = NOTHING_LEFT;
   #deletions = 0;
   #deletionsSwept = 0;
+  #releases = 0;
+  #releasesSwept = 0;
   /** Callers of `sweepNow` that wait. */
   #waiting = 0;
 
@@ -79,6 +81,12 @@ export class Sweeper {
     this.wake();
   }
 
+  /** Like `deleted`, but without a hurry. A mirror gives up a snapshot every few seconds. */
+  released(): void {
+    this.#releases++;
+    this.#chore.soon();
+  }
+
   /** An estimate of the bytes in the rows that history keeps. */
   historyBytes({ pastRows, moments, journalBytes = 0 }: HistoryRow): number {
     if (moments === 0) return journalBytes;
@@ -89,12 +97,12 @@ export class Sweeper {
     const { replica, catalog, ticker, scopes } = this.#c;
     const { state: source } = replica;
     const index = replica.appliedIndex();
-    const deletions = this.#deletions;
+    const [deletions, releases] = [this.#deletions, this.#releases];
     const { totals, retentions } = await catalog.read();
-    if (deletions !== this.#deletionsSwept) this.#judgedUpTo = 0;
+    if (deletions !== this.#deletionsSwept || releases !== this.#releasesSwept) this.#judgedUpTo = 0;
     const oldest = totals.moments === 0 ? undefined : await momentAfter(source, 0);
     const horizons = await Horizons.of(source, retentions, ticker.elapsedMs());
-    const limits = `${deletions}/${oldest?.index}/${horizons.key}`;
+    const limits = `${deletions + releases}/${oldest?.index}/${horizons.key}`;
     if (totals.pastRows === 0) this.#left = NOTHING_LEFT;
     else if (totals.pastRows !== this.#left.rows || limits !== this.#left.limits || this.#waiting > 0) {
       const listSnapshots = async (): Promise<readonly Scope[]> => (await catalog.read()).snapshots;
@@ -106,7 +114,8 @@ export class Sweeper {
       this.#left = { rows: totals.pastRows - forgotten, historyBytes: judge.keptBytes, limits };
     }
     this.#deletionsSwept = deletions;
-    return totals.snapshots + totals.keepSeconds + totals.moments > 0;
+    this.#releasesSwept = releases;
+    return releases !== this.#releases || totals.snapshots + totals.keepSeconds + totals.moments > 0;
   }
 
   /** Returns the number of deleted rows. */

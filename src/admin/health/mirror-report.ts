@@ -1,0 +1,90 @@
+import { isUnfinished, NO_MIRROR } from '../../core/namespace/mirror/row.ts';
+import type { MirrorStatus } from '../../gen/ringfs/v1/admin.ts';
+import { type MirrorPeer, MirrorRole } from '../../gen/ringfs/v1/mirror.ts';
+import { type Finding, failure, warning } from './finding.ts';
+
+/** A mirror is late if its lag is this much more than two of its periods. */
+const LATE_SECONDS = 60;
+
+const ROLES = {
+  [MirrorRole.UNSPECIFIED]: 'writable',
+  [MirrorRole.FROZEN]: 'frozen',
+  [MirrorRole.STANDBY]: 'standby',
+  [MirrorRole.PROMOTING]: 'promoting',
+  [MirrorRole.UNRECOGNIZED]: 'unknown',
+} as const;
+
+export interface PeerReport {
+  readonly name: string;
+  readonly identity: string;
+  /** The age of the last moment that both have. Null before the first one. */
+  readonly lagSeconds: number | null;
+  readonly late: boolean;
+  /** A former standby that takes writes of its own. */
+  readonly promoted: boolean;
+}
+
+/** The part of a cluster in a mirror, as `ringfs status`, the page and the metrics show it. */
+export interface MirrorReport {
+  readonly role: (typeof ROLES)[MirrorRole];
+  /** Null unless the cluster is a standby. */
+  readonly source: PeerReport | null;
+  /** A delta has begun, and has not ended. */
+  readonly inDelta: boolean;
+  readonly standbys: readonly PeerReport[];
+}
+
+export function mirrorReport({ row = NO_MIRROR, nowMs }: MirrorStatus): MirrorReport {
+  const reportOf = ({ name, identity, timeMs, everySeconds, promoted }: MirrorPeer): PeerReport => {
+    const lagSeconds = timeMs === 0 ? null : Math.max(0, Math.round((nowMs - timeMs) / 1000));
+    const late = lagSeconds === null || lagSeconds > LATE_SECONDS + 2 * everySeconds;
+    return { name, identity, lagSeconds, late, promoted };
+  };
+  return {
+    role: ROLES[row.role],
+    source: row.shown > 0 && row.source !== undefined ? reportOf(row.source) : null,
+    inDelta: isUnfinished(row),
+    standbys: row.standbys.map(reportOf),
+  };
+}
+
+function lagText({ lagSeconds: seconds }: PeerReport): string {
+  if (seconds === null) return 'without a whole moment yet';
+  if (seconds < 120) return `${seconds} s behind`;
+  return seconds < 7_200
+    ? `${Math.floor(seconds / 60)} minutes behind`
+    : `${Math.floor(seconds / 3_600)} hours behind`;
+}
+
+export function mirrorLines({ source, inDelta, standbys }: MirrorReport): string[] {
+  const lines = standbys
+    .filter(({ promoted }) => !promoted)
+    .map((peer) => `mirror: the standby ${peer.name} is ${lagText(peer)}`);
+  if (source === null) return lines;
+  const delta = inDelta ? '; a delta is under way' : '';
+  return [`mirror: a read-only standby of ${source.name}, ${lagText(source)}${delta}`, ...lines];
+}
+
+const CHECK = 'see that ringfs mirror runs, and reaches both sites';
+
+export function mirrorRisks({ role, source, standbys }: MirrorReport): Finding[] {
+  const risks = standbys.flatMap((peer) => {
+    if (peer.promoted && role === 'writable') {
+      const what = `the standby ${peer.name} was promoted, so both clusters take writes`;
+      return failure(what, 'stop the writes here: ringfs mirror freeze');
+    }
+    const advice = `${CHECK}; if the standby is gone: ringfs mirror forget ${peer.name}`;
+    return peer.late && !peer.promoted ? warning(`the standby ${peer.name} is ${lagText(peer)}`, advice) : [];
+  });
+  if (role === 'frozen') {
+    risks.push(
+      warning(
+        'the cluster is frozen, and takes no writes',
+        'go on with ringfs mirror switch or rejoin, or end that: ringfs mirror promote',
+      ),
+    );
+  } else if (role === 'promoting') {
+    risks.push(warning('a promotion has not ended', 'run again: ringfs mirror promote'));
+  } else if (source?.late === true) risks.push(warning(`this standby is ${lagText(source)}`, CHECK));
+  return risks;
+}

@@ -1,0 +1,80 @@
+import { takesWrites } from '../../../core/namespace/mirror/row.ts';
+import { freeze } from '../../../mirror/pairing.ts';
+import { MirrorError } from '../../../mirror/site.ts';
+import { promote } from '../../../mirror/standby.ts';
+import { report } from '../backup/report.ts';
+import type { FileFlags } from '../files/session.ts';
+import { whenText } from '../history/session.ts';
+import {
+  contactsOf,
+  ownContact,
+  type PairFlags,
+  partsOf,
+  untilStopped,
+  withMirror,
+  withSite,
+} from './sites.ts';
+
+interface Force {
+  readonly force?: boolean;
+}
+
+const mirrorCommand = (from: string, to: string): string => `ringfs mirror --servers ${from} --to ${to}`;
+
+export const runSwitch = (flags: PairFlags & Force): Promise<void> =>
+  untilStopped((signal) =>
+    withMirror(contactsOf(flags), partsOf(flags, signal), async (mirror, { name: from }, { name: to }) => {
+      await mirror.switch(flags.force === true);
+      report(flags, { source: to, standby: from }, [
+        `${to} takes the writes, and ${from} is its standby; keep it in step with: ${mirrorCommand(to, from)}`,
+      ]);
+    }),
+  );
+
+export const runRejoin = (flags: PairFlags & Force): Promise<void> =>
+  untilStopped((signal) =>
+    withMirror(contactsOf(flags), partsOf(flags, signal), async (mirror, { name: from }, { name: to }) => {
+      const snapshot = await mirror.rejoin(flags.force === true);
+      report(flags, { source: from, standby: to, snapshot: snapshot ?? null }, [
+        ...(snapshot === undefined ? [] : [`the snapshot ${snapshot} of ${to} keeps the tree that it had`]),
+        `${to} is a standby of ${from}; keep it in step with: ${mirrorCommand(from, to)}`,
+      ]);
+    }),
+  );
+
+export const runPromote = (flags: FileFlags & Force): Promise<void> =>
+  untilStopped((signal) =>
+    withSite(ownContact(flags), signal, async (site) => {
+      const parts = partsOf({}, signal);
+      const { row } = (await promote(parts, site, flags.force === true).finally(() => parts.bar.end())).state;
+      const source = row.shown > 0 && row.source?.timeMs !== 0 ? row.source : undefined;
+      const asOf = source === undefined ? null : new Date(source.timeMs);
+      report(flags, { promoted: !takesWrites(row), asOf }, [
+        `${site.name} takes writes${takesWrites(row) ? ' already' : ''}`,
+        ...(asOf === null
+          ? []
+          : [
+              `it has the tree of ${source?.name} as of ${whenText(asOf)}`,
+              'if that cluster comes back, stop its writes with: ringfs mirror freeze',
+            ]),
+      ]);
+    }),
+  );
+
+export const runFreeze = (flags: FileFlags & Force): Promise<void> =>
+  withSite(ownContact(flags), undefined, async (site) => {
+    await freeze(site, { ifEmpty: false, force: flags.force === true });
+    report(flags, { frozen: true }, [`${site.name} takes no writes until: ringfs mirror promote`]);
+  });
+
+export const runForget = (typed: string, flags: FileFlags): Promise<void> =>
+  withSite(ownContact(flags), undefined, async ({ meta: { mirror } }) => {
+    const { standbys } = (await mirror.read()).row;
+    // A new standby may have the addresses of the one that it replaces. The list has that first.
+    const standby = standbys.find(({ name, identity }) => typed === name || typed === identity);
+    if (standby === undefined) {
+      throw new MirrorError(`there is no standby ${typed}`, 'see: ringfs mirror status');
+    }
+    await mirror.change({ $case: 'forgetStandby', value: standby.identity });
+    report(flags, { forgotten: standby.identity }, [`forgot the standby ${standby.name}`]);
+  });

@@ -1,0 +1,298 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { mirrorLines, mirrorReport, mirrorRisks } from '../../../src/admin/health/mirror-report.ts';
+import { fromHex } from '../../../src/base/bytes.ts';
+import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
+import { seededRandom } from '../../../src/base/random.ts';
+import { hashBlock } from '../../../src/content/block-hash.ts';
+import { SHOWN_SNAPSHOT } from '../../../src/core/namespace/mirror/row.ts';
+import { mirrorMetrics } from '../../../src/daemon/server/mirror-metrics.ts';
+import type { Command, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { Bandwidth } from '../../../src/mirror/bandwidth.ts';
+import { Mirror } from '../../../src/mirror/mirror.ts';
+import { sideOf } from '../../../src/mirror/pairing.ts';
+import { begin, promote } from '../../../src/mirror/standby.ts';
+import { verify } from '../../../src/mirror/verify.ts';
+import { proposeCommand } from '../../../src/server/meta/propose.ts';
+import { SimSite } from '../../sim/mirror/sim-site.ts';
+import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
+import * as op from '../../support/namespace/namespace-ops.ts';
+
+const DAY_MS = 86_400_000;
+
+class Pair {
+  readonly timers = new VirtualTimers();
+  readonly random = seededRandom(1);
+  readonly one = this.site('one');
+  readonly two = this.site('two');
+  readonly source = this.one.connect();
+  readonly target = this.two.connect();
+  readonly user = this.one.cluster.client('user');
+  readonly c = { bandwidth: new Bandwidth(this.timers), random: this.random, signal: undefined };
+  readonly mirror = this.mirrorOf();
+
+  static test(work: (pair: Pair) => Promise<void>): () => Promise<void> {
+    return async () => {
+      const pair = new Pair();
+      const run = async () => {
+        for (const { meta } of [pair.source, pair.target]) {
+          await meta.snapshots.changeRetention({ path: '/', keepSeconds: 86_400, force: false });
+        }
+        await pair.mirror.pair();
+        await work(pair);
+      };
+      pair.timers.skipTurns();
+      await pair.timers.resolve(run(), DAY_MS);
+    };
+  }
+
+  site(name: string, level?: number): SimSite {
+    return new SimSite(name, this.timers, this.random, level);
+  }
+
+  mirrorOf(more: Partial<ConstructorParameters<typeof Mirror>[0]> = {}): Mirror {
+    return new Mirror({ ...this.c, source: this.source, target: this.target, everySeconds: 10, ...more });
+  }
+
+  async commit(...ops: Op[]): Promise<Ino> {
+    return (await this.user.commit(ops, { uploadedAt: this.user.seenIndex() })).results.at(-1)!.ino as Ino;
+  }
+
+  async file(name: string, bytes: number, parent: number = ROOT_INO): Promise<Ino> {
+    const ino = await this.commit(op.mkfile(parent, name));
+    const blockId = fromHex(await this.source.blocks.put(this.random.bytes(bytes)));
+    await this.commit(op.write(ino, [{ ...op.inline(0, ''), length: bytes, blockId, blockLength: bytes }]));
+    return ino;
+  }
+
+  /** After a pause, so that history has a moment. */
+  async round(full = false) {
+    await this.timers.sleep(2_000);
+    return await this.mirror.round({ full });
+  }
+
+  async expectEqual(): Promise<void> {
+    assert.equal(await this.two.treeOfRows(), await this.one.treeOfRows());
+  }
+
+  propose({ cluster }: SimSite, body: NonNullable<Command['body']>) {
+    return proposeCommand(cluster.leader!.replica, body);
+  }
+
+  /** Changes the standby behind the back of the mirror. */
+  async tamper(...ops: Op[]): Promise<void> {
+    const side = await sideOf(this.target, undefined);
+    await begin(side, { takesOver: true, promoting: false }, undefined);
+    await this.target.meta.commit(ops);
+    await this.target.meta.mirror.change({
+      $case: 'finish',
+      value: { source: side.state.row.source, promotes: false },
+    });
+  }
+}
+
+describe('a delta', () => {
+  it(
+    'reads only the directories above a change, and nothing of a tree that was moved',
+    Pair.test(async (p) => {
+      const top = await p.commit(op.mkdir(ROOT_INO, 'top'));
+      for (let i = 0; i < 20; i++) await p.file('f', 10, await p.commit(op.mkdir(top, `d${i}`)));
+      assert.equal((await p.round()).blocks, 20);
+      await p.commit(op.rename(ROOT_INO, 'top', ROOT_INO, 'moved'));
+      const reads = p.one.cluster.count('readAt');
+      assert.equal((await p.round()).bytes, 0);
+      assert.ok(reads() < 15, `${reads()} reads`);
+      await p.expectEqual();
+    }),
+  );
+
+  it(
+    'copes with directories of several pages',
+    Pair.test(async (p) => {
+      const names = Array.from({ length: 600 }, (_, i) => `n${i}`);
+      for (const name of names) await p.commit((name.endsWith('0') ? op.mkdir : op.mkfile)(ROOT_INO, name));
+      await p.round();
+      for (const [i, name] of names.entries()) {
+        if (i % 3 === 0) await p.commit(op.rename(ROOT_INO, name, ROOT_INO, `${'az'[i % 2]}${name}`));
+        if (i % 3 === 1) await p.commit((name.endsWith('0') ? op.rmdir : op.unlink)(ROOT_INO, name));
+      }
+      await p.round();
+      await p.expectEqual();
+    }),
+  );
+
+  it(
+    'keeps to its bandwidth, and sends equal content once',
+    Pair.test(async (p) => {
+      const ino = await p.file('f', 50_000);
+      await p.commit(op.copyRange(ino, 0, await p.commit(op.mkfile(ROOT_INO, 'g')), 0, 50_000));
+      const startMs = p.timers.nowMs();
+      const { bytes } = await p.mirrorOf({ bandwidth: new Bandwidth(p.timers, 1_000) }).round();
+      assert.deepEqual([bytes, Math.floor((p.timers.nowMs() - startMs) / 1000)], [50_000, 50]);
+    }),
+  );
+
+  it(
+    'does not end with a block that is damaged, or has another length than its file says',
+    Pair.test(async (p) => {
+      await p.file('f', 10);
+      const blocks = { ...p.source.blocks, getStored: async () => hashBlock(new Uint8Array(9)) };
+      await assert.rejects(p.mirrorOf({ source: { ...p.source, blocks } }).round(), /another length/);
+      assert.equal(await p.two.cluster.client('reader').lookup(ROOT_INO, op.bytes('f')), undefined);
+      await p.round();
+      await p.expectEqual();
+    }),
+  );
+
+  it(
+    'compares all files if history has lost the last one',
+    Pair.test(async (p) => {
+      const ino = await p.file('f', 10);
+      await p.round();
+      await p.commit(op.write(ino, [op.inline(0, 'new')]));
+      await p.source.meta.snapshots.changeRetention({ path: '/', keepSeconds: 60, force: true });
+      await p.timers.sleep(120_000);
+      await p.file('g', 10);
+      await p.timers.sleep(120_000);
+      assert.equal((await p.round()).comparedAll, true);
+      await p.expectEqual();
+    }),
+  );
+});
+
+describe('a standby', () => {
+  it(
+    'is refused if it is the source itself, follows another one, or has an old level',
+    Pair.test(async (p) => {
+      const three = p.site('three').connect();
+      await assert.rejects(p.mirrorOf({ target: p.source }).pair(), /are one cluster/);
+      await assert.rejects(p.mirrorOf({ source: three }).pair(), /standby of another cluster: one/);
+      await assert.rejects(p.mirrorOf({ source: p.target, target: p.source }).pair(), /and not its source/);
+      await assert.rejects(p.mirrorOf({ target: p.site('old', 3).connect() }).pair(), /cluster upgrade/);
+      await assert.rejects(p.mirrorOf({ target: three }).rejoin(false), /three is no standby/);
+    }),
+  );
+
+  it(
+    'takes no inode number from a client that is not its writer, and none that is invalid',
+    Pair.test(async (p) => {
+      const imported = (ino: number) =>
+        op.makeNode(ROOT_INO, 'x', op.REG, { ino, imported: { sec: 0, nsec: 0 } });
+      await assert.rejects(p.commit(imported(77)), /not a reserved inode number/);
+      await assert.rejects(p.target.meta.commit([imported(77)]), { code: 'EROFS' });
+      for (const ino of [0, 1, 2 ** 52]) await assert.rejects(p.tamper(imported(ino)), /not an inode number/);
+    }),
+  );
+
+  it(
+    'keeps the snapshot that it shows, and takes others only between deltas',
+    Pair.test(async (p) => {
+      const { snapshots } = p.two.cluster.client('operator');
+      await assert.rejects(snapshots.delete(await snapshots.find(SHOWN_SNAPSHOT)), { code: 'EBUSY' });
+      await p.file('f', 5_000);
+      const round = p.mirrorOf({ bandwidth: new Bandwidth(p.timers, 1_000) }).round();
+      await p.timers.sleep(2_000);
+      const [{ moment }] = await Promise.all([snapshots.take('s', '/', false), round]);
+      assert.equal(await p.two.treeOfRows(moment), await p.one.treeOfRows());
+      assert.deepEqual(
+        (await snapshots.list()).map(({ name }) => name),
+        ['s'],
+      );
+    }),
+  );
+
+  it(
+    'does not follow a recovered source back in time, unless it is told to',
+    Pair.test(async (p) => {
+      await p.file('f', 10);
+      await p.round();
+      await p.propose(p.one, { $case: 'beginEpoch', value: { id: 'later', nextIno: 0 } });
+      const mirror = p.mirrorOf({ source: p.one.connect('again') });
+      await assert.rejects(mirror.round(), /was recovered from an earlier state/);
+      assert.match((await mirror.rejoin(false))!, /^unsent-\d{8}T\d{6}Z$/);
+      assert.equal((await mirror.round()).blocks, 0);
+    }),
+  );
+
+  it(
+    'is promoted only with force while its source is alive, or before its first moment',
+    Pair.test(async (p) => {
+      await assert.rejects(promote(p.c, p.target, false), /no whole moment has arrived/);
+      const ino = await p.file('f', 10);
+      await p.round();
+      await assert.rejects(promote(p.c, p.target, false), /was alive/);
+      await p.timers.sleep(20_000);
+      await promote(p.c, p.target, false);
+      const { results } = await p.target.meta.commit([op.mkfile(ROOT_INO, 'g')]);
+      assert.ok(results[0]!.ino > ino + 2 ** 20);
+    }),
+  );
+
+  it(
+    'is not switched to while a mount of the source does not answer',
+    Pair.test(async (p) => {
+      const mount = await p.one.cluster.leased('mount', { worksAhead: true });
+      const directory = (await mount.commit([op.mkdir(ROOT_INO, 'd')])).results[0]!.ino;
+      for (let i = 0; mount.stats().changesAhead === 0; i++) {
+        await mount.commit([op.mkfile(directory, `f${i}`)]);
+      }
+      const other = p.two.connect('other');
+      // With a second writer, the switch begins with the freeze.
+      await begin(await sideOf(other, undefined), { takesOver: true, promoting: false }, undefined);
+      p.one.cluster.network.partition(
+        ['mount'],
+        p.one.cluster.members.map(({ address }) => address),
+      );
+      await mount.commit([op.mkfile(directory, 'unsent')]);
+      const source = p.one.connect('patient', 60_000);
+      await assert.rejects(p.mirrorOf({ source }).switch(false), /have not sent their changes: mount/);
+      assert.equal((await p.one.row()).role, 0);
+    }),
+  );
+});
+
+describe('mirror verify', () => {
+  it(
+    'finds what the journal does not tell, and a full delta mends it',
+    Pair.test(async (p) => {
+      const [a, b, c] = [await p.file('a', 10), await p.file('b', 10), await p.file('c', 10)];
+      const directory = await p.commit(op.mkdir(ROOT_INO, 'd'));
+      await p.file('e', 10, directory);
+      await p.round();
+      const { mtimeSec: sec, mtimeNsec: nsec } = await p.user.getattr(a);
+      await p.tamper(
+        op.write(a, [op.inline(0, 'x')], { mtime: { sec, nsec } }),
+        op.setXattr(b, 'user.x', op.bytes('1')),
+        op.unlink(directory, 'e'),
+      );
+      await p.commit(op.truncate(c, 0));
+      const { findings, changed } = await verify(p.source, p.target, undefined);
+      assert.deepEqual(
+        [changed, ...findings.map(({ path, problem }) => `${op.text(path)} ${problem}`).sort()],
+        [1, '/a content', '/b xattrs', '/d attributes', '/d/e missing'],
+      );
+      await p.round(true);
+      await p.expectEqual();
+    }),
+  );
+});
+
+describe('the status of a mirror', () => {
+  it(
+    'warns on both sides of a link that is down for a day',
+    Pair.test(async (p) => {
+      await p.round();
+      for (const [{ cluster }, line] of [
+        [p.one, 'the standby two is'],
+        [p.two, 'a read-only standby of one,'],
+      ] as const) {
+        const status = (await cluster.leader!.server.mirror())!;
+        assert.deepEqual(mirrorLines(mirrorReport(status)), [`mirror: ${line} 0 s behind`]);
+        assert.deepEqual(mirrorRisks(mirrorReport(status)), []);
+        const later = { ...status, nowMs: status.nowMs + DAY_MS };
+        assert.match(mirrorRisks(mirrorReport(later))[0]!.what, /is 24 hours behind/);
+        assert.match(JSON.stringify(mirrorMetrics(later)), /ringfs_mirror_lag_seconds.*?"value":86400/);
+      }
+    }),
+  );
+});
