@@ -72,7 +72,7 @@ export function checkUnsent(site: Site, clients: readonly string[]): void {
   if (clients.length === 0) return;
   throw new MirrorError(
     `these clients of ${site.name} have not sent their changes: ${clients.join(', ')}`,
-    'wake them and run the command again, or give their changes up with --force',
+    'wake them, and run the command again; if they are gone, add --force',
   );
 }
 

@@ -74,7 +74,8 @@ class Cycle {
     const promotionSeconds = seconds(performance.now() - startMs);
     const found = await checkPrograms(path.join(standby.mount, 'work'));
     await source.start();
-    await standby.ringfs('mirror', 'rejoin', '--servers', standby.servers, '--to', source.servers);
+    // The killed mount still has its session.
+    await standby.ringfs('mirror', 'rejoin', '--servers', standby.servers, '--to', source.servers, '--force');
     return {
       cycle: number,
       lagSecondsMax: seconds(Math.max(...lags)),

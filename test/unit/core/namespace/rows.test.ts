@@ -35,6 +35,7 @@ function filled(codec: RowCodec<object>, value: number): object {
     'size',
     'dataFragments',
     'lastId',
+    'role',
   ]);
   const signed = /Sec$|Nsec$/;
   return Object.fromEntries(
