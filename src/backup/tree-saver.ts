@@ -13,6 +13,7 @@ import { BackupError } from './backup-error.ts';
 import type { BlockSender } from './block-sender.ts';
 import { PageWriter } from './page-writer.ts';
 import { type Entry, idOf, type Repository } from './repository.ts';
+import { SavedFiles } from './saved-files.ts';
 
 /** A moment of history from before the last backup. */
 export interface Base {
@@ -99,19 +100,25 @@ export class TreeSaver {
     path: Uint8Array,
     before: Entry | undefined,
   ): AsyncGenerator<BackupEntry, void> {
-    const { tree, signal } = this.#c;
-    const known = before && (await this.#knownDirectories(before));
-    if (known === undefined || known.size === 0) {
+    const { tree, repository, signal } = this.#c;
+    if (before === undefined) {
       for await (const entry of this.#source.entries(ino)) {
         yield await this.save(entry, pathBelow(path, entry.name));
       }
       return;
     }
+    const known = await this.#knownDirectories(before);
+    const saved = new SavedFiles(repository.entriesOf(before));
     // The source would read ahead in directories that are left out.
     for (let after = EMPTY_BYTES, end = false; !end; ) {
       const page = await pageOf({ tree, ino }, after, PAGE_ENTRIES, signal);
-      for (const entry of await this.#source.withContent(page.entries)) {
-        yield await this.save(entry, pathBelow(path, entry.name), known.get(entry.ino));
+      const same = await saved.unchangedAmong(page.entries);
+      const others = await this.#source.withContent(page.entries.filter((entry) => !same.has(entry)));
+      for (const entry of page.entries) {
+        const old = same.get(entry);
+        yield old === undefined
+          ? await this.save(others.shift()!, pathBelow(path, entry.name), known.get(entry.ino))
+          : this.#counted(old);
       }
       after = page.entries.at(-1)?.name ?? after;
       end = page.end;

@@ -3,7 +3,7 @@
  * of the same cluster. Both keep their backups in a local directory. Each time is that of the whole
  * command, and for a restore also of `sync`. restic gets a new mount for each run. Prints JSON.
  *
- *     node dist/test/bench/backup.js --from /usr/include [--large-mib 256]
+ *     node dist/test/bench/backup.js --from /usr/include [--copies 1] [--large-mib 256]
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -17,6 +17,7 @@ import { rounded } from './bench-servers.ts';
 const { values } = parseArgs({
   options: {
     from: { type: 'string', default: '/usr/include' },
+    copies: { type: 'string', default: '1' },
     'large-mib': { type: 'string', default: '256' },
   },
 });
@@ -61,7 +62,7 @@ try {
   for (const each of [other, ours]) mkdirSync(each);
   await restic('init');
   await shAsync(
-    `cd ${cluster.mount} && cp -a ${values.from} tree && head -c ${values['large-mib']}M /dev/urandom > tree/large && sync .`,
+    `cd ${cluster.mount} && mkdir tree && for i in $(seq ${values.copies}); do cp -a ${values.from} tree/$i; done && head -c ${values['large-mib']}M /dev/urandom > tree/large && sync .`,
   );
   const both = (what: string): Promise<void> =>
     compare(
