@@ -3,7 +3,6 @@ import { FsError } from '../base/errno.ts';
 import type { BlockId } from '../base/ids.ts';
 import { LruMap } from '../base/lru-map.ts';
 import { blockOf } from '../content/extents.ts';
-import { inlineLength } from '../core/namespace/extents.ts';
 import { extentsSentBy } from '../core/namespace/operations.ts';
 import type { Extent, Op } from '../gen/ringfs/v1/namespace.ts';
 import { BlocksMissing, type MetaService } from '../ports/meta-service.ts';
@@ -50,7 +49,7 @@ export class BlockCopier {
       const stored = known.then((found) => (found[at] === true ? askedAt : this.#copy(id, extent)));
       this.#stored.set(id, stored);
     }
-    const inline = extents.reduce((sum, extent) => sum + inlineLength(extent), 0);
+    const inline = extents.reduce((sum, extent) => sum + extent.inline.length, 0);
     await Promise.all([bandwidth.take(inline, signal), this.#uploadedAt(blocks.keys())]);
   }
 

@@ -2,7 +2,7 @@ import { Semaphore } from '../base/async.ts';
 import { toHex } from '../base/bytes.ts';
 import { FsError } from '../base/errno.ts';
 import { type Ino, ROOT_INO } from '../base/ids.ts';
-import { isDirectory, isRegular } from '../base/posix.ts';
+import { isDirectory } from '../base/posix.ts';
 import type { Random } from '../base/random.ts';
 import * as op from '../client/vfs/op.ts';
 import type { Attr, Op } from '../gen/ringfs/v1/namespace.ts';
@@ -14,7 +14,7 @@ import { Committer } from './committer.ts';
 import { DirectoryMover, type Place } from './directory-mover.ts';
 import { type InodeWriterComponents, setAttributes, writeInode } from './inode-writer.ts';
 import { DIRECTORIES_IN_FLIGHT_MAX, FILES_IN_FLIGHT_MAX } from './limits.ts';
-import { type Pair, pairedPages } from './paired-pages.ts';
+import { loadLayouts, type Pair, pairedPages } from './paired-pages.ts';
 import { Pool } from './pool.ts';
 import type { Site } from './site.ts';
 
@@ -42,6 +42,14 @@ export interface DeltaSums {
 interface Move extends Place {
   readonly attr: Attr;
   readonly parentAttr: Attr;
+}
+
+/** A file that may differ. Without `withContent`, only in its attributes. */
+interface StaleFile {
+  readonly wanted: Attr;
+  /** Undefined if it has just got its name. */
+  readonly found: Attr | undefined;
+  readonly withContent: boolean;
 }
 
 const TOKEN_BYTES = 8;
@@ -105,34 +113,29 @@ export class Delta {
   /** No other task runs, so each directory stays where it is found. */
   async #moveDirectories(moves: readonly Move[]): Promise<void> {
     const { target, committer, signal } = this.#io;
-    const found: Attr[] = [];
-    for (const { attr, parent, name } of moves) {
-      await this.#mover.move(attr.ino, { parent, name });
-    }
+    for (const move of moves) await this.#mover.move(move.attr.ino, move);
     for (const attr of new Set(moves.map(({ parentAttr }) => parentAttr))) committer.add(setAttributes(attr));
     await committer.settled();
-    for (const { attr } of moves) found.push(await target.getattr(attr.ino as Ino, signal));
-    for (const [at, { attr }] of moves.entries()) {
-      this.#directories.add(() => this.#compare(attr, found[at]!));
+    for (const { attr } of moves) {
+      this.#directories.add(
+        async () => void (await this.#compare(attr, await target.getattr(attr.ino as Ino, signal))),
+      );
     }
     await this.#directories.finish();
   }
 
-  /** Writes an inode that both sides have, unless neither has changed it. */
-  async #compare(wanted: Attr, found: Attr): Promise<void> {
+  /** Of an inode that both sides have. Queues a directory that may differ, and returns such a file. */
+  async #compare(wanted: Attr, found: Attr): Promise<StaleFile[]> {
     const { source, target } = this.#c.baselines;
     const [was, wasFound] = await Promise.all([source.before(wanted), target.before(found)]);
     const isSame = (field: 'version' | 'dataVersion'): boolean =>
       was?.[field] === wanted[field] && wasFound?.[field] === found[field];
-    if (!isDirectory(wanted)) {
-      if (!isSame('version')) await this.#writeFile(wanted, !isSame('dataVersion'));
-    } else if (
-      !isSame('version') ||
-      source.hasChangesBelow(wanted.ino) ||
-      target.hasChangesBelow(wanted.ino)
-    ) {
+    if (!isDirectory(wanted))
+      return isSame('version') ? [] : [{ wanted, found, withContent: !isSame('dataVersion') }];
+    if (!isSame('version') || source.hasChangesBelow(wanted.ino) || target.hasChangesBelow(wanted.ino)) {
       this.#directories.add(() => this.#visit(wanted));
     }
+    return [];
   }
 
   async #visit(directory: Attr): Promise<void> {
@@ -140,10 +143,11 @@ export class Delta {
     const { ino } = directory;
     for await (const { after, pairs } of pairedPages(this.#io, ino)) {
       const kept = pairs.filter(({ wanted, found }) => wanted?.ino === found?.ino);
-      const others = pairs.filter((pair) => !kept.includes(pair));
+      const others = pairs.filter(({ wanted, found }) => wanted?.ino !== found?.ino);
       const compareKept = async (): Promise<void> => {
         await Promise.all([source, target].map((baseline) => baseline.expect(ino, after, pairs.length)));
-        await Promise.all(kept.map(({ wanted, found }) => this.#compare(wanted!, found!)));
+        const stale = await Promise.all(kept.map(({ wanted, found }) => this.#compare(wanted!, found!)));
+        await this.#writeFiles(stale.flat());
       };
       await Promise.all([kept.length > 0 ? compareKept() : undefined, this.#replace(directory, others)]);
     }
@@ -153,7 +157,7 @@ export class Delta {
 
   /** Removes what the standby has under these names, and gives them to the inodes of the source. */
   async #replace(directory: Attr, pairs: readonly Pair[]): Promise<void> {
-    const { source, committer } = this.#io;
+    const { committer } = this.#io;
     const isMoved = await Promise.all(pairs.map(({ wanted }) => this.#hasDirectory(wanted)));
     const placed: Attr[] = [];
     for (const [i, { name, wanted, found }] of pairs.entries()) {
@@ -167,12 +171,10 @@ export class Delta {
         placed.push(wanted);
       }
     }
-    const files = placed.filter((attr) => !isDirectory(attr));
-    const withContent = files.filter((attr) => isRegular(attr) && attr.allocatedBytes > 0);
-    const layouts = source.firstChunks(withContent.map(({ ino, size }) => ({ ino, bytes: size })));
-    await Promise.all([committer.settled(), layouts]);
+    await committer.settled();
     for (const attr of placed.filter(isDirectory)) this.#directories.add(() => this.#visit(attr));
-    await Promise.all(files.map((attr) => this.#writeFile(attr, true)));
+    const files = placed.filter((attr) => !isDirectory(attr));
+    await this.#writeFiles(files.map((wanted) => ({ wanted, found: undefined, withContent: true })));
   }
 
   async #hasDirectory(wanted: Attr | undefined): Promise<boolean> {
@@ -181,10 +183,31 @@ export class Delta {
     return ((await unlessGone(target.getattr(wanted.ino as Ino, signal)))?.nlink ?? 0) > 0;
   }
 
-  async #writeFile(attr: Attr, withContent: boolean): Promise<void> {
-    if (this.#linked.has(attr.ino)) return;
-    if (attr.nlink > 1) this.#linked.add(attr.ino);
-    await this.#files.run(() => this.#write(attr, withContent));
+  async #writeFiles(stale: readonly StaleFile[]): Promise<void> {
+    const { source, target } = this.#io;
+    const files = stale.filter(({ wanted }) => this.#takes(wanted));
+    const laidOut = files.filter(({ withContent }) => withContent);
+    const write = async (): Promise<void> => {
+      await Promise.all([
+        loadLayouts(
+          source,
+          laidOut.map(({ wanted }) => wanted),
+        ),
+        loadLayouts(
+          target,
+          laidOut.flatMap(({ found }) => found ?? []),
+        ),
+      ]);
+      await Promise.all(files.map(({ wanted, withContent }) => this.#write(wanted, withContent)));
+    };
+    if (files.length > 0) await this.#files.run(write, files.length);
+  }
+
+  /** A file with several names is written once. */
+  #takes({ ino, nlink }: Attr): boolean {
+    if (this.#linked.has(ino)) return false;
+    if (nlink > 1) this.#linked.add(ino);
+    return true;
   }
 
   async #write(attr: Attr, withContent: boolean): Promise<void> {

@@ -1,6 +1,6 @@
 /** Work that is under way at a time. It hides the round trips between the sites. */
 export const DIRECTORIES_IN_FLIGHT_MAX = 32;
-export const FILES_IN_FLIGHT_MAX = 256;
+export const FILES_IN_FLIGHT_MAX = 512;
 /** With blocks of 4 MiB and 100 ms between the sites, this allows 320 MiB/s. */
 export const BLOCKS_IN_FLIGHT_MAX = 8;
 

@@ -147,8 +147,12 @@ export async function followAgain(source: Side, target: Side, relation: Relation
 
 /** Returns the name of a new snapshot of the whole tree. */
 export async function keepTree({ site, state }: Side): Promise<string> {
-  const name = `unsent-${utcText(instantOfMs(state.nowMs)).replaceAll(/[-:]/g, '')}`;
-  await site.meta.snapshots.take(name, '/', false);
+  const { snapshots } = site.meta;
+  const base = `unsent-${utcText(instantOfMs(state.nowMs)).replaceAll(/[-:]/g, '')}`;
+  const taken = new Set((await snapshots.list()).map(({ name }) => name));
+  let name = base;
+  for (let count = 2; taken.has(name); count++) name = `${base}-${count}`;
+  await snapshots.take(name, '/', false);
   return name;
 }
 

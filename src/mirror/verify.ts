@@ -1,3 +1,4 @@
+import { Semaphore } from '../base/async.ts';
 import { EMPTY_BYTES, equalBytes } from '../base/bytes.ts';
 import { ROOT_INO } from '../base/ids.ts';
 import { pathBelow } from '../base/path-bytes.ts';
@@ -6,8 +7,8 @@ import { areSameBytes } from '../client/files/history/compare-files.ts';
 import type { Attr, Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import { ALL_CHANGED, type Baseline, MomentBaseline, NOTHING_CHANGED } from './baseline.ts';
 import { COMPARED, layoutDifferences, xattrDifferences } from './differences.ts';
-import { DIRECTORIES_IN_FLIGHT_MAX } from './limits.ts';
-import { pairedPages, type Trees } from './paired-pages.ts';
+import { DIRECTORIES_IN_FLIGHT_MAX, FILES_IN_FLIGHT_MAX } from './limits.ts';
+import { loadLayouts, type Pair, pairedPages, type Trees } from './paired-pages.ts';
 import { relationOf, sideOf } from './pairing.ts';
 import { Pool } from './pool.ts';
 import { MirrorError, type Site } from './site.ts';
@@ -37,6 +38,7 @@ class Comparison {
   readonly #trees: Trees;
   readonly #baseline: Baseline;
   readonly #directories = new Pool(DIRECTORIES_IN_FLIGHT_MAX);
+  readonly #files = new Semaphore(FILES_IN_FLIGHT_MAX);
 
   constructor(sites: readonly [Site, Site], trees: Trees, baseline: Baseline) {
     const knowsChanges = baseline !== ALL_CHANGED;
@@ -65,16 +67,31 @@ class Comparison {
 
   async #entries(directory: Uint8Array, ino: number, hasChanged: boolean): Promise<void> {
     for await (const { after, pairs } of pairedPages(this.#trees, ino)) {
-      await this.#baseline.expect(ino, after, pairs.length);
-      await Promise.all(
-        pairs.map(async ({ name, wanted, found }) => {
-          const path = pathBelow(directory, name);
-          if (wanted && found && isSameInode(wanted, found)) return await this.#inode(path, wanted, found);
-          const problem = found === undefined ? 'missing' : wanted === undefined ? 'surplus' : 'another file';
-          this.#note(path, hasChanged ? 'changed' : problem);
-        }),
-      );
+      const compare = async (): Promise<void> => {
+        await Promise.all([
+          this.#baseline.expect(ino, after, pairs.length),
+          loadLayouts(
+            this.#trees.source,
+            pairs.flatMap(({ wanted }) => wanted ?? []),
+          ),
+          loadLayouts(
+            this.#trees.target,
+            pairs.flatMap(({ found }) => found ?? []),
+          ),
+        ]);
+        await Promise.all(
+          pairs.map((pair) => this.#entry(pathBelow(directory, pair.name), pair, hasChanged)),
+        );
+      };
+      await this.#files.run(compare, pairs.length);
     }
+  }
+
+  /** `hasChanged` is about its directory. */
+  async #entry(path: Uint8Array, { wanted, found }: Pair, hasChanged: boolean): Promise<void> {
+    if (wanted && found && isSameInode(wanted, found)) return await this.#inode(path, wanted, found);
+    const problem = found === undefined ? 'missing' : wanted === undefined ? 'surplus' : 'another file';
+    this.#note(path, hasChanged ? 'changed' : problem);
   }
 
   async #problem(wanted: Attr, found: Attr): Promise<Finding['problem'] | 'equal'> {
