@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readFileSync, readSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { EVERY_KIND_OF_FILE, rsyncDifferences } from '../support/mount/sample-tree.ts';
 import { fails, succeeds } from '../support/processes/run-ringfs.ts';
@@ -51,6 +51,28 @@ describe('a mirror of two clusters with keys of their own', () => {
     assert.match(await succeeds('mirror', 'verify', ...both()), /^7\d equal, 0 different/);
     assert.match(await succeeds('status', '--data', a!.data), /mirror: the standby .* is \d+ s behind/);
     await fails(/was alive \d+ s ago/, 'mirror', 'promote', '--data', b!.data);
+  });
+
+  it('gives a file that stays open its new content, although size and time are the same', async (t) => {
+    const file = openSync(b!.path('renamed/src/2.c'), 'r');
+    t.after(() => closeSync(file));
+    const first = (): string => {
+      const byte = Buffer.alloc(1);
+      readSync(file, byte, 0, 1, 0);
+      return String(byte);
+    };
+    await inA(
+      `cd renamed/src; printf X | dd of=2.c conv=notrunc; touch -r ${b!.path('renamed/src/2.c')} 2.c; seq 400 > slow`,
+    );
+    const sending = succeeds('mirror', ...both(), '--once', '--bandwidth', '1K');
+    await until('the delta has ended', () => {
+      const seen = first();
+      const hasEnded = existsSync(b!.path('renamed/src/slow'));
+      assert.ok(hasEnded || seen === '1');
+      return hasEnded;
+    });
+    assert.equal(first(), 'X');
+    await sending;
   });
 
   it('switches without a loss', async () => {

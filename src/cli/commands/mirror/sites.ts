@@ -102,8 +102,8 @@ function explained(error: unknown, name: string): unknown {
     return new CliError(printable(error.message), error.hint && printable(error.hint));
   }
   if (error instanceof NoServersError) {
-    const text = printable(`${name}: ${error.message}`);
-    return error.refused ? new CliError(text, contactAdvice(error)) : new Interrupted(text);
+    if (!error.refused) return new Interrupted(printable(error.message));
+    return new CliError(printable(`${name}: ${error.message}`), contactAdvice(error));
   }
   if (!(error instanceof FsError)) return error;
   const isLasting = ['EOPNOTSUPP', 'EACCES', 'EPERM'].includes(error.code);
