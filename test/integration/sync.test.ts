@@ -96,8 +96,9 @@ describe('ringfs sync', () => {
     const lines: Record<string, unknown>[] = [];
     createInterface(watching.stdout).on('line', (line) => lines.push(JSON.parse(line)));
     await until('the watch has begun', () => lines.length === 1);
-    sh('mkdir -m 777 seen; setpriv --reuid 1234 touch seen/a', cluster.path(''));
-    await until('both changes are shown', () => lines.some(({ path }) => path === '/seen/a'));
+    // `touch` makes two changes. The line of a later change has a cursor that is past both.
+    sh('mkdir -m 777 seen; setpriv --reuid 1234 touch seen/a; mkdir seen/last', cluster.path(''));
+    await until('all changes are shown', () => lines.some(({ path }) => path === '/seen/last'));
     watching.kill('SIGINT');
     assert.deepEqual(await exit, [0, null]);
     const { type, uid, client } = lines.find(({ path }) => path === '/seen/a')!;
