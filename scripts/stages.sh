@@ -2,7 +2,7 @@
 
 # Programs that tests run on the mount, and the browser for the web page.
 extra=""
-for pair in rsync:rsync sqlite3:sqlite3 git:git gcc:gcc make:make python3:python3 vim:vim-tiny fusermount3:fuse3 mkfs.ext4:e2fsprogs setfacl:acl setcap:libcap2-bin ip:iproute2 iptables:iptables chromium:chromium; do
+for pair in rsync:rsync sqlite3:sqlite3 git:git gcc:gcc make:make python3:python3 vim:vim-tiny fusermount3:fuse3 mkfs.ext4:e2fsprogs setfacl:acl setcap:libcap2-bin ip:iproute2 iptables:iptables chromium-headless-shell:chromium-headless-shell; do
   command -v "${pair%%:*}" >/dev/null 2>&1 || extra="$extra ${pair##*:}"
 done
 RINGFS_SETUP_EXTRA="$extra" sh scripts/setup.sh || { echo '0 passed, 1 failed'; exit 1; }

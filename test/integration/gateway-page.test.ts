@@ -10,16 +10,22 @@ import { type Browser, chromium, type Page } from 'playwright-core';
 import { gatewayAssets } from '../../src/daemon/gateway/gateway-assets.ts';
 import { GatewayFixture } from '../support/mount/gateway-fixture.ts';
 import { GatewayHistory } from '../support/mount/gateway-history.ts';
-import { freePorts, TestCluster } from '../support/processes/test-cluster.ts';
+import { freePorts, TestCluster, useSmallRing } from '../support/processes/test-cluster.ts';
+
+useSmallRing();
 
 /** The web page in a real browser, over a gateway with a cluster in memory. */
 
 const MIB = 2 ** 20;
 const PART = 16 * MIB;
 
-/** The browser on the PATH, or the one that CHROMIUM names. */
+/**
+ * The browser on the PATH, or the one that CHROMIUM names. The headless shell has the same engine
+ * as the whole browser, but starts no processes for tabs and toolbars.
+ */
 const launched = (): Promise<Browser> => {
-  const found = spawnSync('sh', ['-c', 'command -v chromium'], { encoding: 'utf8' }).stdout.trim();
+  const search = 'command -v chromium-headless-shell || command -v chromium';
+  const found = spawnSync('sh', ['-c', search], { encoding: 'utf8' }).stdout.trim();
   return chromium.launch({ executablePath: process.env['CHROMIUM'] ?? found });
 };
 
@@ -322,7 +328,8 @@ it('the page of a real cluster shows a dead server, is accessible, and fits wide
       ] as const) {
         await page.goto(`http://127.0.0.1:${port}/${part}`);
         await page.locator(shown).first().waitFor();
-        await page.evaluate(axe.source);
+        // The parts are views of one document.
+        if (part === '') await page.evaluate(axe.source);
         const violations = await page.evaluate(async () => {
           const found = await (globalThis as unknown as { axe: typeof axe }).axe.run();
           return found.violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`);
