@@ -30,9 +30,13 @@ import {
   freePorts,
   RINGFS_MAIN,
   ringfs,
+  sh,
   TestCluster,
   until,
+  useSmallRing,
 } from '../support/processes/test-cluster.ts';
+
+useSmallRing();
 
 const withCode = (code: string) => (error: unknown) => (error as NodeJS.ErrnoException).code === code;
 
@@ -50,12 +54,24 @@ describe('a cluster with keys', () => {
     rmSync(root, { recursive: true });
   });
 
-  /** Mounts with a new key. Returns the directory. */
-  function mountAs(name: string, ...rights: string[]): string {
+  /** `ringfs client add --path` sees only the directories that the mount has sent. */
+  function makeSynced(name: string): void {
+    mkdirSync(cluster.path(name));
+    sh(`sync ${cluster.path(name)}`);
+  }
+
+  /** Returns the file of the new key. */
+  function addClient(name: string, ...rights: string[]): string {
     const added = ringfs('client', 'add', name, ...rights, '--data', cluster.data);
     assert.equal(added.status, 0, added.stderr);
     const key = path.join(root, `${name}.key`);
     writeFileSync(key, added.stdout, { mode: 0o600 });
+    return key;
+  }
+
+  /** Mounts with a new key. Returns the directory. */
+  function mountAs(name: string, ...rights: string[]): string {
+    const key = addClient(name, ...rights);
     const directory = mkdtempSync(path.join(root, name));
     const options = `key=${key},timeout=5,log=${root}/${name}.log`;
     const mounted = ringfs('mount', cluster.addresses.join(','), directory, '-o', options);
@@ -85,7 +101,7 @@ describe('a cluster with keys', () => {
   });
 
   it('shows a client with --path only that directory', async () => {
-    mkdirSync(cluster.path('projects'));
+    makeSynced('projects');
     writeFileSync(cluster.path('secret'), 'text');
     const mount = mountAs('pathed', '--path', '/projects');
     const at = (name: string): string => path.join(mount, name);
@@ -115,12 +131,8 @@ describe('a cluster with keys', () => {
   });
 
   it('keeps uploads in parts and Redis keys of a gateway within the rights of its key', async () => {
-    mkdirSync(cluster.path('served'));
-    const rights = ['--path', '/served', '--squash', '1234:1235'];
-    const key = path.join(root, 'gateway.key');
-    writeFileSync(key, ringfs('client', 'add', 'gateway', ...rights, '--data', cluster.data).stdout, {
-      mode: 0o600,
-    });
+    makeSynced('served');
+    const key = addClient('gateway', '--path', '/served', '--squash', '1234:1235');
     const port = await freePorts(2);
     const [http, redis] = [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`];
     const server = ['server', '--id', 'g', '--roles', 'gateway', '--servers', cluster.addresses.join(',')];
