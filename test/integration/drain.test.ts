@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -7,6 +7,8 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { defined } from '../../src/base/assert.ts';
 import type { StatusJson } from '../support/processes/cluster-status.ts';
+import { useCommandThread } from '../support/processes/command-thread.ts';
+import { runRingfs } from '../support/processes/run-ringfs.ts';
 import {
   environment,
   type Finished,
@@ -15,6 +17,8 @@ import {
   TestCluster,
   until,
 } from '../support/processes/test-cluster.ts';
+
+useCommandThread();
 
 interface NodesJson {
   readonly nodes: readonly {
@@ -70,14 +74,8 @@ describe('a block node that is drained and removed under load', () => {
   }
 
   /** Runs the command without blocking this process, which reads and writes meanwhile. */
-  function node(...args: string[]): Promise<Finished> {
-    return new Promise((resolve) => {
-      const all = [RINGFS_MAIN, 'node', ...args, '--data', cluster.data, '--json'];
-      execFile(process.execPath, all, { env: environment() }, (error, stdout, stderr) => {
-        resolve({ status: error === null ? 0 : Number(error.code), stdout, stderr });
-      });
-    });
-  }
+  const node = (...args: string[]): Promise<Finished> =>
+    runRingfs('node', ...args, '--data', cluster.data, '--json');
 
   async function carriedOut(...args: string[]): Promise<NodesJson> {
     const { status, stdout, stderr } = await node(...args);

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { useCommandThread } from '../support/processes/command-thread.ts';
 import {
   environment,
   RINGFS_MAIN,
@@ -14,6 +15,7 @@ import {
   useSmallRing,
 } from '../support/processes/test-cluster.ts';
 
+useCommandThread();
 useSmallRing();
 
 interface CheckJson {

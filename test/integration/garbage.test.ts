@@ -12,7 +12,11 @@ import {
   writeSync,
 } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
-import { ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
+import { useCommandThread } from '../support/processes/command-thread.ts';
+import { ringfs, TestCluster, until, useSmallRing } from '../support/processes/test-cluster.ts';
+
+useCommandThread();
+useSmallRing();
 
 const MIB = 1024 * 1024;
 

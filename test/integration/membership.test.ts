@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { defined } from '../../src/base/assert.ts';
+import { useCommandThread } from '../support/processes/command-thread.ts';
 import {
   environment,
   RINGFS_MAIN,
@@ -13,6 +14,8 @@ import {
   TestCluster,
   until,
 } from '../support/processes/test-cluster.ts';
+
+useCommandThread();
 
 interface MembersJson {
   readonly members: readonly { readonly id: string; readonly role: string }[];

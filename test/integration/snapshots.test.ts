@@ -16,7 +16,10 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { connect, type RingFs } from '../../src/library/index.ts';
+import { useCommandThread } from '../support/processes/command-thread.ts';
 import { RINGFS_MAIN, ringfs, sh, shAsync, TestCluster } from '../support/processes/test-cluster.ts';
+
+useCommandThread();
 
 const NOBODY = 65_534;
 

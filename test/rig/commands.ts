@@ -37,7 +37,7 @@ export async function until(
   timeoutMs: number,
   condition: () => Promise<boolean>,
 ): Promise<void> {
-  const end = performance.now() + timeoutMs;
+  const began = performance.now();
   let cause: unknown;
   for (;;) {
     const start = performance.now();
@@ -47,7 +47,7 @@ export async function until(
     } catch (error) {
       cause = error;
     }
-    if (performance.now() > end) throw new Error(`timed out waiting until ${what}`, { cause });
-    await pollPause(start);
+    if (performance.now() > began + timeoutMs) throw new Error(`timed out waiting until ${what}`, { cause });
+    await pollPause(start, began);
   }
 }

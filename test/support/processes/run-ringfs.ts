@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
+import { inThread, takesThread } from './command-thread.ts';
 import { environment, type Finished, RINGFS_MAIN } from './test-cluster.ts';
 
 /** Runs a ringfs command to its end, without blocking this process. */
 export function runRingfs(...args: string[]): Promise<Finished> {
+  if (takesThread(args)) return inThread(args, environment());
   return new Promise((resolve) => {
     const child = execFile(
       process.execPath,

@@ -8,6 +8,7 @@ import { ownKeyFile } from '../../../src/io/os/own-clusters.ts';
 import { type RingfsProcess, ringfsProcesses } from '../../../src/io/os/ringfs-processes.ts';
 import { KEY_VARIABLE } from '../../../src/text/settings.ts';
 import { clusterStatus, type ServerStatusJson, type StatusJson } from './cluster-status.ts';
+import { type Finished, inThreadSync, takesThread } from './command-thread.ts';
 import { pollPause } from './poll-pause.ts';
 
 /** Real processes: a cluster started with the user's command, in its own directory. */
@@ -20,14 +21,11 @@ const PORTS_PER_PROCESS = 200;
 /** Within the range of this process. Two processes can have the same range. */
 let nextPort = Math.floor(Math.random() * PORTS_PER_PROCESS);
 
-export interface Finished {
-  readonly status: number | null;
-  readonly stdout: string;
-  readonly stderr: string;
-}
+export type { Finished };
 
-/** Runs a ringfs command to its end. */
+/** Runs a ringfs command to its end. See also useCommandThread(). */
 export function ringfs(...args: string[]): Finished {
+  if (takesThread(args)) return inThreadSync(args, environment());
   const { status, stdout, stderr } = spawnSync(process.execPath, [RINGFS_MAIN, ...args], {
     encoding: 'utf8',
     env: environment(),
@@ -78,15 +76,15 @@ export async function until<T>(
   condition: () => T | Promise<T | undefined> | undefined,
   timeoutMs = READY_TIMEOUT_MS,
 ): Promise<Exclude<NonNullable<T>, false>> {
-  const end = performance.now() + timeoutMs;
+  const began = performance.now();
   for (;;) {
     const start = performance.now();
     const value = await condition();
     if (value !== undefined && value !== null && value !== false) {
       return value as Exclude<NonNullable<T>, false>;
     }
-    if (performance.now() > end) throw new Error(`timed out waiting until ${what}`);
-    await pollPause(start);
+    if (performance.now() > began + timeoutMs) throw new Error(`timed out waiting until ${what}`);
+    await pollPause(start, began);
   }
 }
 
