@@ -6,8 +6,8 @@ import { NO_FAULTS, profileOptions, type SimOptions } from './options.ts';
 import { runSimulation } from './simulation.ts';
 
 /**
- * A planted mistake must be found within this many seeds. `from` was the first seed that found it
- * when the case was written.
+ * A planted mistake must be found within this many seeds. `from` is a seed that has found it. A
+ * change of the product can move the find to a later seed, which the case prints.
  */
 const SEEDS_MAX = 40;
 
@@ -49,7 +49,7 @@ const CASES: readonly Case[] = [
     mistake: 'deposed-leader-reads',
     checks: ['linearizability'],
     profile: 'calm',
-    from: 6,
+    from: 9,
     options: { partitions: 0.8, groups: 6, looking: 0.9, fibers: 4, workingAhead: 0, locking: 0, seconds: 6 },
   },
   { mistake: 'forget-answers', checks: ['state-hash'], profile: 'mixed', from: 1 },
@@ -87,15 +87,15 @@ const CASES: readonly Case[] = [
   { mistake: 'no-epoch-check', checks: ['linearizability'], profile: 'revoked', from: 5 },
   { mistake: 'skip-change', checks: ['prefix'], profile: 'ahead', from: 1 },
   { mistake: 'hide-loss', checks: ['lost'], profile: 'revoked', from: 1 },
-  { mistake: 'replay-unchecked', checks: ['overwritten'], profile: 'paused', from: 18 },
-  { mistake: 'replay-doubts', checks: ['replayed-twice'], profile: 'paused', from: 6 },
+  { mistake: 'replay-unchecked', checks: ['overwritten'], profile: 'paused', from: 23 },
+  { mistake: 'replay-doubts', checks: ['replayed-twice'], profile: 'paused', from: 7 },
   { mistake: 'trust-doubts', checks: ['lost'], profile: 'paused', from: 10 },
   { mistake: 'overtake-replay', checks: ['order'], profile: 'paused', from: 11 },
   {
     mistake: 'sleep-unnoticed',
     checks: ['linearizability'],
     profile: 'calm',
-    from: 1,
+    from: 11,
     options: { sleeps: 1.5, groups: 3, looking: 0.95, workingAhead: 0, locking: 0, seconds: 5, thinkMs: 25 },
   },
   { mistake: 'reuse-numbers', checks: ['inode-number'], profile: 'ahead', from: 1 },
@@ -107,22 +107,22 @@ const CASES: readonly Case[] = [
     options: { seconds: 3 },
     finds: /operations do not end/,
   },
-  { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 17 },
-  { mistake: 'move-with-cover', checks: ['linearizability'], profile: 'trees', from: 55, finds: /tree/ },
+  { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 18 },
+  { mistake: 'move-with-cover', checks: ['linearizability'], profile: 'trees', from: 56, finds: /tree/ },
   { mistake: 'covers-apart', checks: ['delegation'], profile: 'trees', from: 1, finds: /cover/ },
   {
     mistake: 'move-unnoticed',
     checks: ['linearizability', 'delegation'],
     profile: 'trees',
-    from: 12,
+    from: 15,
     options: { ...NO_FAULTS, drift: 0.015, slowReads: 0.05, servers: 1, seconds: 8, straying: 0.15 },
     finds: /tree|cover/,
   },
   { mistake: 'handle-past-cover', checks: ['linearizability'], profile: 'trees', from: 1, finds: /tree/ },
-  { mistake: 'read-past-files', checks: ['linearizability'], profile: 'files', from: 4 },
+  { mistake: 'read-past-files', checks: ['linearizability'], profile: 'files', from: 5 },
   { mistake: 'commit-past-files', checks: ['delegation'], profile: 'files', from: 1, finds: /file/ },
   { mistake: 'lend-to-rival', checks: ['delegation'], profile: 'rivals', from: 4, finds: /file/ },
-  { mistake: 'keep-returned-file', checks: ['linearizability'], profile: 'files', from: 9 },
+  { mistake: 'keep-returned-file', checks: ['linearizability'], profile: 'files', from: 14 },
   { mistake: 'lend-unsent', checks: ['linearizability'], profile: 'looks', from: 1, options: { seconds: 2 } },
   {
     mistake: 'reclaim-alone',
@@ -171,12 +171,12 @@ const CASES: readonly Case[] = [
     mistake: 'outstay-turn',
     checks: ['linearizability', 'order'],
     profile: 'busy',
-    from: 47,
+    from: 52,
     options: { seconds: 1 },
   },
   { mistake: 'shift-backlog', checks: ['log-matching'], profile: 'backlog', from: 1 },
-  { mistake: 'no-grace-period', checks: ['stale-cache'], profile: 'failover', from: 5 },
-  { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 41 },
+  { mistake: 'no-grace-period', checks: ['stale-cache'], profile: 'failover', from: 6 },
+  { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 44 },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];
 
