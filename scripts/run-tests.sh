@@ -30,7 +30,7 @@ for file in $files; do
     dist/test/contract/*) entry=$scratch/contract.mjs ;;
     dist/test/model/*) entry=$scratch/model.mjs ;;
     dist/test/sim/cluster/*) entry=$scratch/sim-cluster.mjs ;;
-    dist/test/sim/block/* | dist/test/sim/chord/*) entry=$scratch/sim-blocks.mjs ;;
+    dist/test/sim/block/* | dist/test/sim/chord/* | dist/test/sim/operator/* | dist/test/sim/raft/*) entry=$scratch/sim-blocks.mjs ;;
     dist/test/sim/*) entry=$scratch/sim.mjs ;;
     *) entries="$entries $file" && continue ;;
   esac
