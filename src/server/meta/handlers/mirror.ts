@@ -54,12 +54,18 @@ async function make(ctx: SessionContext, change: Change): Promise<void> {
   lead.check();
   const deed = deedOf(change);
   if (deed !== undefined) ctx.noteDone?.(deed);
+  if (change.$case === 'follow') dropCaches(ctx);
   if (change.$case === 'finish') {
     lead.past.sweeper.released();
     // History needs a moment between two deltas.
     lead.past.ticker.changed();
     await lead.past.ticker.cut();
   }
+}
+
+/** Clients may have cached deleted inodes without a lease, and a delta can bring these back. */
+function dropCaches({ lead, session }: SessionContext): void {
+  for (const other of [...lead.sessions.values()]) if (other !== session) other.link?.close();
 }
 
 function checkWriter({ lead, session }: SessionContext): void {

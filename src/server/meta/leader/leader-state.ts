@@ -189,7 +189,9 @@ export class LeaderState {
       logger,
       sessions: this.sessions,
       listOrphans: async (after, limit) => (await listOrphans(state, after, limit)).map((row) => row.ino),
-      onReaped: (ino) => this.leases.forget(ino),
+      // A delta can bring the number back.
+      onReaped: (ino) =>
+        this.mirror.isReadOnly ? this.leases.recallUnchanged([ino]) : this.leases.forget(ino),
       // Clients still see what the delta has unlinked, and it may link it again.
       isPaused: () => this.mirror.isUnfinished,
     });
