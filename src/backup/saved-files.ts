@@ -25,8 +25,9 @@ export class SavedFiles {
 
   async #find(name: Uint8Array): Promise<Entry | undefined> {
     this.#next ??= await this.#entries.next();
-    while (!this.#next.done && compareBytes(this.#next.value.name, name) < 0)
+    while (!this.#next.done && compareBytes(this.#next.value.name, name) < 0) {
       this.#next = await this.#entries.next();
+    }
     return !this.#next.done && compareBytes(this.#next.value.name, name) === 0 ? this.#next.value : undefined;
   }
 }

@@ -124,14 +124,17 @@ export class Delta {
     await this.#directories.finish();
   }
 
-  /** Of an inode that both sides have. Queues a directory that may differ, and returns such a file. */
+  /**
+   * Of an inode that both sides have. Queues a directory that may differ, and returns such a file.
+   */
   async #compare(wanted: Attr, found: Attr): Promise<StaleFile[]> {
     const { source, target } = this.#c.baselines;
     const [was, wasFound] = await Promise.all([source.before(wanted), target.before(found)]);
     const isSame = (field: 'version' | 'dataVersion'): boolean =>
       was?.[field] === wanted[field] && wasFound?.[field] === found[field];
-    if (!isDirectory(wanted))
+    if (!isDirectory(wanted)) {
       return isSame('version') ? [] : [{ wanted, found, withContent: !isSame('dataVersion') }];
+    }
     if (!isSame('version') || source.hasChangesBelow(wanted.ino) || target.hasChangesBelow(wanted.ino)) {
       this.#directories.add(() => this.#visit(wanted));
     }

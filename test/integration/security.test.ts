@@ -30,7 +30,6 @@ import {
   freePorts,
   RINGFS_MAIN,
   ringfs,
-  sh,
   TestCluster,
   until,
   useSmallRing,
@@ -53,12 +52,6 @@ describe('a cluster with keys', () => {
     await cluster.remove();
     rmSync(root, { recursive: true });
   });
-
-  /** `ringfs client add --path` sees only the directories that the mount has sent. */
-  function makeSynced(name: string): void {
-    mkdirSync(cluster.path(name));
-    sh(`sync ${cluster.path(name)}`);
-  }
 
   /** Returns the file of the new key. */
   function addClient(name: string, ...rights: string[]): string {
@@ -101,7 +94,7 @@ describe('a cluster with keys', () => {
   });
 
   it('shows a client with --path only that directory', async () => {
-    makeSynced('projects');
+    mkdirSync(cluster.path('projects'));
     writeFileSync(cluster.path('secret'), 'text');
     const mount = mountAs('pathed', '--path', '/projects');
     const at = (name: string): string => path.join(mount, name);
@@ -131,7 +124,7 @@ describe('a cluster with keys', () => {
   });
 
   it('keeps uploads in parts and Redis keys of a gateway within the rights of its key', async () => {
-    makeSynced('served');
+    mkdirSync(cluster.path('served'));
     const key = addClient('gateway', '--path', '/served', '--squash', '1234:1235');
     const port = await freePorts(2);
     const [http, redis] = [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`];

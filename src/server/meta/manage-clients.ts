@@ -16,6 +16,8 @@ interface ManageClientsComponents {
   readonly clients: ClientRegistry;
   /** Addresses from which a client is connected to this server. */
   readonly connectedFrom: (name: string) => readonly string[];
+  /** Has mounts send their pending changes. */
+  readonly flush: () => Promise<unknown>;
 }
 
 type Result = NonNullable<ClientsReply['result']>;
@@ -25,7 +27,7 @@ type Result = NonNullable<ClientsReply['result']>;
  * so it rejects only with unexpected errors.
  */
 export async function manageClients(
-  { replica, timers, clients, connectedFrom }: ManageClientsComponents,
+  { replica, timers, clients, connectedFrom, flush }: ManageClientsComponents,
   { change }: ClientsRequest,
 ): Promise<Result> {
   try {
@@ -35,6 +37,8 @@ export async function manageClients(
         return { $case: 'refused', value: `there is no client ${change.value}` };
       }
     }
+    // A mount may have made the directory ahead of the cluster.
+    if (change?.$case === 'add' && change.value.subtree !== undefined) await flush();
     const command = change && (await commandOf(change, { replica, timers }));
     const refused = command && (await propose(replica, command));
     if (refused !== undefined) return { $case: 'refused', value: refused };

@@ -27,6 +27,7 @@ import { ClientRegistry } from './client-registry.ts';
 import { ClientStream, type RequestCounters } from './client-stream.ts';
 import type { MetaServerComponents, ServerContext } from './context.ts';
 import { readPoint } from './handlers/read-point.ts';
+import { flushHolders } from './leader/flush-holders.ts';
 import { LeaderState, servingNodes } from './leader/leader-state.ts';
 import { listSessions } from './list-sessions.ts';
 import { manageBlockNodes } from './manage-block-nodes.ts';
@@ -36,6 +37,9 @@ import { raiseLevel } from './raise-level.ts';
 import { NotLeaderError } from './replica.ts';
 import { tierStatuses } from './tiers/manage-tiers.ts';
 import { UnleasedReads } from './unleased-reads.ts';
+
+/** A silent mount must not keep an operator from adding a client. */
+const PATH_FLUSH_MS_MAX = 1_000;
 
 export interface MetaServerOptions {
   readonly leasesPerSessionMax?: number;
@@ -307,7 +311,10 @@ export class MetaServer {
         .filter(({ principal }) => principal?.role === 'client' && principal.name === name)
         .map(({ remote }) => remote);
     const { clients } = this.#context;
-    const result = await manageClients({ replica, timers, clients, connectedFrom }, request);
+    const lead = this.#leadership;
+    const flush = async (): Promise<unknown> =>
+      lead && (await flushHolders({ replica, timers, lead }, PATH_FLUSH_MS_MAX));
+    const result = await manageClients({ replica, timers, clients, connectedFrom, flush }, request);
     // A client with a path reads no moment from before its key, so it needs a new one.
     if (request.change !== undefined) this.#leadership?.past.ticker.changed();
     return { result };

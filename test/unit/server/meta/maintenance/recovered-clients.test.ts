@@ -27,7 +27,10 @@ async function serve(t: TestContext, storage: MemoryMetaStorage) {
   const clients = new ClientRegistry({ replica, timers, logger, onChange: () => undefined });
   const change = (wanted: ClientsRequest['change']) =>
     cluster.during(
-      manageClients({ replica, timers, clients, connectedFrom: () => [] }, { change: wanted }),
+      manageClients(
+        { replica, timers, clients, connectedFrom: () => [], flush: async () => undefined },
+        { change: wanted },
+      ),
       'a change',
     );
   const admitted = async (): Promise<string[]> => {
