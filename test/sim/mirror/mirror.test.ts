@@ -35,7 +35,7 @@ const MISTAKES: Readonly<Record<string, readonly [seed: number, plant: (t: TestC
   ],
   'mounts see an unfinished delta': [1, (t) => t.mock.getter(MirrorState.prototype, 'row', () => undefined)],
   'an unfinished delta is forgotten': [
-    1,
+    5,
     (t) => {
       const { read } = MirrorClient.prototype;
       t.mock.method(MirrorClient.prototype, 'read', async function (this: MirrorClient) {
@@ -45,7 +45,7 @@ const MISTAKES: Readonly<Record<string, readonly [seed: number, plant: (t: TestC
     },
   ],
   'the way back overlooks what the old source had not sent': [
-    5,
+    10,
     (t) => {
       const sinceIndex = MomentBaseline.sinceIndex;
       t.mock.method(MomentBaseline, 'sinceIndex', async (...args: Parameters<typeof sinceIndex>) =>
@@ -54,7 +54,7 @@ const MISTAKES: Readonly<Record<string, readonly [seed: number, plant: (t: TestC
     },
   ],
   'a switch leaves a mount its delegations': [
-    1,
+    4,
     (t) => {
       t.mock.method(DelegationTable.prototype, 'bySession', () => new SetMap());
       t.mock.method(DelegationTable.prototype, 'recallAll', () => undefined);

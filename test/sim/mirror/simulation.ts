@@ -115,6 +115,7 @@ class MirrorRun {
 
   async #catchUp(): Promise<void> {
     await this.#surely(({ mirror }) => mirror.round());
+    await this.#source.writer.meta.durable();
     expectTree('standby', await this.#target.site.treeOfRows(), await this.#source.site.treeOfRows());
     await this.#look();
     const { findings } = await this.#surely(({ source, target }) => verify(source, target, undefined));
@@ -147,9 +148,14 @@ class MirrorRun {
 
   async #switch(): Promise<void> {
     const { site, writer } = this.#source;
+    const ahead = await writer.workAhead();
     let isOver = false;
     const writing = async (): Promise<void> => {
-      while (!isOver && (await writer.change()) !== 'EROFS') await this.timers.sleep(this.#random.below(150));
+      // It goes on after EROFS, because it may have delegations elsewhere.
+      while (!isOver) {
+        await writer.change(this.#random.below(2) === 0 ? ahead() : undefined);
+        await this.timers.sleep(1 + this.#random.below(40));
+      }
     };
     const switching = this.#surely(({ mirror }) => mirror.switch(false), this.#options.faults);
     await Promise.all([writing(), switching.finally(() => (isOver = true))]);

@@ -4,6 +4,7 @@ import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { isDirectory, isRegular, isSymlink } from '../../../src/base/posix.ts';
 import type { Random } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { extentsSentBy } from '../../../src/core/namespace/operations.ts';
 import type { Attr, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';
 import type { SimSite } from './sim-site.ts';
@@ -46,11 +47,23 @@ export class Writer {
     }
   }
 
+  /** Earns the delegation of a new directory. Returns operations that it then answers ahead. */
+  async workAhead(): Promise<() => Op[]> {
+    const made = async (each: Op) => (await this.meta.commit([each])).results[0]!.ino;
+    const directory = await made(op.mkdir(ROOT_INO, `w${this.#random.below(2 ** 30)}`));
+    await made(op.mkfile(directory, 'a'));
+    const file = await made(op.mkfile(directory, 'b'));
+    return () => [op.write(file, [op.inline(0, this.#random.bytes(4))])];
+  }
+
   /** Resolves with the errno if the change was refused. */
-  async change(): Promise<string | undefined> {
+  async change(ops?: Op[]): Promise<string | undefined> {
     try {
       const uploadedAt = this.meta.seenIndex();
-      await this.meta.commit(await this.#ops(), { uploadedAt });
+      const chosen = ops ?? (await this.#ops());
+      // Only a commit without an upload index is answered ahead.
+      const hasBlocks = chosen.flatMap(extentsSentBy).some(({ blockId }) => blockId.length > 0);
+      await this.meta.commit(chosen, hasBlocks ? { uploadedAt } : {});
       return undefined;
     } catch (error) {
       if (!(error instanceof FsError)) throw error;

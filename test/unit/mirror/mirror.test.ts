@@ -229,6 +229,21 @@ describe('a standby', () => {
   );
 
   it(
+    'shows a client again what that had deleted, after the way back',
+    Pair.test(async (p) => {
+      const inos = [await p.commit(op.mkdir(ROOT_INO, 'd')), await p.file('f', 10)];
+      await p.round();
+      await promote(p.c, p.target, true);
+      await p.commit(op.rmdir(ROOT_INO, 'd'), op.unlink(ROOT_INO, 'f'));
+      await p.timers.sleep(5_000);
+      const back = p.mirrorOf({ source: p.target, target: p.source });
+      await back.rejoin(false);
+      await back.round();
+      assert.deepEqual(await Promise.all(inos.map(async (ino) => (await p.user.getattr(ino)).nlink)), [2, 1]);
+    }),
+  );
+
+  it(
     'is not switched to while a mount of the source does not answer',
     Pair.test(async (p) => {
       const mount = await p.one.cluster.leased('mount', { worksAhead: true });
