@@ -85,8 +85,8 @@ describe('metrics of a running cluster', () => {
     const ours = [...told].filter((name) => name.startsWith('ringfs_'));
     const text = readFileSync(DOCUMENT, 'utf8');
     const documented = [...text.matchAll(/^\| `(ringfs_\w+)` /gm)].map(([, name]) => name);
-    // The others exist only with tiers or disks.
-    const always = documented.filter((name) => !/^ringfs_(tier|disk)_/.test(name!));
+    // The others exist only with tiers, disks or a mirror.
+    const always = documented.filter((name) => !/^ringfs_(tier|disk|mirror)_/.test(name!));
     assert.deepEqual([...ours].sort(), always.sort());
   });
 

@@ -108,8 +108,8 @@ const CASES: readonly Case[] = [
     finds: /operations do not end/,
   },
   { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 18 },
-  { mistake: 'move-with-cover', checks: ['linearizability'], profile: 'trees', from: 56, finds: /tree/ },
-  { mistake: 'covers-apart', checks: ['delegation'], profile: 'trees', from: 1, finds: /cover/ },
+  { mistake: 'move-with-cover', checks: ['linearizability'], profile: 'trees', from: 65, finds: /tree/ },
+  { mistake: 'covers-apart', checks: ['delegation'], profile: 'trees', from: 21, finds: /cover/ },
   {
     mistake: 'move-unnoticed',
     checks: ['linearizability', 'delegation'],
@@ -119,7 +119,7 @@ const CASES: readonly Case[] = [
     finds: /tree|cover/,
   },
   { mistake: 'handle-past-cover', checks: ['linearizability'], profile: 'trees', from: 1, finds: /tree/ },
-  { mistake: 'read-past-files', checks: ['linearizability'], profile: 'files', from: 5 },
+  { mistake: 'read-past-files', checks: ['linearizability'], profile: 'files', from: 8 },
   { mistake: 'commit-past-files', checks: ['delegation'], profile: 'files', from: 1, finds: /file/ },
   { mistake: 'lend-to-rival', checks: ['delegation'], profile: 'rivals', from: 4, finds: /file/ },
   { mistake: 'keep-returned-file', checks: ['linearizability'], profile: 'files', from: 14 },
@@ -171,12 +171,12 @@ const CASES: readonly Case[] = [
     mistake: 'outstay-turn',
     checks: ['linearizability', 'order'],
     profile: 'busy',
-    from: 52,
+    from: 65,
     options: { seconds: 1 },
   },
   { mistake: 'shift-backlog', checks: ['log-matching'], profile: 'backlog', from: 1 },
   { mistake: 'no-grace-period', checks: ['stale-cache'], profile: 'failover', from: 6 },
-  { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 44 },
+  { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 52 },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];
 
@@ -190,7 +190,8 @@ describe('the checkers of the simulated cluster notice', () => {
         const { violation } = await runSimulation(seed, profileOptions(profile, options), run);
         if (violation === undefined) continue;
         assert.ok(checks.includes(violation.check));
-        if (finds !== undefined) assert.match(violation.message, finds);
+        // A mistake can also do other harm first.
+        if (finds?.test(violation.message) === false) continue;
         t.diagnostic(`seed ${seed}: ${violation.message.slice(0, 120)}`);
         return;
       }

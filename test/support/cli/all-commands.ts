@@ -25,6 +25,7 @@ export function requiredWords(command: Command, word = 'x'): string[] {
     '--every': '1h',
     '--keep': '1',
     '--after': '1h',
+    '--to': '127.0.0.1:1',
   };
   return [
     ...command.registeredArguments
