@@ -1,4 +1,13 @@
+import { CliError } from '../text/cli-error.ts';
+
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+
+/** A signal has ended a command that can be resumed. */
+export class Stopped extends CliError {
+  constructor() {
+    super('stopped', 'the same command goes on from here');
+  }
+}
 
 /** Runs `work`. A signal of the process meanwhile aborts it with `reason`. */
 export async function untilSignal<T>(reason: Error, work: (signal: AbortSignal) => Promise<T>): Promise<T> {

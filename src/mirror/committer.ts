@@ -12,13 +12,11 @@ export class Committer {
     this.#queue = new OpQueue(commit);
   }
 
-  add(...ops: readonly Op[]): void {
-    for (const op of ops) {
-      if (this.#waiting.push(op) > 1) continue;
-      this.#last = this.#last.then(() => this.#send());
-      // `settled` throws it.
-      this.#last.catch(() => undefined);
-    }
+  add(op: Op): void {
+    if (this.#waiting.push(op) > 1) return;
+    this.#last = this.#last.then(() => this.#send());
+    // `settled` throws it.
+    this.#last.catch(() => undefined);
   }
 
   /** Resolves when all added operations are applied. After a failure, no further one is. */

@@ -1,16 +1,11 @@
 import { equalBytes, toBinary } from '../base/bytes.ts';
 import type { Ino } from '../base/ids.ts';
 import { CHUNK_SIZE_BYTES, CHUNKS_PER_REPLY_MAX } from '../base/limits.ts';
+import type { Version } from '../client/files/history/compare-files.ts';
 import { endOf, isSameExtent } from '../core/namespace/extents.ts';
-import type { Attr, Chunk, Extent } from '../gen/ringfs/v1/namespace.ts';
-import type { MetaService } from '../ports/meta-service.ts';
+import type { Chunk, Extent } from '../gen/ringfs/v1/namespace.ts';
 
 /** Compares one inode of the source with that of the standby. */
-
-export interface Inode {
-  readonly tree: MetaService;
-  readonly attr: Attr;
-}
 
 /** A range within one chunk. Its extents are not cut. */
 export interface Difference {
@@ -20,7 +15,7 @@ export interface Difference {
   readonly found: readonly Extent[];
 }
 
-async function* chunksOf({ tree, attr }: Inode, signal?: AbortSignal): AsyncGenerator<Chunk, undefined> {
+async function* chunksOf({ tree, attr }: Version, signal?: AbortSignal): AsyncGenerator<Chunk, undefined> {
   const [ino, end] = [attr.ino as Ino, Math.ceil(attr.size / CHUNK_SIZE_BYTES)];
   for (let first = attr.allocatedBytes === 0 ? end : 0; first < end; ) {
     const count = Math.min(CHUNKS_PER_REPLY_MAX, end - first);
@@ -51,8 +46,8 @@ function differenceOf(a: readonly Extent[], b: readonly Extent[]): Difference | 
 
 /** Where two regular files have other extents. The caller may change each range that it gets. */
 export async function* layoutDifferences(
-  source: Inode,
-  target: Inode,
+  source: Version,
+  target: Version,
   signal?: AbortSignal,
 ): AsyncGenerator<Difference, void> {
   const [sources, targets] = [chunksOf(source, signal), chunksOf(target, signal)];
@@ -72,7 +67,7 @@ export interface Xattr {
   readonly value: Uint8Array | undefined;
 }
 
-async function xattrsOf({ tree, attr }: Inode, signal?: AbortSignal): Promise<Map<string, Xattr>> {
+async function xattrsOf({ tree, attr }: Version, signal?: AbortSignal): Promise<Map<string, Xattr>> {
   const [ino, all] = [attr.ino as Ino, new Map<string, Xattr>()];
   for (const name of attr.hasXattrs ? await tree.listxattr(ino, signal) : []) {
     all.set(toBinary(name), { name, value: await tree.getxattr(ino, name, signal) });
@@ -81,7 +76,11 @@ async function xattrsOf({ tree, attr }: Inode, signal?: AbortSignal): Promise<Ma
 }
 
 /** Those to be removed come first, because they may take the room of the others. */
-export async function xattrDifferences(source: Inode, target: Inode, signal?: AbortSignal): Promise<Xattr[]> {
+export async function xattrDifferences(
+  source: Version,
+  target: Version,
+  signal?: AbortSignal,
+): Promise<Xattr[]> {
   const [wanted, found] = await Promise.all([xattrsOf(source, signal), xattrsOf(target, signal)]);
   const surplus = [...found].filter(([key]) => !wanted.has(key));
   const other = [...wanted].filter(([key, { value }]) => {

@@ -1,5 +1,6 @@
 import type { Ino } from '../base/ids.ts';
 import { isRegular, isSymlink } from '../base/posix.ts';
+import type { Version } from '../client/files/history/compare-files.ts';
 import * as op from '../client/vfs/op.ts';
 import { inParts } from '../client/vfs/restore/tree-builder.ts';
 import { endOf } from '../core/namespace/extents.ts';
@@ -7,7 +8,7 @@ import type { Attr, Op } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../ports/meta-service.ts';
 import type { BlockCopier } from './block-copier.ts';
 import type { Committer } from './committer.ts';
-import { COMPARED, type Inode, layoutDifferences, xattrDifferences } from './differences.ts';
+import { COMPARED, layoutDifferences, xattrDifferences } from './differences.ts';
 import { EXTENTS_PER_OP } from './limits.ts';
 
 export interface InodeWriterComponents {
@@ -69,8 +70,8 @@ export async function writeInode(
 
 async function writeContent(
   { target: tree, committer, blocks, signal }: InodeWriterComponents,
-  source: Inode,
-  found: Inode,
+  source: Version,
+  found: Version,
 ): Promise<boolean> {
   const { ino, size } = source.attr;
   const resize = op.setAttr({ ...KEEPS_MODE, ino, size });

@@ -1,9 +1,10 @@
 import { Semaphore } from '../base/async.ts';
-import { EMPTY_BYTES, equalBytes } from '../base/bytes.ts';
+import { EMPTY_BYTES } from '../base/bytes.ts';
 import { ROOT_INO } from '../base/ids.ts';
 import { pathBelow } from '../base/path-bytes.ts';
-import { fileType, isDirectory, isRegular } from '../base/posix.ts';
+import { isDirectory, isRegular } from '../base/posix.ts';
 import { areSameBytes } from '../client/files/history/compare-files.ts';
+import { isSameKind } from '../core/namespace/mirror/import-inode.ts';
 import type { Attr, Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import { ALL_CHANGED, type Baseline, MomentBaseline, NOTHING_CHANGED } from './baseline.ts';
 import { COMPARED, layoutDifferences, xattrDifferences } from './differences.ts';
@@ -119,11 +120,7 @@ class Comparison {
   }
 }
 
-const isSameInode = (a: Attr, b: Attr): boolean =>
-  a.ino === b.ino &&
-  fileType(a) === fileType(b) &&
-  a.rdev === b.rdev &&
-  equalBytes(a.symlinkTarget, b.symlinkTarget);
+const isSameInode = (a: Attr, b: Attr): boolean => a.ino === b.ino && isSameKind(a, b);
 
 /** Throws MirrorError and FsError. */
 export async function verify(source: Site, target: Site, signal: AbortSignal | undefined): Promise<Verdict> {

@@ -63,7 +63,6 @@ export const inlineLength = (extent: Extent): number =>
 
 export const endOf = (extent: Extent): number => extent.offset + extent.length;
 
-/** The first byte of a chunk. */
 export const isSameExtent = (a: Extent, b: Extent): boolean =>
   a.offset === b.offset &&
   a.length === b.length &&
@@ -71,6 +70,7 @@ export const isSameExtent = (a: Extent, b: Extent): boolean =>
   equalBytes(a.blockId, b.blockId) &&
   equalBytes(a.inline, b.inline);
 
+/** The first byte of a chunk. */
 export const chunkStart = (chunk: number): number => chunk * CHUNK_SIZE_BYTES;
 
 export const chunkOf = (offset: number): number => Math.floor(offset / CHUNK_SIZE_BYTES);

@@ -11,10 +11,11 @@ import type { TreeClient } from '../../../library/tree-client.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
+import { Stopped } from '../../until-signal.ts';
 import { atPath, withFiles } from '../files/session.ts';
 import { sumsText } from '../history/restore.ts';
 import { jsonOf, prunedText, report, textOf } from './report.ts';
-import { type BackupFlags, markerOf, type Place, Stopped, withPlace } from './session.ts';
+import { type BackupFlags, markerOf, type Place, withPlace } from './session.ts';
 
 interface CreateFlags extends BackupFlags {
   readonly path: string;

@@ -16,7 +16,7 @@ import { CliError, usageError } from '../../../text/cli-error.ts';
 import { parseLocalPath } from '../../../text/local-path.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
-import { untilSignal } from '../../until-signal.ts';
+import { Stopped, untilSignal } from '../../until-signal.ts';
 import type { FileFlags } from '../files/session.ts';
 
 export type BackupFlags = FileFlags & BucketFlags;
@@ -26,9 +26,6 @@ export interface Place extends LockComponents {
   readonly signal: AbortSignal;
   readonly bar: ProgressBar;
 }
-
-/** By a signal. */
-export class Stopped extends CliError {}
 
 function storeAt(place: string, flags: BucketFlags): ObjectStore {
   if (/^[a-z0-9]+:\/\//i.test(place)) return new S3Store(bucketOf(place, flags));
@@ -61,7 +58,7 @@ export async function withPlace<T>(
 ): Promise<T> {
   const store = storeAt(place, flags);
   const bar = new ProgressBar({ quiet: false, lines: false, delayMs: PROGRESS_DELAY_MS });
-  const reason = new Stopped('stopped', 'the same command goes on from here');
+  const reason = new Stopped();
   try {
     const key = processKeys()?.contentKey;
     const parts = { store, bar, key, timers: new SystemTimers(), random: systemRandom, self: self() };

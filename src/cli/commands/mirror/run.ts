@@ -2,6 +2,7 @@ import { SystemTimers } from '../../../io/os/system-timers.ts';
 import type { Mirror, Round } from '../../../mirror/mirror.ts';
 import { formatBytes, numbered } from '../../../text/output.ts';
 import { jsonText, printable, warn } from '../../../text/terminal-text.ts';
+import { Stopped } from '../../until-signal.ts';
 import { whenText } from '../history/session.ts';
 import {
   contactsOf,
@@ -9,7 +10,6 @@ import {
   type PairFlags,
   type Parts,
   partsOf,
-  Stopped,
   untilStopped,
   withMirror,
 } from './sites.ts';

@@ -19,7 +19,7 @@ import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { parseAddresses, parseNamed } from '../../../text/values.ts';
 import { findServers } from '../../find-servers.ts';
-import { untilSignal } from '../../until-signal.ts';
+import { Stopped, untilSignal } from '../../until-signal.ts';
 import type { FileFlags } from '../files/session.ts';
 
 export interface PairFlags extends FileFlags {
@@ -39,8 +39,6 @@ export interface Contact {
 
 /** A failure that may pass. */
 export class Interrupted extends CliError {}
-/** By a signal. */
-export class Stopped extends CliError {}
 
 const CACHE_BYTES = 32 * 1024 * 1024;
 const EVERY_SECONDS_DEFAULT = 10;
@@ -111,7 +109,7 @@ function explained(error: unknown, name: string): unknown {
 }
 
 export const untilStopped = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
-  untilSignal(new Stopped('stopped', 'the same command goes on from here'), work);
+  untilSignal(new Stopped(), work);
 
 export type Parts = Omit<MirrorComponents, 'source' | 'target'> & { readonly bar: ProgressBar };
 

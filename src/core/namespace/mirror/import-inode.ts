@@ -40,5 +40,6 @@ export function importInode(ctx: CommitContext, wanted: Attr, btime: Time): Attr
   return isDirectory(found) ? ctx.update(found, { nlink: 2, parent }, false) : addLink(ctx, found, parent);
 }
 
-const isSameKind = (a: Attr, b: Attr): boolean =>
+/** Compares what never changes in an inode. */
+export const isSameKind = (a: Attr, b: Attr): boolean =>
   fileType(a) === fileType(b) && a.rdev === b.rdev && equalBytes(a.symlinkTarget, b.symlinkTarget);
