@@ -181,8 +181,11 @@ describe('tiers of a cluster', () => {
     await shAsync(`rm ${cluster.path('c')}`);
     await settled(3, 3);
     const client = new S3Store(store.bucket('cold'));
-    const [name, ...others] = (await store.names('cold')).filter((each) => each.startsWith('forms'));
-    assert.equal(others.length, 2);
+    // A second node may have converted the block too. Its form dies when it reports it.
+    const [name] = await until('the bucket has three forms', async () => {
+      const names = (await store.names('cold')).filter((each) => each.startsWith('forms'));
+      return names.length === 3 && names;
+    });
     const good = (await client.get(name!))!;
     await client.put(name!, good.with(MIB, good[MIB]! ^ 1));
     const { status, stdout } = await runRingfs('fsck', ...on());

@@ -44,8 +44,17 @@ class FormRows {
     if (after === undefined) this.#rows.del(formKey(id));
     else this.#rows.write(formKey(id), FORM, after);
     if (before === undefined || (after !== undefined && haveOneName(before, after))) return;
-    this.#rows.write(deadFormKey(id, before), FORM, before);
-    this.#sumOf(before).addDead(1);
+    this.#bury(id, before);
+  }
+
+  /**
+   * The objects of a refused form are stored, for example by the slower of two nodes. As a dead form
+   * they go at once, and not with the next sweep. `named` is the form of the row.
+   */
+  refuse({ blockId, before, after }: FormChange, named: Form | undefined): void {
+    if (after === undefined || [before, named].some((form) => form && haveOneName(form, after))) return;
+    if (!fitsTier(this.tiers, after) || this.#rows.read(deadFormKey(blockId, after), FORM)) return;
+    this.#bury(blockId, after);
   }
 
   forget(id: Uint8Array, form: Form): void {
@@ -65,6 +74,11 @@ class FormRows {
     this.#rows.write(TIERS_KEY, TIERS, { ...this.tiers, tiers, forgottenBelow: this.#forgottenBelow });
   }
 
+  #bury(id: Uint8Array, form: Form): void {
+    this.#rows.write(deadFormKey(id, form), FORM, form);
+    this.#sumOf(form).addDead(1);
+  }
+
   #sumOf(form: Form): UseSum {
     const sum = this.#sums.get(form.tier) ?? new UseSum(tierOf(this.tiers, form)?.use);
     this.#sums.set(form.tier, sum);
@@ -72,7 +86,7 @@ class FormRows {
   }
 }
 
-/** Skips each change that is not allowed. The value is the number of the others. */
+/** Refuses each change that is not allowed. The value is the number of the others. */
 export function changeForms(rows: Rows, index: number, command: ChangeForms): ApplyOutcome {
   const changes = command.changes.filter(({ blockId }) => blockId.length === BLOCK_ID_BYTES);
   rows.require([RECLAIM_KEY, ...changes.flatMap(({ blockId }) => [formKey(blockId), blockKey(blockId)])]);
@@ -81,7 +95,10 @@ export function changeForms(rows: Rows, index: number, command: ChangeForms): Ap
   for (const change of changes) {
     const { blockId, after } = change;
     const before = rows.read(formKey(blockId), FORM);
-    if (!isSameForm(before, change.before) || !isAllowed(rows, forms.tiers, { ...change, before })) continue;
+    if (!isSameForm(before, change.before) || !isAllowed(rows, forms.tiers, { ...change, before })) {
+      forms.refuse(change, before);
+      continue;
+    }
     if (after !== undefined && change.ofPut) condemnAnew(rows, index, blockId, after.length);
     forms.replace(blockId, before, after);
     made++;
@@ -107,12 +124,13 @@ function isAllowed(rows: Rows, tiers: TiersRow, change: FormChange): boolean {
     after.index < Math.max(tiers.floor, tiers.forgottenBelow) ||
     rows.read(deadFormKey(blockId, after), FORM) !== undefined;
   if (kept === undefined && mayBeDeleted()) return false;
-  return fitsTier(tiers, after) && fragmentsAreAllowed(rows, tiers, after, kept);
+  if (!fitsTier(tiers, after) || !isActive(tierOf(tiers, after)!)) return false;
+  return fragmentsAreAllowed(rows, tiers, after, kept);
 }
 
 function fitsTier(tiers: TiersRow, form: Form): boolean {
   const tier = tierOf(tiers, form);
-  if (tier === undefined || !isActive(tier) || form.nonce.length !== FORM_NONCE_BYTES) return false;
+  if (tier === undefined || form.nonce.length !== FORM_NONCE_BYTES) return false;
   const { data = 0, parity = 0 } = tier.code ?? {};
   const nodes = new Set(form.fragments.map(({ node }) => node));
   return (

@@ -117,7 +117,7 @@ describe('the form of a block', () => {
     const [first, second] = [scene.form(), scene.form()];
     assert.ok(scene.change({ after: first }));
     const next = scene.form();
-    assert.ok(!scene.change({ after: next }) && scene.change({ before: first, after: next }));
+    assert.ok(scene.change({ before: first, after: next }));
     assert.ok(!scene.change({ before: next, after: first }));
     scene.apply({
       $case: 'forgetForms',
@@ -129,7 +129,19 @@ describe('the form of a block', () => {
     const late = scene.form();
     scene.apply({ $case: 'tickTiers', value: { sec: 1, floor: Number.MAX_SAFE_INTEGER } });
     assert.ok(!scene.change({ before: next, after: late }));
-    assert.deepEqual(await scene.counts(), [1, 0]);
+    assert.deepEqual(await scene.counts(), [1, 3]);
+  });
+
+  it('that loses against another one is dead, also if both changes arrive twice', async () => {
+    const scene = new Scene();
+    const [winner, loser] = [scene.form(), scene.form()];
+    assert.deepEqual(
+      [winner, loser, winner, loser].map((after) => scene.change({ after })),
+      [true, false, false, false],
+    );
+    assert.ok(!scene.change({ before: winner, after: loser }));
+    assert.deepEqual(await readForms(scene.fs.machine.store, [ID]), [winner]);
+    assert.deepEqual(await scene.counts(), [1, 1]);
   });
 
   it('of a put takes the mark of its block away, and leaves the fence', async () => {
@@ -145,7 +157,7 @@ describe('the form of a block', () => {
     const commit = (uploadedAt: number) =>
       scene.fs.commit([write(scene.file, [EXTENT])], { uploadedAt }).result.body?.$case;
     assert.deepEqual([commit(markedAt - 1), commit(markedAt)], ['missingBlocks', 'ok']);
-    assert.deepEqual(await scene.counts(), [1, 0]);
+    assert.deepEqual(await scene.counts(), [1, 1]);
   });
 
   it('goes only for copies that were put since the last drain began', async () => {
@@ -160,7 +172,7 @@ describe('the form of a block', () => {
     scene.setMode(TierMode.DRAINING);
     assert.equal(scene.apply({ $case: 'removeTier', value: { id: 1 } }).result.body?.$case, 'rejected');
     assert.ok(!scene.change({ before, uploadedAt }) && scene.change({ before, uploadedAt: scene.index }));
-    assert.deepEqual(await scene.counts(), [0, 1]);
+    assert.deepEqual(await scene.counts(), [0, 2]);
   });
 
   it('of a code has all its fragments, on different nodes that take blocks', async () => {
@@ -178,7 +190,7 @@ describe('the form of a block', () => {
         }),
       });
     assert.deepEqual(['ab', 'aba', 'abd', 'abe', 'abc'].map(on), [false, false, false, false, true]);
-    assert.deepEqual(await scene.counts(), [1, 0]);
+    assert.deepEqual(await scene.counts(), [1, 2]);
   });
 });
 
