@@ -71,15 +71,16 @@ export class BlockGet {
     });
     // Ends at the deadline.
     for (let round = 1; ; round++) {
+      const asking = round === 1 ? question : { ...question, request: { ...question.request, again: true } };
       const owners = await this.#owners(id, key, deadline);
-      const first = await this.#askAll(question, owners, deadline);
+      const first = await this.#askAll(asking, owners, deadline);
       if (first.good !== undefined) return { content: first.good, bad: first.bad };
       // The owners may have changed since they were looked up. A former owner may still have the
       // block, so all other nodes are asked after the new owners.
       this.#c.ring.forget(id);
       const fresh = await this.#owners(id, key, deadline);
       const others = await this.#others(fresh, owners, deadline);
-      const second = await this.#askAll(question, others, deadline);
+      const second = await this.#askAll(asking, others, deadline);
       if (second.good !== undefined) {
         return { content: second.good, bad: [...first.bad, ...second.bad] };
       }

@@ -72,6 +72,7 @@ export const blockRequest = oneOf<NonNullable<BlockRequest['body']>>({
     compressed: free,
     place: free,
     forwarded: free,
+    again: free,
   }),
   locate: message({ blockIds: listOf(blockId, LOCATE_BLOCKS_PER_CALL_MAX) }),
   has: message({ blockIds, uploadedAt: optional(logIndex) }),

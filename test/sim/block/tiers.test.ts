@@ -22,6 +22,10 @@ describe('simulated block nodes with tiers', () => {
       assert.ok(total[name]! >= 2, `${name}: ${total[name]}`);
     }
   });
+
+  it('read the form of a block whose only copy is damaged', async () => {
+    assert.equal((await runBlocks(1583875162, TIERS)).violation, undefined);
+  });
 });
 
 /** Few contents that come and go, so that one block gets several forms. */

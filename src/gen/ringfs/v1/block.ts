@@ -181,7 +181,11 @@ export interface GetBlock {
     | boolean
     | undefined;
   /** by a node, for its client; it is not forwarded again */
-  forwarded?: boolean | undefined;
+  forwarded?:
+    | boolean
+    | undefined;
+  /** no node gave a good copy; one that is bad must not hide a form in a tier */
+  again?: boolean | undefined;
 }
 
 /** Leaves are the parts of 64 KiB of which a block consists. The last one may be shorter. */
@@ -1377,6 +1381,7 @@ function createBaseGetBlock(): GetBlock {
     compressed: undefined,
     place: undefined,
     forwarded: undefined,
+    again: undefined,
   };
 }
 
@@ -1399,6 +1404,9 @@ export const GetBlock: MessageFns<GetBlock> = {
     }
     if (message.forwarded !== undefined) {
       writer.uint32(48).bool(message.forwarded);
+    }
+    if (message.again !== undefined) {
+      writer.uint32(56).bool(message.again);
     }
     return writer;
   },
@@ -1462,6 +1470,14 @@ export const GetBlock: MessageFns<GetBlock> = {
             }
 
             message.forwarded = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.again = reader.bool();
             continue;
           }
         }

@@ -18,8 +18,10 @@ export async function get(
   if (tiers?.mayHaveForms !== true || request.withUploadedAt === true) {
     return await getCopy(context, id, request);
   }
-  // All other nodes send their readers here, so a bad copy would hide the form.
-  if (request.forwarded === true) await context.gets.run(() => context.local.verify(id));
+  // The reader has no other node to ask, so a bad copy would hide the form.
+  if (request.forwarded === true || request.again === true) {
+    await context.gets.run(() => context.local.verify(id));
+  }
   try {
     return await getCopy(context, id, request);
   } catch (error) {
