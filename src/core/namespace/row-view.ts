@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import { plainBytes } from '../../base/bytes.ts';
+import { compareBytes, plainBytes } from '../../base/bytes.ts';
 import { type RowId, rowId } from './keys.ts';
 import {
   bytesOf,
@@ -52,6 +52,8 @@ export class RowView implements Rows {
   #youngBytes = 0;
   /** Rows with writes not yet taken, in the order of their first writes. All of them are young. */
   readonly #dirty: RowEntry[] = [];
+  /** The same rows by the first byte of their keys, so that a scan passes only those of its tables. */
+  readonly #dirtyByTable: RowEntry[][] = Array.from({ length: 256 }, () => []);
   /** The last row that was found. A command mostly reads a row, and then writes it. */
   #lastId: RowId | undefined;
   #last: RowEntry | undefined;
@@ -143,9 +145,16 @@ export class RowView implements Rows {
     return entry?.dirtyKey === undefined ? undefined : writeOf(entry);
   }
 
-  unwrittenWhere(isWanted: (key: Uint8Array) => boolean): RowWrite[] {
+  /** The writes that are not taken yet, with keys from `gte` and below `lt`. */
+  unwrittenIn(gte: Uint8Array, lt: Uint8Array): RowWrite[] {
     const writes: RowWrite[] = [];
-    for (const entry of this.#dirty) if (isWanted(entry.dirtyKey!)) writes.push(writeOf(entry));
+    if (this.#dirty.length === 0) return writes;
+    for (const entries of this.#dirtyByTable.slice(gte[0] ?? 0, (lt[0] ?? 0) + 1)) {
+      for (const entry of entries) {
+        const key = entry.dirtyKey!;
+        if (compareBytes(key, gte) >= 0 && compareBytes(key, lt) < 0) writes.push(writeOf(entry));
+      }
+    }
     return writes;
   }
 
@@ -189,6 +198,7 @@ export class RowView implements Rows {
     for (const entry of this.#dirty) {
       const value = bytesOf(entry);
       const key = entry.dirtyKey!;
+      this.#dirtyByTable[key[0]!]!.pop();
       if (value !== undefined) writes.push({ type: 'put', key, value });
       // A row that has come and gone since the last write needs no tombstone.
       else if (entry.stored !== NO_ROWS_HASH) writes.push({ type: 'del', key });
@@ -297,6 +307,7 @@ export class RowView implements Rows {
     if (!wasDirty) {
       entry.dirtyKey = key;
       this.#dirty.push(entry);
+      this.#dirtyByTable[key[0]!]!.push(entry);
     }
     entry.bytes = bytes;
     entry.decoded = decoded;
@@ -311,6 +322,7 @@ export class RowView implements Rows {
     entry.hash = undefined;
     if (wasDirty) return;
     assert(this.#dirty.pop() === entry, 'writes are undone in reverse order');
+    this.#dirtyByTable[entry.dirtyKey![0]!]!.pop();
     entry.dirtyKey = undefined;
     if (madeId === undefined) return;
     this.#young.delete(madeId);

@@ -299,7 +299,7 @@ export const MUTATIONS = {
   'read-stored-rows': {
     methods: (mock) => {
       mock.method(RowView.prototype, 'unwritten', () => undefined);
-      mock.method(RowView.prototype, 'unwrittenWhere', () => []);
+      mock.method(RowView.prototype, 'unwrittenIn', () => []);
     },
   },
   /** A read ignores changes of the inodes that it finds, if they came before it found them. */

@@ -24,30 +24,37 @@ export interface NewInode {
   ino: number;
 }
 
+type Build = () => Op;
+
 /**
  * Joins operations to large commits, in order. A caller must wait for each call before the next.
+ * All calls throw what `MetaService.commit` throws. After a failure, no further commit is sent.
  */
 export class OpQueue {
   readonly #commit: MetaService['commit'];
-  #ops: Op[] = [];
+  readonly #worksAhead: boolean;
+  #builds: Build[] = [];
   #made: NewInode[] = [];
   #used = { bytes: 0, extents: 0, costly: 0 };
+  #underway: Promise<void> = Promise.resolve();
 
-  constructor(commit: MetaService['commit']) {
+  /** With `worksAhead`, the caller fills the next commit while one is under way. */
+  constructor(commit: MetaService['commit'], { worksAhead = false } = {}) {
     this.#commit = commit;
+    this.#worksAhead = worksAhead;
   }
 
-  /** `build` may be called again, after the inodes that it names have got their numbers. */
-  async add(build: () => Op): Promise<void> {
-    if (this.#tryAdd(build())) return;
-    await this.flush();
-    this.#tryAdd(build());
+  /** `build` is called again, after the inodes of earlier commits have got their numbers. */
+  async add(build: Build): Promise<void> {
+    if (this.#tryAdd(build)) return;
+    await this.#makeRoom();
+    this.#tryAdd(build);
   }
 
   /** `add` for an operation that makes an inode. */
-  async make(build: () => Op): Promise<NewInode> {
+  async make(build: Build): Promise<NewInode> {
     await this.add(build);
-    const made = { ino: RELATIVE_INO_MAX - (this.#ops.length - 1) };
+    const made = { ino: RELATIVE_INO_MAX - (this.#builds.length - 1) };
     this.#made.push(made);
     return made;
   }
@@ -56,32 +63,52 @@ export class OpQueue {
   async makeRoomForSmallFile(): Promise<void> {
     const { bytes, extents, costly } = this.#used;
     const hasRoom =
-      this.#ops.length + SMALL_FILE.ops <= OPS_MAX &&
+      this.#builds.length + SMALL_FILE.ops <= OPS_MAX &&
       bytes + SMALL_FILE.bytes <= BYTES_MAX &&
       extents + SMALL_FILE_EXTENTS_MAX <= EXTENTS_PER_COMMIT_MAX &&
       costly < COSTLY_OPS_PER_COMMIT_MAX;
-    if (!hasRoom) await this.flush();
+    if (!hasRoom) await this.#makeRoom();
   }
 
-  /** Throws what `MetaService.commit` throws. */
+  /** Resolves when all operations are applied. */
   async flush(): Promise<void> {
-    if (this.#ops.length === 0) return;
-    const { results } = await this.#commit(this.#ops);
-    for (const made of this.#made) made.ino = results[RELATIVE_INO_MAX - made.ino]!.ino;
-    this.#ops = [];
+    await this.#send();
+    await this.#underway;
+  }
+
+  /** Resolves when no commit is under way. Sends nothing, and never rejects. */
+  async idle(): Promise<void> {
+    await this.#underway.catch(() => undefined);
+  }
+
+  #makeRoom(): Promise<void> {
+    return this.#worksAhead ? this.#send() : this.flush();
+  }
+
+  async #send(): Promise<void> {
+    await this.#underway;
+    if (this.#builds.length === 0) return;
+    const [ops, made] = [this.#builds.map((build) => build()), this.#made];
+    this.#builds = [];
     this.#made = [];
     this.#used = { bytes: 0, extents: 0, costly: 0 };
+    this.#underway = this.#commit(ops).then(({ results }) => {
+      for (const each of made) each.ino = results[RELATIVE_INO_MAX - each.ino]!.ino;
+    });
+    // The next call throws it.
+    void this.idle();
   }
 
   /** An empty queue takes every operation. */
-  #tryAdd(op: Op): boolean {
+  #tryAdd(build: Build): boolean {
+    const op = build();
     const bytes = this.#used.bytes + Op.encode(op).finish().length;
     const extents = this.#used.extents + extentsSentBy(op).length;
     const costly = this.#used.costly + Number(isCostly(op));
     const fits =
       bytes <= BYTES_MAX && extents <= EXTENTS_PER_COMMIT_MAX && costly <= COSTLY_OPS_PER_COMMIT_MAX;
-    if (this.#ops.length > 0 && !(fits && this.#ops.length < OPS_MAX)) return false;
-    this.#ops.push(op);
+    if (this.#builds.length > 0 && !(fits && this.#builds.length < OPS_MAX)) return false;
+    this.#builds.push(build);
     this.#used = { bytes, extents, costly };
     return true;
   }

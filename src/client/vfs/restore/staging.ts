@@ -37,16 +37,15 @@ export class Staging {
     this.#parent = parent;
     this.#own = own;
     // A commit is not interrupted, because its outcome would be unknown.
-    this.queue =
-      queue ??
-      new OpQueue(async (ops) => {
-        signal?.throwIfAborted();
-        return await present.commit(ops, { uid: own.uid }).catch((error: unknown) => {
-          throw error instanceof BlocksMissing
-            ? new FsError('ESTALE', 'that past was deleted meanwhile')
-            : error;
-        });
+    const commit: MetaService['commit'] = async (ops) => {
+      signal?.throwIfAborted();
+      return await present.commit(ops, { uid: own.uid }).catch((error: unknown) => {
+        throw error instanceof BlocksMissing
+          ? new FsError('ESTALE', 'that past was deleted meanwhile')
+          : error;
       });
+    };
+    this.queue = queue ?? new OpQueue(commit, { worksAhead: true });
   }
 
   /** Makes the directory at the first call. It hands down neither a group nor an access list. */
@@ -83,6 +82,7 @@ export class Staging {
   }
 
   async #discard(): Promise<void> {
+    await this.queue.idle();
     const present = this.#present;
     const queue = new OpQueue((ops) => present.commit(ops, { uid: this.#own.uid }));
     const remove = async (parent: number, name: Uint8Array, ino: number): Promise<void> => {

@@ -12,13 +12,13 @@ type ReadableKv = Pick<KvStore, 'get' | 'getMany' | 'scan'>;
  */
 export class LiveRows implements ReadableKv {
   readonly #store: ReadableKv;
-  readonly #view: Pick<RowView, 'unwritten' | 'unwrittenWhere'>;
+  readonly #view: Pick<RowView, 'unwritten' | 'unwrittenIn'>;
   /** The rows on their way to the store. No entry is applied meanwhile. */
   #writing: readonly KvWrite[] = [];
   #writingById: Map<RowId, KvWrite> | undefined;
   #writesBegun = 0;
 
-  constructor(store: ReadableKv, view: Pick<RowView, 'unwritten' | 'unwrittenWhere'>) {
+  constructor(store: ReadableKv, view: Pick<RowView, 'unwritten' | 'unwrittenIn'>) {
     this.#store = store;
     this.#view = view;
   }
@@ -54,10 +54,9 @@ export class LiveRows implements ReadableKv {
   }
 
   scan(range: KvRange): AsyncIterableIterator<Row> {
-    const isWanted = (key: Uint8Array): boolean => isInRange(key, range);
     const changes = [
-      ...this.#writing.filter(({ key }) => isWanted(key)),
-      ...this.#view.unwrittenWhere(isWanted),
+      ...this.#writing.filter(({ key }) => isInRange(key, range)),
+      ...this.#view.unwrittenIn(range.gte, range.lt),
     ];
     if (changes.length === 0) return this.#store.scan(range);
     const { limit } = range;
