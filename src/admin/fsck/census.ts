@@ -77,6 +77,10 @@ export class Census {
     this.#components = components;
   }
 
+  get nodeCount(): number {
+    return this.#components.nodes.length;
+  }
+
   /** Findings for `blocks`, in the same order. Throws if the ring cannot be reached. */
   async take(blocks: readonly ReferencedBlock[], question: Question): Promise<BlockFinding[]> {
     const owners = [];

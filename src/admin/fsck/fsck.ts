@@ -4,11 +4,11 @@ import { holdsByBlock } from '../../core/namespace/check/content.ts';
 import type { Finding } from '../../core/namespace/check/finding.ts';
 import { type Scratch, TAG, tagRange } from '../../core/namespace/check/scratch.ts';
 import { fold, join, taggedRows } from '../../core/namespace/check/streams.ts';
-import { readU32 } from '../../core/namespace/keys.ts';
+import { type KeyRange, readU32 } from '../../core/namespace/keys.ts';
 import type { RowSource } from '../../core/namespace/types.ts';
 import type { BlockFinding, Census, Question, ReferencedBlock } from './census.ts';
 import { DamageBook, type DamagedBlock, type Verdict } from './damage.ts';
-import { FSCK_PAGE_BLOCKS, FSCK_PAGE_BYTES } from './limits.ts';
+import { FSCK_LANES_MAX, FSCK_PAGE_BLOCKS, FSCK_PAGE_BYTES } from './limits.ts';
 
 export interface FsckComponents {
   /** The metadata as of one index. */
@@ -112,11 +112,7 @@ export class Fsck {
     const namespace = await checkNamespace(rows, sorted, (finding) => {
       if (findingCount++ < FINDINGS_TOLD_MAX) findings.push(finding);
     });
-    for await (const page of pages(referenced(sorted), this.#options.verify)) {
-      await this.#checkPage(page);
-      const { blocks: done, bytes } = this.#sums;
-      onProgress({ phase: 'blocks', done, total: namespace.blocks, bytes });
-    }
+    await this.#checkBlocks(namespace.blocks);
     let done = 0;
     for await (const page of pages(this.#book.blocks(), true)) {
       await this.#settlePage(page as DamagedBlock[]);
@@ -135,6 +131,33 @@ export class Fsck {
       ownersMax: this.#ownersMax,
       book: this.#book,
     };
+  }
+
+  /**
+   * Neighbouring ids have the same owners. So each lane has a range of its own, and other nodes.
+   */
+  async #checkBlocks(total: number): Promise<void> {
+    const { sorted, census, onProgress } = this.#components;
+    const lanes = Math.min(FSCK_LANES_MAX, Math.ceil(census.nodeCount / this.#options.replicas) || 1);
+    const bound = (lane: number): number => Math.floor((256 * lane) / lanes);
+    let failure: { readonly error: unknown } | undefined;
+    const check = async (lane: number): Promise<void> => {
+      const blocks = referenced(sorted, bound(lane), bound(lane + 1));
+      for await (const page of pages(blocks, this.#options.verify)) {
+        if (failure !== undefined) return;
+        await this.#checkPage(page);
+        onProgress({ phase: 'blocks', done: this.#sums.blocks, total, bytes: this.#sums.bytes });
+      }
+    };
+    // All lanes end before the caller closes the stores.
+    await Promise.all(
+      Array.from({ length: lanes }, (_, lane) =>
+        check(lane).catch((error: unknown) => {
+          failure ??= { error };
+        }),
+      ),
+    );
+    if (failure !== undefined) throw failure.error;
   }
 
   async #checkPage(page: readonly ReferencedBlock[]): Promise<void> {
@@ -236,17 +259,32 @@ function isReadable({ copies, form }: BlockFinding): boolean {
   return form === 'whole' || form === 'thin' || copies.some((copy) => copy.state === 'good');
 }
 
-/** All blocks of files and snapshots, in order. `sorted` has the output of checkNamespace(). */
-async function* referenced(sorted: Scratch): AsyncIterableIterator<ReferencedBlock> {
+/**
+ * The blocks of files and snapshots whose ids begin with a byte in [from, below), in order.
+ * `sorted`
+ * has the output of checkNamespace().
+ */
+async function* referenced(
+  sorted: Scratch,
+  from: number,
+  below: number,
+): AsyncIterableIterator<ReferencedBlock> {
+  const rangeOf = (tag: number): KeyRange => ({
+    gte: Uint8Array.of(tag, from),
+    lt: below === 256 ? tagRange(tag).lt : Uint8Array.of(tag, below),
+  });
   const uses = fold(
-    taggedRows(sorted, tagRange(TAG.blockUse)),
+    taggedRows(sorted, rangeOf(TAG.blockUse)),
     ID_BYTES,
     () => ({ length: 0 }),
     (sum, { value }) => {
       sum.length = Math.max(sum.length, readU32(value, 8));
     },
   );
-  for await (const { key, used, held } of join({ used: uses, held: holdsByBlock(sorted) })) {
+  for await (const { key, used, held } of join({
+    used: uses,
+    held: holdsByBlock(sorted, rangeOf(TAG.hold)),
+  })) {
     yield { id: key.slice(), length: used?.length ?? held?.length ?? 0 };
   }
 }

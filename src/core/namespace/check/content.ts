@@ -258,9 +258,12 @@ export async function checkBlocks(
 }
 
 /** The blocks that snapshots hold. `scratch` has the output of checkPast(). */
-export const holdsByBlock = (scratch: Scratch): AsyncIterable<Keyed<{ count: number; length: number }>> =>
+export const holdsByBlock = (
+  scratch: Scratch,
+  range = tagRange(TAG.hold),
+): AsyncIterable<Keyed<{ count: number; length: number }>> =>
   fold(
-    taggedRows(scratch, tagRange(TAG.hold)),
+    taggedRows(scratch, range),
     BLOCK_ID_BYTES,
     () => ({ count: 0, length: 0 }),
     (sum, { value }) => {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { Census } from '../../../../src/admin/fsck/census.ts';
 import type { DamagedFile } from '../../../../src/admin/fsck/damage.ts';
 import { Fsck, type FsckResult } from '../../../../src/admin/fsck/fsck.ts';
@@ -219,5 +220,29 @@ describe('fsck', () => {
     assert.equal(result.ownersMax, 2);
     assert.equal(result.sums.good, 3);
     await rig.cluster.stop();
+  });
+});
+
+describe('fsck of a large ring', () => {
+  it('checks each block once, with a lane for every three nodes', async () => {
+    const fs = new NamespaceFixture();
+    const extents = Array.from({ length: 600 }, (_, at) => ops.block(at * 10, 10, `b${at}`));
+    fs.ok(ops.write(fs.ino(ops.mkfile(1, 'f')), extents));
+    const ids = new Set<string>();
+    let [running, most] = [0, 0];
+    const take: Census['take'] = async (blocks) => {
+      most = Math.max(most, ++running);
+      await setImmediate();
+      running--;
+      for (const { id } of blocks) ids.add(id.join());
+      return blocks.map((block) => ({ ...block, copies: [], form: 'whole' }));
+    };
+    const stores = { rows: fs.machine.store, sorted: new MemoryKvStore(), damage: new MemoryKvStore() };
+    const census = { take, nodeCount: 30 } as Census;
+    const fsck = new Fsck(
+      { ...stores, census, stillKnown: async () => [], onProgress: () => {} },
+      { replicas: 3, verify: true, repair: false },
+    );
+    assert.deepEqual([(await fsck.run()).sums.good, ids.size, most], [600, 600, 10]);
   });
 });
