@@ -6,15 +6,14 @@ import { processKeys } from '../tls/process-keys.ts';
 import { CLIENT_OPTIONS } from './channel-options.ts';
 import { type CallStatus, connectionProblem } from './connection-problem.ts';
 import { channelCredentials } from './credentials.ts';
+import type { Traffic } from './pending-calls.ts';
+import { endWhenSilent } from './socket-silence.ts';
 
 /**
  * grpc-js may begin its next attempt before it reports the failure of the last one. So what that
  * one has seen counts for this long. An older certificate says nothing of the server's clock.
  */
 const FAILED_ATTEMPT_MS_MAX = 60_000;
-
-import type { Traffic } from './pending-calls.ts';
-import { endWhenSilent } from './socket-silence.ts';
 
 export interface OpenClient {
   readonly client: Client;

@@ -1,4 +1,5 @@
 import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import { assert } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
@@ -48,6 +49,8 @@ export async function openMetaStorage(
   }
 }
 
+const COMPACTION_THREADS_MAX = 4;
+
 interface OpenStore {
   readonly store: RocksStore;
   readonly reclaimer: Reclaimer;
@@ -77,7 +80,9 @@ class RocksMetaStorage implements MetaStorage {
   async openState(name: string): Promise<KvStore> {
     const folder = await this.#folder(name);
     return await this.#openStore(folder, {
-      openFilesMax: 256,
+      // A table that is opened again reads its index again. 50 GB of rows are about 800 tables.
+      openFilesMax: 0,
+      threads: Math.min(COMPACTION_THREADS_MAX, Math.ceil(availableParallelism() / 4)),
       sealed: folder.startsWith(SEALED),
       ...this.#options,
     });

@@ -14,8 +14,10 @@ import { sealRow, unsealRow } from './row-seal.ts';
 export interface RocksKvOptions {
   /** Size of a memtable. RocksDB keeps up to two. Default 8 MiB. */
   readonly writeBufferBytes?: number;
-  /** Default 256. */
+  /** Default 256. 0: an eighth of what the process may open, and at least 1,024. */
   readonly openFilesMax?: number;
+  /** For flushes and compactions. Default 1. */
+  readonly threads?: number;
   /** Default true. */
   readonly compression?: boolean;
   /** Each value has a checksum of its own, which every read compares. Default false. */
@@ -79,7 +81,7 @@ export async function openRocksKv(path: string, options: RocksKvOptions = {}): P
       // Transactions never conflict here, so they need no history. 0 would mean the default.
       maxWriteBufferSizeToMaintain: 1,
       maxOpenFiles: options.openFilesMax ?? 256,
-      parallelismThreads: 1,
+      parallelismThreads: options.threads ?? 1,
     });
     return new RocksKv(db, path, options, () => openDirectories.delete(directory));
   } catch (error) {

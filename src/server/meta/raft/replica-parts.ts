@@ -192,6 +192,6 @@ export function assemble(
       logLimits,
     ),
     membership: new Membership(core, logger),
-    auditor: new StateAuditor({ ...base, faults }, stateChecks),
+    auditor: new StateAuditor({ ...base, faults, disk }, stateChecks),
   };
 }

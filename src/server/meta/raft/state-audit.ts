@@ -1,15 +1,20 @@
 import { hashText } from '../../../core/namespace/row-hash.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
+import { STATE_AUDIT_PAGE_ROWS } from '../limits.ts';
 import { StateDivergedError } from './errors.ts';
 import type { StateCheckLimits } from './state-check-limits.ts';
 import type { StateStore } from './state-store.ts';
 import type { StorageFaults } from './storage-faults.ts';
 
+/** Of a compressed row on disk, on average. */
+const ROW_BYTES_MIN = 32;
+
 export interface StateAuditComponents {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly state: StateStore;
+  readonly disk: { readonly stateBytes: number };
   readonly faults: StorageFaults;
   /** Tells an operator how to replace this replica after it has stopped. */
   readonly advice: string;
@@ -52,7 +57,11 @@ export class StateAuditor {
     const { state, timers, logger, faults, advice } = this.#c;
     const { signal } = this.#stopped;
     try {
-      const pause = (): Promise<void> => timers.sleep(this.#options.auditPauseMs, signal);
+      // The scan keeps replaced rows on the disk. So its pauses take half an interval at most.
+      const { auditPauseMs, auditIntervalMs } = this.#options;
+      const pages = this.#c.disk.stateBytes / ROW_BYTES_MIN / STATE_AUDIT_PAGE_ROWS;
+      const pause = (): Promise<void> =>
+        timers.sleep(Math.min(auditPauseMs, auditIntervalMs / 2 / pages), signal);
       const { index, rows, actualHash, expectedHash } = await state.hashRows(pause);
       if (expectedHash === undefined || actualHash === expectedHash) {
         logger.debug({ index, rows }, 'the rows on disk have the expected hash');
