@@ -71,6 +71,8 @@ export const HELLO_TIMEOUT_MS = 2_000;
 // Sessions and leases -----------------------------------------------------------------------------
 /** The leader expires a session without a ping for this long. */
 export const SESSION_TTL_MS = 30_000;
+/** Interval of the pings of a client that rests. */
+export const RESTING_PING_INTERVAL_MS = 4_000;
 /**
  * The leader reports sessions that are silent for this long to the other servers, up to the given
  * number. The next leader continues to count from there. Otherwise frequent leader changes would
@@ -114,10 +116,14 @@ export const GC_PACE_MS_MAX = 3_600_000;
 /** Copies in one request of a block node to the leader, and the pause after it. */
 export const RECONCILE_PAGE_BLOCKS = 512;
 export const RECONCILE_PAGE_PAUSE_MS = 100;
+/** Copies that all nodes together name to the leader. A walk over 1 PB then takes ten hours. */
+export const RECONCILE_BLOCKS_PER_SECOND = 20_000;
 /** A block node compares its copies with the rows again after this many graces. */
 export const RECONCILE_INTERVAL_GRACES = 5;
-/** Block nodes in the registry. */
+/** Block nodes in the registry, without removed ones. */
 export const BLOCK_NODES_MAX = 4096;
+/** In a ring up to this size, any work may concern all nodes. A larger one is asked in parts. */
+export const SMALL_RING_NODES_MAX = 16;
 export const NODE_ID_LENGTH_MAX = 128;
 
 // Raft --------------------------------------------------------------------------------------------

@@ -71,8 +71,8 @@ export const PREFETCHES_IN_FLIGHT_MAX = 16;
 export const REPAIRS_IN_FLIGHT_MAX = 4;
 /** If an owner has not answered a read for this long, a second owner is asked too. */
 export const HEDGE_DELAY_MS_DEFAULT = 200;
-/** Ranges of the ring whose owners a client remembers. A ring of 100 nodes has 3,200. */
-export const RING_RANGES_MAX = 8_192;
+/** Ranges of the ring whose owners a client remembers. A ring of 1,000 nodes has 32,000. */
+export const RING_RANGES_MAX = 65_536;
 /** Hops of one lookup of owners. Chord needs the logarithm (base 2) of the ring's size. */
 export const RING_HOPS_MAX = 64;
 

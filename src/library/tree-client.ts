@@ -1,5 +1,5 @@
 import { VERSION } from '../base/version.ts';
-import { addressesOf, livingOf } from '../client/blocks/block-addresses.ts';
+import { blockAddresses } from '../client/blocks/block-addresses.ts';
 import { BlockClient } from '../client/blocks/block-client.ts';
 import { ContentCipher } from '../client/blocks/content-cipher.ts';
 import { MetaClient } from '../client/meta/meta-client.ts';
@@ -168,8 +168,7 @@ export class TreeClient {
         timers,
         random: jitterRandom(),
         logger,
-        nodes: async () => livingOf(await meta.topology()),
-        everyNode: async () => addressesOf((await meta.topology()).blockNodes),
+        ...blockAddresses(() => meta.blockNodes()),
         seenIndex: () => meta.seenIndex(),
         refusal: meta.refusal,
         leafCache,

@@ -9,6 +9,8 @@ import { entriesBehind, type Load, loadBetween, type Sample } from './load.ts';
 const INTERVAL_MS = 5_000;
 /** Between two reports while a client reads the history, so that a page shows a failure soon. */
 const WATCHED_INTERVAL_MS = 1_000;
+/** Each report asks every server on a new connection, so a large cluster gets fewer. */
+const PAUSE_MS_PER_SERVER = 50;
 /** One hour. */
 const POINTS_MAX = 720;
 /** Limit for large clusters, about 20 MB: a point has an entry for each server. */
@@ -68,7 +70,8 @@ export class ClusterHistory {
     while (!signal.aborted) {
       const nowMs = this.#timers.nowMs();
       if (this.#isPointDue(nowMs) || nowMs - this.#readMs < INTERVAL_MS) this.note(await ask());
-      await this.#timers.sleep(WATCHED_INTERVAL_MS, signal).catch(() => undefined);
+      const pauseMs = (this.#newest?.report.servers.length ?? 0) * PAUSE_MS_PER_SERVER;
+      await this.#timers.sleep(Math.max(WATCHED_INTERVAL_MS, pauseMs), signal).catch(() => undefined);
     }
   }
 

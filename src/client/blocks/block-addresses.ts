@@ -1,7 +1,9 @@
+import { Neighbours } from '../../content/ring/neighbours.ts';
 import type { BlockNodeState, Topology } from '../../gen/ringfs/v1/meta.ts';
+import type { BlockClientComponents } from './block-client.ts';
 
 /** Addresses (host:port) of block nodes. */
-export function addressesOf(nodes: readonly BlockNodeState[]): readonly string[] {
+function addressesOf(nodes: readonly BlockNodeState[]): readonly string[] {
   return nodes.flatMap(({ info }) => (info === undefined ? [] : [info.address]));
 }
 
@@ -12,4 +14,21 @@ export function addressesOf(nodes: readonly BlockNodeState[]): readonly string[]
 export function livingOf({ blockNodes }: Pick<Topology, 'blockNodes'>): readonly string[] {
   const living = blockNodes.filter((node) => node.alive);
   return addressesOf(living.length > 0 ? living : blockNodes);
+}
+
+/** What a block client needs to know of the nodes, from a source of the registry. */
+export function blockAddresses(
+  ask: () => Promise<BlockNodeState[]>,
+): Required<Pick<BlockClientComponents, 'nodes' | 'everyNode' | 'neighbours'>> {
+  const neighbours = new Neighbours();
+  let known: BlockNodeState[] = [];
+  const fetch = async (): Promise<BlockNodeState[]> => {
+    known = await ask();
+    return known;
+  };
+  return {
+    nodes: async () => livingOf({ blockNodes: await fetch() }),
+    everyNode: async () => addressesOf(await fetch()),
+    neighbours: (blockId) => addressesOf(neighbours.among(known)(blockId)),
+  };
 }

@@ -60,6 +60,8 @@ export interface BlockClientComponents {
    * cut off from the metadata cluster. Default: `nodes`.
    */
   readonly everyNode?: () => Promise<readonly string[]>;
+  /** Addresses of the nodes that are asked first for a block that its owners lack. Default: all. */
+  readonly neighbours?: (blockId: Uint8Array) => readonly string[];
   /** `MetaService.seenIndex` of the service that commits the blocks. */
   readonly seenIndex: () => number;
   /** Of the metadata client. Block nodes refuse a revoked key too, but their list may be old. */
@@ -179,7 +181,7 @@ export class BlockClient implements BlockService {
     });
     const everyNode = components.everyNode ?? components.nodes;
     this.#get = new BlockGet(
-      { ...parts, everyNode, local: this.#local },
+      { ...parts, everyNode, neighbours: components.neighbours, local: this.#local },
       { hedgeDelayMs: options.hedgeDelayMs ?? HEDGE_DELAY_MS_DEFAULT },
     );
     const cacheBytes = options.cacheBytes ?? BLOCK_CACHE_BYTES_DEFAULT;

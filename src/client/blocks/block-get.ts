@@ -23,6 +23,7 @@ export interface BlockGetComponents {
   readonly logger: Logger;
   /** See `BlockClientComponents`. */
   readonly everyNode: () => Promise<readonly string[]>;
+  readonly neighbours?: ((blockId: Uint8Array) => readonly string[]) | undefined;
 }
 
 /**
@@ -76,10 +77,10 @@ export class BlockGet {
       const first = await this.#askAll(asking, owners, deadline);
       if (first.good !== undefined) return { content: first.good, bad: first.bad };
       // The owners may have changed since they were looked up. A former owner may still have the
-      // block, so all other nodes are asked after the new owners.
+      // block, so other nodes are asked too: in the first round only those near it.
       this.#c.ring.forget(id);
       const fresh = await this.#owners(id, key, deadline);
-      const others = await this.#others(fresh, owners, deadline);
+      const others = await this.#others(fresh, owners, round === 1 ? key : undefined, deadline);
       const second = await this.#askAll(asking, others, deadline);
       if (second.good !== undefined) {
         return { content: second.good, bad: [...first.bad, ...second.bad] };
@@ -112,9 +113,12 @@ export class BlockGet {
   async #others(
     fresh: readonly string[],
     asked: readonly string[],
+    nearTo: Uint8Array | undefined,
     deadline: Deadline,
   ): Promise<readonly string[]> {
-    const all = [...fresh, ...(await this.#c.ring.nodes(deadline))];
+    const nodes = await this.#c.ring.nodes(deadline);
+    const near = nearTo && this.#c.neighbours?.(nearTo);
+    const all = [...fresh, ...nodes.filter((address) => near?.includes(address) !== false)];
     return [...new Set(all)].filter((address) => !asked.includes(address));
   }
 

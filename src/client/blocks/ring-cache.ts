@@ -1,3 +1,4 @@
+import { firstIndexWhere } from '../../base/bisect.ts';
 import { toHex } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { BlockId } from '../../base/ids.ts';
@@ -36,7 +37,7 @@ function overlaps(a: Range, b: Range): boolean {
 export class RangeMap {
   readonly #max: number;
   /** Sorted by end, disjoint. */
-  #ranges: Range[] = [];
+  readonly #ranges: Range[] = [];
 
   constructor(max = RING_RANGES_MAX) {
     this.#max = max;
@@ -53,19 +54,18 @@ export class RangeMap {
   /** Replaces all ranges that it overlaps, because it is newer. */
   add(start: string, end: string, addresses: readonly string[]): void {
     const range: Range = { start, end, addresses };
-    const kept = this.#ranges.filter((r) => !overlaps(r, range));
-    if (kept.length >= this.#max) kept.length = 0;
-    kept.splice(lowerBound(kept, end), 0, range);
-    this.#ranges = kept;
+    const ranges = this.#ranges;
+    // The overlapped ranges follow `start` on the ring, without another one between them.
+    const next = (): number => firstIndexWhere(ranges, (each) => each.end > start) % ranges.length;
+    while (ranges.length > 0 && overlaps(ranges[next()]!, range)) ranges.splice(next(), 1);
+    // Hashes decide which ranges are used, so any one is as good to lose as another.
+    if (ranges.length >= this.#max) ranges.splice(next(), 1);
+    ranges.splice(lowerBound(ranges, end), 0, range);
   }
 
   forget(key: string): void {
     const range = this.#at(key);
-    if (range !== undefined) this.#ranges = this.#ranges.filter((r) => r !== range);
-  }
-
-  clear(): void {
-    this.#ranges = [];
+    if (range !== undefined) this.#ranges.splice(lowerBound(this.#ranges, range.end), 1);
   }
 
   #at(key: string): Range | undefined {
@@ -77,16 +77,8 @@ export class RangeMap {
   }
 }
 
-function lowerBound(ranges: readonly Range[], end: string): number {
-  let low = 0;
-  let high = ranges.length;
-  while (low < high) {
-    const mid = (low + high) >>> 1;
-    if (ranges[mid]!.end < end) low = mid + 1;
-    else high = mid;
-  }
-  return low;
-}
+const lowerBound = (ranges: readonly Range[], end: string): number =>
+  firstIndexWhere(ranges, (range) => range.end >= end);
 
 export interface RingCacheComponents {
   readonly pool: BlockNodePool;

@@ -4,7 +4,7 @@ import { type Ino, ROOT_INO } from '../../base/ids.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
 import { changeSetOfAnswer, recallOf } from '../../core/namespace/change-set.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
-import type { ClientCounts, MetaRequest, Topology } from '../../gen/ringfs/v1/meta.ts';
+import type { ClientCounts, MetaRequest, Topology, TopologyRequest } from '../../gen/ringfs/v1/meta.ts';
 import type { CommitResult } from '../../gen/ringfs/v1/namespace.ts';
 import type { InodeChange } from '../../ports/meta-service.ts';
 import { Deadline } from '../deadline.ts';
@@ -89,7 +89,10 @@ export class ClientState {
     const { staleMsMax = 0 } = options;
     assert(staleMsMax === 0 || options.worksAhead !== true, 'a client that works ahead keeps its cache');
     if (staleMsMax > 0) this.stale = new StaleCache(this.#clock, staleMsMax);
-    this.cache = new MetaCache(() => this.lease.held);
+    this.cache = new MetaCache(() => {
+      this.leader.rest.use();
+      return this.lease.held;
+    });
     this.leader = new LeaderConnection(
       { ...components, session: this.session },
       {
@@ -112,6 +115,8 @@ export class ClientState {
         onPush: (connection, body) => this.#pushed(connection, this.numbers.toLocal(body)),
         onSessionLost: (id) => this.#sessionLost(id),
         counts,
+        // Only mounts work ahead. The kernel reads their open files without asking.
+        mayRest: () => options.worksAhead === true && (counts()?.openFiles ?? 0) === 0,
         unansweredBytes: () => this.commits.bytesInFlight,
       },
       { addresses, relays: followers },
@@ -134,7 +139,10 @@ export class ClientState {
       cacheToken: () => this.cache.token(),
       sawIndex: (index) => this.session.sawIndex(index),
       // The cluster applies a queued commit before all changes that are answered from now on.
-      onQueue: ({ ops }) => (this.writeBehind === undefined ? () => undefined : this.cache.changing(ops)),
+      onQueue: ({ ops }) => {
+        this.leader.wake();
+        return this.writeBehind === undefined ? () => undefined : this.cache.changing(ops);
+      },
       onSend: ({ ops }) => {
         const answered = this.stale?.sending();
         const changed = this.cache.changing(ops);
@@ -231,8 +239,8 @@ export class ClientState {
   }
 
   /** The members of the metadata cluster, and the block nodes. Throws FsError. */
-  async topology(signal?: AbortSignal): Promise<Topology> {
-    const reply = await this.requests.ask('topology', {}, this.deadline('topology', signal));
+  async topology(signal?: AbortSignal, request: TopologyRequest = {}): Promise<Topology> {
+    const reply = await this.requests.ask('topology', request, this.deadline('topology', signal));
     this.leader.learnTopology(reply.value);
     this.root = (reply.value.rights?.subtree?.ino ?? ROOT_INO) as Ino;
     return reply.value;
@@ -247,7 +255,7 @@ export class ClientState {
     this.commits.connected(link);
     this.writeBehind?.connected();
     this.listeners.lock({ type: 'reconnected' });
-    this.topology().catch((error: unknown) => {
+    this.topology(undefined, { withoutNodes: true }).catch((error: unknown) => {
       this.#c.logger.debug({ err: error }, 'fetching the topology failed');
     });
   }

@@ -3,7 +3,7 @@ import { errnoName, FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import type { ChangesPage, ReadChanges } from '../../gen/ringfs/v1/journal.ts';
-import type { ClientCounts, Topology } from '../../gen/ringfs/v1/meta.ts';
+import type { BlockNodeState, ClientCounts, Topology } from '../../gen/ringfs/v1/meta.ts';
 import type {
   Attr,
   CommitOk,
@@ -12,6 +12,7 @@ import type {
   Op,
   SetLock,
 } from '../../gen/ringfs/v1/namespace.ts';
+import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import type { UsageReply } from '../../gen/ringfs/v1/usage.ts';
 import type { BlockService } from '../../ports/block-service.ts';
 import type { Instant } from '../../ports/clock.ts';
@@ -39,6 +40,7 @@ import { SnapshotClient } from './past/snapshot-client.ts';
 import { VersionClient } from './past/version-client.ts';
 import { QuotaClient } from './quota/quota-client.ts';
 import { readChanges } from './read-changes.ts';
+import { RegistryCopy } from './registry-copy.ts';
 import type { ReplayReport } from './replay/replay.ts';
 import type { Adoption, UnsentChanges } from './replay/unsent.ts';
 import { Packer } from './write-behind/packer.ts';
@@ -60,6 +62,7 @@ export class MetaClient extends MetaReads implements MetaService {
   readonly #state: ClientState;
   /** The leader gets them with each ping, for `ringfs status`. */
   counts: (() => ClientCounts) | undefined;
+  #registry = RegistryCopy.NONE;
   readonly snapshots: SnapshotClient;
   readonly versions: VersionClient;
   readonly quotas: QuotaClient;
@@ -147,6 +150,16 @@ export class MetaClient extends MetaReads implements MetaService {
   /** The members of the metadata cluster, and the block nodes. Throws FsError. */
   topology(signal?: AbortSignal): Promise<Topology> {
     return this.#state.topology(signal);
+  }
+
+  /**
+   * The block nodes of `topology`, with a rough usage. Only their changes travel. Throws FsError.
+   */
+  async blockNodes(): Promise<BlockNodeState[]> {
+    const known = this.#registry;
+    const { blockNodes, registry } = await this.#state.topology(undefined, { registry: known.version });
+    this.#registry = known.after(blockNodes, registry);
+    return this.#registry.nodes.filter(({ mode }) => mode !== BlockNodeMode.REMOVED);
   }
 
   // Commits ---------------------------------------------------------------------------------------

@@ -16,6 +16,7 @@ import type { Logger } from '../../ports/logger.ts';
 import type { BodyOf, RpcConnection, RpcConnector, ValuesOf } from '../../ports/rpc.ts';
 import { KnownServers } from './connection/known-servers.ts';
 import type { MetaQuestion } from './connection/meta-requests.ts';
+import { RegistryCopy } from './registry-copy.ts';
 
 const CALL_TIMEOUT_MS = 2_000;
 /**
@@ -61,6 +62,7 @@ export class MetaObserver {
   readonly #servers: KnownServers;
   readonly #closing = new AbortController();
   #connection: RpcConnection<MetaRequest, MetaReply> | undefined;
+  #registry = RegistryCopy.NONE;
   #next = 0;
 
   constructor(components: Components, options: Options) {
@@ -75,9 +77,11 @@ export class MetaObserver {
     node: BlockNodeInfo,
     details: Omit<BlockNodeReport, 'node'> = {},
   ): Promise<BlockNodeReportReply> {
-    const reply = await this.#ask('blockNodeReport', { node, ...details });
+    const known = this.#registry;
+    const reply = await this.#ask('blockNodeReport', { node, ...details, registry: known.version });
+    this.#registry = known.after(reply.nodes, reply.registry);
     if (reply.members !== undefined) this.#servers.setMembers(reply.members.addresses);
-    return reply;
+    return { ...reply, nodes: this.#registry.nodes };
   }
 
   /**

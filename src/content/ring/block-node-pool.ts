@@ -1,5 +1,6 @@
 import { Backoff } from '../../base/backoff.ts';
 import { FsError } from '../../base/errno.ts';
+import { SMALL_RING_NODES_MAX } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
 import {
   BlockErrorCode,
@@ -8,7 +9,7 @@ import {
   type BlockRequest,
 } from '../../gen/ringfs/v1/block.ts';
 import type { StoreFiles } from '../../ports/block-store.ts';
-import type { Timers } from '../../ports/clock.ts';
+import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import {
   type BodyOf,
@@ -17,7 +18,13 @@ import {
   type RpcConnector,
   RpcError,
 } from '../../ports/rpc.ts';
-import { NODE_BACKOFF_MS_MAX, NODE_BACKOFF_MS_MIN, NODE_DOWN_MS, NODE_STALLED_MS_MAX } from './limits.ts';
+import {
+  NODE_BACKOFF_MS_MAX,
+  NODE_BACKOFF_MS_MIN,
+  NODE_DOWN_MS,
+  NODE_IDLE_MS,
+  NODE_STALLED_MS_MAX,
+} from './limits.ts';
 import { SilenceWatch } from './silence-watch.ts';
 
 type Connection = RpcConnection<BlockRequest, BlockReply>;
@@ -69,6 +76,8 @@ class Node {
   /** The node knows LocateBlocks. Older ones do not. */
   locates = false;
   outstanding = 0;
+  /** It has had a call since the last search for idle connections. */
+  wasCalled = true;
   /** Until this time, other nodes are tried first. */
   downUntilMs = 0;
   /** The node has stalled, and has not answered since. */
@@ -94,6 +103,7 @@ export class BlockNodePool {
   readonly #options: BlockNodePoolOptions;
   /** One entry for each address that the ring has ever named. The size of the cluster bounds it. */
   readonly #nodes = new Map<string, Node>();
+  #idleTimer: TimerHandle | undefined;
   #closed = false;
   /** Times that a node stalled. */
   nodesStalled = 0;
@@ -149,6 +159,8 @@ export class BlockNodePool {
   ): Promise<ReplyBody> {
     const node = this.#node(address);
     node.outstanding++;
+    node.wasCalled = true;
+    this.#closeIdleLater();
     try {
       const connection = await this.#connection(node, lane);
       if (options.signal?.aborted) throw new RpcError('cancelled', 'the call was aborted');
@@ -179,11 +191,26 @@ export class BlockNodePool {
 
   close(): void {
     this.#closed = true;
+    this.#idleTimer?.cancel();
     for (const node of this.#nodes.values()) {
       node.watch.close();
       closeConnections(node);
     }
     this.#nodes.clear();
+  }
+
+  /** In a large ring, a client closes idle connections. Those of a node tell it who lives. */
+  #closeIdleLater(): void {
+    const keepsAll = this.#nodes.size <= SMALL_RING_NODES_MAX || this.#options.onDown !== undefined;
+    if (keepsAll || this.#closed) return;
+    this.#idleTimer ??= this.#c.timers.after(NODE_IDLE_MS, () => {
+      this.#idleTimer = undefined;
+      for (const node of this.#nodes.values()) {
+        if (node.wasCalled || node.outstanding > 0) this.#closeIdleLater();
+        else closeConnections(node);
+        node.wasCalled = false;
+      }
+    });
   }
 
   async #watched(node: Node, call: () => Promise<ReplyBody>): Promise<ReplyBody> {

@@ -11,3 +11,5 @@ export const NODE_DOWN_MS = 1_000;
 export const NODE_SILENCE_MS = 1_000;
 /** A node that fails this test is tried last for this long. By then the ring has dropped it. */
 export const NODE_STALLED_MS_MAX = 30_000;
+/** A connection without a call for so long may be closed. Both of its ends would go on pinging. */
+export const NODE_IDLE_MS = 60_000;

@@ -52,7 +52,9 @@ export class RowView implements Rows {
   #youngBytes = 0;
   /** Rows with writes not yet taken, in the order of their first writes. All of them are young. */
   readonly #dirty: RowEntry[] = [];
-  /** The same rows by the first byte of their keys, so that a scan passes only those of its tables. */
+  /**
+   * The same rows by the first byte of their keys, so that a scan passes only those of its tables.
+   */
   readonly #dirtyByTable: RowEntry[][] = Array.from({ length: 256 }, () => []);
   /** The last row that was found. A command mostly reads a row, and then writes it. */
   #lastId: RowId | undefined;

@@ -148,7 +148,7 @@ export class BlockServer {
     this.#reconcile =
       components.reconcile &&
       new Reconcile(
-        { store, report: components.reconcile, timers, logger },
+        { store, report: components.reconcile, nodes: () => registry.living, timers, logger },
         { intervalMs: options.reconcileIntervalMs ?? RECONCILE_INTERVAL_GRACES * GC_GRACE_MS_DEFAULT },
       );
     const replication = new Replication(

@@ -1,5 +1,9 @@
 import type { BlockId } from '../../base/ids.ts';
-import { RECONCILE_PAGE_BLOCKS, RECONCILE_PAGE_PAUSE_MS } from '../../base/limits.ts';
+import {
+  RECONCILE_BLOCKS_PER_SECOND,
+  RECONCILE_PAGE_BLOCKS,
+  RECONCILE_PAGE_PAUSE_MS,
+} from '../../base/limits.ts';
 import type { BlockCopy } from '../../gen/ringfs/v1/namespace.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
 import type { Timers } from '../../ports/clock.ts';
@@ -14,6 +18,8 @@ export interface ReconcileComponents {
    * Rejects if there is no leader.
    */
   readonly report: (copies: readonly BlockCopy[]) => Promise<number>;
+  /** The number of nodes that walk. */
+  readonly nodes: () => number;
   readonly timers: Timers;
   readonly logger: Logger;
 }
@@ -74,7 +80,7 @@ export class Reconcile {
   }
 
   async #walk(): Promise<void> {
-    const { store, report, timers, logger } = this.#components;
+    const { store, report, nodes, timers, logger } = this.#components;
     let after: BlockId | undefined;
     let unreferenced = 0;
     for (;;) {
@@ -84,7 +90,8 @@ export class Reconcile {
       unreferenced += await report(
         page.map(({ id, length, uploadedAt }) => ({ blockId: blockIdToWire(id), length, uploadedAt })),
       );
-      await timers.sleep(RECONCILE_PAGE_PAUSE_MS, this.#abort.signal);
+      const sharedMs = (1000 * page.length * nodes()) / RECONCILE_BLOCKS_PER_SECOND;
+      await timers.sleep(Math.max(RECONCILE_PAGE_PAUSE_MS, sharedMs), this.#abort.signal);
     }
     if (unreferenced > 0) logger.info({ unreferenced }, 'found copies that no file refers to');
   }

@@ -43,7 +43,7 @@ export class RegistryView {
     this.#placed = text;
     const located = placed.map(({ virtualNodes, ...node }) => ({
       ...node,
-      positions: virtualPositions(node.nodeId, virtualNodes),
+      positions: node.takesBlocks ? virtualPositions(node.nodeId, virtualNodes) : [],
     }));
     return placementOf(located, this.#options.replicas, balancesDomains);
   }
@@ -77,6 +77,10 @@ export class RegistryView {
   /** True once the registry has been received since the start. */
   get known(): boolean {
     return this.#nodes.length > 0;
+  }
+
+  get living(): number {
+    return this.#nodes.filter(({ alive }) => alive).length;
   }
 
   /** Owners of each block when the ring is whole. */

@@ -18,7 +18,7 @@ interface ClientRegistryComponents {
 /**
  * The clients with keys of their own, as this replica knows them. A look-up never waits: it uses
  * the last known table, and reads a new one in the background if that is old. Every connected
- * client sends a ping each 250 ms, so a change is noticed within CLIENTS_AGE_MS_MAX and a ping.
+ * client sends pings, so a change is noticed within CLIENTS_AGE_MS_MAX and a ping.
  */
 export class ClientRegistry {
   readonly #c: ClientRegistryComponents;

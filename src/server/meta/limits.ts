@@ -15,6 +15,9 @@ export const LEASES_MAX = 2_000_000;
 export const LEASE_MARGIN_MS = 50;
 /** Leases that are recalled together if a session has too many. One by one would be expensive. */
 export const LEASE_EVICTION_BATCH = 1024;
+/** With more sessions, the idle ones rest. The pings of so many take a tenth of a core. */
+export const SESSIONS_AWAKE_MAX = 200;
+export const REST_AFTER_MS = 10_000;
 /** Sessions of one cluster. Each gets a query in every orphan round. */
 export const SESSIONS_MAX = 10_000;
 /**

@@ -28,7 +28,7 @@ import { ClientStream, type RequestCounters } from './client-stream.ts';
 import type { MetaServerComponents, ServerContext } from './context.ts';
 import { readPoint } from './handlers/read-point.ts';
 import { flushHolders } from './leader/flush-holders.ts';
-import { LeaderState, servingNodes } from './leader/leader-state.ts';
+import { LeaderState, type LeaderStateOptions, servingNodes } from './leader/leader-state.ts';
 import { listSessions } from './list-sessions.ts';
 import { manageBlockNodes } from './manage-block-nodes.ts';
 import { manageClients } from './manage-clients.ts';
@@ -41,8 +41,7 @@ import { UnleasedReads } from './unleased-reads.ts';
 /** A silent mount must not keep an operator from adding a client. */
 const PATH_FLUSH_MS_MAX = 1_000;
 
-export interface MetaServerOptions {
-  readonly leasesPerSessionMax?: number;
+export interface MetaServerOptions extends Omit<LeaderStateOptions, 'term'> {
   readonly callsInFlightMax?: number;
 }
 
@@ -328,12 +327,8 @@ export class MetaServer {
   #beginLeadership(term: number): void {
     if (this.#stopped) return;
     const { logger } = this.#c;
-    const { leasesPerSessionMax } = this.#options;
     logger.info({ term }, 'serving sessions as the leader');
-    this.#leadership = new LeaderState(
-      this.#c,
-      leasesPerSessionMax === undefined ? { term } : { term, leasesPerSessionMax },
-    );
+    this.#leadership = new LeaderState(this.#c, { ...this.#options, term });
     this.#leadership.nodeGate.onFenced = () => {
       for (const stream of [...this.#streams]) stream.closeIfAttached();
     };

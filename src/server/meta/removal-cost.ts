@@ -1,4 +1,5 @@
-import { BLOCK_IDS_PER_CALL_MAX } from '../../base/limits.ts';
+import { BLOCK_IDS_PER_CALL_MAX, SMALL_RING_NODES_MAX } from '../../base/limits.ts';
+import { idsByNode, Neighbours } from '../../content/ring/neighbours.ts';
 import { takesBlocks } from '../../core/namespace/block-nodes.ts';
 import { type LiveBlock, listLiveBlocks } from '../../core/namespace/read-reclaim.ts';
 import { readForms, readTiers } from '../../core/namespace/tiers/read.ts';
@@ -24,8 +25,7 @@ const PAGE_BLOCKS = Math.min(4096, BLOCK_IDS_PER_CALL_MAX);
 
 /**
  * Counts the blocks of files that would be lost, or have too few copies, if only the nodes `others`
- * were left. It asks each of them for each block. Throws if one does not answer, or if `signal` is
- * aborted.
+ * were left. Throws if one does not answer, or if `signal` is aborted.
  */
 export async function removalCost(
   { state, hasCopies }: RemovalCostComponents,
@@ -34,46 +34,65 @@ export async function removalCost(
   signal: AbortSignal,
 ): Promise<RemovalCost> {
   const cost: RemovalCost = { lostBlocks: 0, lostBytes: 0, thinBlocks: 0, thinBytes: 0 };
-  const taking = others.filter(takesBlocks).length;
-  const wanted = Math.min(replicas, taking);
+  const wanted = Math.min(replicas, others.filter(takesBlocks).length);
+  const near = new Neighbours().among(others);
+  const ask: Ask = (address, ids) => hasCopies(address, ids, signal);
+  const rules = { state, others, wanted, ask };
   for (let after: Uint8Array | undefined; ; ) {
     const { live, last } = await listLiveBlocks(state, after, PAGE_BLOCKS);
     signal.throwIfAborted();
     if (last === undefined) return cost;
     after = last;
-    await addPage(cost, live, { state, others, wanted }, (node, ids) => hasCopies(node, ids, signal));
+    let harmed = await harmOf(live, near, rules);
+    // The last copy may be far from its owners, so all nodes are asked before a block counts as
+    // lost.
+    const lost = harmed.filter(({ isLost }) => isLost);
+    if (others.length > SMALL_RING_NODES_MAX && lost.length > 0) {
+      harmed = [...harmed.filter(({ isLost }) => !isLost), ...(await harmOf(lost, () => others, rules))];
+    }
+    for (const { length, isLost } of harmed) {
+      cost[isLost ? 'lostBlocks' : 'thinBlocks']++;
+      cost[isLost ? 'lostBytes' : 'thinBytes'] += length;
+    }
     signal.throwIfAborted();
   }
 }
 
-async function addPage(
-  cost: RemovalCost,
+type Ask = (address: string, ids: readonly Uint8Array[]) => Promise<readonly boolean[]>;
+
+interface Rules {
+  readonly state: RowSource;
+  readonly others: readonly BlockNodeState[];
+  /** Copies of each block. */
+  readonly wanted: number;
+  readonly ask: Ask;
+}
+
+/** The blocks that would be lost or thin, according to the nodes that `near` names. */
+async function harmOf(
   blocks: readonly LiveBlock[],
-  {
-    state,
-    others,
-    wanted,
-  }: { readonly state: RowSource; readonly others: readonly BlockNodeState[]; readonly wanted: number },
-  ask: (address: string, ids: readonly Uint8Array[]) => Promise<readonly boolean[]>,
-): Promise<void> {
-  if (blocks.length === 0) return;
+  near: (blockId: Uint8Array) => readonly BlockNodeState[],
+  { state, others, wanted, ask }: Rules,
+): Promise<(LiveBlock & { readonly isLost: boolean })[]> {
+  if (blocks.length === 0) return [];
   const ids = blocks.map((block) => block.blockId);
-  const answers = await Promise.all(others.map((node) => ask(node.info?.address ?? '', ids)));
-  const copies = (i: number, counts: (node: BlockNodeState) => boolean): number =>
-    others.filter((node, k) => answers[k]![i] === true && counts(node)).length;
+  const copies = new Map<Uint8Array, BlockNodeState[]>(ids.map((id) => [id, []]));
+  await Promise.all(
+    [...idsByNode(ids, near)].map(async ([node, asked]) => {
+      const present = await ask(node.info?.address ?? '', asked);
+      for (const [at, id] of asked.entries()) if (present[at] === true) copies.get(id)!.push(node);
+    }),
+  );
   // After the copies: they go only once the block has a form.
   const [forms, tiers] = await Promise.all([readForms(state, ids), readTiers(state)]);
-  for (const [i, { length }] of blocks.entries()) {
-    const form = forms[i];
+  const byId = new Map(others.map((node) => [node.info?.id, node]));
+  return blocks.flatMap((block, at) => {
+    const form = forms[at];
     const counts = form !== undefined && tierOf(tiers, form)?.mode !== TierMode.ABANDONED;
-    const holders = others.filter(({ info }) => form?.fragments.some(({ node }) => node === info?.id));
-    if (counts && holders.filter(takesBlocks).length === form.fragments.length) continue;
-    if (copies(i, () => true) === 0 && !(counts && holders.length >= form.dataFragments)) {
-      cost.lostBlocks++;
-      cost.lostBytes += length;
-    } else if (copies(i, takesBlocks) < wanted) {
-      cost.thinBlocks++;
-      cost.thinBytes += length;
-    }
-  }
+    const holders = form?.fragments.flatMap(({ node }) => byId.get(node) ?? []) ?? [];
+    if (counts && holders.filter(takesBlocks).length === form.fragments.length) return [];
+    const have = copies.get(block.blockId)!;
+    const isLost = have.length === 0 && !(counts && holders.length >= form.dataFragments);
+    return isLost || have.filter(takesBlocks).length < wanted ? { ...block, isLost } : [];
+  });
 }

@@ -26,6 +26,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['turns', 1],
   ['busy', 1],
   ['failover', 1],
+  ['rests', 2],
   ['calm', 1],
 ];
 

@@ -39,6 +39,8 @@ export const DEFAULTS = {
   operationTimeoutMs: 3_000,
   /** Share of clients that answer changes before the cluster has them. */
   workingAhead: 0.6,
+  /** If set, the leader lets clients rest that are idle for so long. */
+  restAfterMs: 0,
   /** A log with more entries is compacted to `logKept`. */
   logMax: 60,
   logKept: 15,
@@ -404,6 +406,23 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     seconds: 4,
     thinkMs: 30,
     delayMs: 1,
+  },
+  rests: {
+    ...NO_FAULTS,
+    restAfterMs: 200,
+    streamBreaks: 0.02,
+    clientCuts: 0.02,
+    sleeps: 0.02,
+    kills: 0.02,
+    drift: 0.015,
+    servers: 1,
+    clients: 4,
+    groups: 4,
+    straying: 0.15,
+    fibers: 1,
+    thinkMs: 700,
+    workingAhead: 1,
+    seconds: 60,
   },
   calm: NO_FAULTS,
 };

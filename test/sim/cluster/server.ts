@@ -100,15 +100,21 @@ export class SimServer {
       },
       { name: `reads at ${this.id}`, clusterId: this.#options.clusterId },
     );
-    const server = new MetaServer({
-      blocks: new MemoryBlockService(),
-      askLeader: points.ask,
-      connector: network.connector(this.address),
-      replica: this.#c.wrapReplica(replica, process),
-      timers: process,
-      random: world.random(`meta ${this.id} ${this.#lives}`),
-      logger,
-    });
+    const server = new MetaServer(
+      {
+        blocks: new MemoryBlockService(),
+        askLeader: points.ask,
+        connector: network.connector(this.address),
+        replica: this.#c.wrapReplica(replica, process),
+        timers: process,
+        random: world.random(`meta ${this.id} ${this.#lives}`),
+        logger,
+      },
+      {
+        resting:
+          world.options.restAfterMs > 0 ? { awakeMax: 0, afterMs: world.options.restAfterMs } : undefined,
+      },
+    );
     replica.onApplied((batch) => {
       if (process.alive) checks.onOutcomes(this.id, batch, this.disk, replica.status().term);
     });

@@ -86,7 +86,7 @@ export class BlockMachine {
       );
     const reconciler = observer();
     new Reconcile(
-      { ...parts, store: disk.store, report: (copies) => reconciler.reconcile(copies) },
+      { ...parts, store: disk.store, report: (copies) => reconciler.reconcile(copies), nodes: () => 1 },
       { intervalMs: 2 * GRACE_MS },
     ).start();
     this.#running = { process, pin };

@@ -7,7 +7,7 @@ import { ReadPoints } from '../../../src/client/meta/read-points.ts';
 import { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { BlockNodeInfo } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { MetaServerComponents } from '../../../src/server/meta/context.ts';
-import { MetaServer } from '../../../src/server/meta/meta-server.ts';
+import { MetaServer, type MetaServerOptions } from '../../../src/server/meta/meta-server.ts';
 import { MemoryBlockService } from '../blocks/memory-block-service.ts';
 import { VirtualTimers } from '../clock/virtual-timers.ts';
 import { NamespaceMachine } from '../namespace/namespace-machine.ts';
@@ -38,6 +38,7 @@ export class MetaCluster {
 
   readonly #relays: boolean;
   readonly #ring: RingOfServer;
+  readonly #serverOptions: MetaServerOptions | undefined;
 
   /** `relays`: followers carry the streams of clients to the leader. Default true. */
   constructor(
@@ -49,6 +50,7 @@ export class MetaCluster {
       readonly endsLate?: boolean;
       readonly relays?: boolean;
       readonly ring?: RingOfServer;
+      readonly server?: MetaServerOptions;
       /** These two are for a second cluster. */
       readonly timers?: VirtualTimers;
       readonly identity?: string;
@@ -57,6 +59,7 @@ export class MetaCluster {
     this.timers = options.timers ?? new VirtualTimers();
     this.#relays = options.relays ?? true;
     this.#ring = options.ring ?? (() => ({ blocks: new MemoryBlockService() }));
+    this.#serverOptions = options.server;
     this.#seed = options.seed ?? 1;
     this.network = new MemoryNetwork<MetaRequest, MetaReply>(
       { timers: this.timers },
@@ -169,15 +172,18 @@ export class MetaCluster {
       },
       { name: id, clusterId: '' },
     );
-    const server = new MetaServer({
-      ...this.#ring(replica),
-      replica,
-      askLeader: points.ask,
-      ...(this.#relays && { connector: this.network.connector(`${id}:1`) }),
-      timers: this.timers,
-      random: seededRandom(this.#seed++),
-      logger: this.logger,
-    });
+    const server = new MetaServer(
+      {
+        ...this.#ring(replica),
+        replica,
+        askLeader: points.ask,
+        ...(this.#relays && { connector: this.network.connector(`${id}:1`) }),
+        timers: this.timers,
+        random: seededRandom(this.#seed++),
+        logger: this.logger,
+      },
+      this.#serverOptions,
+    );
     server.start();
     const address = `${id}:1`;
     this.network.listen(address, server.accept);

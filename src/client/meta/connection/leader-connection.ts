@@ -21,6 +21,7 @@ import {
   type SearchHooks,
 } from './leader-search.ts';
 import { Pinger } from './pinger.ts';
+import { Rest } from './rest.ts';
 
 /** A stream on which the leader has accepted the session of this client. */
 export interface LeaderLink {
@@ -45,6 +46,8 @@ export interface LeaderHooks {
   unansweredBytes(): number;
   /** Sent with each ping. */
   counts(): ClientCounts | undefined;
+  /** Whether the client could do without a lease, if it is idle. */
+  mayRest(): boolean;
 }
 
 interface Waiter {
@@ -64,6 +67,7 @@ function closedError(): FsError {
 export class LeaderConnection {
   readonly refusal = new Refusal();
   readonly servers: KnownServers;
+  readonly rest: Rest;
   readonly #c: SearchComponents;
   readonly #hooks: LeaderHooks;
   readonly #relays: boolean;
@@ -88,6 +92,7 @@ export class LeaderConnection {
     this.#absentSinceMs = components.timers.nowMs();
     this.#relays = options.relays;
     this.servers = new KnownServers(options.addresses);
+    this.rest = new Rest(components.timers, () => hooks.mayRest());
   }
 
   start(): void {
@@ -134,6 +139,12 @@ export class LeaderConnection {
     } finally {
       if (waiter !== undefined) this.#waiters.delete(waiter);
     }
+  }
+
+  /** To be called before a request that needs a lease. */
+  wake(): void {
+    this.rest.use();
+    this.#pinger?.wake();
   }
 
   /** Gives `link` up and searches for the leader. Does nothing if `link` was given up before. */
@@ -223,6 +234,7 @@ export class LeaderConnection {
     this.#pinger = new Pinger(this.#c.timers, link.connection, {
       onReply: (reply, sentMs, receivedMs) => {
         if (reply.members !== undefined) this.servers.setMembers(reply.members.addresses);
+        this.rest.afterMs = reply.restAfterMs;
         this.#hooks.onPing(link, reply, sentMs, receivedMs);
       },
       onNotLeader: (hint) => this.lost(link, 'not the leader any more', hint),
@@ -231,6 +243,7 @@ export class LeaderConnection {
         this.lost(link, 'session unknown');
       },
       counts: () => this.#hooks.counts(),
+      rests: () => this.rest.isDue(),
       onSilent: () => void this.#silent(link),
     });
     this.#pinger.start();

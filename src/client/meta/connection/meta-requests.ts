@@ -58,6 +58,8 @@ export class MetaRequests {
       minMs: CLIENT_BACKOFF_MS_MIN,
       maxMs: CLIENT_BACKOFF_MS_MAX,
     });
+    // Monitors ask for these all the time.
+    if (question !== 'statFs' && question !== 'topology') this.#c.leader.wake();
     let cause: unknown;
     // The loop ends at the deadline, which is checked after each failure.
     for (;;) {

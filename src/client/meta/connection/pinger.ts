@@ -1,4 +1,5 @@
 import { ERRNO } from '../../../base/errno.ts';
+import { RESTING_PING_INTERVAL_MS } from '../../../base/limits.ts';
 import type { ClientCounts, NotLeader, PingReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import { LEADER_SILENCE_MS, SESSION_PING_INTERVAL_MS } from '../../limits.ts';
@@ -10,6 +11,8 @@ export interface PingHooks {
   onSessionLost(): void;
   onSilent(): void;
   counts(): ClientCounts | undefined;
+  /** Whether the client needs no lease now. */
+  rests(): boolean;
 }
 
 /**
@@ -27,6 +30,8 @@ export class Pinger {
   readonly #unanswered = new Set<{ heardMs: number }>();
   #timer: TimerHandle | undefined;
   #lastTickMs: number;
+  /** When the last ping was sent, if it was one of a rest. */
+  #restedMs: number | undefined;
   #stopped = false;
 
   constructor(timers: Timers, connection: MetaConnection, hooks: PingHooks) {
@@ -38,6 +43,11 @@ export class Pinger {
 
   start(): void {
     this.#tick();
+  }
+
+  /** Ends a rest. The ping precedes the caller's request, so that is answered with a lease. */
+  wake(): void {
+    if (this.#restedMs !== undefined && !this.#stopped) this.#ping(this.#timers.nowMs(), false);
   }
 
   stop(): void {
@@ -58,11 +68,15 @@ export class Pinger {
       this.#hooks.onSilent();
       return;
     }
-    this.#ping(now);
+    const rests = this.#hooks.rests();
+    if (!rests || this.#restedMs === undefined || now - this.#restedMs >= RESTING_PING_INTERVAL_MS) {
+      this.#ping(now, rests);
+    }
     this.#timer = this.#timers.after(SESSION_PING_INTERVAL_MS, () => this.#tick());
   }
 
-  #ping(sentMs: number): void {
+  #ping(sentMs: number, rests: boolean): void {
+    this.#restedMs = rests ? sentMs : undefined;
     const ping = { heardMs: sentMs };
     const onProgress = (): void => {
       ping.heardMs = this.#timers.nowMs();
@@ -70,7 +84,7 @@ export class Pinger {
     this.#unanswered.add(ping);
     this.#connection
       .call(
-        { $case: 'ping', value: { counts: this.#hooks.counts() } },
+        { $case: 'ping', value: { counts: this.#hooks.counts(), resting: rests || undefined } },
         { silenceMs: 2 * LEADER_SILENCE_MS, onProgress },
       )
       .then(

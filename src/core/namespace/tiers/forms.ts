@@ -48,7 +48,8 @@ class FormRows {
   }
 
   /**
-   * The objects of a refused form are stored, for example by the slower of two nodes. As a dead form
+   * The objects of a refused form are stored, for example by the slower of two nodes. As a dead
+   * form
    * they go at once, and not with the next sweep. `named` is the form of the row.
    */
   refuse({ blockId, before, after }: FormChange, named: Form | undefined): void {

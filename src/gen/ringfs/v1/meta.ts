@@ -253,7 +253,11 @@ export interface HelloReply {
 }
 
 export interface Ping {
-  counts?: ClientCounts | undefined;
+  counts?:
+    | ClientCounts
+    | undefined;
+  /** the client wants no lease, and its next ping comes within 4 s */
+  resting?: boolean | undefined;
 }
 
 /** What a client tells of itself, for `ringfs status` and `ringfs sessions`. Counts begin at its start. */
@@ -305,7 +309,11 @@ export interface PingReply {
     | boolean
     | undefined;
   /** the cluster is frozen, or a standby */
-  readOnly?: boolean | undefined;
+  readOnly?:
+    | boolean
+    | undefined;
+  /** there are many sessions; one that is idle so long should rest */
+  restAfterMs?: number | undefined;
 }
 
 /** The metadata servers of now. With them, a process outlives the servers that it was started with. */
@@ -521,6 +529,25 @@ export interface StatFsReply {
 }
 
 export interface TopologyRequest {
+  /** as in BlockNodeReport; the answer has removed nodes too */
+  registry?: RegistryVersion | undefined;
+  withoutNodes?: boolean | undefined;
+}
+
+/** A state of the registry of block nodes. Both numbers are 0 if the asker has none. */
+export interface RegistryVersion {
+  /** when the leadership began, in milliseconds; a recovery can repeat a term */
+  leader: number;
+  number: number;
+}
+
+/** The nodes of an answer bring the asker's copy of the registry to `version`. Their usage is rough. */
+export interface RegistryUpdate {
+  version:
+    | RegistryVersion
+    | undefined;
+  /** false: only the nodes that have changed since the version in the request */
+  isWhole: boolean;
 }
 
 export interface Topology {
@@ -536,7 +563,11 @@ export interface Topology {
     | undefined;
   /** as in InitCluster */
   contentKey?: string | undefined;
-  hasTiers?: boolean | undefined;
+  hasTiers?:
+    | boolean
+    | undefined;
+  /** only from the leader, and if asked for */
+  registry?: RegistryUpdate | undefined;
 }
 
 export interface MetaMember {
@@ -598,7 +629,11 @@ export interface BlockNodeReport {
     | boolean
     | undefined;
   /** the highest cluster level that the node knows; absent: 1 */
-  levelMax?: number | undefined;
+  levelMax?:
+    | number
+    | undefined;
+  /** of its copy; absent: it wants all nodes each time */
+  registry?: RegistryVersion | undefined;
 }
 
 /** The file system of a block node. Nodes that share it have the same id. */
@@ -620,6 +655,7 @@ export interface BlockNodeReportReply {
   /** absent if the cluster has never had one */
   tiers?: TiersState | undefined;
   cluster?: ClusterStamp | undefined;
+  registry?: RegistryUpdate | undefined;
 }
 
 export interface Recall {
@@ -2440,13 +2476,16 @@ export const HelloReply: MessageFns<HelloReply> = {
 };
 
 function createBasePing(): Ping {
-  return { counts: undefined };
+  return { counts: undefined, resting: undefined };
 }
 
 export const Ping: MessageFns<Ping> = {
   encode(message: Ping, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.counts !== undefined) {
       ClientCounts.encode(message.counts, writer.uint32(10).fork()).join();
+    }
+    if (message.resting !== undefined) {
+      writer.uint32(16).bool(message.resting);
     }
     return writer;
   },
@@ -2470,6 +2509,14 @@ export const Ping: MessageFns<Ping> = {
             }
 
             message.counts = ClientCounts.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.resting = reader.bool();
             continue;
           }
         }
@@ -2639,6 +2686,7 @@ function createBasePingReply(): PingReply {
     sharedPacks: undefined,
     spareMetadata: undefined,
     readOnly: undefined,
+    restAfterMs: undefined,
   };
 }
 
@@ -2667,6 +2715,9 @@ export const PingReply: MessageFns<PingReply> = {
     }
     if (message.readOnly !== undefined) {
       writer.uint32(1200).bool(message.readOnly);
+    }
+    if (message.restAfterMs !== undefined) {
+      writer.uint32(1280).uint32(message.restAfterMs);
     }
     return writer;
   },
@@ -2746,6 +2797,14 @@ export const PingReply: MessageFns<PingReply> = {
             }
 
             message.readOnly = reader.bool();
+            continue;
+          }
+          case 160: {
+            if (tag !== 1280) {
+              break;
+            }
+
+            message.restAfterMs = reader.uint32();
             continue;
           }
         }
@@ -4447,11 +4506,17 @@ export const StatFsReply: MessageFns<StatFsReply> = {
 };
 
 function createBaseTopologyRequest(): TopologyRequest {
-  return {};
+  return { registry: undefined, withoutNodes: undefined };
 }
 
 export const TopologyRequest: MessageFns<TopologyRequest> = {
-  encode(_: TopologyRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: TopologyRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.registry !== undefined) {
+      RegistryVersion.encode(message.registry, writer.uint32(10).fork()).join();
+    }
+    if (message.withoutNodes !== undefined) {
+      writer.uint32(16).bool(message.withoutNodes);
+    }
     return writer;
   },
 
@@ -4468,6 +4533,136 @@ export const TopologyRequest: MessageFns<TopologyRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.registry = RegistryVersion.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.withoutNodes = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRegistryVersion(): RegistryVersion {
+  return { leader: 0, number: 0 };
+}
+
+export const RegistryVersion: MessageFns<RegistryVersion> = {
+  encode(message: RegistryVersion, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.leader !== 0) {
+      writer.uint32(8).uint64(message.leader);
+    }
+    if (message.number !== 0) {
+      writer.uint32(16).uint64(message.number);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RegistryVersion {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRegistryVersion();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.leader = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.number = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRegistryUpdate(): RegistryUpdate {
+  return { version: undefined, isWhole: false };
+}
+
+export const RegistryUpdate: MessageFns<RegistryUpdate> = {
+  encode(message: RegistryUpdate, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.version !== undefined) {
+      RegistryVersion.encode(message.version, writer.uint32(10).fork()).join();
+    }
+    if (message.isWhole !== false) {
+      writer.uint32(16).bool(message.isWhole);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RegistryUpdate {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRegistryUpdate();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.version = RegistryVersion.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.isWhole = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4492,6 +4687,7 @@ function createBaseTopology(): Topology {
     rights: undefined,
     contentKey: undefined,
     hasTiers: undefined,
+    registry: undefined,
   };
 }
 
@@ -4523,6 +4719,9 @@ export const Topology: MessageFns<Topology> = {
     }
     if (message.hasTiers !== undefined) {
       writer.uint32(1120).bool(message.hasTiers);
+    }
+    if (message.registry !== undefined) {
+      RegistryUpdate.encode(message.registry, writer.uint32(1282).fork()).join();
     }
     return writer;
   },
@@ -4610,6 +4809,14 @@ export const Topology: MessageFns<Topology> = {
             }
 
             message.hasTiers = reader.bool();
+            continue;
+          }
+          case 160: {
+            if (tag !== 1282) {
+              break;
+            }
+
+            message.registry = RegistryUpdate.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -4824,6 +5031,7 @@ function createBaseBlockNodeReport(): BlockNodeReport {
     known: undefined,
     holdsBlocks: undefined,
     levelMax: undefined,
+    registry: undefined,
   };
 }
 
@@ -4855,6 +5063,9 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
     }
     if (message.levelMax !== undefined) {
       writer.uint32(336).uint32(message.levelMax);
+    }
+    if (message.registry !== undefined) {
+      RegistryVersion.encode(message.registry, writer.uint32(1282).fork()).join();
     }
     return writer;
   },
@@ -4944,6 +5155,14 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
             message.levelMax = reader.uint32();
             continue;
           }
+          case 160: {
+            if (tag !== 1282) {
+              break;
+            }
+
+            message.registry = RegistryVersion.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5023,6 +5242,7 @@ function createBaseBlockNodeReportReply(): BlockNodeReportReply {
     members: undefined,
     tiers: undefined,
     cluster: undefined,
+    registry: undefined,
   };
 }
 
@@ -5048,6 +5268,9 @@ export const BlockNodeReportReply: MessageFns<BlockNodeReportReply> = {
     }
     if (message.cluster !== undefined) {
       ClusterStamp.encode(message.cluster, writer.uint32(322).fork()).join();
+    }
+    if (message.registry !== undefined) {
+      RegistryUpdate.encode(message.registry, writer.uint32(1282).fork()).join();
     }
     return writer;
   },
@@ -5119,6 +5342,14 @@ export const BlockNodeReportReply: MessageFns<BlockNodeReportReply> = {
             }
 
             message.cluster = ClusterStamp.decode(reader, reader.uint32());
+            continue;
+          }
+          case 160: {
+            if (tag !== 1282) {
+              break;
+            }
+
+            message.registry = RegistryUpdate.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -3,7 +3,8 @@ import type { BlockNodeReport, BlockNodeReportReply } from '../../../gen/ringfs/
 import { type LeaderContext, memberAddresses } from '../context.ts';
 
 /**
- * Takes the report of a block node, and answers with the state of all nodes. Throws FsError EINVAL,
+ * Takes the report of a block node, and answers with the registry or its changes. Throws FsError
+ * EINVAL,
  * ENOSPC, WrongClusterError, and what propose throws.
  */
 export async function blockNodeReport(
@@ -20,13 +21,16 @@ export async function blockNodeReport(
   if (isNew) ctx.noteDone?.({ action: 'node.register', target: id, details: { address } });
   ctx.lead.check();
   await ctx.clients.refresh();
-  const nodes = await ctx.lead.registry.states();
+  const nodes =
+    report.registry === undefined
+      ? { nodes: await ctx.lead.registry.states() }
+      : await ctx.lead.registryFeed.since(report.registry);
   // After the nodes: a node that hears of its drain then knows all fragments that it will ever get.
   const tiers = await ctx.lead.forms.state();
   ctx.lead.check();
   const { list } = ctx.clients.table;
   return {
-    nodes,
+    ...nodes,
     tiers,
     cluster: stamp,
     clusterId: cluster?.clusterId ?? '',

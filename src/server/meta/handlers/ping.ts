@@ -4,12 +4,14 @@ import { METADATA_BYTES_LARGE } from '../limits.ts';
 
 /**
  * Keeps the session alive. While no other leader can exist, it also extends the lease time by
- * LEASE_TTL_MS.
+ * LEASE_TTL_MS, unless the client rests.
  */
-export function pingSession(ctx: SessionContext, { counts }: Ping): PingReply {
+export function pingSession(ctx: SessionContext, { counts, resting = false }: Ping): PingReply {
   const { lead, session, replica, timers } = ctx;
   lead.sessions.counted(session, counts);
+  session.rests = resting;
   const leaseValid =
+    !resting &&
     lead.active &&
     replica.isLeader() &&
     replica.leaseValid() &&
@@ -24,6 +26,7 @@ export function pingSession(ctx: SessionContext, { counts }: Ping): PingReply {
     members: memberAddresses(replica),
     ...(replica.stateBytes() >= METADATA_BYTES_LARGE && { spareMetadata: true }),
     ...(lead.mirror.isReadOnly && { readOnly: true }),
+    ...(lead.sessions.size > lead.resting.awakeMax && { restAfterMs: lead.resting.afterMs }),
     ...(session.worksAhead && {
       blockCredit: lead.registry.credit.bytes(lead.space.mounts),
       sharedPacks: lead.space.allowsSharedPacks,

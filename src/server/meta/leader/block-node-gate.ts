@@ -1,7 +1,8 @@
 import { BLOCK_NODES_MAX } from '../../../base/limits.ts';
+import { LruMap } from '../../../base/lru-map.ts';
 import { isMadeAtBase, type Mismatch, relationOf, stampOf } from '../../../core/namespace/identity.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
-import type { BlockNodeReport, BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
+import type { BlockNodeReport } from '../../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode, type ClusterStamp } from '../../../gen/ringfs/v1/namespace.ts';
 import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
 import type { Timers } from '../../../ports/clock.ts';
@@ -9,6 +10,7 @@ import type { Logger } from '../../../ports/logger.ts';
 import { BLOCK_NODE_ALIVE_MS } from '../limits.ts';
 import type { Replica } from '../replica.ts';
 import { WrongClusterError } from '../wrong-cluster-error.ts';
+import type { BlockNodeRegistry } from './block-node-registry.ts';
 
 /** One entry is not enough: two histories may have the same comparison of replicas at one index. */
 const LOG_SUM_ENTRIES = 8;
@@ -33,7 +35,7 @@ export interface BlockNodeGateComponents {
   readonly replica: Replica;
   readonly timers: Timers;
   readonly logger: Logger;
-  readonly nodes: () => Promise<readonly BlockNodeState[]>;
+  readonly registry: Pick<BlockNodeRegistry, 'has' | 'states'>;
 }
 
 /**
@@ -48,6 +50,8 @@ export class BlockNodeGate {
     { readonly problem: string; readonly atMs: number; readonly logSum: number | undefined }
   >();
   readonly #levels = new Map<string, number>();
+  /** Of applied entries. All nodes ask for the same few. */
+  readonly #logSums = new LruMap<string, number>(LOG_SUM_ENTRIES);
   /** Registered nodes that are neither removed nor refused, as of the last refusal. */
   #others = 0;
   #unconfirmedUntilMs = 0;
@@ -60,13 +64,12 @@ export class BlockNodeGate {
 
   /** The stamp for the reply. Throws WrongClusterError, NotLeaderError. */
   async admit(id: string, report: BlockNodeReport, cluster: ClusterRow): Promise<ClusterStamp> {
-    const { replica, timers, logger, nodes } = this.#c;
-    const states = await nodes();
+    const { replica, timers, logger, registry } = this.#c;
+    const isRegistered = await registry.has(id);
     if ((report.known?.index ?? 0) > replica.appliedIndex()) await replica.readBarrier();
     const index = replica.appliedIndex();
     const logSum = this.#logSum(cluster, index);
     const stamp = { ...stampOf(cluster, index), ...(logSum !== undefined && { logSum }) };
-    const isRegistered = states.some(({ info }) => info?.id === id);
     const mismatch =
       mismatchOf(report, stamp, isRegistered || isMadeAtBase(stamp)) ??
       (this.#hasOtherEntries(id, report, stamp, cluster) ? 'setBack' : undefined);
@@ -78,6 +81,7 @@ export class BlockNodeGate {
       }
       return stamp;
     }
+    const states = await registry.states();
     const problem = `block node ${id} ${PROBLEMS[mismatch]}`;
     if (!this.#refused.has(id)) logger.error({ node: id, mismatch }, problem);
     if (this.#refused.size < BLOCK_NODES_MAX || this.#refused.has(id)) {
@@ -106,7 +110,11 @@ export class BlockNodeGate {
   }
 
   #logSum({ epoch }: ClusterRow, last: number): number | undefined {
-    return this.#c.replica.logSum(Math.max(epoch?.index ?? 1, last - LOG_SUM_ENTRIES + 1), last);
+    const { replica } = this.#c;
+    const first = Math.max(epoch?.index ?? 1, last - LOG_SUM_ENTRIES + 1);
+    const sum = this.#logSums.get(`${first} ${last}`) ?? replica.logSum(first, last);
+    if (sum !== undefined && last <= replica.appliedIndex()) this.#logSums.set(`${first} ${last}`, sum);
+    return sum;
   }
 
   /** This leader has only its disk to go by, and no earlier leader. That disk may be an old one. */
@@ -116,9 +124,9 @@ export class BlockNodeGate {
 
   /** Waits until the reports tell whether such a leader is fenced, or until they are overdue. */
   async firstReports(): Promise<void> {
-    const { timers, nodes } = this.#c;
+    const { timers, registry } = this.#c;
     while (timers.nowMs() < this.#unconfirmedUntilMs && this.fence() === undefined) {
-      const serving = (await nodes()).filter(({ mode }) => mode !== BlockNodeMode.REMOVED);
+      const serving = (await registry.states()).filter(({ mode }) => mode !== BlockNodeMode.REMOVED);
       if (2 * serving.filter(({ alive }) => alive).length >= serving.length) return;
       await timers.sleep(FIRST_REPORTS_POLL_MS);
     }

@@ -1,5 +1,10 @@
 import { FsError } from '../../../base/errno.ts';
-import { BLOCK_NODES_MAX, VIRTUAL_NODES_MAX, VIRTUAL_NODES_OF_ALL_MAX } from '../../../base/limits.ts';
+import {
+  BLOCK_NODES_MAX,
+  SMALL_RING_NODES_MAX,
+  VIRTUAL_NODES_MAX,
+  VIRTUAL_NODES_OF_ALL_MAX,
+} from '../../../base/limits.ts';
 import { availableBytes, decidedRow, reportedRow, takesBlocks } from '../../../core/namespace/block-nodes.ts';
 import type { RegistryRow } from '../../../core/namespace/read.ts';
 import type { BlockNodeDisk, BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
@@ -10,6 +15,17 @@ import { proposeCommand } from '../propose.ts';
 import type { Replica } from '../replica.ts';
 import { BlockCredit } from './block-credit.ts';
 import { type Capacity, CapacityMeter } from './capacity.ts';
+
+/** Removed nodes included. All of them must fit into one message. */
+const REGISTRY_ROWS_MAX = 4 * BLOCK_NODES_MAX;
+
+const PASS_MS_PER_NODE = 0.5;
+
+/** When all nodes were looked at. */
+export interface Pass {
+  readonly atMs: number;
+  readonly rowChanges: number;
+}
 
 export interface BlockNodeRegistryComponents {
   readonly replica: Replica;
@@ -48,6 +64,9 @@ export class BlockNodeRegistry {
   readonly #sinceMs: number;
   readonly #meter = new CapacityMeter();
   readonly credit: BlockCredit;
+  #rowChanges = 0;
+  #size = 0;
+  #measured: { readonly pass: Pass; readonly of: string; readonly capacity: Capacity } | undefined;
 
   constructor(components: BlockNodeRegistryComponents) {
     this.#c = components;
@@ -65,10 +84,7 @@ export class BlockNodeRegistry {
   ): Promise<boolean> {
     const rows = await this.#load();
     const row = rows.get(info.id);
-    if (row === undefined && rows.size >= BLOCK_NODES_MAX) {
-      throw new FsError('ENOSPC', `there are ${BLOCK_NODES_MAX} block nodes already, removed ones included`);
-    }
-    if (row?.node.virtualNodes !== info.virtualNodes) checkVirtualNodes(rows, info);
+    if (row?.node.virtualNodes !== info.virtualNodes) checkRoom(rows, info);
     this.#reports.set(info.id, { info, ...details, atMs: this.#c.timers.nowMs() });
     if (row !== undefined && !mustRewrite(row.node, info)) return false;
     await this.#register(rows, info);
@@ -90,23 +106,41 @@ export class BlockNodeRegistry {
     // A registration may have been applied meanwhile.
     const current = rows.get(id) ?? row;
     rows.set(id, { ...decidedRow(current, mode, index), node: current.node });
+    this.#rowChanges++;
+  }
+
+  /** To be taken before a pass over `states`. */
+  beginPass(): Pass {
+    return { atMs: this.#c.timers.nowMs(), rowChanges: this.#rowChanges };
+  }
+
+  /** Whether the result of a pass may be used again. That spares the leader of a large ring. */
+  isRecent(pass: Pass | undefined): boolean {
+    if (pass?.rowChanges !== this.#rowChanges || this.#size <= SMALL_RING_NODES_MAX) return false;
+    return this.#c.timers.nowMs() - pass.atMs < this.#size * PASS_MS_PER_NODE;
+  }
+
+  /** Whether the node has a row. */
+  async has(id: string): Promise<boolean> {
+    return (await this.#load()).has(id);
   }
 
   /** All registered nodes, also removed ones, with their latest reports. */
   async states(): Promise<BlockNodeState[]> {
     const rows = await this.#load();
+    const nowMs = this.#c.timers.nowMs();
+    this.#size = rows.size;
     return [...rows.values()].map((row) => {
       const report = this.#reports.get(row.node.id);
-      const alive = this.#isAlive(report);
-      const started = report?.startId === undefined ? {} : { startId: report.startId };
-      const state = { ...stateOf(row), info: report?.info ?? row.node, alive, ...started };
+      const state = stateOf(row, report?.info, this.#isAlive(report, nowMs));
+      if (report?.startId !== undefined) state.startId = report.startId;
       if (row.mode !== BlockNodeMode.DRAINING) return state;
       return { ...state, agreed: this.#isAgreed(rows, row.placedAt ?? 0), drain: report?.drain };
     });
   }
 
-  #isAlive(report: Report | undefined): boolean {
-    return report !== undefined && this.#c.timers.nowMs() - report.atMs <= BLOCK_NODE_ALIVE_MS;
+  #isAlive(report: Report | undefined, nowMs = this.#c.timers.nowMs()): boolean {
+    return report !== undefined && nowMs - report.atMs <= BLOCK_NODE_ALIVE_MS;
   }
 
   /**
@@ -123,6 +157,8 @@ export class BlockNodeRegistry {
 
   /** What fits on the block nodes, if each block is stored `replicas` times. */
   async capacity(replicas: number, level?: number): Promise<Capacity> {
+    const [pass, of] = [this.beginPass(), `${replicas} ${level}`];
+    if (this.#measured?.of === of && this.isRecent(this.#measured.pass)) return this.#measured.capacity;
     // A new leader uses the rows until all nodes have had time to report.
     const fresh = this.#c.timers.nowMs() - this.#sinceMs <= BLOCK_NODE_ALIVE_MS;
     const nodes = (await this.states()).filter(takesBlocks).flatMap(({ info, alive }) => {
@@ -130,7 +166,8 @@ export class BlockNodeRegistry {
       const report = this.#reports.get(info.id);
       return [{ info, alive: alive || (fresh && report === undefined), disk: report?.disk }];
     });
-    return this.#meter.measure(nodes, replicas, level);
+    this.#measured = { pass, of, capacity: this.#meter.measure(nodes, replicas, level) };
+    return this.#measured.capacity;
   }
 
   #load(): Promise<Map<string, RegistryRow>> {
@@ -154,6 +191,7 @@ export class BlockNodeRegistry {
       ({ index }) => {
         this.#registering.delete(info.id);
         rows.set(info.id, { ...reportedRow(rows.get(info.id), info, index), node: info });
+        this.#rowChanges++;
       },
       (error: unknown) => {
         this.#registering.delete(info.id);
@@ -166,14 +204,21 @@ export class BlockNodeRegistry {
 }
 
 /**
- * Limits the virtual nodes of all block nodes together, because each block node computes all
- * positions whenever the registry changes. Throws FsError ENOSPC.
+ * Limits the nodes and their virtual nodes, because each block node computes all positions whenever
+ * the registry changes. A removed node has no positions. Throws FsError ENOSPC.
  */
-function checkVirtualNodes(rows: ReadonlyMap<string, RegistryRow>, info: BlockNodeInfo): void {
-  let sum = info.virtualNodes;
-  for (const { node } of rows.values()) {
-    if (node.id !== info.id) sum += Math.min(node.virtualNodes, VIRTUAL_NODES_MAX);
+function checkRoom(rows: ReadonlyMap<string, RegistryRow>, info: BlockNodeInfo): void {
+  const others = [...rows.values()].filter(
+    ({ node, mode }) => node.id !== info.id && mode !== BlockNodeMode.REMOVED,
+  );
+  if (others.length >= BLOCK_NODES_MAX) {
+    throw new FsError('ENOSPC', `there are ${BLOCK_NODES_MAX} block nodes already`);
   }
+  if (!rows.has(info.id) && rows.size >= REGISTRY_ROWS_MAX) {
+    throw new FsError('ENOSPC', `${rows.size} names of block nodes were used; use that of a removed node`);
+  }
+  let sum = info.virtualNodes;
+  for (const { node } of others) sum += Math.min(node.virtualNodes, VIRTUAL_NODES_MAX);
   if (sum > VIRTUAL_NODES_OF_ALL_MAX) {
     throw new FsError(
       'ENOSPC',
@@ -182,9 +227,9 @@ function checkVirtualNodes(rows: ReadonlyMap<string, RegistryRow>, info: BlockNo
   }
 }
 
-/** The state of a node according to its row. */
-export function stateOf({ node, mode, placedAt }: RegistryRow): Omit<BlockNodeState, 'alive'> {
-  return { info: node, mode: mode ?? BlockNodeMode.UNSPECIFIED, placedAt: placedAt ?? 0 };
+/** The state of a node according to its row, and to its report if there is one. */
+export function stateOf({ node, mode, placedAt }: RegistryRow, info = node, alive = false): BlockNodeState {
+  return { info, alive, mode: mode ?? BlockNodeMode.UNSPECIFIED, placedAt: placedAt ?? 0 };
 }
 
 /** Whether `info` differs from the row in a value that readers of the row need. */

@@ -1,5 +1,6 @@
 import { toBinary } from '../../../base/bytes.ts';
 import { GC_PACE_MS_MAX } from '../../../base/limits.ts';
+import { idsByNode, Neighbours } from '../../../content/ring/neighbours.ts';
 import {
   type Condemned,
   listCondemned,
@@ -60,18 +61,22 @@ export interface GarbageCollectorOptions {
 /** Blocks that one command has marked. */
 interface Batch {
   readonly markedAt: number;
-  readonly blocks: Condemned[];
+  /** By their ids. */
+  readonly blocks: Map<string, Condemned>;
   /** The time at which this leader marked the blocks, or found them marked. */
   readonly sinceMs: number;
   /** Nodes that have deleted their copies. */
   readonly deletedBy: Set<string>;
 }
 
+/** Undefined: the node need not be told. */
+type IdsOfNode = (node: BlockNodeState) => readonly Uint8Array[] | undefined;
+
 /**
  * Deletes blocks without references, in the order of their condemnation:
  *
  * 1. After the grace period, a command marks the blocks.
- * 2. All living nodes delete their copies.
+ * 2. The living nodes delete their copies. In a large ring, only those near a block are told.
  * 3. A command drops the rows.
  *
  * The rows have the whole state, so a new leader continues with the marked blocks. Some copies are
@@ -84,6 +89,7 @@ export class GarbageCollector {
   readonly #options: GarbageCollectorOptions;
   readonly #history: IndexHistory;
   readonly #batches = new Map<number, Batch>();
+  readonly #neighbours = new Neighbours();
   readonly #abort = new AbortController();
   #timer: TimerHandle | undefined;
   #round: Promise<void> | undefined;
@@ -146,6 +152,7 @@ export class GarbageCollector {
     await timers.sleep(Math.min(this.graceMs, GC_GRACE_FULL_MS), this.#abort.signal);
     this.#releasedIndex = Math.max(this.#releasedIndex, index);
     // Repair may have brought a copy back.
+    await this.#round?.catch(() => undefined);
     for (const batch of this.#batches.values()) batch.deletedBy.clear();
     for (;;) {
       await this.pass();
@@ -301,28 +308,31 @@ export class GarbageCollector {
     const { markedAt } = block;
     let batch = this.#batches.get(markedAt);
     if (batch === undefined) {
-      batch = { markedAt, blocks: [], sinceMs: this.#c.timers.nowMs(), deletedBy: new Set() };
+      batch = { markedAt, blocks: new Map(), sinceMs: this.#c.timers.nowMs(), deletedBy: new Set() };
       this.#batches.set(markedAt, batch);
     }
     // The block may be in the batch already, because a failure makes the next round read all rows.
-    const id = toBinary(block.blockId);
-    if (!batch.blocks.some((other) => toBinary(other.blockId) === id)) batch.blocks.push(block);
+    batch.blocks.set(toBinary(block.blockId), block);
   }
 
-  /** Tells all living nodes to delete their copies of all batches. */
+  /** Tells the living nodes to delete their copies of all batches. */
   async #deleteCopies(): Promise<void> {
     const { nodes, deleteCopies, logger } = this.#c;
     const { signal } = this.#abort;
-    const alive = (await nodes()).flatMap(({ info, alive: up }) => (up && info !== undefined ? [info] : []));
+    const alive = (await nodes()).filter((node) => node.alive && node.info !== undefined);
+    const work = [...this.#batches.values()]
+      .filter(({ deletedBy }) => alive.some(({ info }) => !deletedBy.has(info!.id)))
+      .map((batch) => ({ batch, idsOf: this.#idsOfNodes(batch, alive) }));
     const lanes = alive.map((node) => async (): Promise<void> => {
-      for (const batch of this.#batches.values()) {
-        if (signal.aborted || batch.deletedBy.has(node.id)) continue;
-        const ids = batch.blocks.map((block) => block.blockId);
+      const { id, address } = node.info!;
+      for (const { batch, idsOf } of work) {
+        if (signal.aborted || batch.deletedBy.has(id)) continue;
         try {
-          await deleteCopies(node.address, ids, batch.markedAt, signal);
-          batch.deletedBy.add(node.id);
+          const ids = idsOf(node);
+          if (ids !== undefined) await deleteCopies(address, ids, batch.markedAt, signal);
+          batch.deletedBy.add(id);
         } catch (error) {
-          logger.debug({ node: node.id, err: error }, 'a block node did not delete its copies');
+          logger.debug({ node: id, err: error }, 'a block node did not delete its copies');
           return;
         }
       }
@@ -333,6 +343,15 @@ export class GarbageCollector {
       }),
     );
     signal.throwIfAborted();
+  }
+
+  /** Only the neighbours of a block are told, unless `deleteNow` waits for it. */
+  #idsOfNodes(batch: Batch, alive: readonly BlockNodeState[]): IdsOfNode {
+    const blocks = [...batch.blocks.values()];
+    const ids = blocks.map(({ blockId }) => blockId);
+    if (blocks.some(({ condemnedAt }) => condemnedAt <= this.#releasedIndex)) return () => ids;
+    const byNode = idsByNode(ids, this.#neighbours.among(alive));
+    return (node) => byNode.get(node);
   }
 
   /**
@@ -349,7 +368,7 @@ export class GarbageCollector {
       const all = alive.every(({ info }) => info === undefined || batch.deletedBy.has(info.id));
       if (!all && age < GC_DELETE_WAIT_MS) continue;
       const { markedAt } = batch;
-      const blocks = batch.blocks.map(({ blockId }) => ({ blockId, markedAt }));
+      const blocks = [...batch.blocks.values()].map(({ blockId }) => ({ blockId, markedAt }));
       await proposeCommand(replica, { $case: 'dropBlocks', value: { blocks } });
       this.#batches.delete(markedAt);
     }

@@ -18,7 +18,7 @@ import { BlockNodeMode } from '../../../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../../../ports/block-service.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
-import { DELEGATION_CHECK_MS } from '../limits.ts';
+import { DELEGATION_CHECK_MS, REST_AFTER_MS, SESSIONS_AWAKE_MAX } from '../limits.ts';
 import { MirrorState } from '../mirror/mirror-state.ts';
 import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
 import { Past } from '../snapshots/past.ts';
@@ -37,6 +37,7 @@ import { GrantPolicy } from './grant-policy.ts';
 import { LeaseTable, type SessionChange } from './leases.ts';
 import { Loans } from './loans.ts';
 import { OrphanReaper } from './orphan-reaper.ts';
+import { RegistryFeed } from './registry-feed.ts';
 import { Repacker } from './repacker.ts';
 import { SessionTable } from './sessions.ts';
 import { Sharing } from './sharing.ts';
@@ -58,8 +59,15 @@ export interface GarbageOptions extends GarbageCollectorOptions {
   readonly deleteCopies: DeleteCopies;
 }
 
+/** With more than `awakeMax` sessions, a mount that is idle for `afterMs` rests. */
+export interface Resting {
+  readonly awakeMax: number;
+  readonly afterMs: number;
+}
+
 export interface LeaderStateOptions {
   readonly term: number;
+  readonly resting?: Resting | undefined;
   readonly leasesPerSessionMax?: number;
 }
 
@@ -70,6 +78,7 @@ export interface LeaderStateOptions {
  */
 export class LeaderState {
   readonly term: number;
+  readonly resting: Resting;
   readonly leases: LeaseTable;
   readonly entries = new EntryHistory();
   readonly sessions: SessionTable;
@@ -82,6 +91,7 @@ export class LeaderState {
   readonly parents: DirectoryParents;
   readonly reaper: OrphanReaper;
   readonly registry: BlockNodeRegistry;
+  readonly registryFeed: RegistryFeed;
   readonly nodeGate: BlockNodeGate;
   readonly space: SpaceAdmission;
   readonly garbage: GarbageCollector | undefined;
@@ -100,6 +110,7 @@ export class LeaderState {
     const { replica, timers, logger } = components;
     this.#c = components;
     this.term = options.term;
+    this.resting = options.resting ?? { awakeMax: SESSIONS_AWAKE_MAX, afterMs: REST_AFTER_MS };
     this.#noticed = replica.appliedIndex();
     const { state } = replica;
     this.mirror = new MirrorState({ replica, timers, startIndex: this.#noticed });
@@ -200,7 +211,8 @@ export class LeaderState {
       timers,
       listBlockNodes: () => listBlockNodes(state),
     });
-    this.nodeGate = new BlockNodeGate({ replica, timers, logger, nodes: () => this.registry.states() });
+    this.registryFeed = new RegistryFeed({ registry: this.registry, timers });
+    this.nodeGate = new BlockNodeGate({ replica, timers, logger, registry: this.registry });
     this.past = new Past({
       ...components,
       lead: this,

@@ -1,3 +1,4 @@
+import { RESTING_PING_INTERVAL_MS } from '../../../base/limits.ts';
 import type { RowSource } from '../../../core/namespace/types.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { readSession } from '../session-rows.ts';
@@ -15,6 +16,8 @@ export interface NamedSession {
   /** Address of its last stream to this leader. */
   remote: string | undefined;
   lastContactMs: number;
+  /** Its last ping has said so. */
+  rests?: boolean;
 }
 
 /** The fields of a log line about a session. */
@@ -38,7 +41,8 @@ export class SilentClients {
 
   /** Logs the beginning and the end of each silence. Rejects with the errors of the store. */
   async check(sessions: Iterable<NamedSession>, nowMs: number): Promise<void> {
-    const isSilent = ({ lastContactMs }: NamedSession): boolean => nowMs - lastContactMs >= SILENT_MS_MIN;
+    const isSilent = ({ lastContactMs, rests }: NamedSession): boolean =>
+      nowMs - lastContactMs >= SILENT_MS_MIN + (rests === true ? RESTING_PING_INTERVAL_MS : 0);
     for (const session of this.#silent) {
       if (isSilent(session)) continue;
       this.#silent.delete(session);

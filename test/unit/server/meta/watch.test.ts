@@ -284,7 +284,11 @@ describe('a watch', () => {
 
   it('is told that an older leader has no list of changes', async () => {
     const link = { connection: { call: () => Promise.reject(new UnknownRequest()) } };
-    const components = { leader: { link }, numbers: new Renumbering(), cacheToken: () => undefined };
+    const components = {
+      leader: { wake() {}, link },
+      numbers: new Renumbering(),
+      cacheToken: () => undefined,
+    };
     const deadline = () => new Deadline(new VirtualTimers(), 1_000, 'watch');
     const state = { requests: new MetaRequests(components as never), deadline };
     const request = { ino: ROOT_INO, names: [], cursor: '', upTo: ChangesUpTo.NEXT };

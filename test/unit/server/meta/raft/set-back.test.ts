@@ -8,6 +8,8 @@ import { BlockNodeGate } from '../../../../../src/server/meta/leader/block-node-
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
 import { openSessionCommand, ReplicaCluster } from '../../../../support/raft/replica-cluster.ts';
 
+const NO_NODES = { has: async () => false, states: async () => [] };
+
 describe('the only metadata server, set back to an image', () => {
   it('refuses a block node also after its log has passed the index that the node knows', async () => {
     let storage = new MemoryMetaStorage();
@@ -20,7 +22,7 @@ describe('the only metadata server, set back to an image', () => {
       const replica = await cluster.elect();
       for (const n of sessions) await cluster.during(replica.propose(openSessionCommand(n)), 'a session');
       const { timers, logger } = cluster;
-      const gate = new BlockNodeGate({ replica, timers, logger, nodes: async () => [] });
+      const gate = new BlockNodeGate({ replica, timers, logger, registry: NO_NODES });
       const row = (await readCluster(replica.state))!;
       return await gate.admit('b1', { node: undefined, known }, row).finally(() => cluster.stop(id));
     };
@@ -39,7 +41,7 @@ describe('the only metadata server, set back to an image', () => {
     await cluster.startAll();
     const replica = await cluster.elect();
     const { timers, logger } = cluster;
-    const gate = new BlockNodeGate({ replica, timers, logger, nodes: async () => [] });
+    const gate = new BlockNodeGate({ replica, timers, logger, registry: NO_NODES });
     const row = (await readCluster(replica.state))!;
     const own = followed(undefined, await gate.admit('b1', { node: undefined }, row));
     const other = { node: undefined, known: { ...own, logSum: own.logSum! ^ 1 } };
