@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { MetaClient } from '../../src/client/meta/meta-client.ts';
 import { metaConnector } from '../../src/io/grpc/connectors.ts';
@@ -10,6 +10,7 @@ import { RecordingLogger } from '../support/output/recording-logger.ts';
 import { until } from '../support/processes/test-cluster.ts';
 
 const RETRY_MS = 200;
+const TICKS_PER_SECOND = 100;
 export const RINGFS = path.resolve(import.meta.dirname, '../../../ringfs');
 
 /** Real servers with the role meta. Each is a process with its own data directory. */
@@ -112,3 +113,9 @@ export function percentile(sorted: readonly number[], share: number): number {
 }
 
 export const rounded = (value: number, digits = 2): number => Number(value.toFixed(digits));
+
+/** The CPU time of all threads of a process, since its start. */
+export function cpuSecondsOf(pid: number): number {
+  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]!.split(' ');
+  return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
+}

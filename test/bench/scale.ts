@@ -3,7 +3,7 @@
  *
  *     node dist/test/bench/scale.js follower [--files 200000] [--log-mb-per-second 5]
  *     node dist/test/bench/scale.js readers  [--files 100000] [--sessions 500]
- *     node dist/test/bench/scale.js idle     [--sessions 5000]
+ *     node dist/test/bench/scale.js idle     [--sessions 5000] [--nodes 1000]
  *
  * `--ringfs PATH` runs the servers of another build.
  */
@@ -11,13 +11,15 @@ import { tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
 import { BenchServers } from './bench-servers.ts';
 import { follower } from './scale/follower.ts';
-import { idle, readers } from './scale/sessions.ts';
+import { idle } from './scale/idle.ts';
+import { readers } from './scale/readers.ts';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     files: { type: 'string' },
     sessions: { type: 'string' },
+    nodes: { type: 'string', default: '1000' },
     'log-mb-per-second': { type: 'string', default: '5' },
     'base-port': { type: 'string', default: '33400' },
     directory: { type: 'string', default: tmpdir() },
@@ -30,7 +32,7 @@ const sessions = (otherwise: number): number => Number(values.sessions ?? otherw
 const CASES: Record<string, (servers: BenchServers) => Promise<object>> = {
   follower: (servers) => follower(servers, files(200_000), Number(values['log-mb-per-second']) * 1e6),
   readers: (servers) => readers(servers, files(100_000), sessions(500)),
-  idle: (servers) => idle(servers, sessions(5_000)),
+  idle: (servers) => idle(servers, sessions(5_000), Number(values.nodes)),
 };
 const [name = ''] = positionals;
 const run = CASES[name];

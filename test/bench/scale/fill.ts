@@ -6,14 +6,17 @@ const FILES_PER_COMMIT = 500;
 const FILES_PER_DIRECTORY = 1_000;
 const IN_FLIGHT = 4;
 
-/** Creates empty files in the directories `d0`, `d1` and so on. Returns their inodes. */
+/**
+ * Creates empty files in the directories `d0`, `d1` and so on, until there are `files`. Returns the
+ * inodes of the directories. An earlier call may have made some `directories`.
+ */
 export async function fill(
   client: MetaClient,
   files: number,
   onDirectory?: (at: number, filesSoFar: number) => Promise<void>,
+  directories: number[] = [],
 ): Promise<number[]> {
-  const directories: number[] = [];
-  let next = 0;
+  let next = directories.length;
   const lane = async (): Promise<void> => {
     for (let at = next++; at * FILES_PER_DIRECTORY < files; at = next++) {
       const parent = (await client.commit([mkdir(ROOT_INO, `d${at}`)])).results[0]!.ino;

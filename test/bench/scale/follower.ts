@@ -4,7 +4,7 @@ import { INLINE_BYTES_MAX } from '../../../src/base/limits.ts';
 import { fetchServerStatus } from '../../../src/io/grpc/admin-client.ts';
 import { inline, mkfile, write } from '../../support/namespace/namespace-ops.ts';
 import { type BenchServers, rounded } from '../bench-servers.ts';
-import { fill } from './fill.ts';
+import { grow } from './growth.ts';
 
 const SNAPSHOTS_MAX = 4;
 const STEP_MS = 50;
@@ -20,15 +20,15 @@ export async function follower(
   const leader = await servers.leader(client);
   const away = servers.addresses.find((address) => address !== leader)!;
   await servers.kill(away);
-  await fill(client, files);
+  await grow(servers, client, files);
   const { ino } = (await client.commit([mkfile(ROOT_INO, 'busy')])).results[0]!;
-  let [logBytes, loading] = [0, true];
+  let [logBytes, loading, paced] = [0, true, false];
   const load = (async () => {
     while (loading) {
       const count = Math.ceil((bytesPerSecond * STEP_MS) / 1000 / INLINE_BYTES_MAX);
       const content = () => new Uint8Array(INLINE_BYTES_MAX).fill(logBytes % 251);
       const ops = Array.from({ length: count }, () => write(ino, [inline(0, content())]));
-      await Promise.all([client.commit(ops), sleep(STEP_MS)]);
+      await Promise.all([client.commit(ops), paced && sleep(STEP_MS)]);
       logBytes += count * INLINE_BYTES_MAX;
     }
   })();
@@ -36,6 +36,7 @@ export async function follower(
     (await fetchServerStatus(address, 30_000).catch(() => undefined))?.raft;
   // The leader keeps entries for an absent member while they are fewer bytes than the rows.
   while (logBytes < 50e6 + 200 * files) await sleep(STEP_MS);
+  paced = true;
   const [begunMs, bytesBefore] = [performance.now(), logBytes];
   servers.start(away);
   const snapshots = () => servers.countOf('sending a snapshot');

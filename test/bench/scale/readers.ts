@@ -1,16 +1,13 @@
 import { randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MIB } from '../../../src/base/limits.ts';
 import { fetchServerStatus } from '../../../src/io/grpc/admin-client.ts';
 import { metaConnector } from '../../../src/io/grpc/connectors.ts';
-import { type BenchServers, rounded } from '../bench-servers.ts';
+import type { BenchServers } from '../bench-servers.ts';
 import { fill } from './fill.ts';
 
 const PING_MS = 250;
 const PATIENT = { silenceMs: 120_000 };
-const IDLE_SECONDS = 10;
-const TICKS_PER_SECOND = 100;
 
 /** A session without a cache. It pings and confirms recalls, as a mount does. */
 async function lightSession(address: string, client: string) {
@@ -51,22 +48,4 @@ export async function readers(servers: BenchServers, files: number, sessions: nu
   for (const connection of connections) connection.close();
   const byQuarter = [1, 2, 3, 4].map((quarter) => rssMiB[Math.ceil((sessions * quarter) / 4) - 1]);
   return { files, sessions, leased, highestRssMiB: Math.max(...rssMiB), rssMiBByQuarter: byQuarter };
-}
-
-/** The share of a core that the leader needs for sessions that only ping. */
-export async function idle(servers: BenchServers, sessions: number): Promise<object> {
-  const address = servers.addresses[0]!;
-  await servers.client('bench', 120_000).statfs();
-  const connections = [];
-  for (let at = 0; at < sessions; at++) connections.push(await lightSession(address, `idle ${at}`));
-  const { pid } = await fetchServerStatus(address, 30_000);
-  const cpuSeconds = (): number => {
-    const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]!.split(' ');
-    return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
-  };
-  const before = cpuSeconds();
-  await sleep(IDLE_SECONDS * 1000);
-  const cores = rounded((cpuSeconds() - before) / IDLE_SECONDS);
-  for (const connection of connections) connection.close();
-  return { sessions, cores };
 }
