@@ -115,8 +115,8 @@ export class ClientState {
         onPush: (connection, body) => this.#pushed(connection, this.numbers.toLocal(body)),
         onSessionLost: (id) => this.#sessionLost(id),
         counts,
-        // Only mounts work ahead. The kernel reads their open files without asking.
-        mayRest: () => options.worksAhead === true && (counts()?.openFiles ?? 0) === 0,
+        // Only mounts work ahead.
+        mayRest: () => options.worksAhead === true && this.#hasNothingOpen(counts()),
         unansweredBytes: () => this.commits.bytesInFlight,
       },
       { addresses, relays: followers },
@@ -131,6 +131,11 @@ export class ClientState {
     this.commits = new CommitQueue({ timers, random, logger, numbers: this.numbers }, this.#commitHooks());
     this.credit = this.#makeCredit();
     if (options.worksAhead === true) this.writeBehind = this.#makeWriteBehind(options.clientName);
+  }
+
+  /** A call that is under way may be opening a file. */
+  #hasNothingOpen({ openFiles = 0, unsentBytes = 0 }: Partial<ClientCounts> = {}): boolean {
+    return openFiles + unsentBytes + this.requests.inFlight + this.commits.pending === 0;
   }
 
   #commitHooks(): CommitQueueHooks {

@@ -4,6 +4,7 @@ import type { Sessions, SessionsReply, SessionsRequest } from '../../gen/ringfs/
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import type { LeaderContext, ServerContext } from './context.ts';
 import { InodePaths } from './inode-paths.ts';
+import { silenceOf } from './leader/silent-clients.ts';
 import { isTransient, NotLeaderError } from './replica.ts';
 import { HOLDING_TABLES, SessionHoldings } from './session-holdings.ts';
 
@@ -53,7 +54,7 @@ async function sessionsFor(
   const told = sessions.map((session) => {
     const known = lead.sessions.get(session.id);
     if (known === undefined) return session;
-    const silentMs = Math.max(0, Math.floor(timers.nowMs() - known.lastContactMs));
+    const silentMs = silenceOf(known, timers.nowMs());
     return { ...session, remote: known.remote, key: known.client, counts: known.counts, silentMs };
   });
   return { sessions: told, incomplete };

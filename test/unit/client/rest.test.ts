@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ROOT_INO } from '../../../src/base/ids.ts';
+import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { REST_AFTER_MS } from '../../../src/server/meta/limits.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
-import { bytes, mkfile } from '../../support/namespace/namespace-ops.ts';
+import { bytes, mkdir, mkfile, unlink } from '../../support/namespace/namespace-ops.ts';
 
 /** Two mounts, and a leader that wants no more than `awakeMax` awake. */
 async function scene(awakeMax = 1) {
@@ -62,6 +62,35 @@ describe('an idle mount among many', () => {
       await timers.advance(1_000).then(() => timers.resolve(mount.statfs()));
     }
     assert.deepEqual([mount.stats().leaseHeld, other.stats().leaseHeld], [false, true]);
+  });
+
+  it('is not asked whether it has a deleted file open, until it wakes', async () => {
+    const { timers, mount, other, find } = await scene();
+    let asked = 0;
+    mount.setOpenInodesProbe(async () => {
+      asked++;
+      return [];
+    });
+    const askedForDelete = async () => {
+      await timers.resolve(other.commit([mkfile(ROOT_INO, 'f')]));
+      await timers.resolve(other.commit([unlink(ROOT_INO, 'f')]));
+      await timers.advance(3_000);
+      return asked;
+    };
+    await timers.advance(2 * REST_AFTER_MS);
+    assert.equal(await askedForDelete(), 0);
+    await find('f');
+    assert.equal(await askedForDelete(), 1);
+  });
+
+  it('stays awake while a call waits for the leader', async () => {
+    const { cluster, timers, mount, other } = await scene();
+    const { ino } = (await timers.resolve(other.commit([mkdir(ROOT_INO, 'd')]))).results[0]!;
+    cluster.network.onDeliver = (message) => message.body.$case !== 'getAttr';
+    const waiting = mount.getattr(ino as Ino).catch(() => undefined);
+    await timers.advance(2 * REST_AFTER_MS);
+    assert.ok(mount.stats().leaseHeld);
+    await timers.resolve(waiting);
   });
 
   it('finds a new leader in time for its session', async () => {

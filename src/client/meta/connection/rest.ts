@@ -25,8 +25,8 @@ export class Rest {
   /** To be asked at each tick of the pinger. */
   isDue(): boolean {
     const nowMs = this.#clock.nowMs();
-    if (this.#used) this.#usedMs = nowMs;
+    if (this.#used || this.afterMs === undefined || !this.#mayRest()) this.#usedMs = nowMs;
     this.#used = false;
-    return this.afterMs !== undefined && nowMs - this.#usedMs > this.afterMs && this.#mayRest();
+    return this.afterMs !== undefined && nowMs - this.#usedMs > this.afterMs;
   }
 }

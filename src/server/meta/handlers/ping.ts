@@ -9,7 +9,7 @@ import { METADATA_BYTES_LARGE } from '../limits.ts';
 export function pingSession(ctx: SessionContext, { counts, resting = false }: Ping): PingReply {
   const { lead, session, replica, timers } = ctx;
   lead.sessions.counted(session, counts);
-  session.rests = resting;
+  session.restingPings = resting ? session.restingPings + 1 : 0;
   const leaseValid =
     !resting &&
     lead.active &&

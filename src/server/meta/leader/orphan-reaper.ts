@@ -139,7 +139,7 @@ export class OrphanReaper {
       if (batch.length === 0) this.#roundsGivenWay = 0;
       if (batch.length === 0 || this.#queries.full) return;
       for (const ino of batch) this.#queue.setAsked(ino, true);
-      await this.#queries.ask([...this.#c.sessions.values()], batch);
+      await this.#queries.ask([...this.#c.sessions.values()].filter(mayHaveOpen), batch);
     }
   }
 
@@ -194,3 +194,9 @@ export class OrphanReaper {
     }
   }
 }
+
+/**
+ * A client rests only with nothing open. By its second such ping it has no lease, so it must ask
+ * before it opens a file, and a ping that ends the rest comes first.
+ */
+const mayHaveOpen = ({ restingPings }: Session): boolean => restingPings < 2;

@@ -223,6 +223,7 @@ export class SessionTable {
     session.name = client;
     session.remote = link.remote;
     session.worksAhead = worksAhead;
+    session.restingPings = 0;
     session.lends = lends;
     session.takesCredit = takesCredit;
     session.takesFiles = takesFiles;
@@ -285,6 +286,7 @@ export class SessionTable {
       remote: undefined,
       client: undefined,
       lastContactMs: this.#firstContactMs(id),
+      restingPings: 0,
       link: undefined,
       holder: undefined,
       worksAhead: false,

@@ -16,8 +16,13 @@ export interface NamedSession {
   /** Address of its last stream to this leader. */
   remote: string | undefined;
   lastContactMs: number;
-  /** Its last ping has said so. */
-  rests?: boolean;
+  /** Pings in a row, on its last stream, that have said that it rests. */
+  restingPings: number;
+}
+
+/** The time for which a client has been silent, without the pause between the pings of a rest. */
+export function silenceOf({ lastContactMs, restingPings }: NamedSession, nowMs: number): number {
+  return Math.max(0, Math.floor(nowMs - lastContactMs - (restingPings > 0 ? RESTING_PING_INTERVAL_MS : 0)));
 }
 
 /** The fields of a log line about a session. */
@@ -41,8 +46,7 @@ export class SilentClients {
 
   /** Logs the beginning and the end of each silence. Rejects with the errors of the store. */
   async check(sessions: Iterable<NamedSession>, nowMs: number): Promise<void> {
-    const isSilent = ({ lastContactMs, rests }: NamedSession): boolean =>
-      nowMs - lastContactMs >= SILENT_MS_MIN + (rests === true ? RESTING_PING_INTERVAL_MS : 0);
+    const isSilent = (session: NamedSession): boolean => silenceOf(session, nowMs) >= SILENT_MS_MIN;
     for (const session of this.#silent) {
       if (isSilent(session)) continue;
       this.#silent.delete(session);
@@ -70,8 +74,9 @@ export class SilentClients {
 
   /** At most NAMED_MAX, as of the last check. */
   list(nowMs: number): { session: number; name: string; remote: string; silentMs: number }[] {
-    return [...this.#silent].flatMap(({ id, name = '', remote = '', lastContactMs }) => {
-      const silentMs = Math.floor(nowMs - lastContactMs);
+    return [...this.#silent].flatMap((session) => {
+      const { id, name = '', remote = '' } = session;
+      const silentMs = silenceOf(session, nowMs);
       return silentMs < SILENT_MS_MIN ? [] : [{ session: id, name, remote, silentMs }];
     });
   }
