@@ -64,15 +64,17 @@ export class Chronicle {
     const mayHaveGaps = world.nowMs - atMs > this.#keepSeconds * 1000;
     world.expect(found !== undefined || mayHaveGaps, 'past', `${moment.name} cannot be read`);
     if (found === undefined || isSameTree(files, found)) return files;
-    // A write that got ENOSPC is tried again, perhaps since the audit has read the present.
-    const isPresent = isNewest && isSameTree(await reader.read(), found);
+    // Writes that got ENOSPC are tried again: since the audit has read the present, or since the moment.
+    const isPresent = isNewest && isSameTree(found, files, await reader.read());
     world.expect(isPresent, 'past', `${moment.name} has another tree than it had`);
     return found;
   }
 }
 
-function isSameTree(one: readonly FoundFile[], other: readonly FoundFile[]): boolean {
+/** Whether each file is as in one of the `others`. */
+function isSameTree(one: readonly FoundFile[], ...others: readonly (readonly FoundFile[])[]): boolean {
+  const alike = others.filter(({ length }) => length === one.length);
   const isSame = (a: FoundFile, b: FoundFile): boolean =>
     a.path === b.path && a.ino === b.ino && (a.content ?? b.content) === (b.content ?? a.content);
-  return one.length === other.length && one.every((file, at) => isSame(file, other[at]!));
+  return alike.length > 0 && one.every((file, at) => alike.some((other) => isSame(file, other[at]!)));
 }
