@@ -9,6 +9,7 @@ import { KEY_VARIABLE } from '../../src/text/settings.ts';
 import { type Backend, type Build, KEY_FILE } from './backend.ts';
 import { type ClusterSpec, type Machine, machinesOf, PORT } from './cluster.ts';
 import { sh, until } from './commands.ts';
+import { STORE_ENVIRONMENT, STORE_PORT, storeArgs } from './store.ts';
 
 const LEADER_TIMEOUT_MS = 120_000;
 const MOUNT_TIMEOUT_MS = 120_000;
@@ -48,6 +49,8 @@ export class Rig {
   readonly #builds = new Map<string, Build>();
   readonly #cuts = new Map<string, { readonly from: Machine; readonly to: Machine }>();
   readonly #volumes: string[] = [];
+  /** The spare machine that is an S3 store. */
+  #store: string | undefined;
 
   private constructor(backend: Backend, spec: ClusterSpec) {
     const machines = machinesOf(spec);
@@ -169,6 +172,10 @@ export class Rig {
       const options = 'driver=devfuse,nosharecache,timeout=60';
       return ['mount', addresses, this.#backend.directory(machine), '--foreground', '-o', options];
     }
+    if (name === this.#store) {
+      const data = { here: this.dataOf(name), inside: this.#backend.inside(machine, 'data') };
+      return storeArgs(name, this.address(name), data);
+    }
     const metas = this.#named('meta');
     const joins = this.#roles.has(name);
     const contacts = this.#servers.filter((server) => server !== name).map((server) => this.address(server));
@@ -186,9 +193,11 @@ export class Rig {
 
   #environmentOf(machine: Machine): Record<string, string> {
     const key = { [KEY_VARIABLE]: this.#backend.keyFile };
-    if (!this.spec.clocks || machine.kind === 'mount') return key;
+    if (machine.kind === 'mount') return key;
+    if (!this.spec.clocks) return { ...key, ...STORE_ENVIRONMENT };
     return {
       ...key,
+      ...STORE_ENVIRONMENT,
       LD_PRELOAD: FAKETIME,
       FAKETIME_TIMESTAMP_FILE: `${this.#backend.inside(machine, 'clock')}/now`,
       FAKETIME_NO_CACHE: '1',
@@ -243,6 +252,16 @@ export class Rig {
     this.#roles.set(node, roles);
     await this.start(node);
     this.#servers = [...this.#servers, node];
+  }
+
+  /** Starts a spare machine as an S3 store with one bucket. Returns its endpoint. */
+  async startStore(node: string, bucket: string): Promise<string> {
+    this.#store = node;
+    await this.start(node);
+    await until('the store has its bucket', LEADER_TIMEOUT_MS, () =>
+      this.operate([node], 'mkdir', '-p', `/${bucket}`).then(() => true),
+    );
+    return `http://${this.#addressAt(node, STORE_PORT)}`;
   }
 
   /** Removes the server from the list of expected members. */

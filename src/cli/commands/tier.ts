@@ -155,7 +155,9 @@ export function runRemove(name: string, flags: TierFlags): Promise<void> {
     if (isActive(tier) ? forms + deadForms > 0 : forms > 0 && !givesUp) {
       throw new CliError(
         `${name} has ${numbered(forms, 'block')}`,
-        `take them out first: ringfs tier drain ${name}`,
+        givesUp
+          ? `it still takes blocks; end that first: ringfs tier drain ${name} --no-wait`
+          : `take them out first: ringfs tier drain ${name}`,
       );
     }
     await client.change({

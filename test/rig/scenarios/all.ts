@@ -13,6 +13,7 @@ import { killFollower } from './kill-follower.ts';
 import { killLeader } from './kill-leader.ts';
 import { killMount } from './kill-mount.ts';
 import { loseBlockVolume } from './lose-block-volume.ts';
+import { loseBucket } from './lose-bucket.ts';
 import { loseMetaVolume } from './lose-meta-volume.ts';
 import { newAddresses } from './new-addresses.ts';
 import { oldDiskImage } from './old-disk-image.ts';
@@ -53,6 +54,7 @@ export const SCENARIOS: readonly Scenario[] = [
   changeBlockNodes,
   loseBlockVolume,
   rebuildFragments,
+  loseBucket,
   loseMetaVolume,
   oldDiskImage,
   newAddresses,
