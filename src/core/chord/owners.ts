@@ -1,3 +1,4 @@
+import { firstIndexWhere } from '../../base/bisect.ts';
 import { isBetween, isInRange, type Position } from './identifiers.ts';
 import { ANYWHERE, OwnerChoice, type Placement } from './placement.ts';
 import { clockwiseOrder } from './successor-list.ts';
@@ -16,14 +17,8 @@ export const PLACEMENT_MEMBERS_MAX = 128;
  * be empty.
  */
 export function closestOwn(nodes: readonly VirtualNode[], key: Position): VirtualNode {
-  let low = 0;
-  let high = nodes.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (nodes[middle]!.self.position < key) low = middle + 1;
-    else high = middle;
-  }
-  return nodes[(low + nodes.length - 1) % nodes.length]!;
+  const next = firstIndexWhere(nodes, ({ self }) => self.position >= key);
+  return nodes[(next + nodes.length - 1) % nodes.length]!;
 }
 
 /**
@@ -82,14 +77,7 @@ function firstAtOrBehind(own: VirtualNode, key: Position): number | undefined {
   const start = own.self.position;
   const last = members.at(-1);
   if (last === undefined || !isInRange(start, key, last.position) || key === start) return undefined;
-  let low = 0;
-  let high = members.length - 1;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isInRange(start, key, members[middle]!.position)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
+  return firstIndexWhere(members, ({ position }) => isInRange(start, key, position));
 }
 
 /** The known member that lies closest before `key`, from successor lists and fingers. */

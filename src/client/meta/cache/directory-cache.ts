@@ -1,3 +1,4 @@
+import { firstIndexWhere } from '../../../base/bisect.ts';
 import { fromBinary, toBinary } from '../../../base/bytes.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { isCreated } from '../../../core/namespace/change-set.ts';
@@ -252,12 +253,5 @@ function sortedNames(directory: Directory): string[] {
 
 /** Index of the first name greater than `after`. */
 function firstAfter(names: readonly string[], after: string): number {
-  let low = 0;
-  let high = names.length;
-  while (low < high) {
-    const mid = (low + high) >>> 1;
-    if (names[mid]! > after) high = mid;
-    else low = mid + 1;
-  }
-  return low;
+  return firstIndexWhere(names, (name) => name > after);
 }
