@@ -1,6 +1,6 @@
 import type { Ino } from '../base/ids.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
-import type { PathEvent, Visitor } from '../gen/ringfs/v1/versions.ts';
+import type { PathEvent, Removal, Visitor } from '../gen/ringfs/v1/versions.ts';
 
 type Names = readonly Uint8Array[];
 
@@ -14,7 +14,7 @@ export interface VersionService {
   /** The names that a directory has lost, in their order. */
   deleted(names: Names, signal?: AbortSignal): AsyncIterable<PathEvent>;
   /** The moment before the last run of removals in a directory. */
-  beforeRemoval(names: Names, signal?: AbortSignal): Promise<number | undefined>;
+  beforeRemoval(names: Names, signal?: AbortSignal): Promise<Removal | undefined>;
   /** The directories of `from` with changes below them. Undefined: any may have some. */
   changed(
     from: number,

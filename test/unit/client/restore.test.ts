@@ -161,6 +161,23 @@ describe('an undelete', () => {
       assert.deepEqual(await site.tree('/p/d'), before);
     }));
 
+  it('loses nothing that was written in the second in which the removal began', () =>
+    HistorySite.run(async (site) => {
+      const early = ['/p/e1', '/p/e2', '/p/e3', '/p/e4', '/p/e5', '/p/e6', '/p/e7'];
+      await site.make(...TREE, ...early);
+      await site.later();
+      await site.make('/p/new/', '/p/new/file');
+      await site.write('/p/d/a', 'saved a moment ago');
+      const paths = await pathsOf(site, '/p');
+      const before = await site.tree('/p/d');
+      for (const path of early) await site.remove(path);
+      await site.later();
+      await site.remove('/p', 700);
+      const { files, directories } = await site.history.undelete('/p');
+      assert.deepEqual([await pathsOf(site, '/p'), await site.tree('/p/d')], [paths, before]);
+      assert.equal(files + directories, paths.length);
+    }));
+
   it('brings back the directories above, and later the rest of them', () =>
     HistorySite.run(async (site) => {
       await site.make(...TREE);

@@ -62,7 +62,6 @@ export interface Restored extends RestoreOutcome {
 
 type Options = CopyingOptions & GapOptions & ReplaceOptions;
 
-/** The reason of ENOENT for a target. */
 /** The directory that would hold a copy is missing. */
 export class NoDirectory extends FsError {
   constructor(path: string) {
@@ -99,7 +98,21 @@ export class Restoring {
   async undelete(names: Names, at: When | undefined): Promise<Restored> {
     const now = await attrIn(presentOf(this.#c), names, this.#signal);
     if (now !== undefined && !isDirectory(now)) throw new FsError('EEXIST', 'it exists');
-    const past = await openPast(this.#c, at ?? (await this.#beforeRemoval(names, now)), names, this.#signal);
+    const removal = at === undefined ? await this.#c.versions.beforeRemoval(names, this.#signal) : undefined;
+    const when = at ?? (removal ? momentName(removal.moment) : await this.#lastVersion(names, now));
+    if (removal?.next === undefined) return await this.#bringBack(names, when, now);
+    // The next moment has what was written in the second in which the removal began.
+    const newer = await this.#bringBack(names, momentName(removal.next), now);
+    const rest = await this.#bringBack(names, when, await attrIn(presentOf(this.#c), names, this.#signal));
+    const sum = (field: keyof RestoreSums): number => newer[field] + rest[field];
+    const paths = [...new Set([...newer.skipped.paths, ...rest.skipped.paths])];
+    const skipped = { paths, count: Math.max(paths.length, newer.skipped.count, rest.skipped.count) };
+    return { ...rest, files: sum('files'), directories: sum('directories'), bytes: sum('bytes'), skipped };
+  }
+
+  /** `now` is the directory that has the path. */
+  async #bringBack(names: Names, at: When, now: Attr | undefined): Promise<Restored> {
+    const past = await openPast(this.#c, at, names, this.#signal);
     const old = await this.#source(past, names);
     if (now === undefined) return await this.#copy(past, old, names, undefined, true);
     if (!isDirectory(old)) throw new FsError('EEXIST', 'a directory has its name now');
@@ -130,9 +143,7 @@ export class Restoring {
     return await versions.holding(directory, copy, signal);
   }
 
-  async #beforeRemoval(names: Names, now: Attr | undefined): Promise<string> {
-    const moment = await this.#c.versions.beforeRemoval(names, this.#signal);
-    if (moment !== undefined) return momentName(moment);
+  async #lastVersion(names: Names, now: Attr | undefined): Promise<string> {
     if (now !== undefined) throw new FsError('EEXIST', 'it exists, and history has no recent removal in it');
     for await (const { at, info, event } of versionsOf(this.#c, names, this.#signal)) {
       if (at !== undefined) return at;

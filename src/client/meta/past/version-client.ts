@@ -9,6 +9,7 @@ import type {
   PathEvent,
   ReadVersions,
   ReadVersionsReply,
+  Removal,
   Visitor,
 } from '../../../gen/ringfs/v1/versions.ts';
 import type { VersionService } from '../../../ports/versions.ts';
@@ -50,8 +51,9 @@ export class VersionClient implements VersionService {
     }
   }
 
-  async beforeRemoval(names: Names, signal?: AbortSignal): Promise<number | undefined> {
-    return (await this.#ask(names, { $case: 'removal', value: {} }, signal)).moment || undefined;
+  async beforeRemoval(names: Names, signal?: AbortSignal): Promise<Removal | undefined> {
+    const removal = await this.#ask(names, { $case: 'removal', value: {} }, signal);
+    return removal.moment === 0 ? undefined : removal;
   }
 
   async changed(

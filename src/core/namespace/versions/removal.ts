@@ -1,6 +1,7 @@
 import { S_IFDIR } from '../../../base/posix.ts';
 import { EventKind, type JournalEvent } from '../../../gen/ringfs/v1/journal.ts';
 import type { Moment } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Removal } from '../../../gen/ringfs/v1/versions.ts';
 import { momentAfter } from '../history/moments.ts';
 import { journalRows } from '../journal/read.ts';
 import { END, type PathSpan, spansOf } from './path-spans.ts';
@@ -36,7 +37,7 @@ interface Interval {
 export async function momentBeforeRemoval(
   reader: Reader,
   names: readonly Uint8Array[],
-): Promise<Moment | undefined> {
+): Promise<Removal | undefined> {
   for await (const span of spansOf(reader.source, reader.root, names)) {
     if (span.type !== S_IFDIR) return undefined;
     const last = await lastRemoval(reader, span);
@@ -56,11 +57,12 @@ async function lastRemoval(reader: Reader, span: PathSpan): Promise<Interval | u
   return undefined;
 }
 
-async function beginningOf(reader: Reader, span: PathSpan, last: Interval): Promise<Moment> {
+async function beginningOf(reader: Reader, span: PathSpan, last: Interval): Promise<Removal> {
   const removers = new Set(last.removers);
   let first = last.from;
   // A moment follows its changes within a second, while the one before them may be much older.
   let closing = (await momentAfter(reader.source, first.index)) ?? first;
+  let next: number | undefined;
   let to = first;
   for await (const interval of last.removals === 0 ? [] : intervalsOf(reader, span, first.index)) {
     if (closing.elapsedMs - to.elapsedMs > REMOVAL_PAUSE_MS_MAX) break;
@@ -69,10 +71,11 @@ async function beginningOf(reader: Reader, span: PathSpan, last: Interval): Prom
       if (removals <= others || ![...interval.removers].some((session) => removers.has(session))) break;
       for (const session of interval.removers) removers.add(session);
       [first, closing] = [from, to];
+      next = others > 0 ? to.index : undefined;
     }
     to = from;
   }
-  return first;
+  return { moment: first.index, next };
 }
 
 /** The intervals that begin in a span and before `before`, newest first. */

@@ -116,6 +116,8 @@ export interface FindRemoval {
 export interface Removal {
   /** the last one before the run; 0: none was found */
   moment: number;
+  /** the one after it, if that has other changes besides the first removals */
+  next?: number | undefined;
 }
 
 /** Asks which directories had something below them at `from` that was changed before `to`. */
@@ -773,13 +775,16 @@ export const FindRemoval: MessageFns<FindRemoval> = {
 };
 
 function createBaseRemoval(): Removal {
-  return { moment: 0 };
+  return { moment: 0, next: undefined };
 }
 
 export const Removal: MessageFns<Removal> = {
   encode(message: Removal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.moment !== 0) {
       writer.uint32(8).uint64(message.moment);
+    }
+    if (message.next !== undefined) {
+      writer.uint32(16).uint64(message.next);
     }
     return writer;
   },
@@ -803,6 +808,14 @@ export const Removal: MessageFns<Removal> = {
             }
 
             message.moment = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.next = longToNumber(reader.uint64());
             continue;
           }
         }

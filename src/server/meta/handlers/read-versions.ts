@@ -74,7 +74,7 @@ async function answerTo(
     case 'deleted':
       return { $case, value: await listDeleted(reader, names, value.after) };
     case 'removal':
-      return { $case, value: { moment: (await momentBeforeRemoval(reader, names))?.index ?? 0 } };
+      return { $case, value: (await momentBeforeRemoval(reader, names)) ?? { moment: 0 } };
     case 'changed': {
       await requireReadable(ctx, value.from);
       const directories = await changedDirectories(reader, value.from, value.to ?? END);
