@@ -23,9 +23,12 @@ describe('simulated block nodes with tiers', () => {
     }
   });
 
-  it('read the form of a block whose only copy is damaged', async () => {
-    assert.equal((await runBlocks(1583875162, TIERS)).violation, undefined);
-  });
+  for (const [seed, what] of [
+    [1583875162, 'read the form of a block whose only copy is damaged'],
+    [2100559616, 'delete a fragment that was rebuilt while the last tier was drained'],
+  ] as const) {
+    it(what, async () => assert.equal((await runBlocks(seed, TIERS)).violation, undefined));
+  }
 });
 
 /** Few contents that come and go, so that one block gets several forms. */

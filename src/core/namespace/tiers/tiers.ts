@@ -83,7 +83,9 @@ export function removeTier(rows: Rows, index: number, { id }: RemoveTier): Apply
   if (isActive(tier) || (tier.use?.forms ?? 0) + (tier.use?.deadForms ?? 0) > 0) {
     return refused(index, 'EBUSY', `${tier.name} is not drained`);
   }
-  rows.write(TIERS_KEY, TIERS, { ...row, tiers: row.tiers.filter((each) => each !== tier) });
+  const tiers = row.tiers.filter((each) => each !== tier);
+  // Without a tier no tick raises the floor, and a sweep would keep what a late rebuild has left.
+  rows.write(TIERS_KEY, TIERS, { ...row, tiers, floor: tiers.length === 0 ? index : row.floor });
   return done(index);
 }
 
