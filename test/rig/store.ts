@@ -14,7 +14,9 @@ export const STORE_ENVIRONMENT = {
   AWS_EC2_METADATA_DISABLED: 'true',
 };
 
-/** Writes the store's keys, and returns its command. `data` is one folder, here and on its machine. */
+/**
+ * Writes the store's keys, and returns its command. `data` is one folder, here and on its machine.
+ */
 export function storeArgs(
   name: string,
   address: string,

@@ -7,7 +7,8 @@ const WAIT_MS = 120_000;
 export const loseBucket: Scenario = {
   name: 'lose-bucket',
   summary: 'the bucket of a tier is away and comes back; then it is lost while its blocks are young',
-  // With this grace period, a block keeps its copies for ten minutes after it has gone to the bucket.
+  // With this grace period, a block keeps its copies for ten minutes after it has gone to the
+  // bucket.
   cluster: { spares: 1, serverFlags: ['--gc-grace', '2m'] },
   async run(stage) {
     const { rig } = stage;

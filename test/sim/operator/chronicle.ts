@@ -64,7 +64,8 @@ export class Chronicle {
     const mayHaveGaps = world.nowMs - atMs > this.#keepSeconds * 1000;
     world.expect(found !== undefined || mayHaveGaps, 'past', `${moment.name} cannot be read`);
     if (found === undefined || isSameTree(files, found)) return files;
-    // Writes that got ENOSPC are tried again: since the audit has read the present, or since the moment.
+    // Writes that got ENOSPC are tried again: since the audit has read the present, or since the
+    // moment.
     const isPresent = isNewest && isSameTree(found, files, await reader.read());
     world.expect(isPresent, 'past', `${moment.name} has another tree than it had`);
     return found;
