@@ -261,8 +261,7 @@ function isReadable({ copies, form }: BlockFinding): boolean {
 
 /**
  * The blocks of files and snapshots whose ids begin with a byte in [from, below), in order.
- * `sorted`
- * has the output of checkNamespace().
+ * `sorted` has the output of checkNamespace().
  */
 async function* referenced(
   sorted: Scratch,

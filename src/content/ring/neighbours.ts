@@ -18,8 +18,7 @@ interface Place {
 
 /**
  * The nodes of a large ring that follow a block: its owners, and those that may have been. Nearly
- * all
- * copies are there. It is a guess from the registry, so a caller must bear a copy elsewhere.
+ * all copies are there. It is a guess from the registry, so a caller must bear a copy elsewhere.
  */
 export class Neighbours {
   /** Virtual nodes of each node, as `#ring` has them. It keeps nodes that are away. */

@@ -49,8 +49,7 @@ class FormRows {
 
   /**
    * The objects of a refused form are stored, for example by the slower of two nodes. As a dead
-   * form
-   * they go at once, and not with the next sweep. `named` is the form of the row.
+   * form they go at once, and not with the next sweep. `named` is the form of the row.
    */
   refuse({ blockId, before, after }: FormChange, named: Form | undefined): void {
     if (after === undefined || [before, named].some((form) => form && haveOneName(form, after))) return;

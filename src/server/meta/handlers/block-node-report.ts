@@ -4,8 +4,7 @@ import { type LeaderContext, memberAddresses } from '../context.ts';
 
 /**
  * Takes the report of a block node, and answers with the registry or its changes. Throws FsError
- * EINVAL,
- * ENOSPC, WrongClusterError, and what propose throws.
+ * EINVAL, ENOSPC, WrongClusterError, and what propose throws.
  */
 export async function blockNodeReport(
   ctx: LeaderContext,

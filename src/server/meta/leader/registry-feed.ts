@@ -19,8 +19,7 @@ export interface RegistryAnswer {
 
 /**
  * Tells block nodes and clients what has changed in the registry, for one term. A change of a row
- * is
- * in the next answer. News of reports, such as a silent node, may be half a second late among
+ * is in the next answer. News of reports, such as a silent node, may be half a second late among
  * 1,000 nodes.
  */
 export class RegistryFeed {
