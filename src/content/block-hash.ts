@@ -21,6 +21,26 @@ function sha256(data: Uint8Array): Uint8Array {
   return hash('sha256', data, 'buffer');
 }
 
+/** Writes the SHA-256 of the first leaves of `data` to `hashes`, and returns their number. */
+export type LeafHasher = (data: Uint8Array, hashes: Uint8Array) => number;
+
+let leafHasher: LeafHasher | undefined;
+
+/** `hasher` changes the speed of this thread, and no result. */
+export function useLeafHasher(hasher: LeafHasher | undefined): void {
+  leafHasher = hasher;
+}
+
+function hashLeaves(data: Uint8Array): Uint8Array {
+  const leaves = Math.ceil(data.length / BLOCK_LEAF_BYTES);
+  const hashes = new Uint8Array(leaves * HASH_BYTES);
+  for (let leaf = leaves > 1 ? (leafHasher?.(data, hashes) ?? 0) : 0; leaf < leaves; leaf++) {
+    const from = leaf * BLOCK_LEAF_BYTES;
+    hashes.set(sha256(data.subarray(from, from + BLOCK_LEAF_BYTES)), leaf * HASH_BYTES);
+  }
+  return hashes;
+}
+
 function identify(length: number, leafHashes: Uint8Array): BlockId {
   const input = Buffer.allocUnsafe(HEAD_BYTES + leafHashes.length);
   input.set(TAG, 0);
@@ -35,10 +55,7 @@ export function hashBlock(data: Uint8Array): HashedBlock {
   if (length <= BLOCK_LEAF_BYTES) {
     return { id: identify(length, sha256(data)), data, leafHashes: new Uint8Array(0) };
   }
-  const leafHashes = new Uint8Array(leafHashesBytes(length));
-  for (let from = 0, at = 0; from < length; from += BLOCK_LEAF_BYTES, at += HASH_BYTES) {
-    leafHashes.set(sha256(data.subarray(from, from + BLOCK_LEAF_BYTES)), at);
-  }
+  const leafHashes = hashLeaves(data);
   return { id: identify(length, leafHashes), data, leafHashes };
 }
 
@@ -49,9 +66,6 @@ export function provesBlock(id: BlockId, length: number, leafHashes: Uint8Array)
 
 /** Whether `data` begins with leaf number `first`, and has no byte that differs from its leaf. */
 export function matchesLeaves(leafHashes: Uint8Array, first: number, data: Uint8Array): boolean {
-  for (let from = 0, leaf = first; from < data.length; from += BLOCK_LEAF_BYTES, leaf++) {
-    const expected = leafHashes.subarray(leaf * HASH_BYTES, (leaf + 1) * HASH_BYTES);
-    if (!equalBytes(sha256(data.subarray(from, from + BLOCK_LEAF_BYTES)), expected)) return false;
-  }
-  return true;
+  const hashes = hashLeaves(data);
+  return equalBytes(hashes, leafHashes.subarray(first * HASH_BYTES, first * HASH_BYTES + hashes.length));
 }

@@ -10,6 +10,7 @@ import { DiskCache, type DiskCacheOptions } from '../io/disk-cache/disk-cache.ts
 import { blockConnector, metaConnector } from '../io/grpc/connectors.ts';
 import { HASH_THREAD } from '../io/os/hash-thread.ts';
 import { freeBuffer } from '../io/os/own-buffer.ts';
+import { hashInLanes } from '../io/os/sha256-lanes.ts';
 import { jitterRandom, systemRandom } from '../io/os/system-random.ts';
 import { openStoreFiles } from '../io/segments/open-store-files.ts';
 import { KeyError } from '../io/tls/key-error.ts';
@@ -162,6 +163,7 @@ export class TreeClient {
     }
     const tree = await treeAt(meta, options.at);
     const leafCache = options.diskCache && new DiskCache({ timers, logger }, options.diskCache);
+    hashInLanes();
     const blocks = new BlockClient(
       {
         connector: blockConnector(keys),

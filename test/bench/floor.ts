@@ -8,6 +8,7 @@
  * FLAGS and the environment are those of the `ringfs` script. Each result has a rate, and the CPU
  * time of the whole machine for one unit. `content-cost.ts` measures the same for a file system.
  */
+
 import { execFileSync, fork } from 'node:child_process';
 import { randomBytes, randomInt } from 'node:crypto';
 import { once } from 'node:events';
@@ -32,6 +33,7 @@ import { hashBlock } from '../../src/content/block-hash.ts';
 import { CLIENT_OPTIONS, SERVER_OPTIONS } from '../../src/io/grpc/channel-options.ts';
 import { raiseConnectionWindow, raiseStreamWindow } from '../../src/io/grpc/server-window.ts';
 import { freeBuffer } from '../../src/io/os/own-buffer.ts';
+import { hashInLanes } from '../../src/io/os/sha256-lanes.ts';
 import { DirectReads } from '../../src/io/segments/direct-reads.ts';
 import { localSegmentFiles, type SegmentFile } from '../../src/io/segments/files.ts';
 import { ClusterKey, formatClusterKey, SECRET_BYTES } from '../../src/io/tls/cluster-key.ts';
@@ -265,5 +267,6 @@ async function measure(parent: string): Promise<void> {
   }
 }
 
+hashInLanes();
 if (process.send === undefined) await measure(process.argv[2] ?? tmpdir());
 else await serve(JSON.parse(process.argv[2]!) as NodeTask);

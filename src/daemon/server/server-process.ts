@@ -20,6 +20,7 @@ import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
 import { type AdminHandlers, GrpcServer, ListenError } from '../../io/grpc/server.ts';
 import { AuditLog } from '../../io/log/audit-log.ts';
 import { limitHeapGrowth } from '../../io/os/heap-growth.ts';
+import { hashInLanes } from '../../io/os/sha256-lanes.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -82,6 +83,7 @@ export class ServerProcess implements MetricsSource {
     if (keys !== undefined) noteKeys(keys, this.#audit);
     this.#grpc = new GrpcServer({ logger, keys, audit: this.#audit }, { acceptsPlain });
     limitHeapGrowth('server');
+    hashInLanes();
     this.#startedMs = this.#timers.nowMs();
   }
 

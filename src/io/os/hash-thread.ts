@@ -9,7 +9,7 @@ import { hasOwnBuffer } from './own-buffer.ts';
 /** A smaller block is hashed in less time than its two messages take. */
 const BLOCK_BYTES_MIN = 512 * KIB;
 /** The thread starts after so many bytes of large blocks. Hashing them costs as much. */
-const START_BYTES = 32 * MIB;
+const START_BYTES = 96 * MIB;
 /** It ends after this time without blocks, and gives its memory back. */
 const IDLE_MS = 60_000;
 
