@@ -51,7 +51,7 @@ export class ApplyRig {
   }
 
   write(): Promise<void> {
-    return this.#applier.write();
+    return this.#applier.beginWrite().then(({ stored }) => stored);
   }
 
   async close(): Promise<void> {

@@ -1,5 +1,6 @@
 import { strict as assert } from 'node:assert';
 import { describe, it } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { concatBytes } from '../../src/base/bytes.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import type { KvRange, KvStore } from '../../src/ports/kv-store.ts';
@@ -34,6 +35,17 @@ export function kvStoreContract(name: string, open: () => Promise<KvStore>): voi
       await store.write([put('a', '1')], { sync: false });
       assert.deepEqual(await store.get(key('a')), key('1'));
       assert.equal(await store.get(key('b')), undefined);
+    });
+
+    using('shows a long batch as a whole, with the last write of each key', async (store) => {
+      const names = Array.from({ length: 1000 }, (_, n) => `k${1999 - n}`);
+      const batch = [...names.map((k) => put(k, 'old')), ...names.map((k, n) => (n % 2 ? put(k) : del(k)))];
+      const written = store.write(batch, { sync: false });
+      let seen: string[] = [];
+      for (; seen.length === 0; await setImmediate()) seen = await keysOf(store, ALL);
+      await written;
+      assert.deepEqual(seen, names.filter((_, n) => n % 2).reverse());
+      assert.deepEqual(await store.getMany(seen.map(key)), seen.map(key));
     });
 
     using('returns plain byte arrays', async (store) => {

@@ -1,9 +1,13 @@
+import { setImmediate } from 'node:timers/promises';
 import type { RocksDatabase, Transaction } from 'rocksdb';
+import { compareBytes } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { KvWrite } from '../../ports/kv-store.ts';
 
 /** Batches that share one write to RocksDB's log. The limit keeps a commit short. */
 const GROUP_BATCHES_MAX = 256;
+/** Rows that enter a transaction in one turn of the event loop. Each takes some microseconds. */
+const TURN_ROWS = 256;
 
 interface Waiting {
   readonly batch: readonly KvWrite[];
@@ -49,7 +53,8 @@ export class RocksWriter {
   }
 
   async #commit(group: readonly Waiting[]): Promise<void> {
-    const writes = group.flatMap(({ batch }) => batch);
+    // RocksDB's skip lists are faster in the order of keys. The writes of one key keep their order.
+    const writes = group.flatMap(({ batch }) => batch).sort((a, b) => compareBytes(a.key, b.key));
     if (writes.length > 0) {
       // Nothing is read in the transaction, so it needs no snapshot.
       const committed = await this.#db.transaction((transaction) => stage(transaction, writes), {
@@ -63,8 +68,10 @@ export class RocksWriter {
   }
 }
 
-function stage(transaction: Transaction, writes: readonly KvWrite[]): true {
-  for (const write of writes) {
+async function stage(transaction: Transaction, writes: readonly KvWrite[]): Promise<true> {
+  for (let at = 0; at < writes.length; at++) {
+    if (at > 0 && at % TURN_ROWS === 0) await setImmediate();
+    const write = writes[at]!;
     if (write.type === 'put') transaction.putSync(write.key, write.value);
     else transaction.removeSync(write.key);
   }

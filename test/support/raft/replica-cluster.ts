@@ -22,6 +22,7 @@ export interface ClusterOptions {
   readonly storage: (id: ServerId) => Promise<MetaStorage>;
   readonly logLimits?: LogLimits;
   readonly failpoint?: (id: ServerId) => Failpoint;
+  readonly nextTurn?: () => Promise<void>;
   readonly stateChecks?: StateCheckLimits;
   readonly beforeTakingPart?: (id: ServerId) => void;
   /** Replicas start as members that have voted before, not as new ones. */
@@ -49,6 +50,8 @@ export class ReplicaCluster {
   readonly peers = new Map<string, string>();
   /** Writes of these replicas begin when the promise resolves. Time passes meanwhile. */
   readonly stalls = new Map<ServerId, Promise<void>>();
+  /** The same for writes without a sync, which are those of the state. */
+  readonly stateStalls = new Map<ServerId, Promise<void>>();
   /** The number of writes of each replica that were allowed to block its event loop. */
   readonly blockingWrites = new Map<ServerId, number>();
   readonly #options: ClusterOptions;
@@ -78,8 +81,8 @@ export class ReplicaCluster {
     return beforeTakingPart === undefined ? {} : { beforeTakingPart: () => beforeTakingPart(id) };
   }
 
-  #beforeWrite(id: ServerId, { mayBlock }: KvWriteOptions): Promise<void> | undefined {
-    const stall = this.stalls.get(id);
+  #beforeWrite(id: ServerId, { mayBlock, sync }: KvWriteOptions): Promise<void> | undefined {
+    const stall = this.stalls.get(id) ?? (sync ? undefined : this.stateStalls.get(id));
     if (mayBlock !== true) return stall;
     count(this.blockingWrites, id, 1);
     if (stall === undefined) return undefined;
@@ -102,6 +105,7 @@ export class ReplicaCluster {
         ),
         onFailed: (reason) => this.failures.push({ id, reason }),
         ...(this.#options.failpoint === undefined ? {} : { failpoint: this.#options.failpoint(id) }),
+        ...(this.#options.nextTurn && { nextTurn: this.#options.nextTurn }),
         ...this.#beforeTakingPart(id),
       },
       {

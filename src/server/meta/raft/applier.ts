@@ -1,4 +1,4 @@
-import { defined } from '../../../base/assert.ts';
+import { assert, defined } from '../../../base/assert.ts';
 import { applyCommand, decodeCommand, prefetchKeys } from '../../../core/namespace/apply.ts';
 import { CLUSTER_KEY } from '../../../core/namespace/keys.ts';
 import { unknownIn } from '../../../core/namespace/level.ts';
@@ -90,7 +90,7 @@ export async function applyLoading(
 
 /**
  * The state machine: applies committed entries to a view of the rows, and writes the changed rows
- * to the store. `apply` and `write` must not run at the same time.
+ * to the store.
  */
 export class Applier {
   /** Reads of the rows after the last applied entry. */
@@ -108,6 +108,8 @@ export class Applier {
   /** Incremented before the store changes. Rows read in an earlier generation are discarded. */
   #generation = 0;
   #prefetching: Promise<void> | undefined;
+  /** The hash of the state that a write under way will leave in the store. */
+  #writingHash: number | undefined;
 
   constructor(components: ApplierComponents) {
     this.#c = components;
@@ -190,7 +192,8 @@ export class Applier {
 
   /** Hash of all rows, including changes that are not yet written. It needs `#loadUnread`. */
   #stateHash(): number {
-    return addHash(defined(this.#c.state.applied.stateHash, 'hash of the state'), this.#view.hashChange());
+    const taken = this.#writingHash ?? defined(this.#c.state.applied.stateHash, 'hash of the state');
+    return addHash(taken, this.#view.hashChange());
   }
 
   async #loadUnread(): Promise<void> {
@@ -212,16 +215,27 @@ export class Applier {
     for (let at = 0; at < keys.length; at++) this.#view.load(keys[at]!, values[at]);
   }
 
-  /** Writes everything that was applied to the store. Waits while the disk is full. */
-  async write(): Promise<void> {
+  /**
+   * Begins to write everything that was applied. `apply` may run again once this has resolved, and
+   * the next write once `stored` has. That waits while the disk is full.
+   */
+  async beginWrite(): Promise<{ readonly stored: Promise<void> }> {
     const { state, faults } = this.#c;
+    // After a failed write, the next mark would cover rows that the store lacks.
+    assert(this.#writingHash === undefined, 'a write follows the success of the one before');
     await this.#loadUnread();
     const applied = { ...this.#mark, stateHash: this.#stateHash() };
     this.#generation += 1;
+    this.#writingHash = applied.stateHash;
     const rows = this.#view.takeWrites();
     this.rows.beginWrite(rows);
-    await faults.writeUntilSpace('state', () => state.write(rows, applied));
-    this.rows.endWrite();
+    const stored = faults
+      .writeUntilSpace('state', () => state.write(rows, applied))
+      .then(() => {
+        this.#writingHash = undefined;
+        this.rows.endWrite();
+      });
+    return { stored };
   }
 
   /** Continues with a state that was installed from a snapshot. */

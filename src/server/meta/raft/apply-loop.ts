@@ -1,5 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import { type Deferred, deferred } from '../../../base/async.ts';
+import { KIB } from '../../../base/limits.ts';
 import type { RaftEntry } from '../../../gen/ringfs/v1/raft.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import {
@@ -29,31 +30,41 @@ export interface ApplyLoopComponents {
   readonly leadership: Leadership;
   readonly messenger: Messenger;
   readonly proposals: Proposals;
+  readonly nextTurn: (() => Promise<void>) | undefined;
 }
+
+/** What a follower applies in one turn of the event loop, unless it is a whole batch behind. */
+const SLICE = { entries: 8, bytes: 16 * KIB } as const;
+const BATCH = { entries: APPLY_BATCH_ENTRIES_MAX, bytes: APPLY_BATCH_BYTES_MAX } as const;
 
 /**
  * Applies committed entries in order and in batches, while the ReadyLoop persists the next ones,
  * and publishes the results.
  *
  * A follower gathers entries for up to APPLY_DELAY_MS, because no caller waits for them. So a busy
- * follower reads and writes its state once for many entries.
+ * follower reads and writes its state once for many entries. It applies them in slices, because
+ * the next commit waits for its event loop.
  *
  * A leader applies entries at once, because clients wait for the outcomes. It writes the state a
  * little later, once for many entries; reads see them before that. After a crash, the log still has
  * the entries that were not written, and they are applied again.
+ *
+ * Entries are applied while the rows of earlier ones are written. One write is under way at most.
  */
 export class ApplyLoop {
   readonly #c: ApplyLoopComponents;
   readonly #waiters = new AppliedWaiters();
   #queue: RaftEntry[] = [];
   #queuedBytes = 0;
-  /** Of the entries that are applied, but not yet written to the store. */
+  /** Of the entries that are applied, and whose write has not begun. */
   #unwrittenCount = 0;
   #unwrittenBytes = 0;
   /** Calls of `whenStored` that wait for the next write. No entry is applied before it. */
   readonly #captures: { readonly run: () => void; readonly fail: (error: Error) => void }[] = [];
   #writeDelay: TimerHandle | undefined;
   #writeDue = false;
+  /** The write under way. It never rejects. */
+  #writing: Promise<void> | undefined;
   #enqueuedIndex: number;
   #isRunning = false;
   /** Resolved when the loop ends. Made only if a caller waits for that. */
@@ -121,7 +132,7 @@ export class ApplyLoop {
 
   /** Calls `read` at a moment at which the store has exactly the entries that are applied now. */
   whenStored<T>(read: () => Promise<T>): Promise<T> {
-    if (this.#unwrittenCount === 0) return read();
+    if (this.#c.state.applied.index === this.#c.applier.index) return read();
     if (this.#halted) return Promise.reject(new ReplicaStoppedError());
     return new Promise((resolve, fail) => {
       this.#captures.push({ run: () => resolve(read()), fail });
@@ -139,14 +150,16 @@ export class ApplyLoop {
     await this.#end();
   }
 
-  #end(): Promise<void> | undefined {
+  async #end(): Promise<void> {
     if (this.#isRunning) this.#ended ??= deferred();
-    return this.#ended?.promise;
+    await this.#ended?.promise;
+    await this.#writing;
   }
 
   /** Continues with a state that was installed from a snapshot. Must be called only while idle. */
   restart(): void {
     assert(!this.#isRunning && this.#queue.length === 0, 'the state is replaced between batches');
+    assert(this.#writing === undefined, 'the state is replaced between writes');
     const { applier, state, messenger } = this.#c;
     const { index, confState } = state.applied;
     applier.restart();
@@ -166,7 +179,11 @@ export class ApplyLoop {
   /** Writes the entries that are applied. Call it after `stop`. Never rejects. */
   async flush(): Promise<void> {
     // After a failure, the next start applies them again.
-    if (this.#unwrittenCount > 0) await this.#c.applier.write().catch(() => undefined);
+    if (this.#unwrittenCount === 0) return;
+    await this.#c.applier
+      .beginWrite()
+      .then(({ stored }) => stored)
+      .catch(() => undefined);
   }
 
   /** Never rejects. It waits only for the store, so a commit of cached rows ends in this turn. */
@@ -176,16 +193,17 @@ export class ApplyLoop {
       while (!this.#halted) {
         const load = this.#queue.length > 0 && this.#captures.length === 0 ? this.#applyBatch() : undefined;
         if (load !== undefined) await load();
-        else if (this.#mustWrite()) await this.#write();
+        else if (this.#mustWrite()) await this.#beginWrite();
+        else if (this.#captures.length > 0) await this.#capture();
         else if (this.#queue.length === 0) break;
+        else if (!this.#isAwaited()) await this.#c.nextTurn?.();
       }
       this.#writeDue = false;
       if (this.#unwrittenCount > 0 && !this.#halted) {
         this.#writeDelay ??= this.#c.timers.after(APPLY_WRITE_DELAY_MS, () => this.#hurry());
       }
     } catch (error) {
-      this.#halted = true;
-      this.#c.faults.fail(error);
+      this.#fail(error);
     } finally {
       for (const { fail } of this.#captures.splice(0)) fail(new ReplicaStoppedError());
       this.#isRunning = false;
@@ -195,11 +213,13 @@ export class ApplyLoop {
   }
 
   #nextBatch(): RaftEntry[] {
+    const isBehind = this.#queue.length >= BATCH.entries || this.#queuedBytes >= BATCH.bytes;
+    const limit = isBehind || this.#writeDue || this.#isAwaited() ? BATCH : SLICE;
     let count = 0;
     let bytes = 0;
-    while (count < this.#queue.length && count < APPLY_BATCH_ENTRIES_MAX) {
+    while (count < this.#queue.length && count < limit.entries) {
       bytes += this.#queue[count]!.data.length;
-      if (count > 0 && bytes > APPLY_BATCH_BYTES_MAX) break;
+      if (count > 0 && bytes > limit.bytes) break;
       count++;
     }
     return this.#queue.slice(0, count);
@@ -218,25 +238,43 @@ export class ApplyLoop {
     return load;
   }
 
-  /** Only a leader postpones the write, until many entries wait for it. */
+  /** Only a leader postpones the write beyond the end of its queue. */
   #mustWrite(): boolean {
     if (this.#unwrittenCount === 0) return false;
-    if (this.#writeDue || this.#captures.length > 0 || this.#c.leadership.term === undefined) return true;
-    return this.#unwrittenCount >= APPLY_WRITE_ENTRIES_MAX || this.#unwrittenBytes >= APPLY_BATCH_BYTES_MAX;
+    if (this.#writeDue || this.#captures.length > 0 || this.#unwrittenBytes >= BATCH.bytes) return true;
+    if (this.#c.leadership.term !== undefined) return this.#unwrittenCount >= APPLY_WRITE_ENTRIES_MAX;
+    return this.#queue.length === 0 || this.#unwrittenCount >= BATCH.entries;
   }
 
-  async #write(): Promise<void> {
+  async #beginWrite(): Promise<void> {
     const { applier, failpoint, leadership } = this.#c;
+    await this.#writing;
+    if (this.#halted) return;
     this.#writeDelay?.cancel();
     this.#writeDelay = undefined;
     // `idle` needs the queued entries in the store too.
     this.#writeDue &&= this.#queue.length > 0;
-    await applier.write();
-    this.#queuedBytes -= this.#unwrittenBytes;
+    const { stored } = await applier.beginWrite();
+    const bytes = this.#unwrittenBytes;
     this.#unwrittenCount = 0;
     this.#unwrittenBytes = 0;
-    failpoint('after-apply');
-    for (const { run } of this.#captures.splice(0)) run();
-    leadership.consider();
+    this.#writing = stored
+      .then(() => {
+        this.#writing = undefined;
+        this.#queuedBytes -= bytes;
+        failpoint('after-apply');
+        leadership.consider();
+      })
+      .catch((error: unknown) => this.#fail(error));
+  }
+
+  async #capture(): Promise<void> {
+    await this.#writing;
+    if (!this.#halted) for (const { run } of this.#captures.splice(0)) run();
+  }
+
+  #fail(error: unknown): void {
+    this.#halted = true;
+    this.#c.faults.fail(error);
   }
 }

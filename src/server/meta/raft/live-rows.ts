@@ -13,7 +13,7 @@ type ReadableKv = Pick<KvStore, 'get' | 'getMany' | 'scan'>;
 export class LiveRows implements ReadableKv {
   readonly #store: ReadableKv;
   readonly #view: Pick<RowView, 'unwritten' | 'unwrittenIn'>;
-  /** The rows on their way to the store. No entry is applied meanwhile. */
+  /** The rows on their way to the store. The view may have later changes of them. */
   #writing: readonly KvWrite[] = [];
   #writingById: Map<RowId, KvWrite> | undefined;
   #writesBegun = 0;
@@ -55,7 +55,7 @@ export class LiveRows implements ReadableKv {
 
   scan(range: KvRange): AsyncIterableIterator<Row> {
     const changes = [
-      ...this.#writing.filter(({ key }) => isInRange(key, range)),
+      ...this.#writing.filter(({ key }) => isInRange(key, range) && !this.#view.unwritten(key)),
       ...this.#view.unwrittenIn(range.gte, range.lt),
     ];
     if (changes.length === 0) return this.#store.scan(range);
@@ -68,7 +68,8 @@ export class LiveRows implements ReadableKv {
   }
 
   #change(key: Uint8Array): KvWrite | undefined {
-    if (this.#writing.length === 0) return this.#view.unwritten(key);
+    const unwritten = this.#view.unwritten(key);
+    if (unwritten !== undefined || this.#writing.length === 0) return unwritten;
     this.#writingById ??= new Map(this.#writing.map((write) => [rowId(write.key), write]));
     return this.#writingById.get(rowId(key));
   }

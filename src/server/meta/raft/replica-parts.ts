@@ -173,7 +173,7 @@ export function assemble(
     options,
   );
   const applier = new Applier({ ...base, checks, faults });
-  const applyLoop = new ApplyLoop({ ...base, applier, faults, leadership, messenger });
+  const applyLoop = new ApplyLoop({ ...base, applier, faults, leadership, messenger, nextTurn });
   const loop: ReadyLoop = new ReadyLoop({
     ...base,
     applyLoop,

@@ -31,19 +31,25 @@ describe('LiveRows', () => {
       };
       assert.deepEqual(await all(rows.scan(range)), await all(model.scan(range)));
     };
-    for (let step = 0; step < 400; step++) {
+    const change = async (): Promise<void> => {
       const key = keyOf(random.below(12));
       const value = random.below(3) === 0 ? undefined : random.bytes(2);
       if (value === undefined) view.del(key);
       else view.put(key, value);
       model.writeSync([value === undefined ? { type: 'del', key } : { type: 'put', key, value }]);
       await compare();
+    };
+    for (let step = 0; step < 400; step++) {
+      await change();
       if (random.below(6) > 0) continue;
       const writes = view.takeWrites();
       rows.beginWrite(writes);
       await compare();
+      await change();
+      await change();
       store.writeSync(writes);
       await compare();
+      await change();
       rows.endWrite();
     }
   });

@@ -1,0 +1,95 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { deferred } from '../../../../../src/base/async.ts';
+import { FsError } from '../../../../../src/base/errno.ts';
+import type { ServerId } from '../../../../../src/base/ids.ts';
+import { listSessions } from '../../../../../src/core/namespace/read.ts';
+import type { SnapshotPart } from '../../../../../src/gen/ringfs/v1/raft.ts';
+import { APPLY_WRITE_ENTRIES_MAX } from '../../../../../src/server/meta/limits.ts';
+import { StateStore } from '../../../../../src/server/meta/raft/state-store.ts';
+import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
+import {
+  type ClusterOptions,
+  openSessionCommand,
+  ReplicaCluster,
+} from '../../../../support/raft/replica-cluster.ts';
+
+const COMMITS = APPLY_WRITE_ENTRIES_MAX + 10;
+
+async function start(options: Partial<ClusterOptions> = {}) {
+  const disks = new Map<ServerId, MemoryMetaStorage>();
+  const cluster = new ReplicaCluster({
+    ...options,
+    storage: async (id) => disks.get(id) ?? disks.set(id, new MemoryMetaStorage()).get(id)!,
+  });
+  await cluster.startAll();
+  const leader = await cluster.elect();
+  await cluster.untilCaughtUp();
+  const commitAll = () =>
+    Promise.all(Array.from({ length: COMMITS }, (_, n) => leader.propose(openSessionCommand(n + 1))));
+  return { cluster, leader, disk: disks.get(leader.id)!, commitAll };
+}
+
+/** The leader has applied one more entry while the rows of COMMITS entries wait for `write`. */
+async function duringWrite() {
+  const { cluster, leader, disk, commitAll } = await start();
+  const write = deferred();
+  cluster.stateStalls.set(leader.id, write.promise);
+  await cluster.during(commitAll(), 'the commits');
+  await cluster.during(leader.propose(openSessionCommand(1000)), 'a commit during the write');
+  cluster.stateStalls.clear();
+  assert.deepEqual(await listSessions(disk.stateRows!), []);
+  return { cluster, leader, disk, write };
+}
+
+async function assertSound(disk: MemoryMetaStorage, sessions: number): Promise<void> {
+  const state = (await StateStore.openExisting(disk))!;
+  const { actualHash, expectedHash } = await state.hashRows(async () => {});
+  assert.equal(actualHash, expectedHash);
+  assert.equal((await listSessions(state.view)).length, sessions);
+}
+
+describe('A leader whose rows are being written', () => {
+  it('answers commits and reads, and stores all rows when it stops', async () => {
+    const { cluster, leader, disk, write } = await duringWrite();
+    assert.equal((await listSessions(leader.state)).length, COMMITS + 1);
+    const stopped = cluster.stop(leader.id);
+    write.resolve();
+    await stopped;
+    await assertSound(disk, COMMITS + 1);
+    await cluster.stopAll();
+  });
+
+  it('makes a dump with all applied entries', async () => {
+    const { cluster, leader, write } = await duringWrite();
+    const capture = leader.capture();
+    write.resolve();
+    const dump = await cluster.during(capture, 'the dump');
+    const { body } = (await dump.next()).value as SnapshotPart;
+    await dump.return?.();
+    assert.equal(body?.$case === 'header' && body.value.meta?.index, leader.appliedIndex());
+    await cluster.stopAll();
+  });
+
+  it('stores no later rows if that write fails', async () => {
+    const { cluster, disk, write } = await duringWrite();
+    write.reject(new FsError('EIO', 'a bad sector'));
+    await cluster.until(() => cluster.failures.length === 1, 'the failure');
+    await cluster.stopAll();
+    await assertSound(disk, 0);
+  });
+});
+
+describe('A follower with many committed entries', () => {
+  it('lets messages in between them', async () => {
+    const seen = new Set<number>();
+    let look = (): void => {};
+    const { cluster, leader, commitAll } = await start({ nextTurn: async () => look() });
+    const follower = cluster.followers()[0]!;
+    look = () => void seen.add(follower.appliedIndex());
+    await cluster.during(commitAll(), 'the commits');
+    await cluster.until(() => follower.appliedIndex() === leader.appliedIndex(), 'the follower');
+    assert(seen.size >= COMMITS / 10, `it has paused at ${[...seen].join()}`);
+    await cluster.stopAll();
+  });
+});
