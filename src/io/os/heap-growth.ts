@@ -1,6 +1,7 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { MIB } from '../../base/limits.ts';
+import { ownFunction } from './own-functions.ts';
 
 /**
  * Heap and buffers together may grow by somewhat less than this between two full collections. A
@@ -18,11 +19,14 @@ const IDLE_LOOKS = 60;
 const IDLE_UTILIZATION_MAX = 0.1;
 /** An idle process collects its garbage if its buffers have grown by this much. */
 const IDLE_GARBAGE_BYTES_MIN = 32 * MIB;
+/** It has the allocator return free pages if its other memory has grown by this much. */
+const IDLE_OTHER_BYTES_MIN = 32 * MIB;
 
 export interface HeapLook {
   /** Objects in the heap of V8, and buffers outside of it. Both include garbage. */
   readonly heapBytes: number;
   readonly bufferBytes: number;
+  readonly residentBytes: () => number;
   /** Part of the time since the last look in which the event loop was busy. */
   readonly utilization: number;
 }
@@ -30,6 +34,8 @@ export interface HeapLook {
 export interface Collector {
   setGrowthPercent(percent: number): void;
   collect(): void;
+  /** Gives the free pages of the allocator back to the system. */
+  trim(): void;
 }
 
 /**
@@ -44,12 +50,14 @@ export class HeapGrowth {
   #idleLooks = 0;
   /** Least bytes of buffers since the last collection of an idle process. */
   #bufferBytesMin = Number.POSITIVE_INFINITY;
+  /** Least resident bytes outside of heap and buffers, while idle and since the last trim. */
+  #otherBytesMin = 0;
 
   constructor(collector: Collector) {
     this.#collector = collector;
   }
 
-  look({ heapBytes, bufferBytes, utilization }: HeapLook): void {
+  look({ heapBytes, bufferBytes, residentBytes, utilization }: HeapLook): void {
     const steps = Math.floor(
       (100 * GARBAGE_BYTES_MAX[this.user]) / (heapBytes + bufferBytes) / GROWTH_PERCENT_STEP,
     );
@@ -58,10 +66,26 @@ export class HeapGrowth {
     this.#percent = percent;
     this.#bufferBytesMin = Math.min(this.#bufferBytesMin, bufferBytes);
     this.#idleLooks = utilization <= IDLE_UTILIZATION_MAX ? this.#idleLooks + 1 : 0;
-    if (this.#idleLooks < IDLE_LOOKS || bufferBytes < this.#bufferBytesMin + IDLE_GARBAGE_BYTES_MIN) return;
-    this.#collector.collect();
-    this.#bufferBytesMin = Number.POSITIVE_INFINITY;
+    if (this.#idleLooks < IDLE_LOOKS) return;
+    if (bufferBytes >= this.#bufferBytesMin + IDLE_GARBAGE_BYTES_MIN) {
+      this.#collector.collect();
+      this.#bufferBytesMin = Number.POSITIVE_INFINITY;
+      return;
+    }
+    const otherBytes = residentBytes() - heapBytes - bufferBytes;
+    this.#otherBytesMin = Math.min(this.#otherBytesMin, otherBytes);
+    if (otherBytes < this.#otherBytesMin + IDLE_OTHER_BYTES_MIN) return;
+    this.#collector.trim();
+    this.#otherBytesMin = residentBytes() - heapBytes - bufferBytes;
   }
+}
+
+let mallocTrim: ReturnType<typeof ownFunction>;
+
+/** free(3) returns only the end of the heap to the system. Only glibc has malloc_trim(3). */
+function trimAllocator(): void {
+  mallocTrim ??= ownFunction('malloc_trim', 'int', () => ['size_t']);
+  mallocTrim?.(0);
 }
 
 let running: HeapGrowth | undefined;
@@ -87,6 +111,7 @@ function startLooking(flagAtStart: string): HeapGrowth {
       setFlagsFromString('--expose-gc');
       runInNewContext('gc()');
     },
+    trim: trimAllocator,
   });
   let before = performance.eventLoopUtilization();
   setInterval(() => {
@@ -94,7 +119,7 @@ function startLooking(flagAtStart: string): HeapGrowth {
     const { utilization } = performance.eventLoopUtilization(now, before);
     before = now;
     const { used_heap_size: heapBytes, external_memory: bufferBytes } = getHeapStatistics();
-    growth.look({ heapBytes, bufferBytes, utilization });
+    growth.look({ heapBytes, bufferBytes, residentBytes: () => process.memoryUsage.rss(), utilization });
   }, LOOK_INTERVAL_MS).unref();
   return growth;
 }

@@ -1,11 +1,10 @@
 import { hash, randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import type Koffi from 'koffi';
 import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { BLOCK_LEAF_BYTES, MIB } from '../../base/limits.ts';
 import { type LeafHasher, useLeafHasher } from '../../content/block-hash.ts';
+import { ownFunction } from './own-functions.ts';
 
 /**
  * Without SHA instructions, hashing is the largest cost of content. The OpenSSL in Node.js can hash
@@ -81,14 +80,13 @@ export function isRight(hasher: LeafHasher): boolean {
 /** Undefined without koffi, with a shared OpenSSL, and where the arguments are not known. */
 export function loadLanes(): LeafHasher | undefined {
   if (process.arch !== 'x64' || !process.versions.openssl.startsWith('3.')) return undefined;
-  try {
-    const koffi = createRequire(import.meta.url)('koffi') as typeof Koffi;
-    const lanes = koffi.pointer(koffi.struct({ data: 'void *', inputs: 'int' }));
-    const hasher = hasherOf(koffi.load(null).func('sha256_multi_block', 'void', ['void *', lanes, 'int']));
-    return isRight(hasher) ? hasher : undefined;
-  } catch {
-    return undefined;
-  }
+  const compress = ownFunction('sha256_multi_block', 'void', (koffi) => [
+    'void *',
+    koffi.pointer(koffi.struct({ data: 'void *', inputs: 'int' })),
+    'int',
+  ]);
+  const hasher = compress && hasherOf(compress);
+  return hasher && isRight(hasher) ? hasher : undefined;
 }
 
 function areLanesFaster(): boolean {

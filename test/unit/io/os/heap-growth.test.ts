@@ -3,20 +3,27 @@ import { describe, it } from 'node:test';
 import { MIB } from '../../../../src/base/limits.ts';
 import { HeapGrowth } from '../../../../src/io/os/heap-growth.ts';
 
-function rig(): { percents: number[]; collections: () => number; look: (...args: number[]) => void } {
+function rig() {
+  const allocator = { freeMib: 0, trims: 0 };
   const percents: number[] = [];
   let collections = 0;
   const growth = new HeapGrowth({
     setGrowthPercent: (percent) => void percents.push(percent),
     collect: () => void collections++,
+    trim: () => void Object.assign(allocator, { freeMib: 0, trims: allocator.trims + 1 }),
   });
   growth.user = 'client';
   const look = (bufferMib = 0, utilization = 1, times = 1): void => {
     for (let i = 0; i < times; i++) {
-      growth.look({ heapBytes: 20 * MIB, bufferBytes: bufferMib * MIB, utilization });
+      growth.look({
+        heapBytes: 20 * MIB,
+        bufferBytes: bufferMib * MIB,
+        utilization,
+        residentBytes: () => (100 + bufferMib + allocator.freeMib) * MIB,
+      });
     }
   };
-  return { percents, collections: () => collections, look };
+  return { percents, collections: () => collections, look, allocator };
 }
 
 describe('growth of the heap', () => {
@@ -24,6 +31,17 @@ describe('growth of the heap', () => {
     const { percents, look } = rig();
     for (const bufferMib of [0, 1, 108, 108, 236, 10_000]) look(bufferMib);
     assert.deepEqual(percents, [300, 100, 50, 25]);
+  });
+
+  it('returns free pages once after each burst, and never during one', () => {
+    const { allocator, look } = rig();
+    for (let burst = 0; burst < 3; burst++) {
+      allocator.freeMib = 100;
+      look(10, 1, 1000);
+      assert.deepEqual(allocator, { freeMib: 100, trims: burst });
+      look(10, 0, 1000);
+      assert.deepEqual(allocator, { freeMib: 0, trims: burst + 1 });
+    }
   });
 
   it('collects once when the process is idle after a burst', () => {

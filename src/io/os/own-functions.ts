@@ -1,0 +1,19 @@
+import { createRequire } from 'node:module';
+import type Koffi from 'koffi';
+
+/**
+ * Binds a C function of this process, which has those of Node.js and of the C library. Undefined if
+ * it lacks the function, or if the optional package koffi is missing.
+ */
+export function ownFunction(
+  name: string,
+  result: string,
+  parameters: (koffi: typeof Koffi) => (string | ReturnType<typeof Koffi.pointer>)[],
+): ((...values: unknown[]) => unknown) | undefined {
+  try {
+    const koffi = createRequire(import.meta.url)('koffi') as typeof Koffi;
+    return koffi.load(null).func(name, result, parameters(koffi));
+  } catch {
+    return undefined;
+  }
+}
