@@ -6,6 +6,7 @@ import { READDIR_ENTRIES_MAX } from '../../../src/base/limits.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { REMOVED_DELEGATIONS_MAX } from '../../../src/client/meta/write-behind/held-delegations.ts';
 import { type ListedEntry, listAll } from '../../../src/client/vfs/listing.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
@@ -251,6 +252,15 @@ describe('a tree that a client has not seen', () => {
     };
     await tree.run(tree.walk(tree.top, remove));
     assert.equal(waits, 0);
+  });
+
+  it('leaves its remover few delegations', async () => {
+    const tree = await ColdTree.of([15, 15], 1);
+    await tree.run(tree.walk(tree.top, (entry, parent) => tree.remove(entry, parent)));
+    await tree.run(tree.reader.durable());
+    const { delegations } = tree.reader.stats();
+    assert.ok(delegations < 2 * REMOVED_DELEGATIONS_MAX, `${delegations} of 241 are left`);
+    assert.deepEqual((await tree.run(tree.writer.readdir(tree.top, EMPTY_BYTES, 10, false))).entries, []);
   });
 
   it('shows the change of a file that was fetched ahead', async () => {

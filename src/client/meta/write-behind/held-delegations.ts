@@ -6,6 +6,9 @@ import type { SessionGrantsRow } from '../../../gen/ringfs/v1/rows.ts';
 import { COVERS_MAX, Cover, CoverGroup } from './covers.ts';
 import { HeldFiles } from './held-files.ts';
 
+/** So many delegations of removed directories are given back together. That takes a batch. */
+export const REMOVED_DELEGATIONS_MAX = 64;
+
 interface Held {
   readonly epoch: number;
   /** The value of `#uses` at the last use of the directory, or of one below it. */
@@ -24,6 +27,8 @@ export class HeldDelegations {
   readonly #delegated = new Map<number, Held>();
   #uses = 0;
   readonly #created = new Map<number, Cover>();
+  /** Delegated directories that this client has removed. */
+  readonly #removed = new Set<number>();
   #inos: readonly InoRange[] = [];
 
   /** Number of delegated directories. */
@@ -164,10 +169,12 @@ export class HeldDelegations {
   }
 
   /**
-   * The delegations to give back because there are too many covers. A single cover cannot end: the
-   * directory could then move away unnoticed, with the covers below it.
+   * The delegations to give back because there are too many removed directories, or too many
+   * covers. A single cover cannot end: the directory could then move away unnoticed, with the
+   * covers below it.
    */
   crowded(): number[] {
+    if (this.#removed.size >= REMOVED_DELEGATIONS_MAX) return [...this.#removed];
     if (this.coverCount < COVERS_MAX) return [];
     const roots = new Set<number>();
     for (const directory of this.#created.keys()) {
@@ -183,18 +190,21 @@ export class HeldDelegations {
     for (const directory of directories) {
       this.#delegated.get(directory)?.group.end();
       this.#delegated.delete(directory);
+      this.#removed.delete(directory);
     }
     this.files.end(directories);
     if (this.#delegated.size === 0) this.#created.clear();
   }
 
   removed(directory: number): void {
+    if (this.#delegated.has(directory)) this.#removed.add(directory);
     this.#created.delete(directory);
   }
 
   /** The session has ended, and with it its delegations and reserved numbers. */
   clear(): void {
     this.#delegated.clear();
+    this.#removed.clear();
     this.#created.clear();
     this.files.end(this.files.inos);
     this.#inos = [];
