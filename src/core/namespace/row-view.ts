@@ -226,6 +226,11 @@ export class RowView implements Rows {
     this.#youngBytes = 0;
   }
 
+  /** Number of rows with writes that are not taken yet. */
+  get dirtyCount(): number {
+    return this.#dirty.length;
+  }
+
   /** Number of known rows, absent ones included. */
   get size(): number {
     return this.#young.size + this.#old.size;

@@ -186,6 +186,11 @@ export const APPLY_DELAY_MS = 200;
 export const APPLY_WRITE_DELAY_MS = 200;
 export const APPLY_WRITE_ENTRIES_MAX = 64;
 /**
+ * With so many changed rows, a replica writes them and lets messages in. Entries and bytes do not
+ * bound the time of a turn: a short entry can delete hundreds of files.
+ */
+export const APPLY_WRITE_ROWS_MAX = 2048;
+/**
  * A leader collects entries for a follower that no commit waits for, until the next heartbeat or
  * up to these limits. The messages count as in flight, so they must stay below RAFT_INFLIGHT_MAX.
  */

@@ -10,7 +10,7 @@ import type { RawNode } from '../../../core/raft/raw-node.ts';
 import type { Command } from '../../../gen/ringfs/v1/namespace.ts';
 import { EntryType, type RaftConfState, type RaftEntry } from '../../../gen/ringfs/v1/raft.ts';
 import type { Timers } from '../../../ports/clock.ts';
-import { ROW_CACHE_BYTES_MAX } from '../limits.ts';
+import { APPLY_WRITE_ROWS_MAX, ROW_CACHE_BYTES_MAX } from '../limits.ts';
 import type { Applied } from '../replica.ts';
 import { BlockingReads } from './blocking-reads.ts';
 import { UnknownCommandError } from './errors.ts';
@@ -34,7 +34,7 @@ export interface ApplierComponents {
 export interface AppliedBatch {
   /** So many entries were applied. */
   readonly count: number;
-  /** Loads what the next entry needs. Undefined if all entries were applied. */
+  /** Loads what the next entry needs. Undefined if no entry waits for the store. */
   readonly load: (() => Promise<void>) | undefined;
   /**
    * One element for each entry that carried a command. The outcomes are final, because the entries
@@ -124,6 +124,11 @@ export class Applier {
     return Math.max(this.#mark.index, this.#c.state.applied.index);
   }
 
+  /** Whether so many rows have changed that a write must come before further entries. */
+  get isFull(): boolean {
+    return this.#view.dirtyCount >= APPLY_WRITE_ROWS_MAX;
+  }
+
   /** Loads the rows that `entries` need, for example while these entries are being persisted. */
   prefetch(entries: readonly RaftEntry[]): void {
     if (this.#prefetching !== undefined) return;
@@ -144,8 +149,8 @@ export class Applier {
   }
 
   /**
-   * Applies `entries` to the view, up to the first one that has to wait for the store. It does not
-   * wait, so the caller can announce the outcomes before any read sees them. Throws
+   * Applies `entries` to the view, until one has to wait for the store, or until `isFull`. It does
+   * not wait, so the caller can announce the outcomes before any read sees them. Throws
    * StateDivergedError if an entry proves that this replica has other rows than the majority, and
    * UnknownCommandError.
    */
@@ -170,6 +175,7 @@ export class Applier {
       }
       count++;
       this.#mark = { index: entry.index, term: entry.term, confState: confState ?? this.#mark.confState };
+      if (this.isFull) break;
     }
     return { count, outcomes, confState, load };
   }

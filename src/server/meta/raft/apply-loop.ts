@@ -241,7 +241,8 @@ export class ApplyLoop {
   /** Only a leader postpones the write beyond the end of its queue. */
   #mustWrite(): boolean {
     if (this.#unwrittenCount === 0) return false;
-    if (this.#writeDue || this.#captures.length > 0 || this.#unwrittenBytes >= BATCH.bytes) return true;
+    if (this.#writeDue || this.#captures.length > 0) return true;
+    if (this.#c.applier.isFull || this.#unwrittenBytes >= BATCH.bytes) return true;
     if (this.#c.leadership.term !== undefined) return this.#unwrittenCount >= APPLY_WRITE_ENTRIES_MAX;
     return this.#queue.length === 0 || this.#unwrittenCount >= BATCH.entries;
   }
@@ -266,6 +267,7 @@ export class ApplyLoop {
         leadership.consider();
       })
       .catch((error: unknown) => this.#fail(error));
+    if (this.#queue.length > 0) await this.#c.nextTurn?.();
   }
 
   async #capture(): Promise<void> {

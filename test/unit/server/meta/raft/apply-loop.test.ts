@@ -5,11 +5,13 @@ import { FsError } from '../../../../../src/base/errno.ts';
 import type { ServerId } from '../../../../../src/base/ids.ts';
 import { listSessions } from '../../../../../src/core/namespace/read.ts';
 import type { SnapshotPart } from '../../../../../src/gen/ringfs/v1/raft.ts';
-import { APPLY_WRITE_ENTRIES_MAX } from '../../../../../src/server/meta/limits.ts';
+import { APPLY_WRITE_ENTRIES_MAX, APPLY_WRITE_ROWS_MAX } from '../../../../../src/server/meta/limits.ts';
 import { StateStore } from '../../../../../src/server/meta/raft/state-store.ts';
+import { mkfile } from '../../../../support/namespace/namespace-ops.ts';
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
 import {
   type ClusterOptions,
+  commitCommand,
   openSessionCommand,
   ReplicaCluster,
 } from '../../../../support/raft/replica-cluster.ts';
@@ -90,6 +92,23 @@ describe('A follower with many committed entries', () => {
     await cluster.during(commitAll(), 'the commits');
     await cluster.until(() => follower.appliedIndex() === leader.appliedIndex(), 'the follower');
     assert(seen.size >= COMMITS / 10, `it has paused at ${[...seen].join()}`);
+    await cluster.stopAll();
+  });
+});
+
+describe('A leader with a few entries that change many rows', () => {
+  it('lets messages in between them', async () => {
+    const seen = new Set<number>();
+    let look = (): void => {};
+    const { cluster, leader } = await start({ ids: ['s1'], nextTurn: async () => look() });
+    const { index: session } = await cluster.during(leader.propose(openSessionCommand(1)), 'a session');
+    look = () => void seen.add(leader.appliedIndex() - session);
+    // A file has two rows.
+    const files = (n: number) =>
+      Array.from({ length: APPLY_WRITE_ROWS_MAX / 4 }, (_, i) => mkfile(1, `${n}-${i}`));
+    const commits = [1, 2, 3, 4, 5, 6].map((n) => leader.propose(commitCommand(session, n, files(n))));
+    await cluster.during(Promise.all(commits), 'the commits');
+    assert.deepEqual([...seen], [0, 2, 4]);
     await cluster.stopAll();
   });
 });
