@@ -20,6 +20,7 @@ const FOUND = [
   748432032, // A link that its own commit removed stood for the content of the file.
   1566806760, // The check refused to remove what an exchange took from an unlisted directory.
   3978882898, // The same, after a second exchange.
+  847826955, // An unlink and half of an exchange, of two names of one file, were taken for a move.
 ];
 
 const run = (seed: number, options: Options = {}) => WATCH.run(seed, { ...WATCH.defaults, ...options }, {});

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, equalBytes, toBinary } from '../../../base/bytes.ts';
+import { S_IFDIR } from '../../../base/posix.ts';
 import { EventKind, type JournalEvent } from '../../../gen/ringfs/v1/journal.ts';
 import type { Dentry, EntryEdit } from '../../../gen/ringfs/v1/namespace.ts';
 
@@ -48,7 +49,11 @@ export function entryEvents(edits: readonly EntryEdit[], uid: number | undefined
     if (before !== undefined && after === undefined && next?.after !== undefined && isSameName(edit, next)) {
       if (before.ino !== next.after.ino) add(EventKind.ADD, next, next.after, before);
       at++;
-    } else if (before !== undefined && next?.after?.ino === before.ino && isGivenBack(edit, next)) {
+    } else if (
+      before !== undefined &&
+      next?.after?.ino === before.ino &&
+      isOneEvent(edit, next, edits[at + 2])
+    ) {
       add(after === undefined ? EventKind.MOVE : EventKind.EXCHANGE, next, before, next.before, edit);
       at++;
     } else if (after !== undefined) add(EventKind.ADD, edit, after, before);
@@ -84,6 +89,11 @@ export function undoneAdds(events: readonly JournalEvent[]): ReadonlySet<Journal
 const isSameName = (a: EntryEdit, b: EntryEdit): boolean =>
   a.parent === b.parent && equalBytes(a.name, b.name);
 
-/** The first name is left empty, or gets what the second one had. */
-const isGivenBack = ({ after }: EntryEdit, { before }: EntryEdit): boolean =>
-  after === undefined || after.ino === before?.ino;
+/**
+ * The first name is left empty, or gets what the second one had. A directory that gets a name in
+ * the third edit was not replaced: the second edit is then the first half of an exchange.
+ */
+function isOneEvent({ after }: EntryEdit, { before }: EntryEdit, third: EntryEdit | undefined): boolean {
+  if (after !== undefined) return after.ino === before?.ino;
+  return before?.type !== S_IFDIR || third?.after?.ino !== before.ino;
+}
