@@ -17,6 +17,11 @@ export function leafHashesBytes(length: number): number {
   return length > BLOCK_LEAF_BYTES ? Math.ceil(length / BLOCK_LEAF_BYTES) * HASH_BYTES : 0;
 }
 
+/** A view of leaf number `leaf`. The last leaf may be short. */
+export function leafOf(data: Uint8Array, leaf: number): Uint8Array {
+  return data.subarray(leaf * BLOCK_LEAF_BYTES, (leaf + 1) * BLOCK_LEAF_BYTES);
+}
+
 function sha256(data: Uint8Array): Uint8Array {
   return hash('sha256', data, 'buffer');
 }
@@ -35,8 +40,7 @@ function hashLeaves(data: Uint8Array): Uint8Array {
   const leaves = Math.ceil(data.length / BLOCK_LEAF_BYTES);
   const hashes = new Uint8Array(leaves * HASH_BYTES);
   for (let leaf = leaves > 1 ? (leafHasher?.(data, hashes) ?? 0) : 0; leaf < leaves; leaf++) {
-    const from = leaf * BLOCK_LEAF_BYTES;
-    hashes.set(sha256(data.subarray(from, from + BLOCK_LEAF_BYTES)), leaf * HASH_BYTES);
+    hashes.set(sha256(leafOf(data, leaf)), leaf * HASH_BYTES);
   }
   return hashes;
 }

@@ -3,7 +3,7 @@ import { concatBytes } from '../base/bytes.ts';
 import { BLOCK_LEAF_BYTES } from '../base/limits.ts';
 import type { PutBlock } from '../gen/ringfs/v1/block.ts';
 import type { HashedBlock, StoredContent } from '../ports/block-store.ts';
-import { hashBlock } from './block-hash.ts';
+import { hashBlock, leafOf } from './block-hash.ts';
 
 /**
  * The compressed form of a block, in which it is sent and stored:
@@ -29,7 +29,7 @@ export const endsBytes = (length: number): number => leavesIn(length) * END_BYTE
 /** Undefined if it does not pay. One leaf is tried first, so videos and archives cost nothing. */
 function compress(content: Uint8Array): Uint8Array | undefined {
   const count = leavesIn(content.length);
-  const leaf = (n: number): Uint8Array => content.subarray(n * BLOCK_LEAF_BYTES, (n + 1) * BLOCK_LEAF_BYTES);
+  const leaf = (n: number): Uint8Array => leafOf(content, n);
   const middle = (count - 1) >> 1;
   const sample = compressSync(leaf(middle));
   if (sample.length > WORTHWHILE * leaf(middle).length) return undefined;
@@ -112,7 +112,7 @@ export class CompressedLeaves {
     if (this.start(end) - this.start(first) !== stored.length) return undefined;
     for (let n = first, at = 0; n < end; n++, at += BLOCK_LEAF_BYTES) {
       const bytes = stored.subarray(this.start(n) - this.start(first), this.start(n + 1) - this.start(first));
-      const leaf = leafOf(bytes, Math.min(BLOCK_LEAF_BYTES, out.length - at));
+      const leaf = decompressedLeaf(bytes, Math.min(BLOCK_LEAF_BYTES, out.length - at));
       if (leaf === undefined) return undefined;
       out.set(leaf, at);
     }
@@ -120,7 +120,7 @@ export class CompressedLeaves {
   }
 }
 
-function leafOf(stored: Uint8Array, length: number): Uint8Array | undefined {
+function decompressedLeaf(stored: Uint8Array, length: number): Uint8Array | undefined {
   if (stored.length === length) return stored;
   // Snappy allocates as much as the first bytes ask for.
   if (lengthIn(stored) !== length) return undefined;

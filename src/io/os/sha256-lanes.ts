@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { BLOCK_LEAF_BYTES, MIB } from '../../base/limits.ts';
-import { type LeafHasher, useLeafHasher } from '../../content/block-hash.ts';
+import { type LeafHasher, leafOf, useLeafHasher } from '../../content/block-hash.ts';
 import { ownFunction } from './own-functions.ts';
 
 /**
@@ -64,9 +64,6 @@ function hasherOf(compress: Compress): LeafHasher {
     return done;
   };
 }
-
-const leafOf = (data: Uint8Array, leaf: number): Uint8Array =>
-  data.subarray(leaf * BLOCK_LEAF_BYTES, (leaf + 1) * BLOCK_LEAF_BYTES);
 
 /** Whether the hasher agrees with node:crypto, with two groups of lanes and with one. */
 export function isRight(hasher: LeafHasher): boolean {
