@@ -54,10 +54,7 @@ export class LiveRows implements ReadableKv {
   }
 
   scan(range: KvRange): AsyncIterableIterator<Row> {
-    const changes = [
-      ...this.#writing.filter(({ key }) => isInRange(key, range) && !this.#view.unwritten(key)),
-      ...this.#view.unwrittenIn(range.gte, range.lt),
-    ];
+    const changes = this.#changesIn(range);
     if (changes.length === 0) return this.#store.scan(range);
     const { limit } = range;
     // Each change may hide a row of the store.
@@ -67,13 +64,22 @@ export class LiveRows implements ReadableKv {
     return endedWith(withWrites(stored, changes, range), stored);
   }
 
+  #changesIn(range: KvRange): readonly KvWrite[] {
+    const unwritten = this.#view.unwrittenIn(range.gte, range.lt);
+    const writing = this.#writing.filter(({ key }) => isInRange(key, range));
+    return writing.length === 0 ? unwritten : [...lastById([...writing, ...unwritten]).values()];
+  }
+
   #change(key: Uint8Array): KvWrite | undefined {
     const unwritten = this.#view.unwritten(key);
     if (unwritten !== undefined || this.#writing.length === 0) return unwritten;
-    this.#writingById ??= new Map(this.#writing.map((write) => [rowId(write.key), write]));
+    this.#writingById ??= lastById(this.#writing);
     return this.#writingById.get(rowId(key));
   }
 }
+
+const lastById = (writes: readonly KvWrite[]): Map<RowId, KvWrite> =>
+  new Map(writes.map((write) => [rowId(write.key), write]));
 
 const contentOf = (write: KvWrite): Uint8Array | undefined =>
   write.type === 'put' ? write.value : undefined;
