@@ -21,6 +21,8 @@ const IDLE_UTILIZATION_MAX = 0.1;
 const IDLE_GARBAGE_BYTES_MIN = 32 * MIB;
 /** It has the allocator return free pages if its other memory has grown by this much. */
 const IDLE_OTHER_BYTES_MIN = 32 * MIB;
+/** Looks between two checks of that. Each reads a file of /proc. */
+const TRIM_LOOKS = 20;
 
 export interface HeapLook {
   /** Objects in the heap of V8, and buffers outside of it. Both include garbage. */
@@ -72,6 +74,7 @@ export class HeapGrowth {
       this.#bufferBytesMin = Number.POSITIVE_INFINITY;
       return;
     }
+    if (this.#idleLooks % TRIM_LOOKS !== 0) return;
     const otherBytes = residentBytes() - heapBytes - bufferBytes;
     this.#otherBytesMin = Math.min(this.#otherBytesMin, otherBytes);
     if (otherBytes < this.#otherBytesMin + IDLE_OTHER_BYTES_MIN) return;
