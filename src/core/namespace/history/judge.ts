@@ -1,6 +1,6 @@
 import { isDirectory } from '../../../base/posix.ts';
 import type { ForgottenRow } from '../../../gen/ringfs/v1/namespace.ts';
-import { inodeKey, TABLE } from '../keys.ts';
+import { inodeKey, numberOfKey, TABLE } from '../keys.ts';
 import { ATTR } from '../rows.ts';
 import type { Row, RowSource } from '../types.ts';
 import { type Horizons, NEVER } from './horizons.ts';
@@ -9,6 +9,10 @@ import { type Lifetime, lifetimeOf } from './lifetime.ts';
 import { momentAfter } from './moments.ts';
 import type { Scope, Scopes } from './scopes.ts';
 import type { Thinning } from './thinning.ts';
+
+const DEPENDENT_TABLES: ReadonlySet<number> = new Set([TABLE.pastChunk, TABLE.pastXattr, TABLE.hold]);
+/** Versions that are read ahead for each row of a page. A scan for one row costs more than these. */
+const VERSIONS_PER_ROW_MAX = 4;
 
 export interface JudgeComponents {
   readonly source: RowSource;
@@ -30,8 +34,8 @@ export class Judge {
   keptBytes = 0;
   readonly #c: JudgeComponents;
   readonly #judgedUpTo: number;
-  /** The last version that was found. Neighbouring rows mostly belong to the same. */
-  #version: Lifetime | undefined;
+  /** Some versions of the inodes of the current page, by inode. */
+  readonly #versions = new Map<number, Lifetime[]>();
 
   /** `judgedUpTo`: the snapshots are known to need each row that died up to this index. */
   constructor(components: JudgeComponents, judgedUpTo = 0) {
@@ -45,6 +49,7 @@ export class Judge {
     // Both are read after the page. A moment that they lack is later than all of these rows.
     const snapshots = await listSnapshots();
     const oldest = (await momentAfter(source, 0))?.index ?? NEVER;
+    if (oldest !== NEVER) await this.#readVersionsOf(page);
     const needless: ForgottenRow[] = [];
     for (const [key, value] of page) {
       const lifetime = lifetimeOf(key, value);
@@ -68,13 +73,30 @@ export class Judge {
   }
 
   /** A version is copied no later than the rows that depend on it, so it cannot come afterwards. */
-  async #hasVersion(row: Lifetime): Promise<boolean> {
-    const overlaps = (version: Lifetime | undefined): boolean =>
-      version?.ino === row.ino && version.born < row.died && row.born < version.died;
-    if (overlaps(this.#version)) return true;
-    const key = inodeKey(row.ino);
-    const range = { gte: copyKey(key, row.born + 1), lt: copyKey(key, Number.MAX_SAFE_INTEGER), limit: 1 };
-    for await (const [copy, value] of this.#c.source.scan(range)) this.#version = lifetimeOf(copy, value);
-    return overlaps(this.#version);
+  async #hasVersion({ ino, born, died }: Lifetime): Promise<boolean> {
+    const isKnown = (): boolean =>
+      this.#versions.get(ino)?.some((version) => version.born < died && born < version.died) === true;
+    if (isKnown()) return true;
+    await this.#readVersions(copyKey(inodeKey(ino), born + 1), ino, 1);
+    return isKnown();
+  }
+
+  /** The inodes of a page are mostly neighbours, so one scan finds the versions for most rows. */
+  async #readVersionsOf(page: readonly Row[]): Promise<void> {
+    this.#versions.clear();
+    const inos = page.flatMap(([key]) => (DEPENDENT_TABLES.has(key[0]!) ? [numberOfKey(key)] : []));
+    if (inos.length === 0) return;
+    const gte = copyKey(inodeKey(Math.min(...inos)), 0);
+    await this.#readVersions(gte, Math.max(...inos), VERSIONS_PER_ROW_MAX * inos.length);
+  }
+
+  async #readVersions(gte: Uint8Array, lastIno: number, limit: number): Promise<void> {
+    const lt = copyKey(inodeKey(lastIno), Number.MAX_SAFE_INTEGER);
+    for await (const [key, value] of this.#c.source.scan({ gte, lt, limit })) {
+      const version = lifetimeOf(key, value);
+      const known = this.#versions.get(version.ino);
+      if (known === undefined) this.#versions.set(version.ino, [version]);
+      else known.push(version);
+    }
   }
 }
