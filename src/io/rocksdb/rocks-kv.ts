@@ -5,6 +5,7 @@ import { toHex } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import { MIB } from '../../base/limits.ts';
 import { KvDamagedError, type KvRange, type KvStore, type KvWrite } from '../../ports/kv-store.ts';
+import { PointReads } from './point-reads.ts';
 import type { CompactedStore, StoreSizes } from './reclaimer.ts';
 import { inUseError, mapRocksError, StoreUnusableError } from './rocks-error.ts';
 import { type Pair, plain, RocksScan } from './rocks-scan.ts';
@@ -93,6 +94,7 @@ export async function openRocksKv(path: string, options: RocksKvOptions = {}): P
 class RocksKv implements RocksStore {
   readonly #db: RocksDatabase;
   readonly #writer: RocksWriter;
+  readonly #reads: PointReads<Uint8Array | number | undefined>;
   readonly #path: string;
   readonly #options: RocksKvOptions;
   readonly #onClosed: () => void;
@@ -108,13 +110,14 @@ class RocksKv implements RocksStore {
   constructor(db: RocksDatabase, path: string, options: RocksKvOptions, onClosed: () => void) {
     this.#db = db;
     this.#writer = new RocksWriter(db);
+    this.#reads = new PointReads(db, () => performance.now());
     this.#path = path;
     this.#options = options;
     this.#onClosed = onClosed;
   }
 
   get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    return this.#call(async () => this.#found(key, await this.#db.getBinary(key)));
+    return this.#call(async () => this.#found(key, await this.#reads.get(key)));
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {
