@@ -2,7 +2,9 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { it } from 'node:test';
 import { openProtocols } from '../support/processes/open-protocols.ts';
-import { TestCluster } from '../support/processes/test-cluster.ts';
+import { TestCluster, useSmallRing } from '../support/processes/test-cluster.ts';
+
+useSmallRing();
 
 const SIZE = 90_000;
 

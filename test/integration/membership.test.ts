@@ -13,8 +13,10 @@ import {
   shAsync,
   TestCluster,
   until,
+  useSmallRing,
 } from '../support/processes/test-cluster.ts';
 
+useSmallRing();
 useCommandThread();
 
 interface MembersJson {

@@ -15,7 +15,9 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { environment, freePorts, TestCluster } from '../support/processes/test-cluster.ts';
+import { environment, freePorts, TestCluster, useSmallRing } from '../support/processes/test-cluster.ts';
+
+useSmallRing();
 
 const REPO = path.resolve(import.meta.dirname, '../../..');
 

@@ -9,7 +9,17 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { findMount } from '../../mount/mount-point.ts';
 import { servedMounts } from '../../mount/serving-process.ts';
-import { type Finished, isAlive, ringfs, sh, TestCluster, until } from '../support/processes/test-cluster.ts';
+import {
+  type Finished,
+  isAlive,
+  ringfs,
+  sh,
+  TestCluster,
+  until,
+  useSmallRing,
+} from '../support/processes/test-cluster.ts';
+
+useSmallRing();
 
 const HELPER = path.resolve(import.meta.dirname, '../../../mount.ringfs');
 

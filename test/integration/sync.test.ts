@@ -22,7 +22,10 @@ import {
   sh,
   TestCluster,
   until,
+  useSmallRing,
 } from '../support/processes/test-cluster.ts';
+
+useSmallRing();
 
 const FILES = 60;
 

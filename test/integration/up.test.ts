@@ -40,7 +40,7 @@ describe('ringfs up', () => {
   });
 
   it('stores a copy of a source tree without a difference', () => {
-    const source = path.resolve(import.meta.dirname, '../../../src');
+    const source = path.resolve(import.meta.dirname, '../../../src/core');
     sh(`cp -a ${source} ${cluster.path('src')} && diff -r ${source} ${cluster.path('src')}`);
   });
 

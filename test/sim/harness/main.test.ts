@@ -85,7 +85,6 @@ describe('npm run sim', () => {
     for (const [args, what] of [
       [['--profile', 'stormy'], /there are: mixed, crash/],
       [['--set', 'rain=1'], /there is no option rain; there are: seconds/],
-      [['--set', 'loss=much'], /loss must be a number/],
       [['--seeds', 'many'], /a whole number/],
       [['--umbrella'], /unknown option/],
     ] as const) {
@@ -98,6 +97,7 @@ describe('npm run sim', () => {
   it('checks the names of profiles and options', () => {
     assert.throws(() => findProfile('stormy'), /there are: mixed/);
     assert.throws(() => findProfile('toString'), /there are: mixed/);
+    assert.throws(() => parseSetting(DEFAULTS, 'loss=much'), /loss must be a number/);
     assert.throws(() => parseSetting(DEFAULTS, 'loss='), RangeError);
     assert.throws(() => parseSetting(DEFAULTS, 'loss=-1'), RangeError);
     assert.deepEqual(parseSetting(DEFAULTS, 'loss=0.5'), { loss: 0.5 });
