@@ -8,15 +8,15 @@ const IN_FLIGHT = 4;
 
 /**
  * Creates empty files in the directories `d0`, `d1` and so on, until there are `files`. Returns the
- * inodes of the directories. An earlier call may have made some `directories`.
+ * inodes of the directories.
  */
 export async function fill(
   client: MetaClient,
   files: number,
   onDirectory?: (at: number, filesSoFar: number) => Promise<void>,
-  directories: number[] = [],
 ): Promise<number[]> {
-  let next = directories.length;
+  const directories: number[] = [];
+  let next = 0;
   const lane = async (): Promise<void> => {
     for (let at = next++; at * FILES_PER_DIRECTORY < files; at = next++) {
       const parent = (await client.commit([mkdir(ROOT_INO, `d${at}`)])).results[0]!.ino;

@@ -4,7 +4,7 @@ import { INLINE_BYTES_MAX } from '../../../src/base/limits.ts';
 import { fetchServerStatus } from '../../../src/io/grpc/admin-client.ts';
 import { inline, mkfile, write } from '../../support/namespace/namespace-ops.ts';
 import { type BenchServers, rounded } from '../bench-servers.ts';
-import { grow } from './growth.ts';
+import { fill } from './fill.ts';
 
 const SNAPSHOTS_MAX = 4;
 const STEP_MS = 50;
@@ -20,7 +20,7 @@ export async function follower(
   const leader = await servers.leader(client);
   const away = servers.addresses.find((address) => address !== leader)!;
   await servers.kill(away);
-  await grow(servers, client, files);
+  await fill(client, files);
   const { ino } = (await client.commit([mkfile(ROOT_INO, 'busy')])).results[0]!;
   let [logBytes, loading, paced] = [0, true, false];
   const load = (async () => {

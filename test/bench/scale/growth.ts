@@ -2,43 +2,47 @@ import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import type { Ino } from '../../../src/base/ids.ts';
 import { MIB } from '../../../src/base/limits.ts';
-import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { fetchServerStatus } from '../../../src/io/grpc/admin-client.ts';
 import { bytes } from '../../support/namespace/namespace-ops.ts';
 import { type BenchServers, cpuSecondsOf, percentile, rounded } from '../bench-servers.ts';
 import { fill } from './fill.ts';
 
-const LOOKUPS = 3_000;
+const ROUNDS = 20;
+const LOOKUPS_PER_ROUND = 200;
 
-/** The median time to find a random file, which the client has not seen. */
-async function lookupMs(client: MetaClient, directories: readonly number[]): Promise<number> {
+async function filled(servers: BenchServers, files: number) {
+  const client = servers.client('writer', 120_000);
+  const begunMs = performance.now();
+  const directories = await fill(client, files);
+  const seconds = Math.round((performance.now() - begunMs) / 1000);
+  const { pid, rssBytes } = await fetchServerStatus(await servers.leader(client), 30_000);
+  await client.close();
+  const cost = { files, seconds, cpuSeconds: cpuSecondsOf(pid), rssMiB: Math.round(rssBytes / MIB) };
+  return { servers, directories, cost, lookupsMs: [] as number[] };
+}
+
+/** The times to find random files. The client is new, so it has no listing of their directories. */
+async function timeLookups(servers: BenchServers, directories: readonly number[]): Promise<number[]> {
+  const client = servers.client('reader');
   const timesMs: number[] = [];
-  for (let count = 0; count < LOOKUPS; count++) {
+  for (let count = 0; count < LOOKUPS_PER_ROUND; count++) {
     const parent = directories[randomInt(directories.length)] as Ino;
     const begun = performance.now();
     assert.ok(await client.lookup(parent, bytes(`file-${randomInt(1_000)}`)));
     timesMs.push(performance.now() - begun);
   }
   await client.close();
-  return rounded(
-    percentile(
-      timesMs.sort((a, b) => a - b),
-      0.5,
-    ),
-  );
+  return timesMs;
 }
 
-/** Creates a tenth of the files, and then all. Prints what the leader has needed each time. */
-export async function grow(servers: BenchServers, client: MetaClient, files: number): Promise<void> {
-  const directories: number[] = [];
-  let seconds = 0;
-  for (const count of [files / 10, files]) {
-    const begunMs = performance.now();
-    await fill(client, count, undefined, directories);
-    seconds += (performance.now() - begunMs) / 1000;
-    const { pid, rssBytes } = await fetchServerStatus(await servers.leader(client), 30_000);
-    const leader = { cpuSeconds: cpuSecondsOf(pid), rssMiB: Math.round(rssBytes / MIB) };
-    const lookup = await lookupMs(servers.client('reader'), directories);
-    console.log(JSON.stringify({ files: count, seconds: Math.round(seconds), ...leader, lookupMs: lookup }));
+/** One cluster gets `files`, and another a tenth of them. Then they answer lookups in turns. */
+export async function growth(large: BenchServers, small: BenchServers, files: number): Promise<object> {
+  const trees = [await filled(large, files), await filled(small, files / 10)];
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const tree of trees) tree.lookupsMs.push(...(await timeLookups(tree.servers, tree.directories)));
   }
+  return trees.map(({ cost, lookupsMs }) => {
+    lookupsMs.sort((a, b) => a - b);
+    return { ...cost, lookupMs: rounded(percentile(lookupsMs, 0.5)) };
+  });
 }
