@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import type { Ino } from '../../../src/base/ids.ts';
 import { MIB } from '../../../src/base/limits.ts';
@@ -38,6 +39,8 @@ async function timeLookups(servers: BenchServers, directories: readonly number[]
 /** One cluster gets `files`, and another a tenth of them. Then they answer lookups in turns. */
 export async function growth(large: BenchServers, small: BenchServers, files: number): Promise<object> {
   const trees = [await filled(large, files), await filled(small, files / 10)];
+  // The page cache may have lost the older tables, and the lookups would then measure the disk.
+  spawnSync('find', [large.root, small.root, '-name', '*.sst', '-exec', 'cksum', '{}', '+']);
   for (let round = 0; round < ROUNDS; round++) {
     for (const tree of trees) tree.lookupsMs.push(...(await timeLookups(tree.servers, tree.directories)));
   }
