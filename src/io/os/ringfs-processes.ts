@@ -14,6 +14,8 @@ export interface RingfsProcess {
 
 /** The entry points of all releases. A later release must be able to stop an earlier one. */
 const ENTRY_POINT = /(^|\/)dist\/(src\/)?cli\/main\.js$/;
+/** Options of node whose next word is a file, such as a tracing agent. */
+const NAMES_A_FILE = /^(-r|--require|--import|--(experimental-)?loader|--env-file(-if-exists)?)$/;
 
 /**
  * The arguments of ringfs, if node runs its entry point. `commandLine` is the content of
@@ -22,7 +24,7 @@ const ENTRY_POINT = /(^|\/)dist\/(src\/)?cli\/main\.js$/;
 export function ringfsArguments(commandLine: string): readonly string[] | undefined {
   const [program = '', ...args] = commandLine.replace(/\0$/, '').split('\0');
   const isNode = /^node(js)?[-.\d]*$/.test(path.basename(program)) || program === process.execPath;
-  const script = args.findIndex((arg) => !arg.startsWith('-'));
+  const script = args.findIndex((arg, at) => !arg.startsWith('-') && !NAMES_A_FILE.test(args[at - 1] ?? ''));
   if (!isNode || !ENTRY_POINT.test(args[script] ?? '')) return undefined;
   const words = args.slice(script + 1);
   const options = words.splice(0, leadingOptions(words));

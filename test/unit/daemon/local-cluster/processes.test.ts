@@ -18,6 +18,7 @@ describe('the command line of a ringfs process', () => {
       ['node', '/opt/ringfs/dist/cli/main.js', 'up'],
       ['/usr/bin/node', '--max-old-space-size=512', '/home/u/ring fs/dist/cli/main.js', 'server'],
       [process.execPath, 'dist/cli/main.js'],
+      ['node', '-r', 'agent.cjs', '--import', 'trace.js', '--env-file', '.env', 'dist/cli/main.js', 'up'],
       ['/usr/bin/node-20', '--always-sparkplug', '/opt/ringfs/dist/src/cli/main.js', 'up'],
     ]) {
       assert.ok(isRingfsCommand(line(...args)), args.join(' '));
@@ -32,6 +33,7 @@ describe('the command line of a ringfs process', () => {
       ['node', '/opt/other/cli/main.js'],
       ['node', 'test.js', '/opt/ringfs/dist/cli/main.js'],
       ['tail', '-f', '/data/ringfs/logs/s1.log'],
+      ['node', '--import', '/opt/ringfs/dist/cli/main.js', 'test.js'],
       ['node'],
       [''],
     ]) {
