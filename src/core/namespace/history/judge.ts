@@ -11,7 +11,7 @@ import type { Scope, Scopes } from './scopes.ts';
 import type { Thinning } from './thinning.ts';
 
 const DEPENDENT_TABLES: ReadonlySet<number> = new Set([TABLE.pastChunk, TABLE.pastXattr, TABLE.hold]);
-/** Versions that are read ahead for each row of a page. A scan for one row costs more than these. */
+/** Versions that are read ahead for each row of a page. A scan for one row costs more. */
 const VERSIONS_PER_ROW_MAX = 4;
 
 export interface JudgeComponents {
