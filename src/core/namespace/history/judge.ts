@@ -1,6 +1,6 @@
 import { isDirectory } from '../../../base/posix.ts';
 import type { ForgottenRow } from '../../../gen/ringfs/v1/namespace.ts';
-import { inodeKey, numberOfKey, TABLE } from '../keys.ts';
+import { inodeKey, TABLE } from '../keys.ts';
 import { ATTR } from '../rows.ts';
 import type { Row, RowSource } from '../types.ts';
 import { type Horizons, NEVER } from './horizons.ts';
@@ -10,6 +10,7 @@ import { momentAfter } from './moments.ts';
 import type { Scope, Scopes } from './scopes.ts';
 import type { Thinning } from './thinning.ts';
 
+/** Their rows depend on a version of an inode. */
 const DEPENDENT_TABLES: ReadonlySet<number> = new Set([TABLE.pastChunk, TABLE.pastXattr, TABLE.hold]);
 /** Versions that are read ahead for each row of a page. A scan for one row costs more. */
 const VERSIONS_PER_ROW_MAX = 4;
@@ -49,10 +50,13 @@ export class Judge {
     // Both are read after the page. A moment that they lack is later than all of these rows.
     const snapshots = await listSnapshots();
     const oldest = (await momentAfter(source, 0))?.index ?? NEVER;
-    if (oldest !== NEVER) await this.#readVersionsOf(page);
+    const lifetimes = page.map(([key, value]) => lifetimeOf(key, value));
+    await this.#readVersionsOf(
+      lifetimes.filter(({ died }, at) => died > oldest && DEPENDENT_TABLES.has(page[at]![0][0]!)),
+    );
     const needless: ForgottenRow[] = [];
-    for (const [key, value] of page) {
-      const lifetime = lifetimeOf(key, value);
+    for (const [at, [key, value]] of page.entries()) {
+      const lifetime = lifetimes[at]!;
       const { died } = lifetime;
       if (died > oldest && (await this.historyNeeds(key, value, lifetime))) {
         this.keptBytes += key.length + value.length;
@@ -65,8 +69,8 @@ export class Judge {
 
   /** For a row that died after the oldest moment. */
   async historyNeeds([table]: Uint8Array, value: Uint8Array, lifetime: Lifetime): Promise<boolean> {
-    if (table === TABLE.pastDentry || table === TABLE.guard) return true;
-    if (table !== TABLE.pastInode) return await this.#hasVersion(lifetime);
+    if (DEPENDENT_TABLES.has(table!)) return await this.#hasVersion(lifetime);
+    if (table !== TABLE.pastInode) return true;
     const attr = ATTR.decode(value);
     if (isDirectory(attr)) return true;
     return (await this.#c.horizons.keep(attr, lifetime)) && (await this.#c.thinning.keeps(lifetime));
@@ -82,9 +86,9 @@ export class Judge {
   }
 
   /** The inodes of a page are mostly neighbours, so one scan finds the versions for most rows. */
-  async #readVersionsOf(page: readonly Row[]): Promise<void> {
+  async #readVersionsOf(rows: readonly Lifetime[]): Promise<void> {
     this.#versions.clear();
-    const inos = page.flatMap(([key]) => (DEPENDENT_TABLES.has(key[0]!) ? [numberOfKey(key)] : []));
+    const inos = rows.map(({ ino }) => ino);
     if (inos.length === 0) return;
     const gte = copyKey(inodeKey(Math.min(...inos)), 0);
     await this.#readVersions(gte, Math.max(...inos), VERSIONS_PER_ROW_MAX * inos.length);
