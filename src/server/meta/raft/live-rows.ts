@@ -16,6 +16,7 @@ export class LiveRows implements ReadableKv {
   /** The rows on their way to the store. The view may have later changes of them. */
   #writing: readonly KvWrite[] = [];
   #writingById: Map<RowId, KvWrite> | undefined;
+  #writingByTable: KvWrite[][] | undefined;
   #writesBegun = 0;
 
   constructor(store: ReadableKv, view: Pick<RowView, 'unwritten' | 'unwrittenIn'>) {
@@ -32,6 +33,7 @@ export class LiveRows implements ReadableKv {
   endWrite(): void {
     this.#writing = [];
     this.#writingById = undefined;
+    this.#writingByTable = undefined;
   }
 
   get(key: Uint8Array): Promise<Uint8Array | undefined> {
@@ -66,7 +68,11 @@ export class LiveRows implements ReadableKv {
 
   #changesIn(range: KvRange): readonly KvWrite[] {
     const unwritten = this.#view.unwrittenIn(range.gte, range.lt);
-    const writing = this.#writing.filter(({ key }) => isInRange(key, range));
+    if (this.#writing.length === 0) return unwritten;
+    this.#writingByTable ??= byTable(this.#writing);
+    const writing = this.#writingByTable
+      .slice(range.gte[0] ?? 0, (range.lt[0] ?? 0) + 1)
+      .flatMap((writes) => writes.filter(({ key }) => isInRange(key, range)));
     return writing.length === 0 ? unwritten : [...lastById([...writing, ...unwritten]).values()];
   }
 
@@ -80,6 +86,17 @@ export class LiveRows implements ReadableKv {
 
 const lastById = (writes: readonly KvWrite[]): Map<RowId, KvWrite> =>
   new Map(writes.map((write) => [rowId(write.key), write]));
+
+/** A sparse array, by the first byte of the key. */
+function byTable(writes: readonly KvWrite[]): KvWrite[][] {
+  const tables: KvWrite[][] = [];
+  for (const write of writes) {
+    const table = write.key[0]!;
+    tables[table] ??= [];
+    tables[table].push(write);
+  }
+  return tables;
+}
 
 const contentOf = (write: KvWrite): Uint8Array | undefined =>
   write.type === 'put' ? write.value : undefined;
