@@ -16,8 +16,7 @@ for major in 20 22 26; do
   echo "Node.js $("$node" --version)"
   layers='contract unit/io unit/mount/devfuse unit/cli/ringfs-script.test.js'
   [ "$major" = 20 ] && [ -z "${RINGFS_LONG:-}" ] && layers=''
-  PATH="$(dirname "$node"):$PATH" RINGFS_VIRTUAL_NODES=2 \
-    EXCEPT='contract/(block-store|meta-service)|dispatcher-fuzz' \
+  PATH="$(dirname "$node"):$PATH" EXCEPT='contract/(block-store|meta-service)|dispatcher-fuzz' \
     sh scripts/run-tests.sh $layers integration/up.test.js || status=1
 done
 exit $status

@@ -2,9 +2,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { it } from 'node:test';
 import { openProtocols } from '../support/processes/open-protocols.ts';
-import { TestCluster, useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { TestCluster } from '../support/processes/test-cluster.ts';
 
 const SIZE = 90_000;
 

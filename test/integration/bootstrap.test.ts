@@ -4,9 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { ServerGroup } from '../support/processes/server-group.ts';
-import { type Finished, ringfs, until, useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { type Finished, ringfs, until } from '../support/processes/test-cluster.ts';
 
 describe('the bootstrap of a cluster', () => {
   let group: ServerGroup;

@@ -4,8 +4,10 @@ import { after, before, describe, it } from 'node:test';
 import { seededRandom } from '../../src/base/random.ts';
 import { BlockChurn, type Disturbance } from '../support/processes/block-churn.ts';
 import { ServerProcesses } from '../support/processes/server-processes.ts';
-import { freePorts, until } from '../support/processes/test-cluster.ts';
+import { freePorts, until, useDefaultRing } from '../support/processes/test-cluster.ts';
 import { VerifiedLoad } from '../support/processes/verified-load.ts';
+
+useDefaultRing();
 
 const SERVERS = 6;
 const STEPS: readonly Disturbance[] = ['kill', 'add', 'drain', 'restart'];

@@ -14,9 +14,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { type Finished, ringfs, TestCluster, useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { type Finished, ringfs, TestCluster } from '../support/processes/test-cluster.ts';
 
 const AT_TERMINAL = fileURLToPath(new URL('../support/processes/at-terminal.js', import.meta.url));
 

@@ -13,9 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { ringfs, sha256, TestCluster, until, useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { ringfs, sha256, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 /** Flips one bit in the middle of this content, in the segments of one server. */
 function damage(dir: string, content: Buffer): void {

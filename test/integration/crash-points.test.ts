@@ -1,8 +1,5 @@
 import { after, before, describe, it } from 'node:test';
 import { type CrashCase, CrashCluster, crashAt } from '../support/processes/crash-matrix.ts';
-import { useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
 
 const SHORT: readonly CrashCase[] = [
   { point: 'before-persist', role: 'leader' },

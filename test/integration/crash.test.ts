@@ -3,9 +3,7 @@ import { spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
-import { sh, sha256, TestCluster, until, useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { sh, sha256, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 /**
  * Writes files. Prints "NAME SHA256" after fsync has returned, and after close if the second

@@ -4,9 +4,7 @@ import { readFileSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { flipInTables } from '../support/disk/flip-in-tables.ts';
-import { ringfs, sh, TestCluster, useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { ringfs, sh, TestCluster } from '../support/processes/test-cluster.ts';
 
 const LINKS = 40;
 const TARGET_BYTES = 2_000;

@@ -3,9 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, afterEach, before, describe, it } from 'node:test';
-import { freePorts, ringfs, TestCluster, useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { freePorts, ringfs, TestCluster } from '../support/processes/test-cluster.ts';
 
 /** Small files share packs. One name is not UTF-8. */
 const FILES = [

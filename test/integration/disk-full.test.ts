@@ -18,9 +18,7 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { freePorts, ringfs, sha256, until, useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { freePorts, ringfs, sha256, until } from '../support/processes/test-cluster.ts';
 
 describe('a full disk', () => {
   let root = '';

@@ -16,7 +16,10 @@ import {
   ringfs,
   TestCluster,
   until,
+  useDefaultRing,
 } from '../support/processes/test-cluster.ts';
+
+useDefaultRing();
 
 useCommandThread();
 

@@ -12,11 +12,9 @@ import {
   sh,
   TestCluster,
   until,
-  useSmallRing,
 } from '../support/processes/test-cluster.ts';
 
 useCommandThread();
-useSmallRing();
 
 interface CheckJson {
   readonly findingCount: number;

@@ -16,9 +16,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { connect } from '../../src/library/index.ts';
-import { ringfs, TestCluster, until, useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 /** Files of the servers in which `text` occurs. */
 function filesWith(directory: string, text: string): string[] {

@@ -2,9 +2,7 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { defined } from '../../src/base/assert.ts';
-import { sh, shAsync, TestCluster, until, useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { sh, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 describe('kill -9 of one of three servers during a copy', () => {
   const source = path.resolve(import.meta.dirname, '../../../node_modules/typescript');

@@ -6,9 +6,7 @@ import { after, before, describe, it } from 'node:test';
 import { corruptBlocks } from '../support/disk/corrupt-blocks.ts';
 import { flipByte } from '../support/disk/flip-byte.ts';
 import type { ServerStatusJson } from '../support/processes/cluster-status.ts';
-import { ringfs, TestCluster, until, useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 const BLOCKS = 80;
 const BLOCK_BYTES = 40_000;

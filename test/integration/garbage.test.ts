@@ -13,10 +13,9 @@ import {
 } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { useCommandThread } from '../support/processes/command-thread.ts';
-import { ringfs, TestCluster, until, useSmallRing } from '../support/processes/test-cluster.ts';
+import { ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 useCommandThread();
-useSmallRing();
 
 const MIB = 1024 * 1024;
 

@@ -10,9 +10,7 @@ import { type Browser, chromium, type Page } from 'playwright-core';
 import { gatewayAssets } from '../../src/daemon/gateway/gateway-assets.ts';
 import { GatewayFixture } from '../support/mount/gateway-fixture.ts';
 import { GatewayHistory } from '../support/mount/gateway-history.ts';
-import { freePorts, TestCluster, useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { freePorts, TestCluster } from '../support/processes/test-cluster.ts';
 
 /** The web page in a real browser, over a gateway with a cluster in memory. */
 

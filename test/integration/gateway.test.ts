@@ -19,10 +19,7 @@ import {
   sha256,
   TestCluster,
   until,
-  useSmallRing,
 } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
 
 const MIB = 2 ** 20;
 const hashOf = (data: Uint8Array): string => createHash('sha256').update(data).digest('hex');

@@ -7,16 +7,7 @@ import { after, before, describe, it } from 'node:test';
 import { defined } from '../../src/base/assert.ts';
 import { LOCK_AGENTS } from '../posix/cases/locks.ts';
 import { python } from '../posix/posix-case.ts';
-import {
-  environment,
-  RINGFS_MAIN,
-  ringfs,
-  TestCluster,
-  until,
-  useSmallRing,
-} from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { environment, RINGFS_MAIN, ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 /** Starts a mount as a child of this process. */
 async function mountProcess(addresses: string, directory: string): Promise<ChildProcess> {

@@ -18,10 +18,7 @@ import {
   RINGFS_MAIN,
   ringfs,
   TestCluster,
-  useSmallRing,
 } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
 
 const TOKEN = 'a-token-of-this-test';
 

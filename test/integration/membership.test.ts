@@ -13,10 +13,10 @@ import {
   shAsync,
   TestCluster,
   until,
-  useSmallRing,
+  useDefaultRing,
 } from '../support/processes/test-cluster.ts';
 
-useSmallRing();
+useDefaultRing();
 useCommandThread();
 
 interface MembersJson {

@@ -5,16 +5,7 @@ import { closeSync, existsSync, openSync, readFileSync, readSync } from 'node:fs
 import { after, before, describe, it } from 'node:test';
 import { EVERY_KIND_OF_FILE, rsyncDifferences } from '../support/mount/sample-tree.ts';
 import { fails, succeeds } from '../support/processes/run-ringfs.ts';
-import {
-  environment,
-  RINGFS_MAIN,
-  shAsync,
-  TestCluster,
-  until,
-  useSmallRing,
-} from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { environment, RINGFS_MAIN, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 /**
  * The cases follow each other: a mirror begins, the sites switch, one is lost, and it comes back.

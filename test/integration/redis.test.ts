@@ -14,10 +14,7 @@ import {
   RINGFS_MAIN,
   TestCluster,
   until,
-  useSmallRing,
 } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
 
 describe('the key-value store of a cluster, with a client library', () => {
   let cluster: TestCluster;

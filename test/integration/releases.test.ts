@@ -15,6 +15,7 @@ import {
   RINGFS_MAIN,
   ringfs,
   until,
+  useDefaultRing,
 } from '../support/processes/test-cluster.ts';
 import {
   FIXTURES,
@@ -29,6 +30,8 @@ import {
   RUNNING_KINDS,
   runningInterface,
 } from '../support/releases/running-interface.ts';
+
+useDefaultRing();
 
 function dataOf(release: Release, t: TestContext): ReleaseData {
   const old = new ReleaseData(release);

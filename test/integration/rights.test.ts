@@ -20,10 +20,7 @@ import {
   RINGFS_MAIN,
   ringfs,
   TestCluster,
-  useSmallRing,
 } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
 
 const [STRANGER, FRIEND] = [65_534, 65_533];
 const certificate = certificateFor('localhost');

@@ -16,9 +16,7 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { ringfs, TestCluster, until, useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 /** The id of the process that serves a mount of `ringfs mount`. */
 function mountProcess(dir: string): number {

@@ -32,10 +32,7 @@ import {
   ringfs,
   TestCluster,
   until,
-  useSmallRing,
 } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
 
 const withCode = (code: string) => (error: unknown) => (error as NodeJS.ErrnoException).code === code;
 

@@ -9,17 +9,7 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { findMount } from '../../mount/mount-point.ts';
 import { servedMounts } from '../../mount/serving-process.ts';
-import {
-  type Finished,
-  isAlive,
-  ringfs,
-  sh,
-  TestCluster,
-  until,
-  useSmallRing,
-} from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { type Finished, isAlive, ringfs, sh, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 const HELPER = path.resolve(import.meta.dirname, '../../../mount.ringfs');
 

@@ -17,16 +17,8 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { connect, type RingFs } from '../../src/library/index.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
-import {
-  RINGFS_MAIN,
-  ringfs,
-  sh,
-  shAsync,
-  TestCluster,
-  useSmallRing,
-} from '../support/processes/test-cluster.ts';
+import { RINGFS_MAIN, ringfs, sh, shAsync, TestCluster } from '../support/processes/test-cluster.ts';
 
-useSmallRing();
 useCommandThread();
 
 const NOBODY = 65_534;

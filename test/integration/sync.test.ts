@@ -22,10 +22,7 @@ import {
   sh,
   TestCluster,
   until,
-  useSmallRing,
 } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
 
 const FILES = 60;
 

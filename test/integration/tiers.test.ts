@@ -9,9 +9,7 @@ import { objectStoreSuite } from '../contract/object-store-suite.ts';
 import { RealStore } from '../support/objects/real-store.ts';
 import { StoreProxy, s3Error } from '../support/objects/store-proxy.ts';
 import { fails, runRingfs, succeeds } from '../support/processes/run-ringfs.ts';
-import { shAsync, TestCluster, until, useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 const MIB = 2 ** 20;
 let store: RealStore;

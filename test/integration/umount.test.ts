@@ -6,16 +6,7 @@ import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { findMount } from '../../mount/mount-point.ts';
-import {
-  RINGFS_MAIN,
-  ringfs,
-  shAsync,
-  TestCluster,
-  until,
-  useSmallRing,
-} from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { RINGFS_MAIN, ringfs, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 const REPO = path.resolve(import.meta.dirname, '../../..');
 const COMMAND = `${process.execPath} ${RINGFS_MAIN}`;

@@ -10,11 +10,9 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, before, describe, it } from 'node:test';
-import { ringfs, TestCluster, until, useSmallRing } from '../support/processes/test-cluster.ts';
+import { ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 import { execute, shell } from './posix-case.ts';
 import { requirePrograms } from './posix-suite.ts';
-
-useSmallRing();
 
 const ALICE = { uid: 4001, gid: 4001 };
 

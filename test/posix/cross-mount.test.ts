@@ -8,13 +8,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { defined } from '../../src/base/assert.ts';
-import { ringfs, until, useSmallRing } from '../support/processes/test-cluster.ts';
+import { ringfs, until } from '../support/processes/test-cluster.ts';
 import { appendFromAll, contend, crossMountCases } from './cross-mount-cases.ts';
 import { MountedThrice } from './cross-mounts.ts';
 import { FUSE_NATIVE_LACKS, pattern, shell } from './posix-case.ts';
 import { reasonToSkip } from './posix-suite.ts';
-
-useSmallRing();
 
 describe('several mounts: one local directory three times', () => {
   for (const { name, run } of crossMountCases(1, { wholeReads: false })) {

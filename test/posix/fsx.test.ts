@@ -8,11 +8,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { CompiledAgent, SyscallAgent } from '../support/mount/syscall-agent.ts';
-import { ringfs, TestCluster, useSmallRing } from '../support/processes/test-cluster.ts';
+import { ringfs, TestCluster } from '../support/processes/test-cluster.ts';
 import { Exerciser, FILE_NAME, FsxDifference, type FsxOptions } from './fsx/exerciser.ts';
 import { OPERATIONS } from './fsx/operations.ts';
-
-useSmallRing();
 
 const KIB = 1024;
 const SMALL = { seed: 20_260_728, sizeMax: 256 * KIB };

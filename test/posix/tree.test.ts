@@ -11,9 +11,7 @@ import { after, before, describe, it } from 'node:test';
 import fc from 'fast-check';
 import { S_IFDIR, S_IFMT } from '../../src/base/posix.ts';
 import { type Answer, CompiledAgent, SyscallAgent } from '../support/mount/syscall-agent.ts';
-import { TestCluster, useSmallRing } from '../support/processes/test-cluster.ts';
-
-useSmallRing();
+import { TestCluster } from '../support/processes/test-cluster.ts';
 
 /** A system call. `FD` and `OTHER_FD` stand for two of the open descriptors, possibly the same. */
 interface Call {

@@ -38,11 +38,11 @@ export function environment(): NodeJS.ProcessEnv {
 }
 
 /**
- * Gives two positions on the ring to each server that this process starts. For tests in which every
- * server stores every block. The default ring takes a quarter of the CPU time of a start.
+ * `scripts/run-tests.sh` gives each server two positions on the ring, which saves a quarter of the
+ * CPU time of a start. A test in which the place of a block matters calls this first.
  */
-export function useSmallRing(): void {
-  process.env['RINGFS_VIRTUAL_NODES'] = '2';
+export function useDefaultRing(): void {
+  delete process.env['RINGFS_VIRTUAL_NODES'];
 }
 
 /**
