@@ -71,6 +71,11 @@ export const PREFETCHES_IN_FLIGHT_MAX = 16;
 export const REPAIRS_IN_FLIGHT_MAX = 4;
 /** If an owner has not answered a read for this long, a second owner is asked too. */
 export const HEDGE_DELAY_MS_DEFAULT = 200;
+/**
+ * An owner that has shown progress may be silent for so many of these delays. It is more likely
+ * busy than dead, and a second read would add to the load.
+ */
+export const HEDGE_DELAYS_AFTER_PROGRESS = 5;
 /** Ranges of the ring whose owners a client remembers. A ring of 1,000 nodes has 32,000. */
 export const RING_RANGES_MAX = 65_536;
 /** Hops of one lookup of owners. Chord needs the logarithm (base 2) of the ring's size. */

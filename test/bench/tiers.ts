@@ -4,8 +4,10 @@
  *
  *     node dist/test/bench/tiers.js [--code 8+3] [--mib 256] [--away-seconds 300]
  */
+
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { positionsBelow } from '../../src/content/erasure/fragments.ts';
@@ -34,10 +36,13 @@ function coderMibPerS(): number {
   return Math.round((1_024 * 1_000) / (performance.now() - startMs));
 }
 
-/** The median of three new clients. */
-async function readMibPerS(addresses: readonly string[]): Promise<number> {
+const loopbackBytes = (): number => Number(readFileSync('/sys/class/net/lo/statistics/rx_bytes', 'utf8'));
+
+/** The median of five new clients, and the bytes that all processes send for each byte read. */
+async function reads(addresses: readonly string[]): Promise<{ mibPerS: number; sentPerContent: number }> {
   const speeds: number[] = [];
-  while (speeds.length < 3) {
+  const sentBefore = loopbackBytes();
+  while (speeds.length < 5) {
     const fs = await connect({ servers: addresses });
     const startMs = performance.now();
     const read = await fs.readFile('/file');
@@ -45,7 +50,8 @@ async function readMibPerS(addresses: readonly string[]): Promise<number> {
     assert.ok(content.equals(read));
     await fs.close();
   }
-  return speeds.sort((a, b) => a - b)[1]!;
+  const sentPerContent = rounded((loopbackBytes() - sentBefore) / speeds.length / content.length, 2);
+  return { mibPerS: speeds.sort((a, b) => a - b)[2]!, sentPerContent };
 }
 
 print({ coderMibPerS: coderMibPerS() });
@@ -75,7 +81,7 @@ try {
   const fs = await connect({ servers: addresses });
   await fs.write('/file', content);
   await fs.close();
-  print({ copiesReadMibPerS: await readMibPerS(addresses) });
+  print({ copies: await reads(addresses) });
   const startMs = performance.now();
   await succeeds('tier', 'add', 'cold', '--code', values.code, '--after', '0', '--data', cluster.data);
   await until('all copies are gone', async () =>
@@ -86,7 +92,7 @@ try {
     convertedInS: Math.round((performance.now() - startMs) / 1_000),
     diskPerContent: rounded(onDisk / content.length, 3),
   });
-  print({ codeReadMibPerS: await readMibPerS(addresses) });
+  print({ code: await reads(addresses) });
   signal(1, 'SIGSTOP');
   await sleep(Number(values['away-seconds']) * 1_000);
   signal(1, 'SIGCONT');
@@ -96,7 +102,7 @@ try {
   signal(parity, 'SIGSTOP');
   try {
     await sleep(15_000);
-    print({ nodesOff: parity, codeReadMibPerS: await readMibPerS(addresses) });
+    print({ nodesOff: parity, code: await reads(addresses) });
   } finally {
     signal(parity, 'SIGCONT');
   }

@@ -9,7 +9,7 @@ import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { type RpcCallOptions, RpcError } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
-import { CLIENT_BACKOFF_MS_MAX, CLIENT_BACKOFF_MS_MIN } from '../limits.ts';
+import { CLIENT_BACKOFF_MS_MAX, CLIENT_BACKOFF_MS_MIN, HEDGE_DELAYS_AFTER_PROGRESS } from '../limits.ts';
 import type { LocalCopies } from './local-copies.ts';
 import type { Question } from './question.ts';
 import type { RingCache } from './ring-cache.ts';
@@ -165,7 +165,7 @@ export class BlockGet {
 
   /**
    * Asks one node after the other. The next one is asked when one has failed, or when none has made
-   * progress for the hedge delay.
+   * progress for a while.
    */
   #askAll<T extends object>(
     question: Question<T>,
@@ -200,20 +200,20 @@ export class BlockGet {
         const address = queue.shift();
         if (address === undefined) return false;
         running++;
-        hedgeLater();
+        hedgeLater(1);
         const options = { ...deadline.callOptions(CALL_SILENCE_MS), signal: abort.signal };
         const onProgress = (): void => {
           options.onProgress?.();
-          hedgeLater();
+          hedgeLater(HEDGE_DELAYS_AFTER_PROGRESS);
         };
         this.#ask(question, address, { ...options, onProgress }).then(settled, (error: unknown) =>
           settled({ type: 'failed', address, cause: error }),
         );
         return true;
       };
-      const hedgeLater = (): void => {
+      const hedgeLater = (delays: number): void => {
         hedge.cancel();
-        hedge = this.#c.timers.after(this.#hedgeDelayMs, () => {
+        hedge = this.#c.timers.after(delays * this.#hedgeDelayMs, () => {
           if (next()) this.hedges++;
         });
       };

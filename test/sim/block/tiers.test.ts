@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { BlockGet } from '../../../src/client/blocks/block-get.ts';
+import { Forms } from '../../../src/server/block/tiers/forms.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
-import { type BlocksOptions, DEFAULTS, PROFILES } from './options.ts';
+import { type BlocksOptions, DEFAULTS, FAULTS, PROFILES } from './options.ts';
 import { runBlocks } from './simulation.ts';
 import { TIER_MUTATIONS } from './tiers/mutations.ts';
 
@@ -21,6 +23,16 @@ describe('simulated block nodes with tiers', () => {
     for (const name of ['tiers', 'tierDrains', 'formChanges', 'restores', 'diskLosses', 'rotten']) {
       assert.ok(total[name]! >= 2, `${name}: ${total[name]}`);
     }
+  });
+
+  it('answer from a slow bucket, and no reader asks a second node meanwhile', async (t) => {
+    const fetches = t.mock.method(BlockGet.prototype, 'fetch').mock;
+    const coldReads = t.mock.method(Forms.prototype, 'read').mock;
+    const calm = Object.fromEntries(FAULTS.map((fault) => [fault, 0]));
+    const slow = { coding: 0, writingThrough: 0, tierChanges: 0.001, bucketMs: 800, large: 0 };
+    assert.equal((await runBlocks(1, { ...TIERS, ...calm, ...slow })).violation, undefined);
+    assert.ok(coldReads.callCount() > 0);
+    assert.equal(Math.max(...fetches.calls.map((call) => (call.this as BlockGet).hedges)), 0);
   });
 
   for (const [seed, what] of [

@@ -36,7 +36,11 @@ export class FakeRing {
   /** The blocks of which damaged copies were made. */
   readonly intact = new Map<Uint8Array, HashedBlock>();
   script:
-    | ((body: BlockRequestBody, address: string) => BlockReplyBody | Promise<BlockReplyBody> | undefined)
+    | ((
+        body: BlockRequestBody,
+        address: string,
+        progress?: () => void,
+      ) => BlockReplyBody | Promise<BlockReplyBody> | undefined)
     | undefined;
 
   constructor(timers: VirtualTimers, addresses: readonly string[], replicas = 3) {
@@ -52,9 +56,9 @@ export class FakeRing {
 
   listen(address: string): void {
     this.network.listen(address, () => ({
-      onRequest: async (body) => {
+      onRequest: async (body, progress) => {
         this.requests.push({ address, body });
-        const scripted = this.script?.(body, address);
+        const scripted = this.script?.(body, address, progress);
         return scripted === undefined ? this.#answer(address, body) : await scripted;
       },
       onClose: () => undefined,

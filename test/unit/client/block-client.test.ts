@@ -363,6 +363,20 @@ describe('get', () => {
     await client.close();
   });
 
+  it('waits longer for an owner that has reported progress, but not without end', async () => {
+    const { timers, ring, client, id } = await stored({ hedgeDelayMs: 200 });
+    const askedMs: number[] = [];
+    ring.script = (body, _, progress) => {
+      if (body.$case !== 'get' || askedMs.push(timers.nowMs()) > 1) return undefined;
+      progress?.();
+      return hang;
+    };
+    await timers.resolve(client.get(id));
+    const waitedMs = askedMs[1]! - askedMs[0]!;
+    assert.ok(waitedMs >= 1_000 && waitedMs < 1_200, `${waitedMs} ms`);
+    await client.close();
+  });
+
   it('survives the loss of all but one replica', async () => {
     const { timers, ring, client, id, owners } = await stored();
     ring.network.kill(owners[0]!);

@@ -16,6 +16,7 @@ import {
   type TierWork,
 } from '../../../gen/ringfs/v1/tiers.ts';
 import type { HashedBlock } from '../../../ports/block-store.ts';
+import type { TimerHandle } from '../../../ports/clock.ts';
 import type { LeafCache } from '../../../ports/leaf-cache.ts';
 import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts';
 import type { ScrubOptions } from '../scrub.ts';
@@ -248,16 +249,18 @@ export class Tiers {
     const { timers, forms } = this.#parts;
     if (progress === undefined) return await work;
     const endMs = timers.nowMs() + PROGRESS_MS_MAX;
+    let timer: TimerHandle | undefined;
     const tell = (): void => {
       const isWorking = timers.nowMs() < endMs && forms.buckets.every(({ problem }) => problem === undefined);
       if (isPatient || isWorking) progress();
       timer = timers.after(PROGRESS_INTERVAL_MS, tell);
     };
-    let timer = timers.after(PROGRESS_INTERVAL_MS, tell);
+    // A report after one interval would reach a reader when it has asked the next node already.
+    tell();
     try {
       return await work;
     } finally {
-      timer.cancel();
+      timer?.cancel();
     }
   }
 }
