@@ -7,11 +7,10 @@ import { metaConnector } from '../../src/io/grpc/connectors.ts';
 import { systemRandom } from '../../src/io/os/system-random.ts';
 import { SystemTimers } from '../../src/io/os/system-timers.ts';
 import { RecordingLogger } from '../support/output/recording-logger.ts';
-import { until } from '../support/processes/test-cluster.ts';
+import { RINGFS_SCRIPT, until } from '../support/processes/test-cluster.ts';
 
 const RETRY_MS = 200;
 const TICKS_PER_SECOND = 100;
-export const RINGFS = path.resolve(import.meta.dirname, '../../../ringfs');
 
 /** Real servers with the role meta. Each is a process with its own data directory. */
 export class BenchServers {
@@ -30,7 +29,7 @@ export class BenchServers {
     /** The command of another build. */
     readonly ringfs?: string | undefined;
   }) {
-    this.#ringfs = options.ringfs ?? RINGFS;
+    this.#ringfs = options.ringfs ?? RINGFS_SCRIPT;
     this.root = mkdtempSync(path.join(options.directory, 'ringfs-bench-'));
     this.addresses = Array.from({ length: options.count }, (_, i) => `127.0.0.1:${options.basePort + i}`);
   }

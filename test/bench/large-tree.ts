@@ -8,6 +8,7 @@
  *
  *     node dist/test/bench/large-tree.js --directory DIR [--files N] [--base-port PORT] [STEP...]
  */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -25,8 +26,8 @@ import { SystemTimers } from '../../src/io/os/system-timers.ts';
 import { connect } from '../../src/library/index.ts';
 import { bytes, mkdir, mkfile } from '../support/namespace/namespace-ops.ts';
 import { RecordingLogger } from '../support/output/recording-logger.ts';
-import { shAsync } from '../support/processes/test-cluster.ts';
-import { percentile, RINGFS, rounded } from './bench-servers.ts';
+import { RINGFS_SCRIPT, shAsync } from '../support/processes/test-cluster.ts';
+import { percentile, rounded } from './bench-servers.ts';
 import { storedBytes } from './stored-bytes.ts';
 
 const FILES_PER_DIRECTORY = 1_000;
@@ -55,7 +56,7 @@ const data = path.join(directory, 'data');
 const addresses = [`127.0.0.1:${values['base-port']}`];
 const mounts = Array.from({ length: MOUNTS }, (_, at) => path.join(directory, `mount${at}`));
 const run = Date.now().toString(36);
-const ringfs = (args: string): Promise<string> => shAsync(`'${RINGFS}' ${args}`);
+const ringfs = (args: string): Promise<string> => shAsync(`'${RINGFS_SCRIPT}' ${args}`);
 const library = () => connect({ servers: addresses, keyFile: ownKeyFile(data) });
 
 async function fill(): Promise<object> {

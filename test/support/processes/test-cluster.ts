@@ -14,6 +14,8 @@ import { pollPause } from './poll-pause.ts';
 /** Real processes: a cluster started with the user's command, in its own directory. */
 
 export const RINGFS_MAIN = path.resolve(import.meta.dirname, '../../../cli/main.js');
+/** It gives servers and mounts the options of V8 with which users run them. */
+export const RINGFS_SCRIPT = path.resolve(import.meta.dirname, '../../../../ringfs');
 const READY_TIMEOUT_MS = 120_000;
 /** The metrics ports follow three server ports and two ports for tests. */
 const METRICS_PORT_OFFSET = 5;
@@ -175,7 +177,7 @@ export class TestCluster {
       String(this.basePort),
       ...this.#args,
     ];
-    const child = spawn(process.execPath, [RINGFS_MAIN, ...args], {
+    const child = spawn(RINGFS_SCRIPT, args, {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: environment(),
     });
