@@ -3,22 +3,22 @@
 ARG BASE=node:24-bookworm-slim
 
 FROM ${BASE} AS system
-RUN apt-get update \
- && apt-get install -y --no-install-recommends libfuse2 fuse3 mount \
- && rm -rf /var/lib/apt/lists/*
+RUN apt-get update && apt-get install -y --no-install-recommends libfuse2 fuse3 mount
 
 # Compiles. The image takes only node, node_modules and dist from /build.
 FROM system AS build
-RUN apt-get update && apt-get install -y --no-install-recommends binutils
+RUN apt-get install -y --no-install-recommends binutils
 WORKDIR /build
 COPY package.json package-lock.json .npmrc ./
 COPY scripts/prepare.sh scripts/rocksdb-binary.sh scripts/
-RUN npm install --no-save --no-audit --no-fund --loglevel=error
+# Of the tools for development, the bundle needs only two.
+RUN npm pkg set --json devDependencies="$(node -p "JSON.stringify(require('./package.json').devDependencies, ['esbuild', 'lua-redis-wasm'])")" \
+ && npm install --no-save --no-audit --no-fund --loglevel=error
 COPY tsconfig.json tsconfig.base.json tsconfig.core.json ./
 COPY src src
 COPY mount mount
 COPY scripts/bundle.mjs scripts/native-packages.mjs scripts/
-RUN node scripts/bundle.mjs && npm prune --omit=dev --no-save --no-audit --no-fund --offline --loglevel=error
+RUN node scripts/bundle.mjs
 COPY docker/prune-packages.mjs docker/prune.sh docker/
 RUN node docker/prune-packages.mjs && sh docker/prune.sh && strip -o /build/node "$(command -v node)"
 
@@ -32,7 +32,7 @@ RUN groupadd --gid 7400 ringfs \
  && rm -rf /opt/yarn* /usr/local/include /usr/local/lib/node_modules /usr/local/bin/npm /usr/local/bin/npx \
       /usr/local/bin/corepack /usr/local/bin/yarn /usr/local/bin/yarnpkg /usr/local/share/doc /usr/local/share/man \
       /usr/share/doc /usr/share/man /usr/share/info /usr/share/locale /usr/share/i18n /usr/share/lintian \
-      /var/cache/apt /var/cache/debconf /var/log/* /tmp/* /root/.npm /root/.cache
+      /var/lib/apt/lists/* /var/cache/apt /var/cache/debconf /var/log/* /tmp/* /root/.npm /root/.cache
 COPY --from=build /build/node /usr/local/bin/node
 WORKDIR /opt/ringfs
 COPY --from=build /build/node_modules node_modules
