@@ -4,9 +4,16 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { after, it } from 'node:test';
+import { after, describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import { environment, freePorts, RINGFS_MAIN, ringfs, until } from '../support/processes/test-cluster.ts';
+import {
+  environment,
+  freePorts,
+  RINGFS_MAIN,
+  ringfs,
+  TestCluster,
+  until,
+} from '../support/processes/test-cluster.ts';
 
 const data = mkdtempSync(path.join(tmpdir(), 'ringfs-mode-'));
 after(() => {
@@ -45,4 +52,26 @@ it('a cluster grows from one server to three, and keeps its files', async () => 
     members: { role: string }[];
   };
   assert.deepEqual(members.map(({ role }) => role).sort(), ['leader', 'voter', 'voter']);
+});
+
+describe('ringfs up --detach', () => {
+  it('returns when the cluster is ready, and ringfs down stops it', async () => {
+    const cluster = await TestCluster.start('--nodes', '1');
+    try {
+      await cluster.stop();
+      const up = ringfs('up', '--data', cluster.data, '--mount', cluster.mount, '--detach');
+      assert.equal(up.status, 0, up.stderr);
+      assert.match(up.stdout, /^ready/);
+      writeFileSync(cluster.path('file'), 'x');
+      const again = ringfs('up', '--data', cluster.data, '--mount', cluster.mount);
+      assert.equal(again.status, 1);
+      assert.match(again.stderr, /in use by running processes.*\n.*ringfs down/);
+      const down = ringfs('down', '--data', cluster.data, '--json');
+      assert.equal(down.status, 0, down.stderr);
+      assert.equal((JSON.parse(down.stdout) as { stopped: number[] }).stopped.length, 3);
+      assert.equal(ringfs('down', '--data', cluster.data).status, 0);
+    } finally {
+      await cluster.remove();
+    }
+  });
 });

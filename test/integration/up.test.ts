@@ -63,25 +63,3 @@ describe('ringfs up', () => {
     assert.ok(!existsSync(path.join(cluster.data, 'run.json')));
   });
 });
-
-describe('ringfs up --detach', () => {
-  it('returns when the cluster is ready, and ringfs down stops it', async () => {
-    const cluster = await TestCluster.start('--nodes', '1');
-    try {
-      await cluster.stop();
-      const up = ringfs('up', '--data', cluster.data, '--mount', cluster.mount, '--detach');
-      assert.equal(up.status, 0, up.stderr);
-      assert.match(up.stdout, /^ready/);
-      writeFileSync(cluster.path('file'), 'x');
-      const again = ringfs('up', '--data', cluster.data, '--mount', cluster.mount);
-      assert.equal(again.status, 1);
-      assert.match(again.stderr, /in use by running processes.*\n.*ringfs down/);
-      const down = ringfs('down', '--data', cluster.data, '--json');
-      assert.equal(down.status, 0, down.stderr);
-      assert.equal((JSON.parse(down.stdout) as { stopped: number[] }).stopped.length, 3);
-      assert.equal(ringfs('down', '--data', cluster.data).status, 0);
-    } finally {
-      await cluster.remove();
-    }
-  });
-});

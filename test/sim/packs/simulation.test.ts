@@ -6,11 +6,12 @@ import { BlocksAhead } from '../../../src/client/vfs/blocks-ahead.ts';
 import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { LeaseTable } from '../../../src/server/meta/leader/leases.ts';
 import { Repacker } from '../../../src/server/meta/leader/repacker.ts';
+import { orLong } from '../../support/long.ts';
 import { MemoryReplica } from '../../support/meta/memory-replica.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { PACKS } from './simulation.ts';
 
-const SEEDS = 30;
+const SEEDS = orLong(10, 30);
 const run = (seed: number) => PACKS.run(seed, PACKS.defaults, {});
 
 /** Plants each mistake, by the check that has to find it. */

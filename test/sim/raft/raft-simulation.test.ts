@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { orLong } from '../../support/long.ts';
 import { runRaftSimulation } from './raft-simulation.ts';
 import { noCounts, type PlantedBug, type SimulationCounts } from './world.ts';
 
-const SEEDS = 300;
+const SEEDS = orLong(120, 300);
 const IMAGE_SEEDS = 60;
 const SEEDS_RUN_TWICE = 25;
 /**

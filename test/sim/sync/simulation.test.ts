@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { orLong } from '../../support/long.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { MISTAKES, type Mistake } from './mistakes.ts';
 import { DEFAULTS } from './options.ts';
 import { runSync } from './simulation.ts';
 
-const SEEDS = 40;
+const SEEDS = orLong(15, 40);
 /** Seeds that show a fault which the product or a check has had. */
 const FOUND: readonly (readonly [seed: number, journal: number])[] = [
   [10309109, 0], // A conflict copy took the name of one that a user had deleted.
