@@ -64,6 +64,10 @@ describe('usage and quotas in a simulation', () => {
     for (const name of ['changes', 'refusals', 'upgrades', 'elections']) assert.ok(total[name], name);
   });
 
+  it('keep a limit when a file is moved into it during a compaction', async () => {
+    assert.equal((await run(2407509155)).violation, undefined);
+  });
+
   for (const [name, check, first, plant] of MISTAKES) {
     it(`are checked so that it is noticed if ${name}`, async (t) => {
       plant(t);

@@ -9,6 +9,7 @@ import { proposeCommand } from '../propose.ts';
 import type { Applied } from '../replica.ts';
 import { type Account, type Amount, amountOf, type Needs, NOTHING, sum } from './account.ts';
 import { dryRun } from './dry-run.ts';
+import { type ChangedFiles, changedFiles } from './overlaps.ts';
 
 /** A commit waits so often for the batch before it. Then its client sends it again. */
 const BATCH_WAITS_MAX = 250;
@@ -85,9 +86,15 @@ async function changesOf({ lead, replica, timers }: LeaderContext, commit: Commi
 
 async function admit(ctx: LeaderContext, commit: Commit, command: Uint8Array): Promise<Applied> {
   const { quotas } = ctx.lead;
-  const find = async (isFreezing: boolean): Promise<Needs> =>
-    await needsOf(ctx, await changesOf(ctx, commit), isFreezing);
+  let files: ChangedFiles = new Map();
+  const find = async (mayCross: boolean): Promise<Needs> => {
+    const changes = await changesOf(ctx, commit);
+    const needs = await needsOf(ctx, changes, mayCross);
+    files = changedFiles(changes, needs.size > 0);
+    return needs;
+  };
   const propose = async (needs: Needs): Promise<Applied> => {
+    using _ = quotas.overlaps.proposed(files);
     for (const [account, need] of needs) account.take(need);
     try {
       return await ctx.replica.proposeAndRead(command);
@@ -96,7 +103,13 @@ async function admit(ctx: LeaderContext, commit: Commit, command: Uint8Array): P
     }
   };
   try {
-    return await quotas.whenFits(() => find(false), propose);
+    using unseen = quotas.overlaps.watch();
+    const applied = await quotas.whenFits(
+      () => find(false),
+      (needs) => (unseen.overlaps(files) ? undefined : propose(needs)),
+    );
+    // In a freeze, the dry run sees all admitted commits.
+    return applied ?? (await quotas.freeze(() => quotas.whenFits(() => find(false), propose, true)));
   } catch (error) {
     if (!(error instanceof CrossesQuotas)) throw error;
   }
@@ -107,8 +120,8 @@ async function admit(ctx: LeaderContext, commit: Commit, command: Uint8Array): P
   });
 }
 
-/** By how much the changes make each quota grow. Throws CrossesQuotas, unless `isFreezing`. */
-async function needsOf({ lead }: LeaderContext, changes: ChangeSet, isFreezing: boolean): Promise<Needs> {
+/** By how much the changes make each quota grow. Throws CrossesQuotas, unless `mayCross`. */
+async function needsOf({ lead }: LeaderContext, changes: ChangeSet, mayCross: boolean): Promise<Needs> {
   const { table } = lead.quotas;
   const { directories, owners, moves } = Charges.of(changes, () => true);
   const parents = new Map<number, number>();
@@ -135,7 +148,7 @@ async function needsOf({ lead }: LeaderContext, changes: ChangeSet, isFreezing: 
     if (to === 0) continue;
     const [before, after] = [await table.over(from), await table.over(to, parents)];
     if (before.length === after.length && before.every((account) => after.includes(account))) continue;
-    if (!isFreezing) throw new CrossesQuotas();
+    if (!mayCross) throw new CrossesQuotas();
     for (const usage of (await lead.usage.sums([ino])) ?? []) {
       add(before, amountOf(usage), -1);
       add(after, amountOf(usage));

@@ -12,6 +12,7 @@ import type { Session } from '../leader/sessions.ts';
 import { DELEGATION_PATIENCE_MS, ORPHAN_ROUND_INTERVAL_MS } from '../limits.ts';
 import type { Account, Amount, Needs } from './account.ts';
 import { CreditHolders } from './credit-holders.ts';
+import { Overlaps } from './overlaps.ts';
 import { QuotaTable, type QuotaTableComponents } from './quota-table.ts';
 
 /** A grant is this part of the free room, so that other clients seldom need a recall. */
@@ -39,6 +40,7 @@ export type QuotasComponents = QuotaTableComponents &
 export class Quotas {
   readonly table: QuotaTable;
   readonly holders: CreditHolders;
+  readonly overlaps = new Overlaps();
   readonly #c: QuotasComponents;
   /** Set while the quotas of some place may change. */
   #frozen: Promise<void> | undefined;

@@ -17,8 +17,11 @@ async function scene() {
     assert.equal(body?.$case, 'ok');
     return body.value.results.at(-1)!.ino;
   };
-  const limit = (target: QuotaId, value: number) =>
-    admin.ask({ $case: 'changeQuota', value: { target, files: { value }, force: false } }, 'changeQuota');
+  const limit = (target: QuotaId, value: number, dimension = 'files') =>
+    admin.ask(
+      { $case: 'changeQuota', value: { target, [dimension]: { value }, force: false } },
+      'changeQuota',
+    );
   return { fixture, admin, ino, limit };
 }
 
@@ -71,6 +74,34 @@ describe('quotas at the leader', () => {
       ['ok', 'rejected'],
     );
   });
+
+  for (const way of ['move', 'chown'] as const) {
+    for (const order of ['before', 'after'] as const) {
+      it(`count what a file gains right ${order} a ${way} brings it into one`, async () => {
+        const { fixture, admin, ino, limit } = await scene();
+        const small = await ino(op.mkdir(ROOT_INO, 'small'));
+        const file = await ino(op.mkfile(ROOT_INO, 'f'));
+        await limit(way === 'move' ? directory(small) : { kind: QuotaKind.USER, id: 7 }, 100, 'bytes');
+        await ino(op.mkdir(ROOT_INO, 'warm'));
+        const ops = [
+          op.write(file, [op.inline(0, new Uint8Array(101))]),
+          way === 'move' ? op.rename(ROOT_INO, 'f', small, 'f') : op.setAttr(file, { uid: 7 }),
+        ];
+        if (order === 'after') ops.reverse();
+        fixture.replica.hold();
+        const commits = [];
+        for (const each of ops) {
+          const { held } = fixture.replica;
+          commits.push(admin.commit([each], { ackedBelow: 1 }));
+          await fixture.timers.until(() => fixture.replica.held > held, 1_000, 'a proposal');
+        }
+        fixture.replica.release();
+        const results = await fixture.timers.resolve(Promise.all(commits));
+        const errnos = results.flatMap(({ body }) => (body?.$case === 'rejected' ? [body.value.errno] : []));
+        assert.deepEqual(errnos, [ERRNO.EDQUOT]);
+      });
+    }
+  }
 
   it('give each copy of a refused commit the same answer, also after the limit has risen', async () => {
     const { fixture, admin, limit } = await scene();
