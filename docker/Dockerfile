@@ -7,7 +7,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends libfuse2 fuse3 
 
 # Compiles. The image takes only node, node_modules and dist from /build.
 FROM system AS build
-RUN apt-get install -y --no-install-recommends binutils
+RUN apt-get update && apt-get install -y --no-install-recommends binutils
 WORKDIR /build
 COPY package.json package-lock.json .npmrc ./
 COPY scripts/prepare.sh scripts/rocksdb-binary.sh scripts/
