@@ -55,6 +55,11 @@ describe('a cluster with an operator', () => {
     }
   });
 
+  it('still refuses an old image that has run for a long time, and is restarted', async () => {
+    const { violation } = await runOperator(3866032153, { ...DEFAULTS, history: 1, goesOn: 0.6 });
+    assert.equal(violation, undefined, violation?.message);
+  });
+
   it('meets the same events for the same seed', async () => {
     assert.deepEqual(await runOperator(7, DEFAULTS), await runOperator(7, DEFAULTS));
   });

@@ -49,6 +49,8 @@ export interface GarbageCollectorComponents {
   readonly deleteCopies: DeleteCopies;
   /** Called in each round, with the log index up to which sparse packs may be rewritten. */
   readonly onRound?: (due: number) => void;
+  /** The rows may be those of an old disk. They say nothing about which blocks are in use then. */
+  readonly isFenced?: () => boolean;
 }
 
 export interface GarbageCollectorOptions {
@@ -171,7 +173,7 @@ export class GarbageCollector {
     const { replica, timers } = this.#c;
     const age = Math.min(this.graceMs, GC_PACE_MS_MAX) * GC_UNREFERENCED_GRACES;
     const old = upTo ?? this.#history.before(timers.nowMs() - age);
-    if (old === undefined) return 0;
+    if (old === undefined || this.#c.isFenced?.()) return 0;
     await replica.readBarrier();
     const unknown = await unknownBlocks(
       replica.state,
@@ -231,6 +233,7 @@ export class GarbageCollector {
   #schedule(): void {
     if (this.#abort.signal.aborted) return;
     this.#timer = this.#c.timers.after(GC_ROUND_INTERVAL_MS, () => {
+      if (this.#c.isFenced?.()) return this.#schedule();
       this.#once().then(
         () => this.#schedule(),
         (error: unknown) => {

@@ -243,6 +243,7 @@ export class LeaderState {
       ...this.#c,
       nodes: () => servingNodes(this.registry),
       deleteCopies: options.deleteCopies,
+      isFenced: () => this.nodeGate.fence() !== undefined,
       // Deletions must not wait for it: it may need the space that they free.
       onRound: (due: number) => void repacker.round(due),
     };

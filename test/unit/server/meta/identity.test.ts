@@ -187,6 +187,28 @@ describe('the pin of a block node', () => {
   });
 });
 
+it('a fenced leader neither condemns nor marks blocks, until the fence is gone', async () => {
+  const [timers, replica, logger] = [new VirtualTimers(), new MemoryReplica(), new RecordingLogger()];
+  replica.init();
+  replica.becomeLeader();
+  const copies = (label: number) => [{ blockId: blockId(label), length: 1, uploadedAt: 0 }];
+  const { index } = await proposeCommand(replica, { $case: 'condemnBlocks', value: { copies: copies(1) } });
+  let fenced = true;
+  const collector = new GarbageCollector(
+    { replica, timers, logger, nodes: async () => [], deleteCopies: async () => {}, isFenced: () => fenced },
+    { graceMs: 1000 },
+  );
+  collector.start();
+  await timers.advance(30_000);
+  assert.equal(await collector.reconcile(copies(2), index), 0);
+  assert.equal(replica.appliedIndex(), index);
+  fenced = false;
+  await timers.advance(30_000);
+  assert.equal((await collector.summary()).deletingBlocks, 1);
+  assert.equal(await collector.reconcile(copies(2), index), 1);
+  collector.close();
+});
+
 describe('the brake of garbage collection', () => {
   it('keeps the copies of a lost history while the new log grows past their upload indexes', async () => {
     const [timers, replica, logger] = [new VirtualTimers(), new MemoryReplica(), new RecordingLogger()];
