@@ -7,6 +7,9 @@ import { InvalidArgumentError } from 'commander';
 import { parseAddress, parsePeers, parseRoles, parseSize } from '../../../src/text/values.ts';
 import { cliError } from '../../support/cli/cli-errors.ts';
 import { refusedLine, serverValues } from '../../support/cli/command-line.ts';
+import { useDefaultRing } from '../../support/processes/test-cluster.ts';
+
+useDefaultRing();
 
 describe('server settings', () => {
   let dir = '';
