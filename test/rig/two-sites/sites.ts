@@ -6,9 +6,9 @@ import path from 'node:path';
 import { systemRandom } from '../../../src/io/os/system-random.ts';
 import { formatClusterKey, SECRET_BYTES } from '../../../src/io/tls/cluster-key.ts';
 import { KEY_VARIABLE } from '../../../src/text/settings.ts';
+import { RINGFS_SCRIPT } from '../../support/processes/test-cluster.ts';
 import { sh, until } from '../commands.ts';
 
-const RINGFS = path.resolve(import.meta.dirname, '../../../../ringfs');
 const READY_MS = 120_000;
 const SERVERS = [1, 2, 3];
 
@@ -50,13 +50,15 @@ export class Site {
   }
 
   ringfs(...args: readonly string[]): Promise<string> {
-    return this.run(RINGFS, ...args);
+    return this.run(RINGFS_SCRIPT, ...args);
   }
 
   spawn(log: string, args: readonly string[], output: 'pipe' | 'log' = 'log'): ChildProcess {
     const file = openSync(path.join(this.#root, `${this.name}-${log}.log`), 'a');
     const stdio = ['ignore', output === 'pipe' ? 'pipe' : file, file] as const;
-    return spawn('nsenter', [`--net=/run/netns/${this.namespace}`, RINGFS, ...args], { stdio: [...stdio] });
+    return spawn('nsenter', [`--net=/run/netns/${this.namespace}`, RINGFS_SCRIPT, ...args], {
+      stdio: [...stdio],
+    });
   }
 
   startServers(): void {

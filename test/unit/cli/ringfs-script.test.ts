@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { describe, it } from 'node:test';
+import { RINGFS_SCRIPT } from '../../support/processes/test-cluster.ts';
 
-const script = path.resolve(import.meta.dirname, '../../../../ringfs');
 const FILES = path.resolve(import.meta.dirname, '../../../cli');
 /** Parses each file of a folder, without running it. */
 const PARSE = `
@@ -15,7 +15,7 @@ const PARSE = `
   console.log(files.sort().join(' '));`;
 
 function help(command: string): string {
-  const { status, stdout, stderr } = spawnSync(script, [command, '--help'], { encoding: 'utf8' });
+  const { status, stdout, stderr } = spawnSync(RINGFS_SCRIPT, [command, '--help'], { encoding: 'utf8' });
   assert.equal(status, 0, stderr);
   assert.equal(stderr, '');
   return stdout;
