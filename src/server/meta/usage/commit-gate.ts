@@ -89,9 +89,9 @@ async function admit(ctx: LeaderContext, commit: Commit, command: Uint8Array): P
   let files: ChangedFiles = new Map();
   const find = async (mayCross: boolean): Promise<Needs> => {
     const changes = await changesOf(ctx, commit);
-    const needs = await needsOf(ctx, changes, mayCross);
-    files = changedFiles(changes, needs.size > 0);
-    return needs;
+    const parents = parentsIn(changes);
+    files = await changedFiles(changes, (directory) => quotas.table.over(directory, parents));
+    return await needsOf(ctx, changes, mayCross);
   };
   const propose = async (needs: Needs): Promise<Applied> => {
     using _ = quotas.overlaps.proposed(files);
@@ -120,12 +120,18 @@ async function admit(ctx: LeaderContext, commit: Commit, command: Uint8Array): P
   });
 }
 
+/** Of the changed directories. The rows have neither the new ones, nor their new places. */
+function parentsIn({ inodes }: ChangeSet): ReadonlyMap<number, number> {
+  const parents = new Map<number, number>();
+  for (const { attr } of inodes) if (isDirectory(attr)) parents.set(attr.ino, attr.parent);
+  return parents;
+}
+
 /** By how much the changes make each quota grow. Throws CrossesQuotas, unless `mayCross`. */
 async function needsOf({ lead }: LeaderContext, changes: ChangeSet, mayCross: boolean): Promise<Needs> {
   const { table } = lead.quotas;
   const { directories, owners, moves } = Charges.of(changes, () => true);
-  const parents = new Map<number, number>();
-  for (const { attr } of changes.inodes) if (isDirectory(attr)) parents.set(attr.ino, attr.parent);
+  const parents = parentsIn(changes);
   const growth = new Map<Account, Amount>();
   const add = (accounts: readonly Account[], { bytes, files }: Amount, sign: 1 | -1 = 1): void => {
     for (const each of accounts) {

@@ -1,18 +1,27 @@
 import { isDirectory } from '../../../base/posix.ts';
 import type { ChangeSet } from '../../../core/namespace/types.ts';
 import { chargedDirectory } from '../../../core/namespace/usage/charge.ts';
+import type { Account } from './account.ts';
 
 /** The existing files that a commit changes. True: it may bring the file into another quota. */
 export type ChangedFiles = ReadonlyMap<number, boolean>;
 
-/** `needsRoom` is false for a move within the same quotas. */
-export function changedFiles({ inodes, before }: ChangeSet, needsRoom: boolean): ChangedFiles {
+/** `quotasOver` gives the quotas of a directory and of those above it. */
+export async function changedFiles(
+  { inodes, before }: ChangeSet,
+  quotasOver: (directory: number) => Promise<readonly Account[]>,
+): Promise<ChangedFiles> {
+  const enters = async (from: number, to: number): Promise<boolean> => {
+    const left = await quotasOver(from);
+    return (await quotasOver(to)).some((account) => !left.includes(account));
+  };
   const files = new Map<number, boolean>();
   for (const [at, { attr }] of inodes.entries()) {
     const old = before[at];
     if (old === undefined || isDirectory(old)) continue;
-    const moves = needsRoom && chargedDirectory(old) !== chargedDirectory(attr);
-    files.set(attr.ino, moves || old.uid !== attr.uid || old.gid !== attr.gid);
+    const [from, to] = [chargedDirectory(old), chargedDirectory(attr)];
+    const hasNewOwner = old.uid !== attr.uid || old.gid !== attr.gid;
+    files.set(attr.ino, hasNewOwner || (from !== to && (await enters(from, to))));
   }
   return files;
 }

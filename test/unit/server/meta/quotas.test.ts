@@ -75,17 +75,18 @@ describe('quotas at the leader', () => {
     );
   });
 
-  for (const way of ['move', 'chown'] as const) {
+  for (const way of ['move', 'move onto a file', 'chown'] as const) {
     for (const order of ['before', 'after'] as const) {
       it(`count what a file gains right ${order} a ${way} brings it into one`, async () => {
         const { fixture, admin, ino, limit } = await scene();
         const small = await ino(op.mkdir(ROOT_INO, 'small'));
         const file = await ino(op.mkfile(ROOT_INO, 'f'));
-        await limit(way === 'move' ? directory(small) : { kind: QuotaKind.USER, id: 7 }, 100, 'bytes');
+        await limit(way === 'chown' ? { kind: QuotaKind.USER, id: 7 } : directory(small), 100, 'bytes');
+        if (way === 'move onto a file') await ino(op.mkfile(small, 'f'));
         await ino(op.mkdir(ROOT_INO, 'warm'));
         const ops = [
           op.write(file, [op.inline(0, new Uint8Array(101))]),
-          way === 'move' ? op.rename(ROOT_INO, 'f', small, 'f') : op.setAttr(file, { uid: 7 }),
+          way === 'chown' ? op.setAttr(file, { uid: 7 }) : op.rename(ROOT_INO, 'f', small, 'f'),
         ];
         if (order === 'after') ops.reverse();
         fixture.replica.hold();
