@@ -37,6 +37,7 @@ import { raiseLevel } from './raise-level.ts';
 import { NotLeaderError } from './replica.ts';
 import { tierStatuses } from './tiers/manage-tiers.ts';
 import { UnleasedReads } from './unleased-reads.ts';
+import { WrongClusterError } from './wrong-cluster-error.ts';
 
 /** A silent mount must not keep an operator from adding a client. */
 const PATH_FLUSH_MS_MAX = 1_000;
@@ -199,10 +200,10 @@ export class MetaServer {
   /**
    * Counts the blocks that wait for their deletion. With `collect` it first runs a round of garbage
    * collection. Undefined: this server does not lead, or does not collect garbage. Throws
-   * NotLeaderError.
+   * NotLeaderError and WrongClusterError.
    */
   async garbage(collect: boolean): Promise<GarbageOfCluster | undefined> {
-    const garbage = this.#leadership?.garbage;
+    const garbage = (collect ? this.#unfenced() : this.#leadership)?.garbage;
     if (garbage === undefined) return undefined;
     if (collect) await garbage.pass();
     return { ...(await garbage.summary()), history: await this.history() };
@@ -215,17 +216,17 @@ export class MetaServer {
 
   /**
    * Turns the past that is not needed into garbage, also the history that is older than `keepMs`.
-   * Only the leader does anything.
+   * Only the leader does anything. Throws WrongClusterError.
    */
   async sweepPast(keepMs?: number): Promise<void> {
-    if (keepMs !== undefined) await this.#leadership?.past.history.expiry.shorten(keepMs);
-    await this.#leadership?.past.sweeper.sweepNow();
+    if (keepMs !== undefined) await this.#unfenced()?.past.history.expiry.shorten(keepMs);
+    await this.#unfenced()?.past.sweeper.sweepNow();
   }
 
-  /** Throws NotLeaderError, and what `eraseGarbage` throws. */
+  /** Throws NotLeaderError, WrongClusterError, and what `eraseGarbage` throws. */
   async eraseGarbage(): Promise<ErasedGarbage> {
     const { listCopies, replica } = this.#c;
-    const lead = this.#leadership;
+    const lead = this.#unfenced();
     if (lead?.garbage === undefined || listCopies === undefined) throw new NotLeaderError(replica.leader());
     const { garbage, signal, past, registry } = lead;
     const nodes = (): ReturnType<typeof servingNodes> => servingNodes(registry);
@@ -285,7 +286,14 @@ export class MetaServer {
    * Lets garbage collection delete the copies that it holds back. Only the leader does anything.
    */
   async releaseGarbage(): Promise<void> {
-    await this.#leadership?.garbage?.brake.release();
+    await this.#unfenced()?.garbage?.brake.release();
+  }
+
+  /** The leadership, for a deletion that an operator asks for. Throws WrongClusterError. */
+  #unfenced(): LeaderState | undefined {
+    const fence = this.#leadership?.nodeGate.fence();
+    if (fence !== undefined) throw new WrongClusterError(`nothing is deleted, because ${fence}`);
+    return this.#leadership;
   }
 
   /** A doubt of the leader that its metadata belongs to the blocks. Undefined if it has none. */

@@ -233,7 +233,6 @@ export class GarbageCollector {
   #schedule(): void {
     if (this.#abort.signal.aborted) return;
     this.#timer = this.#c.timers.after(GC_ROUND_INTERVAL_MS, () => {
-      if (this.#c.isFenced?.()) return this.#schedule();
       this.#once().then(
         () => this.#schedule(),
         (error: unknown) => {
@@ -257,6 +256,7 @@ export class GarbageCollector {
     const { replica, timers } = this.#c;
     const { signal } = this.#abort;
     signal.throwIfAborted();
+    if (this.#c.isFenced?.()) return;
     await this.brake.load();
     this.#history.note(timers.nowMs(), replica.appliedIndex());
     const { graceMs } = await this.grace();

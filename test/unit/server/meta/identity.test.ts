@@ -81,6 +81,21 @@ describe('a block node with blocks of other metadata', () => {
     });
   }
 
+  it('makes the leader refuse every deletion that an operator asks for', async () => {
+    const { f, report } = await leader('a');
+    await report('b1', { known: known({ index: 500 }), holdsBlocks: true });
+    const { server } = f;
+    const calls = [
+      server.garbage(true),
+      server.sweepPast(),
+      server.sweepPast(0),
+      server.eraseGarbage(),
+      server.releaseGarbage(),
+    ];
+    await Promise.all(calls.map((call) => assert.rejects(call, /nothing is deleted.*set back/)));
+    await assert.doesNotReject(server.garbage(false));
+  });
+
   it('does not stop a cluster that has as many nodes of its own', async () => {
     const { f, report, hello } = await leader('a');
     await report('b1', { holdsBlocks: false });
@@ -200,6 +215,9 @@ it('a fenced leader neither condemns nor marks blocks, until the fence is gone',
   );
   collector.start();
   await timers.advance(30_000);
+  await collector.pass();
+  await timers.advance(30_000);
+  await collector.pass();
   assert.equal(await collector.reconcile(copies(2), index), 0);
   assert.equal(replica.appliedIndex(), index);
   fenced = false;
