@@ -38,6 +38,9 @@ import { keyProblem, noteKeys } from './server-keys.ts';
 import { serverMetrics } from './server-metrics.ts';
 import type { ServerOptions } from './server-options.ts';
 
+/** The event loop's delay is the lateness of a timer with the interval of Raft's heartbeats. */
+const LOOP_PROBE_MS = 100;
+
 const requestCounts = (role: 'meta' | 'block', requests: readonly RequestSnapshot[] = []): RequestCount[] =>
   requests.map(({ kind, latency }) => ({
     role,
@@ -53,7 +56,7 @@ export class ServerProcess implements MetricsSource {
   readonly #timers = new SystemTimers();
   readonly #audit: AuditLog;
   readonly #random = jitterRandom();
-  readonly #eventLoop: IntervalHistogram = monitorEventLoopDelay({ resolution: 10 });
+  readonly #eventLoop: IntervalHistogram = monitorEventLoopDelay({ resolution: LOOP_PROBE_MS });
   readonly #grpc: GrpcServer;
   readonly #disks: ServerDisks;
   readonly #startedMs: number;
@@ -235,7 +238,7 @@ export class ServerProcess implements MetricsSource {
       version,
       uptimeMs: Math.round(this.#timers.nowMs() - this.#startedMs),
       rssBytes: process.memoryUsage.rss(),
-      eventLoopP99Ms: this.#eventLoop.percentile(99) / 1e6,
+      eventLoopP99Ms: Math.max(0, this.#eventLoop.percentile(99) / 1e6 - LOOP_PROBE_MS),
       raft: raft === undefined ? undefined : { ...raft, sessions: this.#meta?.server.stats().sessions ?? 0 },
       block,
       metaMembers: (this.#meta?.replica.members() ?? []).map((member) => ({
