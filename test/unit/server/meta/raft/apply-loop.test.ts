@@ -5,7 +5,14 @@ import { FsError } from '../../../../../src/base/errno.ts';
 import type { ServerId } from '../../../../../src/base/ids.ts';
 import { listSessions } from '../../../../../src/core/namespace/read.ts';
 import type { SnapshotPart } from '../../../../../src/gen/ringfs/v1/raft.ts';
-import { APPLY_WRITE_ENTRIES_MAX, APPLY_WRITE_ROWS_MAX } from '../../../../../src/server/meta/limits.ts';
+import {
+  APPLY_BURST_MS_MAX,
+  APPLY_DELAY_MS,
+  APPLY_WRITE_ENTRIES_MAX,
+  APPLY_WRITE_ROWS_MAX,
+  RAFT_ELECTION_TICKS,
+  RAFT_TICK_MS,
+} from '../../../../../src/server/meta/limits.ts';
 import { StateStore } from '../../../../../src/server/meta/raft/state-store.ts';
 import { mkfile } from '../../../../support/namespace/namespace-ops.ts';
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
@@ -93,6 +100,42 @@ describe('A follower with many committed entries', () => {
     await cluster.until(() => follower.appliedIndex() === leader.appliedIndex(), 'the follower');
     assert(seen.size >= COMMITS / 10, `it has paused at ${[...seen].join()}`);
     await cluster.stopAll();
+  });
+});
+
+describe('A follower in a stream of commits', () => {
+  const STEP_MS = 100;
+
+  /** Returns the most steps that the follower was behind. */
+  async function stream(filesPerCommit: number, steps: number) {
+    const { cluster, leader } = await start();
+    const { index: session } = await cluster.during(leader.propose(openSessionCommand(1)), 'a session');
+    await cluster.untilCaughtUp();
+    const follower = cluster.followers()[0]!;
+    const behind = () => leader.appliedIndex() - follower.appliedIndex();
+    const pass = (ms: number) => cluster.during(cluster.timers.sleep(ms), 'the pause');
+    let most = 0;
+    for (let n = 1; n <= steps; n++) {
+      const files = Array.from({ length: filesPerCommit }, (_, i) => mkfile(1, `${n}-${i}`));
+      await Promise.all([leader.propose(commitCommand(session, n, files)), pass(STEP_MS)]);
+      most = Math.max(most, behind());
+    }
+    await pass((RAFT_ELECTION_TICKS - 1) * RAFT_TICK_MS);
+    assert.equal(behind(), 0, 'it catches up before an election could begin');
+    await cluster.stopAll();
+    return most;
+  }
+
+  it('applies short entries soon', async () => {
+    assert.ok((await stream(1, 10)) <= APPLY_DELAY_MS / STEP_MS + 1);
+  });
+
+  it('waits for the end of a burst of long entries', async () => {
+    assert.equal(await stream(100, 10), 10);
+  });
+
+  it('does not wait for one that goes on', async () => {
+    assert.ok((await stream(100, 40)) <= APPLY_BURST_MS_MAX / STEP_MS + 1);
   });
 });
 
