@@ -45,11 +45,13 @@ export UV_THREADPOOL_SIZE=16 MALLOC_TRIM_THRESHOLD_=33554432 MALLOC_MMAP_THRESHO
 export NODE_COMPILE_CACHE="$PWD/dist/test/.compile-cache"
 # See useDefaultRing().
 export RINGFS_VIRTUAL_NODES=2
-# A test process collects its garbage seldom, and keeps its compiled code. Node.js refuses unknown options.
+# A test process collects its garbage seldom, optimizes little, and keeps its compiled code.
+# Node.js refuses unknown options.
 known=$(node --v8-options)
 flags=""
 for flag in min-semi-space-size=16 initial-old-space-size=256 external-memory-accounted-in-global-limit \
-  no-parallel-scavenge no-memory-reducer no-flush-bytecode; do
+  no-parallel-scavenge no-memory-reducer no-flush-bytecode invocation-count-for-turbofan=15000 \
+  max-inlined-bytecode-size-cumulative=200 max-maglev-inlined-bytecode-size-cumulative=200; do
   name=${flag#no-}
   case "$known" in *" --${name%%=*} "*) flags="$flags --$flag" ;; esac
 done
