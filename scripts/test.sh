@@ -7,6 +7,8 @@ unset EXCEPT ISOLATE JOBS
 # npm run test:long has these too: the POSIX cases on the local disk, and eight servers under load.
 long_only='posix/local-disk|integration/churn'
 [ -n "${RINGFS_LONG:-}" ] || export EXCEPT="$long_only"
+# The factor for the time that a rig holds a fault.
+if [ -n "${RINGFS_LONG:-}" ]; then holds=1; else holds=0.3; fi
 
 # Building the images mostly waits for downloads. The stage that needs them reports a failure.
 sh docker/rig-image.sh >/dev/null 2>&1 &
@@ -23,14 +25,14 @@ without_clusters() {
 in_background without_clusters
 
 # Long files and the rigs leave a core idle, so they come while there is work in the background.
-(export JOBS=3 && tests posix)
+tests posix
 stage 'tests: other versions of Node.js'
 sh scripts/test-node-versions.sh || echo 'FAILED: other versions of Node.js'
-check 'rig: a mount is cut off from the leader' node dist/test/rig/main.js partition-mount
+check 'rig: a mount is cut off from the leader' node dist/test/rig/main.js --scale "$holds" partition-mount
 wait "$images"
-check 'rig in containers: a mount is killed' node dist/test/rig/main.js --docker kill-mount
+check 'rig in containers: a mount is killed' node dist/test/rig/main.js --scale "$holds" --docker kill-mount
 check 'compose files: the leader is killed' sh docker/smoke.sh
-(export JOBS=3 && tests integration)
+tests integration
 join_background
 
 finish

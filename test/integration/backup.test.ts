@@ -6,8 +6,11 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { EVERY_KIND_OF_FILE, rsyncDifferences, SECRET } from '../support/mount/sample-tree.ts';
 import { RealStore } from '../support/objects/real-store.ts';
+import { useCommandThread } from '../support/processes/command-thread.ts';
 import { fails, succeeds } from '../support/processes/run-ringfs.ts';
 import { environment, RINGFS_MAIN, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
+
+useCommandThread();
 
 describe('backups of a cluster', () => {
   let store: RealStore;

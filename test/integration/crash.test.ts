@@ -3,7 +3,10 @@ import { spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
+import { orLong } from '../support/long.ts';
 import { sh, sha256, TestCluster, until } from '../support/processes/test-cluster.ts';
+
+const FILES = orLong(20, 60);
 
 /**
  * Writes files. Prints "NAME SHA256" after fsync has returned, and after close if the second
@@ -27,8 +30,8 @@ describe('kill -9 of all processes at once during writes', () => {
     it(`keeps all data that was ${what}, with durable=${durable}`, async () => {
       const cluster = await TestCluster.start('-o', `durable=${durable}`);
       try {
-        const rounds = durable === 'fsync' ? [1, 2] : [1];
-        for (const round of rounds) await killDuringWrites(cluster, durable, round);
+        const rounds = durable === 'fsync' ? 2 : 1;
+        for (let round = 1; round <= rounds; round++) await killDuringWrites(cluster, durable, round);
       } finally {
         await cluster.remove();
       }
@@ -53,11 +56,11 @@ async function killDuringWrites(cluster: TestCluster, durable: string, round: nu
       acknowledged.set(name ?? '', hash ?? '');
     }
   });
-  await until('enough files are written', () => acknowledged.size >= 60);
+  await until('enough files are written', () => acknowledged.size >= FILES);
   await cluster.killEverything();
   writer.kill('SIGKILL');
   await cluster.up();
-  assert.ok(acknowledged.size >= 60);
+  assert.ok(acknowledged.size >= FILES);
   for (const [name, hash] of acknowledged) assert.equal(sha256(path.join(dir, name)), hash, name);
   // The tree is consistent: every listed file can be read, and older files still exist.
   sh(`find ${cluster.mount} -type f -exec cat {} + >/dev/null`);

@@ -5,7 +5,9 @@ import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { defined } from '../../src/base/assert.ts';
+import { orLong } from '../support/long.ts';
 import type { StatusJson } from '../support/processes/cluster-status.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
 import { runRingfs } from '../support/processes/run-ringfs.ts';
@@ -32,6 +34,9 @@ interface NodesJson {
   }[];
   readonly cost?: Readonly<Record<'lostBlocks' | 'lostBytes' | 'thinBlocks' | 'thinBytes', number>>;
 }
+
+/** Between two operations of the load. Without it, the load would take all cores. */
+const THINK_MS = orLong(40, 0);
 
 const hash = (data: Uint8Array): string => createHash('sha256').update(data).digest('hex');
 
@@ -103,13 +108,14 @@ describe('a block node that is drained and removed under load', () => {
         const data = randomBytes(40_000);
         await writeFile(file, data, { flush: true });
         written.set(file, hash(data));
+        await sleep(THINK_MS);
       }
     };
     const reader = async (): Promise<void> => {
       for (let i = 0; !done; i++) {
         const file = [...written.keys()][(i * 7919) % Math.max(1, written.size)];
-        if (file === undefined) await new Promise((resolve) => setImmediate(resolve));
-        else assert.equal(hash(await readFile(file)), written.get(file));
+        if (file !== undefined) assert.equal(hash(await readFile(file)), written.get(file));
+        await sleep(THINK_MS);
       }
     };
     const load = Promise.all([writer('a'), reader()]);

@@ -57,7 +57,7 @@ describe('backup and recovery of the metadata', () => {
     sh(`sync ${cluster.mount}`);
     const writer = spawn('sh', [
       '-c',
-      `i=0; while :; do i=$((i+1)); echo $i > ${cluster.path('later')}$i; done`,
+      `i=0; while :; do i=$((i+1)); echo $i > ${cluster.path('later')}$i; sleep 0.01; done`,
     ]);
     await until('some files exist', () => sh(`ls ${cluster.mount}`).includes('later20'));
     done('meta', 'dump', '--data', cluster.data, '--out', dump);

@@ -12,6 +12,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
+import { orLong } from '../support/long.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
 import { ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
@@ -93,7 +94,7 @@ describe('deleted data', () => {
 
   it('is not lost when the same content is written again during its deletion', async () => {
     const contents = Array.from({ length: 4 }, () => randomBytes(3 * MIB));
-    for (let round = 0; round < 12; round++) {
+    for (let round = 0; round < orLong(6, 12); round++) {
       contents.forEach((content, i) => {
         write(cluster.path(`again${i}`), content);
       });

@@ -4,8 +4,11 @@ import { once } from 'node:events';
 import { closeSync, existsSync, openSync, readFileSync, readSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { EVERY_KIND_OF_FILE, rsyncDifferences } from '../support/mount/sample-tree.ts';
+import { useCommandThread } from '../support/processes/command-thread.ts';
 import { fails, succeeds } from '../support/processes/run-ringfs.ts';
 import { environment, RINGFS_MAIN, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
+
+useCommandThread();
 
 /**
  * The cases follow each other: a mirror begins, the sites switch, one is lost, and it comes back.

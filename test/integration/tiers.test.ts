@@ -8,8 +8,11 @@ import { connect } from '../../src/library/index.ts';
 import { objectStoreSuite } from '../contract/object-store-suite.ts';
 import { RealStore } from '../support/objects/real-store.ts';
 import { StoreProxy, s3Error } from '../support/objects/store-proxy.ts';
+import { useCommandThread } from '../support/processes/command-thread.ts';
 import { fails, runRingfs, succeeds } from '../support/processes/run-ringfs.ts';
 import { shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
+
+useCommandThread();
 
 const MIB = 2 ** 20;
 let store: RealStore;

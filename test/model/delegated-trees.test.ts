@@ -7,6 +7,7 @@ import { HeldDelegations } from '../../src/client/meta/write-behind/held-delegat
 import type { Op } from '../../src/gen/ringfs/v1/namespace.ts';
 import { DelegationTable } from '../../src/server/meta/leader/delegation-table.ts';
 import { Reach } from '../../src/server/meta/reach.ts';
+import { orLong } from '../support/long.ts';
 import { MetaCluster } from '../support/meta/meta-cluster.ts';
 import {
   append,
@@ -29,7 +30,8 @@ import {
 
 const STEPS = 120;
 // For a long search: MODEL_RUNS=10000 and another MODEL_SEED.
-const RUNS = Number(process.env['MODEL_RUNS'] ?? 60);
+const RUNS = Number(process.env['MODEL_RUNS'] ?? orLong(20, 60));
+const RUNS_PER_MISTAKE_MAX = 60;
 const FIRST_SEED = Number(process.env['MODEL_SEED'] ?? 1);
 
 interface Inode {
@@ -163,11 +165,12 @@ class Run {
   }
 }
 
-async function search(): Promise<void> {
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed++) await new Run(seed).play();
+async function search(runs = RUNS_PER_MISTAKE_MAX): Promise<void> {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + runs; seed++) await new Run(seed).play();
 }
 
-it('a client with open inodes sees all changes of one that moves trees ahead of the cluster', search);
+it('a client with open inodes sees all changes of one that moves trees ahead of the cluster', () =>
+  search(RUNS));
 
 it('finds a planted mistake: a new directory keeps its cover when it moves away', async (t) => {
   t.mock.method(HeldDelegations.prototype, 'hasCover', () => false);

@@ -5,6 +5,7 @@ import { CHUNK_SIZE_BYTES } from '../../src/base/limits.ts';
 import { type Random, seededRandom } from '../../src/base/random.ts';
 import { FORMAT_VERSION } from '../../src/core/namespace/cluster.ts';
 import { Command, CommitResult, type Extent, type Op } from '../../src/gen/ringfs/v1/namespace.ts';
+import { orLong } from '../support/long.ts';
 import { namespaceFindings } from '../support/namespace/namespace-findings.ts';
 import { NamespaceMachine } from '../support/namespace/namespace-machine.ts';
 import * as ops from '../support/namespace/namespace-ops.ts';
@@ -230,7 +231,7 @@ function removeAll(pair: Pair, dir: OracleNode): void {
   }
 }
 
-for (const seed of [1, 2, 3, 4]) {
+for (const seed of [1, 2, 3, 4].slice(0, orLong(2, 4))) {
   test(`random commits agree with a tree of plain objects, seed ${seed}`, async () => {
     const pair = run(seed, 1200);
     assert.deepEqual((await namespaceFindings(pair.machine.store)).findings, []);

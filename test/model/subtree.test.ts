@@ -5,6 +5,7 @@ import { type Random, seededRandom } from '../../src/base/random.ts';
 import { nameOfKey, numberOfKey, TABLE, tableRange } from '../../src/core/namespace/keys.ts';
 import { ATTR, DENTRY } from '../../src/core/namespace/rows.ts';
 import type { Op } from '../../src/gen/ringfs/v1/namespace.ts';
+import { orLong } from '../support/long.ts';
 import { leaderFixture, type MetaServerFixture } from '../support/meta/meta-server-fixture.ts';
 import type { RequestBody, StubMetaClient } from '../support/meta/stub-meta-client.ts';
 import type { MemoryKvStore } from '../support/namespace/memory-kv-store.ts';
@@ -167,7 +168,7 @@ async function leaks(seed: number, restricted: boolean): Promise<ReadonlySet<str
 }
 
 describe('a client with a path', () => {
-  for (const seed of [1, 2, 3]) {
+  for (const seed of [1, 2, 3].slice(0, orLong(1, 3))) {
     it(`uses all inodes of its subtree and no others, seed ${seed}`, async () => {
       assert.deepEqual([...(await leaks(seed, true))], []);
     });

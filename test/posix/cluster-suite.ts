@@ -3,12 +3,12 @@ import { TestCluster } from '../support/processes/test-cluster.ts';
 import { FUSE_NATIVE_LACKS } from './posix-case.ts';
 import { definePosixSuite, defineToolSuite } from './posix-suite.ts';
 
-/** Defines the POSIX cases and common programs for a mount of a real cluster of three servers. */
+/** Defines the POSIX cases and common programs for a mount of a real cluster. */
 export function defineClusterSuite(driver: 'devfuse' | 'fuse-native'): void {
   describe(`a cluster mounted with ${driver}`, () => {
     let cluster: TestCluster;
     before(async () => {
-      cluster = await TestCluster.start('--driver', driver, '-o', 'suid,dev');
+      cluster = await TestCluster.startWithDriver(driver, '-o', 'suid,dev');
     });
     after(() => cluster.remove());
     const target = {

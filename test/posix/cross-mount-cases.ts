@@ -573,7 +573,7 @@ export function crossMountCases(
     },
     {
       name: 'readers never see a mixture during truncation and rewriting',
-      run: (dirs) => readersDuringTruncation(dirs, 25 * scale, wholeReads ? constants.O_DIRECT : 0),
+      run: (dirs) => readersDuringTruncation(dirs, 26 * scale, wholeReads ? constants.O_DIRECT : 0),
     },
   ];
 }

@@ -2,20 +2,24 @@
  * Consistency between several mounts of one cluster. The kernel's caches are in use on all. The
  * oracle is one local directory.
  */
+
 import assert from 'node:assert/strict';
 import { mkdtemp, open, readFile, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { defined } from '../../src/base/assert.ts';
+import { orLong } from '../support/long.ts';
 import { ringfs, until } from '../support/processes/test-cluster.ts';
 import { appendFromAll, contend, crossMountCases } from './cross-mount-cases.ts';
 import { MountedThrice } from './cross-mounts.ts';
 import { FUSE_NATIVE_LACKS, pattern, shell } from './posix-case.ts';
 import { reasonToSkip } from './posix-suite.ts';
 
+const SCALE = orLong(0.5, 1);
+
 describe('several mounts: one local directory three times', () => {
-  for (const { name, run } of crossMountCases(1, { wholeReads: false })) {
+  for (const { name, run } of crossMountCases(SCALE, { wholeReads: false })) {
     it(name, async () => {
       const dir = await mkdtemp(join(tmpdir(), 'ringfs-cross-'));
       await run([dir, dir, dir]);
@@ -31,7 +35,7 @@ describe('three mounts of a cluster', () => {
   });
   after(() => mounted.remove());
 
-  crossMountCases(1, { wholeReads: true }).forEach(({ name, run }, index) => {
+  crossMountCases(SCALE, { wholeReads: true }).forEach(({ name, run }, index) => {
     it(name, () => mounted.inDirectory(`case-${index}`, run));
   });
 
@@ -140,7 +144,7 @@ describe('three mounts of a cluster through fuse-native', () => {
   });
   after(() => mounted.remove());
 
-  crossMountCases(1, { wholeReads: false }).forEach((crossCase, index) => {
+  crossMountCases(SCALE, { wholeReads: false }).forEach((crossCase, index) => {
     const { name, run } = crossCase;
     it(name, { skip: reasonToSkip(crossCase, FUSE_NATIVE_LACKS) ?? false }, () =>
       mounted.inDirectory(`case-${index}`, run),

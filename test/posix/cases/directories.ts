@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { mkdir, opendir, readdir, readFile, rm, rmdir, stat, unlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { orLong } from '../../support/long.ts';
 import { type PosixCase, rejectsWith } from '../posix-case.ts';
 import { pythonCase } from '../python-case.ts';
 
-const ENTRIES = 3000;
+const ENTRIES = orLong(1_300, 3_000);
 
 async function makeFiles(dir: string, count: number): Promise<string[]> {
   const names = Array.from({ length: count }, (_, i) => `file-${i}-${'x'.repeat(i % 40)}`);

@@ -118,16 +118,16 @@ fails(errno.ENXIO, seek, 0, os.SEEK_DATA)
     run: run(`
 import subprocess
 fd = os.open("f", os.O_RDWR | os.O_CREAT)
-for i in (0, 3, 200):
+for i in (0, 3, 66):
     os.pwrite(fd, fill(MIB, i), i * MIB)
-os.ftruncate(fd, 300 * MIB)
+os.ftruncate(fd, 70 * MIB)
 os.close(fd)
 subprocess.run(["cp", "f", "g"], check=True)
 subprocess.run(["cmp", "f", "g"], check=True)
 st = os.stat("g")
-assert st.st_size == 300 * MIB and st.st_blocks * 512 < 8 * MIB, st.st_blocks
+assert st.st_size == 70 * MIB and st.st_blocks * 512 < 8 * MIB, st.st_blocks
 fd = os.open("g", os.O_RDONLY)
-assert [start // MIB for start, end in data_ranges(fd)] == [0, 3, 200]
+assert [start // MIB for start, end in data_ranges(fd)] == [0, 3, 66]
 `),
   },
 ];

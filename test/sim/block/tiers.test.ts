@@ -72,7 +72,7 @@ const CASES: readonly (readonly [
   [
     'replace-while-draining',
     'lost',
-    20,
+    33,
     { ...DRAINS, tierChanges: 0.3, bucketMs: 40, lateChanges: 0.3, contents: 30, coding: 0.5 },
   ],
   ['drop-without-fence', 'lost', 16, DRAINS],
