@@ -1,7 +1,7 @@
 import { DataRanges } from '../oracles/data-ranges.ts';
 
 /** The bytes of a file are kept in chunks. Holes then cost no memory, and growth copies nothing. */
-const CHUNK_BYTES = 256 * 1024;
+const CHUNK_BYTES = 32 * 1024;
 const ZEROS = Buffer.alloc(CHUNK_BYTES);
 
 export class MemoryFileContent {

@@ -290,8 +290,13 @@ export class MemoryFileSystem implements FileSystem {
     return this.#referenced(this.#child(parent, name));
   }
 
-  tryLookup(): undefined {
+  tryLookup(_parent: Ino, _name: Uint8Array): Attr | null | undefined {
     return undefined;
+  }
+
+  protected lookupAtOnce(parent: Ino, name: Uint8Array): Attr | null {
+    const ino = this.#directory(parent).entries.get(toBinary(name));
+    return ino === undefined ? null : this.#referenced(this.#node(ino));
   }
 
   lacksXattr(): boolean {

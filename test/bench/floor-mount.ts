@@ -1,0 +1,93 @@
+/**
+ * A mount that does only what RingFS cannot avoid, so that any benchmark has a floor. It is the
+ * real FUSE front end over a tree in memory. Written bytes go over gRPC to two disks, and fsync
+ * waits for them. Names, locks and reads cost no message. Nothing outlasts the process.
+ *
+ *     node FLAGS dist/test/bench/floor-mount.js DIRECTORY [folder]
+ *
+ * FLAGS and the environment are those of the `ringfs` script. It ends with `umount DIRECTORY`.
+ */
+
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { DevfuseFrontEnd } from '../../mount/devfuse/front-end.ts';
+import { defined } from '../../src/base/assert.ts';
+import type { Ino } from '../../src/base/ids.ts';
+import { MIB } from '../../src/base/limits.ts';
+import type { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
+import { SystemTimers } from '../../src/io/os/system-timers.ts';
+import { MemoryFileSystem } from '../support/mount/memory-file-system.ts';
+import { lineLogger } from '../support/output/mount-logger.ts';
+import { type Chain, startChain } from './floor/chain.ts';
+
+const BLOCK = Buffer.alloc(4 * MIB, 1);
+const IN_FLIGHT_MAX = 6;
+
+const timers = new SystemTimers();
+
+class FloorFileSystem extends MemoryFileSystem {
+  readonly #chain: Chain;
+  readonly #inFlight: Promise<unknown>[] = [];
+  #unsentBytes = 0;
+
+  constructor(chain: Chain) {
+    super({ clock: timers });
+    this.#chain = chain;
+  }
+
+  /** Only the number of bytes matters, so they are not copied. */
+  #send(bytes: number): void {
+    this.#unsentBytes -= bytes;
+    this.#inFlight.push(this.#chain.send(BLOCK.subarray(0, Math.max(1, bytes))));
+  }
+
+  override async write(...call: Parameters<MemoryFileSystem['write']>): Promise<number> {
+    const written = await super.write(...call);
+    this.#unsentBytes += written;
+    if (this.#unsentBytes >= BLOCK.length) this.#send(BLOCK.length);
+    if (this.#inFlight.length > IN_FLIGHT_MAX) await this.#inFlight.shift();
+    return written;
+  }
+
+  override async fsync(): Promise<void> {
+    this.#send(this.#unsentBytes);
+    await Promise.all(this.#inFlight.splice(0));
+  }
+
+  override fsyncdir(): Promise<void> {
+    return this.fsync();
+  }
+
+  override tryLookup(parent: Ino, name: Uint8Array): Attr | null {
+    return this.lookupAtOnce(parent, name);
+  }
+
+  override lacksXattr(): boolean {
+    return true;
+  }
+
+  override mayKeepNames(): boolean {
+    return true;
+  }
+
+  override isLeased(): boolean {
+    return true;
+  }
+}
+
+const directory = defined(process.argv[2], 'the directory to mount');
+const folder = await mkdtemp(join(process.argv[3] ?? tmpdir(), 'bench-floor-'));
+try {
+  using chain = await startChain('grpc', [join(folder, '1'), join(folder, '2')]);
+  const logger = lineLogger('warn', (line) => process.stderr.write(`${line}\n`));
+  const frontEnd = new DevfuseFrontEnd(
+    { fileSystem: new FloorFileSystem(chain), logger, timers },
+    { directory },
+  );
+  await frontEnd.start();
+  process.stdout.write('ready\n');
+  await frontEnd.unmounted;
+} finally {
+  await rm(folder, { recursive: true, force: true });
+}
