@@ -161,6 +161,24 @@ describe('an undelete', () => {
       assert.deepEqual(await site.tree('/p/d'), before);
     }));
 
+  for (const removed of [1, 2, 6]) {
+    it(`brings back the first ${removed} files, which went in the same second as many writes`, () =>
+      HistorySite.run(async (site) => {
+        const early = Array.from({ length: removed }, (_, i) => `/p/e${i}`);
+        await site.make(...TREE, ...early, '/p/unwanted');
+        await site.later();
+        await site.remove('/p/unwanted');
+        await site.later();
+        await fill(site, '/p/d', 20);
+        const before = [await pathsOf(site, '/p'), await site.tree('/p/d')];
+        for (const path of early) await site.remove(path);
+        await site.later();
+        await site.remove('/p');
+        await site.history.undelete('/p');
+        assert.deepEqual([await pathsOf(site, '/p'), await site.tree('/p/d')], before);
+      }));
+  }
+
   it('loses nothing that was written in the second in which the removal began', () =>
     HistorySite.run(async (site) => {
       const early = ['/p/e1', '/p/e2', '/p/e3', '/p/e4', '/p/e5', '/p/e6', '/p/e7'];

@@ -22,6 +22,8 @@ interface Interval {
   /** All other changes. */
   others: number;
   readonly removers: Set<number>;
+  /** Those that have changed nothing else since their last removal. */
+  readonly stillRemoving: Set<number>;
   /** Events in the whole tree. */
   events: number;
 }
@@ -32,7 +34,8 @@ interface Interval {
  * A run is a series of intervals between moments. Going back, it takes in an interval in which one
  * of its sessions has removed more than was otherwise changed. It ends at other changes, and at a
  * long pause. So it neither loses what was written before `rm -rf`, nor follows a program that
- * makes and removes temporary files all the time.
+ * makes and removes temporary files all the time. An interval with more other changes is the first
+ * of the run, if it ends with removals by one of its sessions.
  */
 export async function momentBeforeRemoval(
   reader: Reader,
@@ -59,6 +62,8 @@ async function lastRemoval(reader: Reader, span: PathSpan): Promise<Interval | u
 
 async function beginningOf(reader: Reader, span: PathSpan, last: Interval): Promise<Removal> {
   const removers = new Set(last.removers);
+  const isOfRun = (sessions: ReadonlySet<number>): boolean =>
+    [...sessions].some((each) => removers.has(each));
   let first = last.from;
   // A moment follows its changes within a second, while the one before them may be much older.
   let closing = (await momentAfter(reader.source, first.index)) ?? first;
@@ -68,7 +73,9 @@ async function beginningOf(reader: Reader, span: PathSpan, last: Interval): Prom
     if (closing.elapsedMs - to.elapsedMs > REMOVAL_PAUSE_MS_MAX) break;
     const { from, removals, others } = interval;
     if (removals + others > 0) {
-      if (removals <= others || ![...interval.removers].some((session) => removers.has(session))) break;
+      if (removals <= others && isOfRun(interval.stillRemoving))
+        return { moment: from.index, next: to.index };
+      if (removals <= others || !isOfRun(interval.removers)) break;
       for (const session of interval.removers) removers.add(session);
       [first, closing] = [from, to];
       next = others > 0 ? to.index : undefined;
@@ -89,7 +96,14 @@ async function* intervalsOf(reader: Reader, span: PathSpan, before: number): Asy
 }
 
 async function intervalOf(reader: Reader, root: number, from: Moment, to: number): Promise<Interval> {
-  const interval: Interval = { from, removals: 0, others: 0, removers: new Set(), events: 0 };
+  const interval: Interval = {
+    from,
+    removals: 0,
+    others: 0,
+    removers: new Set(),
+    stillRemoving: new Set(),
+    events: 0,
+  };
   const inside = new Map<number, boolean>([[0, false]]);
   const added = new Set<number>();
   await reader.pause();
@@ -104,10 +118,13 @@ async function intervalOf(reader: Reader, root: number, from: Moment, to: number
       const isRemoval = event.kind === EventKind.REMOVE;
       if (!inside.get(parent) && !(isRemoval && event.ino === root)) continue;
       if (event.kind === EventKind.ADD) added.add(event.ino);
-      if (!isRemoval) interval.others++;
-      else if (!added.has(event.ino)) {
+      if (!isRemoval) {
+        interval.others++;
+        interval.stillRemoving.delete(session);
+      } else if (!added.has(event.ino)) {
         interval.removals++;
         interval.removers.add(session);
+        interval.stillRemoving.add(session);
       }
     }
     await reader.pause();
