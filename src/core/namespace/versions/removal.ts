@@ -22,7 +22,7 @@ interface Interval {
   /** All other changes. */
   others: number;
   readonly removers: Set<number>;
-  /** Those that have changed nothing else since their last removal. */
+  /** Removers that have changed nothing else since their last removal. */
   readonly stillRemoving: Set<number>;
   /** Events in the whole tree. */
   events: number;
@@ -73,9 +73,8 @@ async function beginningOf(reader: Reader, span: PathSpan, last: Interval): Prom
     if (closing.elapsedMs - to.elapsedMs > REMOVAL_PAUSE_MS_MAX) break;
     const { from, removals, others } = interval;
     if (removals + others > 0) {
-      if (removals <= others && isOfRun(interval.stillRemoving))
-        return { moment: from.index, next: to.index };
-      if (removals <= others || !isOfRun(interval.removers)) break;
+      if (!isOfRun(removals > others ? interval.removers : interval.stillRemoving)) break;
+      if (removals <= others) return { moment: from.index, next: to.index };
       for (const session of interval.removers) removers.add(session);
       [first, closing] = [from, to];
       next = others > 0 ? to.index : undefined;
