@@ -91,7 +91,7 @@ async function admit(ctx: LeaderContext, commit: Commit, command: Uint8Array): P
     const changes = await changesOf(ctx, commit);
     const parents = parentsIn(changes);
     files = await changedFiles(changes, (directory) => quotas.table.over(directory, parents));
-    return await needsOf(ctx, changes, mayCross);
+    return await needsOf(ctx, changes, parents, mayCross);
   };
   const propose = async (needs: Needs): Promise<Applied> => {
     using _ = quotas.overlaps.proposed(files);
@@ -128,10 +128,14 @@ function parentsIn({ inodes }: ChangeSet): ReadonlyMap<number, number> {
 }
 
 /** By how much the changes make each quota grow. Throws CrossesQuotas, unless `mayCross`. */
-async function needsOf({ lead }: LeaderContext, changes: ChangeSet, mayCross: boolean): Promise<Needs> {
+async function needsOf(
+  { lead }: LeaderContext,
+  changes: ChangeSet,
+  parents: ReadonlyMap<number, number>,
+  mayCross: boolean,
+): Promise<Needs> {
   const { table } = lead.quotas;
   const { directories, owners, moves } = Charges.of(changes, () => true);
-  const parents = parentsIn(changes);
   const growth = new Map<Account, Amount>();
   const add = (accounts: readonly Account[], { bytes, files }: Amount, sign: 1 | -1 = 1): void => {
     for (const each of accounts) {
