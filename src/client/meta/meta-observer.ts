@@ -9,7 +9,7 @@ import type {
   RequestError,
   Topology,
 } from '../../gen/ringfs/v1/meta.ts';
-import type { BlockCopy, BlockNodeInfo } from '../../gen/ringfs/v1/namespace.ts';
+import type { BlockCopy, BlockNodeInfo, KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
 import type { FormsReply, FormsRequest, TiersReply, TiersRequest } from '../../gen/ringfs/v1/tiers.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -43,6 +43,8 @@ interface Components {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
+  /** Asked before each attempt. Only a leader that continues this history judges blocks. */
+  readonly pin?: { expected(): KnownCluster | undefined } | undefined;
 }
 
 interface Options {
@@ -62,6 +64,8 @@ export class MetaObserver {
   readonly #servers: KnownServers;
   readonly #closing = new AbortController();
   #connection: RpcConnection<MetaRequest, MetaReply> | undefined;
+  /** What the hello of the connection has named. */
+  #expected: KnownCluster | undefined;
   #registry = RegistryCopy.NONE;
   #next = 0;
 
@@ -147,8 +151,9 @@ export class MetaObserver {
     let hint: string | undefined;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       signal.throwIfAborted();
+      const expected = this.#components.pin?.expected();
       try {
-        const connection = await this.#connect(hint);
+        const connection = await this.#connect(hint, expected);
         const reply = await connection.call(body, { silenceMs: CALL_TIMEOUT_MS, signal });
         if (reply.$case === 'error' && reply.value.errno === ERRNO.EXDEV) return reply;
         if (reply.$case === 'error') throw errorOf(reply.value);
@@ -168,8 +173,12 @@ export class MetaObserver {
     throw last;
   }
 
-  async #connect(hint: string | undefined): Promise<RpcConnection<MetaRequest, MetaReply>> {
-    if (this.#connection?.open === true && hint === undefined) return this.#connection;
+  async #connect(
+    hint: string | undefined,
+    known: KnownCluster | undefined,
+  ): Promise<RpcConnection<MetaRequest, MetaReply>> {
+    const isCurrent = known?.identity === this.#expected?.identity && known?.epoch === this.#expected?.epoch;
+    if (this.#connection?.open === true && hint === undefined && isCurrent) return this.#connection;
     this.#disconnect();
     const { name, clusterId } = this.#options;
     const { addresses } = this.#servers;
@@ -178,11 +187,12 @@ export class MetaObserver {
     const connection = await this.#components.connector.connect(address);
     // Set before the hello is answered, so that `close` finds the connection.
     this.#connection = connection;
+    this.#expected = known;
     this.#closing.signal.throwIfAborted();
     const hello = await connection.call(
       {
         $case: 'hello',
-        value: { session: 0, nonce: new Uint8Array(0), client: name, clusterId, observer: true },
+        value: { session: 0, nonce: new Uint8Array(0), client: name, clusterId, observer: true, known },
       },
       { silenceMs: CALL_TIMEOUT_MS, signal: this.#closing.signal },
     );

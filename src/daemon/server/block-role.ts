@@ -90,8 +90,8 @@ export class BlockRole {
     const own = options.roles.includes('meta') ? [options.advertise] : [];
     this.#metaServers = new KnownServers([...options.contacts, ...own]);
     this.#observer = this.#makeObserver(`block node ${options.id}`);
-    this.#reconciler = this.#makeObserver(`copies of block node ${options.id}`);
-    this.#formReader = this.#makeObserver(`tiers of block node ${options.id}`);
+    this.#reconciler = this.#makeObserver(`copies of block node ${options.id}`, pin);
+    this.#formReader = this.#makeObserver(`tiers of block node ${options.id}`, pin);
     this.#server = this.#makeServer();
   }
 
@@ -185,11 +185,11 @@ export class BlockRole {
     await this.#store.close();
   }
 
-  #makeObserver(name: string): MetaObserver {
+  #makeObserver(name: string, pin?: ClusterPin): MetaObserver {
     const { timers, random, logger } = this.#components;
     const { clusterId } = this.#options;
     return new MetaObserver(
-      { connector: metaConnector(), timers, random, logger },
+      { connector: metaConnector(), timers, random, logger, pin },
       { addresses: this.#metaServers, name, clusterId },
     );
   }

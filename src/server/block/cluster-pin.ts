@@ -56,6 +56,15 @@ export class ClusterPin {
     return this.#problem;
   }
 
+  /**
+   * What a leader must continue before it may judge the blocks of this node. Throws while the node
+   * is refused.
+   */
+  expected(): KnownCluster | undefined {
+    if (this.#problem !== undefined) throw new Error(this.#problem);
+    return this.#known;
+  }
+
   /** The leader has refused the report. */
   refused(problem: string): void {
     if (problem !== this.#problem) this.#c.logger.error({}, problem);

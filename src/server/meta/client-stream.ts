@@ -18,7 +18,7 @@ import type {
   RecallDelegations,
   Reclaimed,
 } from '../../gen/ringfs/v1/meta.ts';
-import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
+import type { ClientRights, KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
 import type { RecallCredit } from '../../gen/ringfs/v1/usage.ts';
 import type { Audit, AuditPeer } from '../../ports/audit.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -92,6 +92,8 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
   readonly #noteDone = (deed: Deed): void =>
     this.#c.audit?.note({ ...deed, ...this.#auditPeer, outcome: 'done' });
   #observer = false;
+  /** Of an observer. Any member answers its hello, so the leader checks this with the requests. */
+  #known: KnownCluster | undefined;
   /** The client whose stream a follower carries to this server. */
   #carried: Principal | undefined;
   /** Why this client's release cannot be served. */
@@ -296,6 +298,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     this.#endRelay();
     if (hello.observer) {
       this.#observer = true;
+      this.#known = hello.known;
       return { $case: 'hello', value: helloReply(server, 0, cluster) };
     }
     if (hello.relay && server.leadership() === undefined) {
@@ -303,8 +306,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
       if (relayed !== undefined) return relayed;
     }
     const lead = this.#lead();
-    if (cluster === undefined) throw new FsError('EAGAIN', 'the cluster has not been initialised yet');
-    await checkHistory({ ...server, lead }, hello, cluster);
+    await checkHistory({ ...server, lead, known: hello.known }, cluster);
     // Every session relies on these.
     await lead.quotas.table.ready();
     await lead.mirror.load();
@@ -404,7 +406,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
   /** The context of a request that only the leader answers. An observer needs no session for it. */
   #leader(): LeaderContext {
     if (!this.#observer) return this.#session();
-    return { ...this.#c.server, lead: this.#lead(), noteDone: this.#noteDone };
+    return { ...this.#c.server, lead: this.#lead(), known: this.#known, noteDone: this.#noteDone };
   }
 
   /**

@@ -1,7 +1,7 @@
 import type { Random } from '../../base/random.ts';
 import type { Deed } from '../../core/rules/audit.ts';
 import type { MemberAddresses, MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
-import type { ClientRights, Time } from '../../gen/ringfs/v1/namespace.ts';
+import type { ClientRights, KnownCluster, Time } from '../../gen/ringfs/v1/namespace.ts';
 import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
 import type { Audit } from '../../ports/audit.ts';
 import type { BlockService } from '../../ports/block-service.ts';
@@ -61,6 +61,8 @@ export interface ServerContext {
 /** The context of a request that only the leader answers. */
 export interface LeaderContext extends ServerContext {
   readonly lead: LeaderState;
+  /** The history that the peer has named in its hello. Absent for the requests of a session. */
+  readonly known?: KnownCluster | undefined;
   /** Notes in the audit log what the asking peer has changed. */
   readonly noteDone?: (deed: Deed) => void;
 }

@@ -75,16 +75,17 @@ export class BlockMachine {
       { ...parts, store: { stored: disk.pin, save } },
       { blocks: disk.store.blocks.size },
     );
-    const observer = (): MetaObserver =>
+    const observer = (pinned?: ClusterPin): MetaObserver =>
       new MetaObserver(
         {
           ...parts,
+          pin: pinned,
           connector: world.network.connector(address),
           random: world.random(`${id} ${world.moment()}`),
         },
         { addresses: this.#contacts, name: id, clusterId: CLUSTER_ID },
       );
-    const reconciler = observer();
+    const reconciler = observer(this.levelMax > LEVEL.base ? pin : undefined);
     new Reconcile(
       { ...parts, store: disk.store, report: (copies) => reconciler.reconcile(copies), nodes: () => 1 },
       { intervalMs: 2 * GRACE_MS },

@@ -45,13 +45,13 @@ const MISMATCHES: Readonly<Record<Mismatch, string>> = {
 
 /**
  * Throws WrongClusterError if this metadata does not continue what the client knows, or if the
- * leader is fenced. Throws NotLeaderError.
+ * leader is fenced. Throws NotLeaderError, and FsError EAGAIN without a cluster.
  */
 export async function checkHistory(
-  { lead, replica }: LeaderContext,
-  { known }: Hello,
-  cluster: ClusterRow,
+  { lead, replica, known }: LeaderContext,
+  cluster: ClusterRow | undefined,
 ): Promise<void> {
+  if (cluster === undefined) throw new FsError('EAGAIN', 'the cluster has not been initialised yet');
   // The log of an old disk may have passed the client's index. Only the block nodes notice that.
   if (known !== undefined) await lead.nodeGate.firstReports();
   const fence = lead.nodeGate.fence();

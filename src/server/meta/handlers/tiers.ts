@@ -7,9 +7,12 @@ import {
 } from '../../../gen/ringfs/v1/tiers.ts';
 import type { LeaderContext } from '../context.ts';
 import { manageTiers } from '../tiers/manage-tiers.ts';
+import { checkHistory } from './hello.ts';
 
-/** Throws what propose throws. */
-export async function forms({ lead }: LeaderContext, request: FormsRequest): Promise<FormsReply> {
+/** Block nodes delete objects by the answer. Throws what `checkHistory` and propose throw. */
+export async function forms(ctx: LeaderContext, request: FormsRequest): Promise<FormsReply> {
+  const { lead } = ctx;
+  await checkHistory(ctx, await ctx.cluster());
   const reply = await lead.forms.answer(request);
   lead.check();
   return reply;

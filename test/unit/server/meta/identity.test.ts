@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ERRNO } from '../../../../src/base/errno.ts';
+import { seededRandom } from '../../../../src/base/random.ts';
+import { MetaObserver } from '../../../../src/client/meta/meta-observer.ts';
 import { FORMAT_VERSION } from '../../../../src/core/namespace/cluster.ts';
 import { followed } from '../../../../src/core/namespace/identity.ts';
 import { readCluster } from '../../../../src/core/namespace/read.ts';
-import type { BlockNodeReport } from '../../../../src/gen/ringfs/v1/meta.ts';
+import type { BlockNodeReport, MetaReply, MetaRequest } from '../../../../src/gen/ringfs/v1/meta.ts';
 import type { KnownCluster } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { ClusterPin } from '../../../../src/server/block/cluster-pin.ts';
 import { GarbageCollector } from '../../../../src/server/meta/leader/garbage-collector.ts';
@@ -16,6 +18,7 @@ import { MetaServerFixture, turn } from '../../../support/meta/meta-server-fixtu
 import { nonceOf } from '../../../support/meta/stub-meta-client.ts';
 import { NamespaceMachine } from '../../../support/namespace/namespace-machine.ts';
 import { blockId } from '../../../support/namespace/namespace-ops.ts';
+import { MemoryNetwork } from '../../../support/net/memory-rpc.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 
 /** The leader of a cluster named `c`. Without an identity, it was made at level 1. */
@@ -121,6 +124,56 @@ describe('a block node with blocks of other metadata', () => {
     );
   });
 });
+
+for (const [what, ask] of Object.entries<(observer: MetaObserver) => Promise<unknown>>({
+  copies: (observer) => observer.reconcile([{ blockId: blockId(1), length: 1, uploadedAt: 0 }]),
+  fragments: (observer) => observer.forms({ body: { $case: 'judge', value: { objects: [] } } }),
+  forms: (observer) => observer.forms({ body: { $case: 'read', value: { blockIds: [blockId(1)] } } }),
+})) {
+  describe(`a block node that asks about its ${what}`, () => {
+    async function node(stored: KnownCluster | undefined) {
+      const { f, report, recover } = await leader('a');
+      const parts = { timers: f.timers, logger: new RecordingLogger(), random: seededRandom(1) };
+      const network = new MemoryNetwork<MetaRequest, MetaReply>(parts);
+      network.listen('m:1', (peer) => f.server.accept(peer));
+      const pin = new ClusterPin({ ...parts, store: { stored, save: async () => {} } }, { blocks: 1 });
+      const observer = new MetaObserver(
+        { ...parts, pin, connector: network.connector('b1:1') },
+        { addresses: ['m:1'], name: 'b1', clusterId: 'c' },
+      );
+      return { pin, report, recover, asked: () => f.timers.resolve(ask(observer)) };
+    }
+
+    for (const [stamp, message] of MISMATCHES) {
+      it(`gets no answer from other metadata, even before its report: ${message.source}`, async () => {
+        await assert.rejects((await node(stamp)).asked(), message);
+      });
+    }
+
+    it('gets none from a fenced leader', async () => {
+      const { report, asked } = await node(undefined);
+      await report('b2', { known: known({ index: 500 }), holdsBlocks: true });
+      await assert.rejects(asked(), /block node b2/);
+    });
+
+    it('asks nothing while it is refused', async () => {
+      const { pin, asked } = await node(undefined);
+      pin.refused('other blocks');
+      await assert.rejects(asked(), /other blocks/);
+      await pin.accepted(known(), true);
+      await assert.doesNotReject(asked());
+    });
+
+    it('leaves its leader after it has followed a recovery elsewhere', async () => {
+      const { pin, recover, asked } = await node(known());
+      await asked();
+      await pin.accepted(known({ epoch: 'later' }), true);
+      await assert.rejects(asked(), /recovery/);
+      recover('later');
+      await assert.doesNotReject(asked());
+    });
+  });
+}
 
 describe('a client', () => {
   for (const [stamp, message] of MISMATCHES) {
