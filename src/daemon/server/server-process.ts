@@ -27,6 +27,7 @@ import type { Logger } from '../../ports/logger.ts';
 import type { Health, MetricFamily, MetricsSource } from '../../ports/metrics.ts';
 import { afterHello } from '../../server/block/greeting.ts';
 import { changeMembers } from '../../server/meta/change-members.ts';
+import { RAFT_HEARTBEAT_TICKS, RAFT_TICK_MS } from '../../server/meta/limits.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { BlockRole } from './block-role.ts';
 import { eraseStep, isErasure } from './erasure.ts';
@@ -39,7 +40,7 @@ import { serverMetrics } from './server-metrics.ts';
 import type { ServerOptions } from './server-options.ts';
 
 /** The event loop's delay is the lateness of a timer with the interval of Raft's heartbeats. */
-const LOOP_PROBE_MS = 100;
+const LOOP_PROBE_MS = RAFT_HEARTBEAT_TICKS * RAFT_TICK_MS;
 
 const requestCounts = (role: 'meta' | 'block', requests: readonly RequestSnapshot[] = []): RequestCount[] =>
   requests.map(({ kind, latency }) => ({
