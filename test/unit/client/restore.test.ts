@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { RELATIVE_INO_MAX } from '../../../src/core/namespace/limits.ts';
 import { ACL_DEFAULT_NAME, formatAcl } from '../../../src/core/namespace/posix-acl.ts';
-import { REMOVAL_PAUSE_MS_MAX } from '../../../src/core/namespace/versions/removal.ts';
+import { EARLIER_RUN_MS_MAX, REMOVAL_PAUSE_MS_MAX } from '../../../src/core/namespace/versions/removal.ts';
 import { SWEEP_CHECK_MS } from '../../../src/server/meta/limits.ts';
 import { HistorySite } from '../../support/meta/history-site.ts';
 import { acl } from '../../support/namespace/acls.ts';
@@ -194,6 +194,48 @@ describe('an undelete', () => {
       const { files, directories } = await site.history.undelete('/p');
       assert.deepEqual([await pathsOf(site, '/p'), await site.tree('/p/d')], [paths, before]);
       assert.equal(files + directories, paths.length);
+    }));
+
+  for (const [what, begin] of Object.entries<(site: HistorySite) => Promise<unknown>>({
+    'a long pause': async (site) => {
+      await site.remove('/p/d/sub', 1_200);
+      await site.later(3 * REMOVAL_PAUSE_MS_MAX);
+    },
+    'many writes in the same second': async (site) => {
+      await site.remove('/p/d/sub');
+      await fill(site, '/p', 20);
+    },
+    'a second of other work': async (site) => {
+      await site.remove('/p/d/sub', 1_200);
+      await site.write('/p/log', 'line');
+    },
+    'another client': async (site) => await site.admin.commit([op.unlink(...(await site.entry('/p/d/a')))]),
+  })) {
+    it(`names the removals that it leaves out because of ${what}`, () =>
+      HistorySite.run(async (site) => {
+        await site.make(...TREE);
+        await site.later();
+        const before = await pathsOf(site, '/p/d');
+        await begin(site);
+        await site.later();
+        await site.remove('/p');
+        const { earlier } = await site.history.undelete('/p');
+        assert.ok(earlier);
+        assert.notDeepEqual(await pathsOf(site, '/p/d'), before);
+        await site.history.undelete('/p', { at: earlier });
+        assert.deepEqual(await pathsOf(site, '/p/d'), before);
+      }));
+  }
+
+  it('names no removals of long ago, or of another directory', () =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE, '/other');
+      await site.later();
+      await site.remove('/p/d/a');
+      await site.later(EARLIER_RUN_MS_MAX + 2_000);
+      await site.remove('/other', 1_200);
+      await site.remove('/p', 700);
+      assert.equal((await site.history.undelete('/p')).earlier, undefined);
     }));
 
   it('brings back the directories above, and later the rest of them', () =>

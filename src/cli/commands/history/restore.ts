@@ -6,7 +6,7 @@ import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
 import { untilSignal } from '../../until-signal.ts';
 import type { FileFlags } from '../files/session.ts';
-import { gapLines, seeHistory, whenText, withHistory } from './session.ts';
+import { gapLines, quoted, seeHistory, whenText, withHistory } from './session.ts';
 
 /** The commands that copy: restore, undelete and clone. */
 
@@ -55,6 +55,10 @@ export async function runUndelete(typed: string, flags: CopyFlags): Promise<void
         ? `${done.to} lacks nothing ${asOf(done)}; for earlier removals, add --at`
         : `brought back ${done.to} ${asOf(done)}: ${sumsText(done)}`;
     reportCopy(flags, done, line);
+    if (done.earlier !== undefined && flags.json !== true) {
+      const command = `ringfs undelete ${quoted(typed)} --at ${done.earlier}`;
+      warn(`more was removed there shortly before; to get that back too, run: ${command}`);
+    }
   });
 }
 

@@ -8,6 +8,7 @@ import { isDirectory } from '../../../base/posix.ts';
 import { momentName } from '../../../core/namespace/history/moments.ts';
 import { STAGING_PREFIX } from '../../../core/namespace/versions/staging-name.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Removal } from '../../../gen/ringfs/v1/versions.ts';
 import { fillIn } from '../../vfs/restore/fill-in.ts';
 import {
   type RestoreComponents,
@@ -58,6 +59,8 @@ export interface Restored extends RestoreOutcome {
   readonly time: Date;
   /** The path that the replaced file or directory has now. */
   readonly replaced: string | undefined;
+  /** Of an undelete, if other names were removed shortly before. This `at` brings them back too. */
+  readonly earlier?: string;
 }
 
 type Options = CopyingOptions & GapOptions & ReplaceOptions;
@@ -99,8 +102,15 @@ export class Restoring {
     const now = await attrIn(presentOf(this.#c), names, this.#signal);
     if (now !== undefined && !isDirectory(now)) throw new FsError('EEXIST', 'it exists');
     const removal = at === undefined ? await this.#c.versions.beforeRemoval(names, this.#signal) : undefined;
-    const when = at ?? (removal ? momentName(removal.moment) : await this.#lastVersion(names, now));
-    if (removal?.next === undefined) return await this.#bringBack(names, when, now);
+    if (removal === undefined)
+      return await this.#bringBack(names, at ?? (await this.#lastVersion(names, now)), now);
+    const done = await this.#undo(names, removal, now);
+    return removal.earlier === undefined ? done : { ...done, earlier: momentName(removal.earlier) };
+  }
+
+  async #undo(names: Names, removal: Removal, now: Attr | undefined): Promise<Restored> {
+    const when = momentName(removal.moment);
+    if (removal.next === undefined) return await this.#bringBack(names, when, now);
     // The next moment has what was written in the second in which the removal began.
     const newer = await this.#bringBack(names, momentName(removal.next), now);
     const rest = await this.#bringBack(names, when, await attrIn(presentOf(this.#c), names, this.#signal));

@@ -2,7 +2,7 @@ import { S_IFDIR } from '../../../base/posix.ts';
 import { EventKind, type JournalEvent } from '../../../gen/ringfs/v1/journal.ts';
 import type { Moment } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Removal } from '../../../gen/ringfs/v1/versions.ts';
-import { momentAfter } from '../history/moments.ts';
+import { momentAfter, momentBefore } from '../history/moments.ts';
 import { journalRows } from '../journal/read.ts';
 import { END, type PathSpan, spansOf } from './path-spans.ts';
 import { type Reader, readableBefore } from './reader.ts';
@@ -10,6 +10,10 @@ import { isStagingName } from './staging-name.ts';
 
 /** `rm -rf` stalls for less than this, also while the leader changes. */
 export const REMOVAL_PAUSE_MS_MAX = 5_000;
+/** An earlier run that is at most this far away may belong to the same slip. */
+export const EARLIER_RUN_MS_MAX = 60_000;
+/** Every undelete waits for the search for such a run, so it reads few events. */
+const EARLIER_EVENTS_MAX = 20_000;
 /** The search for the last removal gives up after some seconds: so many events and moments. */
 const SEARCH_STEPS_MAX = 1_000_000;
 const STEPS_PER_MOMENT = 25;
@@ -44,8 +48,11 @@ export async function momentBeforeRemoval(
   for await (const span of spansOf(reader.source, reader.root, names)) {
     if (span.type !== S_IFDIR) return undefined;
     const last = await lastRemoval(reader, span);
-    if (last !== undefined) return await beginningOf(reader, span, last);
     // A directory without removals may have been made in the place of the wanted one.
+    if (last === undefined) continue;
+    const run = await beginningOf(reader, span, last);
+    const previous = await removalShortlyBefore(reader, span, run.moment);
+    return { ...run, earlier: previous && (await beginningOf(reader, span, previous)).moment };
   }
   return undefined;
 }
@@ -56,6 +63,26 @@ async function lastRemoval(reader: Reader, span: PathSpan): Promise<Interval | u
     if (interval.removals > 0 || span.died !== END) return interval;
     steps += interval.events + STEPS_PER_MOMENT;
     if (steps > SEARCH_STEPS_MAX) break;
+  }
+  return undefined;
+}
+
+/** The bounds of a run are a guess. So the user is told of removals just outside of them. */
+async function removalShortlyBefore(
+  reader: Reader,
+  span: PathSpan,
+  moment: number,
+): Promise<Interval | undefined> {
+  const { source } = reader;
+  const end = await momentBefore(source, moment + 1);
+  if (end === undefined) return undefined;
+  const sinceMs = ((await momentAfter(source, moment)) ?? end).elapsedMs - EARLIER_RUN_MS_MAX;
+  if (end.elapsedMs < sinceMs) return undefined;
+  let events = 0;
+  for await (const interval of intervalsOf(reader, span, moment)) {
+    if (interval.removals > 0) return interval;
+    events += interval.events;
+    if (interval.from.elapsedMs < sinceMs || events > EARLIER_EVENTS_MAX) break;
   }
   return undefined;
 }

@@ -117,7 +117,11 @@ export interface Removal {
   /** the last one before the run; 0: none was found */
   moment: number;
   /** the one after it, if that has other changes besides the first removals */
-  next?: number | undefined;
+  next?:
+    | number
+    | undefined;
+  /** the last one before the previous run, if that ended shortly before */
+  earlier?: number | undefined;
 }
 
 /** Asks which directories had something below them at `from` that was changed before `to`. */
@@ -775,7 +779,7 @@ export const FindRemoval: MessageFns<FindRemoval> = {
 };
 
 function createBaseRemoval(): Removal {
-  return { moment: 0, next: undefined };
+  return { moment: 0, next: undefined, earlier: undefined };
 }
 
 export const Removal: MessageFns<Removal> = {
@@ -785,6 +789,9 @@ export const Removal: MessageFns<Removal> = {
     }
     if (message.next !== undefined) {
       writer.uint32(16).uint64(message.next);
+    }
+    if (message.earlier !== undefined) {
+      writer.uint32(24).uint64(message.earlier);
     }
     return writer;
   },
@@ -816,6 +823,14 @@ export const Removal: MessageFns<Removal> = {
             }
 
             message.next = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.earlier = longToNumber(reader.uint64());
             continue;
           }
         }

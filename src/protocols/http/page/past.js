@@ -210,7 +210,9 @@ export function showDeleted(folder, after) {
       const path = `${folder}${encoded}`;
       const undelete = async () => {
         const done = await bringBack(`/v1/undelete${path}?`, type === 'directory');
-        return done === undefined ? '' : `“${name}” is back.`;
+        if (done === undefined) return '';
+        const more = ' More was deleted from it shortly before, and is not back.';
+        return `“${name}” is back.${done.earlier === undefined ? '' : more}`;
       };
       const versions = { type: 'button', class: 'plain', 'aria-label': `Versions of ${name}` };
       const actions = [

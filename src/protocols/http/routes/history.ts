@@ -116,10 +116,10 @@ export async function undeletePath(context: GatewayContext, request: HttpRequest
 }
 
 function restoredReply(names: readonly Uint8Array[], restored: Restored): HttpReply {
-  const { at, time, files, directories, bytes, skipped, replaced } = restored;
+  const { at, time, files, directories, bytes, skipped, replaced, earlier } = restored;
   return json(201, {
     path: encodePath(names),
-    ...{ at, time: time.toISOString(), files, directories, bytes, skipped },
+    ...{ at, time: time.toISOString(), files, directories, bytes, skipped, earlier },
     replaced: replaced ?? null,
   });
 }

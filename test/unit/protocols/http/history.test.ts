@@ -130,6 +130,19 @@ describe('the past over HTTP', () => {
     assert.equal(await text('/v1/files/d/sub/b'), 'bee');
   });
 
+  it('says after an undelete how to get what was removed shortly before', async () => {
+    await start();
+    await history.moment();
+    await history.files.remove('/d/a.html');
+    await history.moment();
+    await history.files.write('/d/b', 'bee');
+    await history.moment();
+    await history.files.remove('/d', { recursive: true });
+    const { earlier } = await gateway.json<{ earlier: string }>('/v1/undelete/d', POST);
+    await gateway.json(`/v1/undelete/d?at=${earlier}`, POST);
+    assert.deepEqual([await text('/v1/files/d/a.html'), await text('/v1/files/d/b')], ['two', 'bee']);
+  });
+
   it('gives a token no more than the present does', async () => {
     const before = await start(true);
     const { files, meta } = history;
