@@ -125,6 +125,34 @@ describe('snapshots of a real cluster', () => {
     for (const name of ['tree', 'clone', replaced]) rmSync(cluster.path(name), { recursive: true });
   });
 
+  it('are taken of paths on the mount, as are retentions, quotas, watches and purges', async () => {
+    const inner = cluster.path('work/p');
+    mkdirSync(inner, { recursive: true });
+    writeFileSync(`${inner}/key`, 'secret');
+    const json = (...args: string[]) => JSON.parse(ok(...args, '--json').split('\n')[0]!);
+    const within = (directory: string, words: string) =>
+      sh(`${process.execPath} ${RINGFS_MAIN} ${words} --data ${cluster.data}`, directory);
+    assert.match(ok('snapshot', 'create', inner, 'inner'), / of \/work\/p\n/);
+    assert.match(ok('snapshot', 'restore', 'inner', '--to', `${inner}2`), /^restored \/work\/p2:/);
+    assert.match(ok('quota', 'set', inner, '--files', '9'), / \/work\/p /);
+    assert.match(within(inner, 'retention set . 2d'), /^\/work\/p keeps/);
+    // The tree has a /p too.
+    assert.match(within(path.dirname(inner), 'retention unset p --force'), /^\/work\/p has no/);
+    const { cursor } = json('watch', inner, '--once');
+    sh('rm key; sync .', inner);
+    assert.equal(json('watch', inner, '--once', '--since', cursor).path, '/work/p/key');
+    assert.match(ok('purge', `${inner}/key`, '--dry-run'), /^to forget of \/work\/p\/key:/);
+    ok('snapshot', 'delete', 'inner');
+    rmSync(cluster.path('work'), { recursive: true });
+  });
+
+  it('take a path for one of the tree if both the tree and the mount have it', () => {
+    mkdirSync(cluster.path(cluster.mount), { recursive: true });
+    assert.equal(JSON.parse(ok('quota', 'get', cluster.mount, '--json')).quota.path, cluster.mount);
+    rmSync(cluster.path(cluster.mount.split('/')[1]!), { recursive: true });
+    assert.equal(JSON.parse(ok('quota', 'get', cluster.mount, '--json')).quota.path, '/');
+  });
+
   it('have a database that opens, although it was being written', async () => {
     mkdirSync(cluster.path('db'));
     const writer = spawn('sqlite3', [cluster.path('db/t.db')], { stdio: ['pipe', 'pipe', 'inherit'] });

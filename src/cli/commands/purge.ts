@@ -6,6 +6,7 @@ import { formatBytes, numbered, printJson } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
 import { findServers } from '../find-servers.ts';
 import { NEEDS_KEY, withHints } from './files/hints.ts';
+import { preferringTree } from './files/path-argument.ts';
 import type { FileFlags } from './files/session.ts';
 
 interface PurgeFlags extends FileFlags {
@@ -33,12 +34,12 @@ export async function runPurge(path: string, flags: PurgeFlags): Promise<void> {
     if (flags.json !== true) process.stdout.write(lines.map((line) => `${printable(line)}\n`).join(''));
   };
   let purged: PurgeInfo | undefined;
-  await withHints(flags, HINTS, async ({ client }) => {
+  await withHints(flags, HINTS, async (session) => {
     const confirm = async (plan: PurgeInfo): Promise<boolean> => {
       say(planLines(plan, flags));
       return !dryRun && (flags.yes === true || (await isConfirmed(flags)));
     };
-    purged = await purge(client.meta.snapshots, path, { confirm });
+    purged = await purge(session.client.meta.snapshots, await preferringTree(session, path), { confirm });
   });
   if (purged === undefined || !(purged.done || dryRun)) throw new CliError('nothing was purged');
   if (purged.done) say([`purged ${purged.path}${flags.wait === true ? '; erasing...' : ''}`]);

@@ -4,6 +4,7 @@ import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes, printJson, table } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
 import { type Hints, NEEDS_KEY, PATHS, report, withHints } from './files/hints.ts';
+import { preferringTree } from './files/path-argument.ts';
 import type { FileFlags } from './files/session.ts';
 
 interface TargetFlags extends FileFlags {
@@ -17,6 +18,8 @@ interface SetFlags extends TargetFlags {
   readonly force?: boolean;
 }
 
+type TypedTarget = { readonly path: string } | { readonly uid: number } | { readonly gid: number };
+
 const HINTS: Hints = {
   ENOENT: PATHS,
   ENOTDIR: 'name a directory, or use --user or --group',
@@ -27,9 +30,16 @@ const HINTS: Hints = {
   EBUSY: 'try again in a few minutes',
 };
 
-/** Runs `work` with the quotas of the user's cluster. Throws CliError. */
-function withQuotas(flags: FileFlags, work: (quotas: Quotas) => Promise<void>): Promise<void> {
-  return withHints(flags, HINTS, ({ client }) => work(new Quotas(client.meta)));
+/** Runs `work` with the quotas of the user's cluster, and a target in it. Throws CliError. */
+function withTarget(
+  flags: FileFlags,
+  typed: TypedTarget,
+  work: (quotas: Quotas, target: QuotaTarget) => Promise<void>,
+): Promise<void> {
+  return withHints(flags, HINTS, async (session) => {
+    const target = 'path' in typed ? { path: await preferringTree(session, typed.path) } : typed;
+    await work(new Quotas(session.client.meta), target);
+  });
 }
 
 /** getent(1) also knows the names of a directory service. */
@@ -42,7 +52,7 @@ function ownerId(database: 'passwd' | 'group', text: string): number {
   throw new CliError(`this machine knows no ${kind} '${printable(text)}'`, `write the number of the ${kind}`);
 }
 
-function targetOf(path: string | undefined, { user, group }: TargetFlags): QuotaTarget {
+function targetOf(path: string | undefined, { user, group }: TargetFlags): TypedTarget {
   if ([path, user, group].filter((each) => each !== undefined).length !== 1) {
     throw usageError('name a directory, or --user, or --group, and only one of them');
   }
@@ -70,10 +80,10 @@ function print(quotas: readonly QuotaInfo[]): void {
 }
 
 export async function runSet(path: string | undefined, flags: SetFlags): Promise<void> {
-  const target = targetOf(path, flags);
+  const typed = targetOf(path, flags);
   const [bytes, files] = [flags.bytes, flags.files].map((limit) => (limit === 'none' ? null : limit));
   if (bytes === undefined && files === undefined) throw usageError('name a limit with --bytes or --files');
-  await withQuotas(flags, async (quotas) => {
+  await withTarget(flags, typed, async (quotas, target) => {
     const quota = await quotas.set(target, { bytes, files }, { force: flags.force });
     if (flags.json === true) printJson({ quota });
     else print([quota]);
@@ -81,8 +91,7 @@ export async function runSet(path: string | undefined, flags: SetFlags): Promise
 }
 
 export async function runGet(path: string | undefined, flags: TargetFlags): Promise<void> {
-  const target = targetOf(path, flags);
-  await withQuotas(flags, async (quotas) => {
+  await withTarget(flags, targetOf(path, flags), async (quotas, target) => {
     const [quota, ...above] = await quotas.get(target);
     if (flags.json === true) printJson({ quota, above });
     else print([quota, ...above]);
@@ -90,8 +99,8 @@ export async function runGet(path: string | undefined, flags: TargetFlags): Prom
 }
 
 export async function runList(flags: FileFlags): Promise<void> {
-  await withQuotas(flags, async (all) => {
-    const quotas = await all.list();
+  await withHints(flags, HINTS, async ({ client }) => {
+    const quotas = await new Quotas(client.meta).list();
     if (flags.json === true) printJson({ quotas });
     else if (quotas.length === 0) process.stdout.write('there are no quotas\n');
     else print(quotas);
@@ -99,8 +108,7 @@ export async function runList(flags: FileFlags): Promise<void> {
 }
 
 export async function runRemove(path: string | undefined, flags: TargetFlags): Promise<void> {
-  const target = targetOf(path, flags);
-  await withQuotas(flags, async (quotas) => {
+  await withTarget(flags, targetOf(path, flags), async (quotas, target) => {
     await quotas.remove(target);
     report(flags, { removed: target }, 'removed the quota');
   });

@@ -5,6 +5,7 @@ import { formatDuration } from '../../text/duration.ts';
 import { printJson, table } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
 import { type Hints, NEEDS_KEY, PATHS, report, withHints } from './files/hints.ts';
+import { preferringTree } from './files/path-argument.ts';
 import type { FileFlags } from './files/session.ts';
 
 type ChangeFlags = FileFlags & { readonly force?: boolean };
@@ -28,17 +29,17 @@ export async function runList(flags: FileFlags): Promise<void> {
 }
 
 export async function runSet(directory: string, keepSeconds: number, flags: ChangeFlags): Promise<void> {
-  const path = posix.resolve('/', directory);
-  await withHints(flags, { ...HINTS, ENOENT: PATHS }, async ({ client }) => {
-    await new Retentions(client).set(path, keepSeconds, flags);
+  await withHints(flags, { ...HINTS, ENOENT: PATHS }, async (session) => {
+    const path = posix.resolve('/', await preferringTree(session, directory));
+    await new Retentions(session.client).set(path, keepSeconds, flags);
     report(flags, { retention: { path, keepSeconds } }, `${path} keeps ${keepText(keepSeconds)} of its past`);
   });
 }
 
 export async function runUnset(directory: string, flags: ChangeFlags): Promise<void> {
-  const path = posix.resolve('/', directory);
-  await withHints(flags, { ...HINTS, ENOENT: 'see: ringfs retention list' }, async ({ client }) => {
-    await new Retentions(client).unset(path, flags);
+  await withHints(flags, { ...HINTS, ENOENT: 'see: ringfs retention list' }, async (session) => {
+    const path = posix.resolve('/', await preferringTree(session, directory));
+    await new Retentions(session.client).unset(path, flags);
     report(flags, { removed: path }, `${path} has no retention of its own any more`);
   });
 }

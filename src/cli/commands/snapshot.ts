@@ -4,13 +4,13 @@ import { GapsError } from '../../client/vfs/restore/survey.ts';
 import { nameProblem } from '../../core/namespace/history/snapshots.ts';
 import { SCHEDULE_NAME_LENGTH_MAX } from '../../core/namespace/limits.ts';
 import { oldestFirst, type SnapshotInfo, Snapshots } from '../../library/snapshots.ts';
-import type { TreeClient } from '../../library/tree-client.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatDuration } from '../../text/duration.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
 import { type Hints, NEEDS_KEY, PATHS, report, withHints } from './files/hints.ts';
-import type { FileFlags } from './files/session.ts';
+import { preferringTree } from './files/path-argument.ts';
+import type { FileFlags, Session } from './files/session.ts';
 import { copying, reportCopy, sumsText } from './history/restore.ts';
 import { gapsError } from './history/session.ts';
 
@@ -20,9 +20,9 @@ const SEE_LIST = 'see: ringfs snapshot list';
 const withSnapshots = (
   flags: FileFlags,
   hints: Hints,
-  work: (snapshots: Snapshots, client: TreeClient) => Promise<void>,
+  work: (snapshots: Snapshots, session: Session) => Promise<void>,
 ): Promise<void> =>
-  withHints(flags, hints, ({ client, owner }) => work(new Snapshots(client, owner), client));
+  withHints(flags, hints, (session) => work(new Snapshots(session.client, session.owner), session));
 
 function checkName(name: string, lengthMax?: number): void {
   const problem = nameProblem(name, lengthMax);
@@ -32,7 +32,7 @@ function checkName(name: string, lengthMax?: number): void {
 const timeText = (time: Date): string => utcText(instantOfMs(time.getTime()));
 
 export async function runCreate(
-  path: string,
+  directory: string,
   given: string | undefined,
   flags: FileFlags & { readonly strict?: boolean },
 ): Promise<void> {
@@ -44,7 +44,8 @@ export async function runCreate(
     EBUSY: 'see: ringfs sessions',
     EACCES: NEEDS_KEY,
   };
-  await withSnapshots(flags, hints, async (snapshots) => {
+  await withSnapshots(flags, hints, async (snapshots, session) => {
+    const path = await preferringTree(session, directory);
     const snapshot = await snapshots.create(name, path, { strict: flags.strict === true });
     for (const client of snapshot.silentClients) {
       warn(`${client} did not answer, so the snapshot may lack its last changes`);
@@ -54,8 +55,8 @@ export async function runCreate(
 }
 
 export async function runList(flags: FileFlags): Promise<void> {
-  await withSnapshots(flags, {}, async (_, { meta }) => {
-    const { pastRows, heldBytes, ...lists } = await meta.snapshots.overview();
+  await withSnapshots(flags, {}, async (_, { client }) => {
+    const { pastRows, heldBytes, ...lists } = await client.meta.snapshots.overview();
     const snapshots = oldestFirst(lists.snapshots);
     const schedules = lists.schedules.map(({ name, path, everySeconds, keep }) => ({
       name,
@@ -103,8 +104,9 @@ export async function runRestore(
     EEXIST: 'move it aside, or name another place with --to',
     ENOENT: `the source is below the directory of the snapshot, and the directory of the copy must exist; ${SEE_LIST}`,
   };
-  await withSnapshots(flags, hints, async (snapshots) => {
-    const { to, skipMissing } = flags;
+  await withSnapshots(flags, hints, async (snapshots, session) => {
+    const { skipMissing } = flags;
+    const to = flags.to && (await preferringTree(session, flags.to));
     const done = await copying((options) =>
       snapshots.restore(name, { ...options, path, to, skipMissing }),
     ).catch((error: unknown) => {
@@ -116,7 +118,8 @@ export async function runRestore(
 
 /** Deletes none if one of the names is wrong. */
 export async function runDelete(names: readonly string[], flags: FileFlags): Promise<void> {
-  await withSnapshots(flags, { ENOENT: SEE_LIST, EACCES: NEEDS_KEY }, async (_, { meta: { snapshots } }) => {
+  await withSnapshots(flags, { ENOENT: SEE_LIST, EACCES: NEEDS_KEY }, async (_, { client }) => {
+    const { snapshots } = client.meta;
     const found = [];
     for (const name of new Set(names)) {
       const snapshot = await snapshots.find(name);
@@ -138,14 +141,15 @@ export async function runSchedule(
   flags: FileFlags & { readonly every: number; readonly keep: number },
 ): Promise<void> {
   checkName(name, SCHEDULE_NAME_LENGTH_MAX);
-  const schedule = { name, path: posix.resolve('/', directory), everySeconds: flags.every, keep: flags.keep };
   const hints = {
     ENOENT: PATHS,
     EEXIST: `choose another name, or run: ringfs snapshot unschedule ${name}`,
     EACCES: NEEDS_KEY,
   };
-  await withSnapshots(flags, hints, async (_, { meta }) => {
-    await meta.snapshots.setSchedule(schedule);
+  await withSnapshots(flags, hints, async (_, session) => {
+    const path = posix.resolve('/', await preferringTree(session, directory));
+    const schedule = { name, path, everySeconds: flags.every, keep: flags.keep };
+    await session.client.meta.snapshots.setSchedule(schedule);
     const period = formatDuration(flags.every * 1000);
     report(
       flags,
@@ -156,7 +160,7 @@ export async function runSchedule(
 }
 
 export async function runUnschedule(name: string, flags: FileFlags): Promise<void> {
-  await withSnapshots(flags, { EACCES: NEEDS_KEY }, async (_, { meta }) => {
+  await withSnapshots(flags, { EACCES: NEEDS_KEY }, async (_, { client: { meta } }) => {
     const { schedules } = await meta.snapshots.overview();
     if (!schedules.some((schedule) => schedule.name === name)) {
       throw new CliError(`there is no schedule ${printable(name)}`, SEE_LIST);

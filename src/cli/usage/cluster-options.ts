@@ -3,7 +3,7 @@ import { CLUSTER_FLAGS, leadingOptions } from '../../base/leading-options.ts';
 import { DEFAULT_DATA, SERVERS_VARIABLE } from '../../daemon/cluster-choice.ts';
 import { KEY_VARIABLE } from '../../text/settings.ts';
 import type { ChosenCluster } from '../chosen-cluster.ts';
-import { WITH_MOUNT_PATHS } from './history.ts';
+import { mountNamedBy } from './mount-path.ts';
 
 /** --servers, --data and --key, with which every command names a cluster. */
 
@@ -68,13 +68,6 @@ export async function chooseCluster(_root: Command, command: Command): Promise<v
     import('../find-servers.ts'),
   ]);
   await checkClientKey(addressesFor(chosen));
-}
-
-/** The mount point into which the first argument leads, if the command takes such paths. */
-async function mountNamedBy(command: Command): Promise<string | undefined> {
-  if (command.parent?.parent !== null || !WITH_MOUNT_PATHS.includes(command.name())) return undefined;
-  const { mountPathOf } = await import('../mount-paths.ts');
-  return (await mountPathOf(command.processedArgs[0]))?.mount.mountPoint;
 }
 
 /** `ringfs status HOST:PORT`. Other arguments that make a list are paths. */

@@ -1,15 +1,9 @@
 import type { Command } from 'commander';
 import { integer } from '../../text/values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
+import { takingMountPath } from './mount-path.ts';
 
 const LIMIT_MAX = 1_000_000;
-
-/** These commands also take paths that lead into a mount. The first argument is one. */
-export const WITH_MOUNT_PATHS: readonly string[] = ['history', 'diff', 'restore', 'undelete', 'clone'];
-
-const PATHS_HELP = `
-A path that leads into a RingFS mount of this machine means the file there. Any other path is one of
-the tree, whose root is /. So is a path that begins with two slashes.`;
 
 const WHEN_HELP = `
 WHEN is the name of a snapshot, an age such as -2h, a time such as 2026-01-31T17:00 (UTC) or
@@ -28,9 +22,11 @@ const SKIP_MISSING = 'leave out files whose version history has not kept; by def
 
 export function addHistory(root: Command): void {
   const add = (usage: string, description: string, ...help: string[]): Command =>
-    askingLeader(root.command(usage), 'give up when no server answers for this time')
-      .description(description)
-      .addHelpText('after', [...help, PATHS_HELP].join('\n'));
+    takingMountPath(
+      askingLeader(root.command(usage), 'give up when no server answers for this time')
+        .description(description)
+        .addHelpText('after', help.join('\n')),
+    );
   add('history <path>', 'list the versions of a file, and what a directory has lost')
     .option('-n, --limit <n>', 'lines of each list (default: 50)', integer(1, LIMIT_MAX))
     .action(lazily(commands.history, (module) => module.runHistory));

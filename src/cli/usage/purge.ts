@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import { askingLeader, commands, lazily } from './common.ts';
+import { takingMountPath } from './mount-path.ts';
 
 const PURGE_HELP = `
 Delete or replace the file first: a purge leaves the present alone. It forgets the versions of all
@@ -18,9 +19,9 @@ Example:
   ringfs rm /project/.env && ringfs purge /project/.env --wait`;
 
 export function addPurge(root: Command): void {
-  askingLeader(root.command('purge'), 'give up when no server answers for this time')
+  askingLeader(takingMountPath(root.command('purge')), 'give up when no server answers for this time')
     .description('forget the whole past of a file or a tree, for a secret that must go')
-    .argument('<path>', 'of the RingFS tree')
+    .argument('<path>', 'file or directory')
     .option('--wait', 'also erase its bytes from the files of all servers')
     .option('-y, --yes', 'do not ask')
     .addOption(new Option('--dry-run', 'only show').conflicts('yes'))

@@ -1,10 +1,11 @@
 import type { Command } from 'commander';
 import { integer, space } from '../../text/values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
+import { takingMountPath } from './mount-path.ts';
 
 const QUOTA_HELP = `
-Paths are those of the RingFS tree: / is its root. A quota counts content without holes and before
-copies, and files of every type. Snapshots and history count for nothing. df shows the tightest quota.
+A quota counts content without holes and before copies, and files of every type.
+Snapshots and history count for nothing. df shows the tightest quota.
 
 Examples:
   ringfs quota set /teams/red --bytes 500G --files 1000000
@@ -26,7 +27,7 @@ export function addQuota(root: Command): void {
   const add = (name: string): Command =>
     askingLeader(quota.command(name), 'give up when no server answers for this time');
   const withTarget = (name: string): Command =>
-    add(name)
+    takingMountPath(add(name))
       .argument('[path]', 'directory')
       .option('--user <user>', 'in place of a directory: a uid, or a name that this machine knows')
       .option('--group <group>', 'the same for a group');

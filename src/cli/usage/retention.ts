@@ -2,10 +2,11 @@ import type { Command } from 'commander';
 import { KEEP_SECONDS_MAX } from '../../core/namespace/limits.ts';
 import { duration } from '../../text/duration.ts';
 import { askingLeader, commands, lazily } from './common.ts';
+import { takingMountPath } from './mount-path.ts';
 
 const RETENTION_HELP = `
 A retention holds for a directory and all below it, down to the next directory with one. A new
-cluster keeps a day for /. Paths are those of the RingFS tree.
+cluster keeps a day for /.
 
 Examples:
   ringfs retention set / 7d
@@ -27,13 +28,13 @@ export function addRetention(root: Command): void {
   add('list')
     .description('show the retentions, and what history holds')
     .action(lazily(commands.retention, (module) => module.runList));
-  add('set')
+  takingMountPath(add('set'))
     .description('keep the past of a directory for this time')
     .argument('<path>', 'directory')
     .argument('<time>', 'such as 36h or 30d; or off', parseKeep)
     .option('--force', FORCE_HELP)
     .action(lazily(commands.retention, (module) => module.runSet));
-  add('unset')
+  takingMountPath(add('unset'))
     .description('let the retention above a directory hold for it again')
     .argument('<path>', 'directory')
     .option('--force', FORCE_HELP)

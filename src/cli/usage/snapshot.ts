@@ -3,9 +3,10 @@ import { SCHEDULE_SECONDS_MAX, SCHEDULE_SECONDS_MIN, SNAPSHOTS_MAX } from '../..
 import { duration } from '../../text/duration.ts';
 import { integer } from '../../text/values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
+import { takingMountPath } from './mount-path.ts';
 
 const SNAPSHOT_HELP = `
-Paths are those of the RingFS tree: / is its root. To read a snapshot, use one of these:
+To read a snapshot, use one of these:
   ls DIR/.snapshots/NAME            on a mount, in each directory that the snapshot has
   ringfs mount DIR -o at=NAME
   ringfs get --at NAME PATH         also ls, cat, stat, du and find
@@ -26,7 +27,7 @@ export function addSnapshot(root: Command): void {
     .addHelpText('after', SNAPSHOT_HELP);
   const add = (name: string): Command =>
     askingLeader(snapshot.command(name), 'give up when no server answers for this time');
-  add('create')
+  takingMountPath(add('create'))
     .description('keep a directory as it is now, with every file that any mount has closed')
     .argument('<path>', 'directory')
     .argument('[name]', 'letters, digits and . _ + - (default: the time)')
@@ -47,7 +48,7 @@ export function addSnapshot(root: Command): void {
     .description('delete snapshots; what only they have kept becomes garbage')
     .argument('<names...>', 'snapshots')
     .action(lazily(commands.snapshot, (module) => module.runDelete));
-  add('schedule')
+  takingMountPath(add('schedule'))
     .description('let the cluster take a snapshot in each period, and delete the older ones')
     .argument('<path>', 'directory')
     .argument('<name>', 'of the schedule; its snapshots have this name and their time')

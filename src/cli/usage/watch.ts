@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { WatchFlags } from '../commands/files/watch.ts';
 import { askingLeader, commands, lazily, stopSignal } from './common.ts';
+import { takingMountPath } from './mount-path.ts';
 
 const WATCH_HELP = `
 Shows each change at and below PATH, of all machines, in order, about a second after it was made.
@@ -10,7 +11,10 @@ At its end it tells a cursor, and with --json each line has one. --since goes on
 that history does not reach any more is an error: no change is ever left out.`;
 
 export function addWatch(root: Command): void {
-  askingLeader(root.command('watch'), 'with --once, give up when no server answers for this time')
+  askingLeader(
+    takingMountPath(root.command('watch')),
+    'with --once, give up when no server answers for this time',
+  )
     .description('show the changes of files as they are made')
     .argument('<path>', 'directory or file of the cluster, such as /projects')
     .option('--since <cursor>', 'begin after this cursor, and not now')

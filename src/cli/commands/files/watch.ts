@@ -5,6 +5,7 @@ import { CliError } from '../../../text/cli-error.ts';
 import { write } from '../../../text/output.ts';
 import { jsonText, printable, warn } from '../../../text/terminal-text.ts';
 import { authorText, timeText } from './file-format.ts';
+import { preferringTree } from './path-argument.ts';
 import { type FileFlags, pathError, withFiles } from './session.ts';
 
 export interface WatchFlags extends FileFlags {
@@ -17,16 +18,17 @@ const CURSOR_INTERVAL_MS = 60_000;
 
 /** Without --once, ends when `stopped` resolves. Throws CliError. */
 export async function runWatch(
-  path: string,
+  typed: string,
   flags: WatchFlags,
   stopped: () => Promise<unknown>,
 ): Promise<void> {
-  await withFiles(flags, async ({ files }) => {
+  await withFiles(flags, async (session) => {
+    const path = await preferringTree(session, typed);
     const stop = new AbortController();
     void stopped().then(() => stop.abort());
     const output = new ChangeOutput(flags.json === true);
     try {
-      await follow(files, path, flags, output, stop.signal);
+      await follow(session.files, path, flags, output, stop.signal);
     } catch (thrown) {
       if (thrown !== stop.signal.reason) throw withAdvice(path, thrown);
     }

@@ -8,11 +8,10 @@ import { KeyRefused } from '../../../ports/key-refused.ts';
 import { NoSuchSnapshot } from '../../../ports/snapshots.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
-import { describeMount, isOwnMount } from '../../local-mounts.ts';
-import { inodeOfAnchor, type MountPath, mountPathOf } from '../../mount-paths.ts';
 import { timeText } from '../files/file-format.ts';
 import { type Hints, messageOf } from '../files/hints.ts';
-import { type FileFlags, type Session, withFiles } from '../files/session.ts';
+import { treePathOf } from '../files/path-argument.ts';
+import { type FileFlags, withFiles } from '../files/session.ts';
 
 export interface HistorySession {
   readonly history: History;
@@ -32,35 +31,13 @@ export function withHistory(
   // Here --at names the source, and the connection shows the present.
   const { at: _, ...ofCluster } = flags;
   return withFiles(ofCluster, async (session) => {
-    const treePath = async (typed: string): Promise<string> => {
-      const found = await mountPathOf(typed);
-      if (found !== undefined) await checkSameTree(session, found);
-      return found?.path ?? typed;
-    };
+    const treePath = (typed: string): Promise<string> => treePathOf(session, typed);
     try {
       await work({ history: historyOf(session.client, session.owner), treePath });
     } catch (error) {
       throw explained(error, hints);
     }
   });
-}
-
-/** The mount may be of another cluster, of a key with another path, or of a snapshot. */
-async function checkSameTree({ client, files }: Session, found: MountPath): Promise<void> {
-  const { mount, anchor } = found;
-  const told = isOwnMount(mount) ? await describeMount(mount) : undefined;
-  const ino = await inodeOfAnchor(found);
-  const own = await files.stat(anchor.path).catch((error: unknown) => {
-    if (error instanceof FsError && (error.code === 'ENOENT' || error.code === 'ENOTDIR')) return undefined;
-    throw error;
-  });
-  const isOfCluster = (told?.clusterId ?? client.clusterId) === client.clusterId;
-  // libfuse gives 32 bits of the number.
-  if (isOfCluster && own !== undefined && (ino === undefined || own.ino >>> 0 === ino >>> 0)) return;
-  throw new CliError(
-    printable(`${anchor.local} is not ${anchor.path} of the cluster and the key that this command uses`),
-    'name the servers and the key of that mount, or write a path of the tree with two slashes: //PATH',
-  );
 }
 
 function explained(error: unknown, hints: Hints): unknown {
