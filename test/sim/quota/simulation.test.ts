@@ -68,6 +68,10 @@ describe('usage and quotas in a simulation', () => {
     assert.equal((await run(2407509155)).violation, undefined);
   });
 
+  it('count what a mount has answered whose connection breaks while a quota is set', async () => {
+    assert.equal((await run(1080110767)).violation, undefined);
+  });
+
   for (const [name, check, first, plant] of MISTAKES) {
     it(`are checked so that it is noticed if ${name}`, async (t) => {
       plant(t);

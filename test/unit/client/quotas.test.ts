@@ -38,6 +38,24 @@ const limited = (limits: QuotaLimits, work: (limited: Limited) => Promise<void>)
   });
 
 describe('a quota of a directory', () => {
+  for (const [what, change] of Object.entries<(quotas: Quotas, other: SceneMount) => Promise<unknown>>({
+    'is set': (quotas) => quotas.set({ path: '/free' }, { bytes: 1000 }),
+    'gets their directory': (_, other) => other.files.rename('/free', '/q/free'),
+  })) {
+    it(
+      `counts the answered writes of a mount that has just lost its connection when it ${what}`,
+      limited({ bytes: 1000 }, async ({ scene, quotas, a }) => {
+        const other = await scene.mount('other', { worksAhead: false });
+        await other.files.write('/free/f', '', { parents: true });
+        const ino = (await other.files.stat('/free/f')).ino as Ino;
+        const { handle } = await a.vfs.open(ROOT, ino, O_RDWR);
+        await a.vfs.write(ROOT, ino, handle, 0, new Uint8Array(2000));
+        for (let ms = 0; ms < 100; ms++) scene.cluster.timers.after(ms, () => a.cut());
+        await assert.rejects(change(quotas, other), EDQUOT);
+      }),
+    );
+  }
+
   it(
     'refuses the write that does not fit, and accepts overwrites and what a removal frees',
     limited({ bytes: 1000 }, async ({ a, q }) => {

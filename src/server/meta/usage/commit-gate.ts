@@ -115,7 +115,7 @@ async function admit(ctx: LeaderContext, commit: Commit, command: Uint8Array): P
   }
   return await quotas.freeze(async () => {
     // Clients have spent credit inside the directory, and remember its quotas.
-    await quotas.holders.recall(quotas.holders.sessions);
+    await quotas.holders.recallAcrossBreaks(quotas.holders.sessions, ctx.lead.signal);
     return await quotas.whenFits(() => find(true), propose, true);
   });
 }

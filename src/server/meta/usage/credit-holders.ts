@@ -6,6 +6,9 @@ import { type Account, type Amount, NOTHING, sum } from './account.ts';
 
 /** A recall waits this long. A client gives up a silent request after 5 s, and asks again. */
 const RECALL_PATIENCE_MS = 3_000;
+/** A client whose connection has broken is mostly back within this time. */
+const RECONNECT_PATIENCE_MS = 1_500;
+const RECONNECT_POLL_MS = 20;
 
 interface Holder {
   /** Credit by the round of its grant. */
@@ -59,6 +62,24 @@ export class CreditHolders {
   async recall(sessions: readonly number[]): Promise<void> {
     const round = ++this.#round;
     await Promise.all(sessions.map((session) => this.#recall(session, round)));
+  }
+
+  /**
+   * Like `recall`, but asks a session again whose connection has just broken. It may have answered
+   * growth that no credit covers, under the quotas that it knew. Throws the reason of `signal`.
+   */
+  async recallAcrossBreaks(sessions: readonly number[], signal: AbortSignal): Promise<void> {
+    const endMs = this.#timers.nowMs() + RECONNECT_PATIENCE_MS;
+    for (let left = sessions; ; ) {
+      const links = left.map((session) => this.#sessions.get(session)?.link);
+      await this.recall(left);
+      left = left.filter((session, at) => {
+        const { link, takesCredit } = this.#sessions.get(session) ?? {};
+        return takesCredit === true && (link === undefined || link !== links[at]);
+      });
+      if (left.length === 0 || this.#timers.nowMs() >= endMs) return;
+      await this.#timers.sleep(RECONNECT_POLL_MS, signal);
+    }
   }
 
   async #recall(session: number, round: number): Promise<void> {

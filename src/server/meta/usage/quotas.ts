@@ -164,7 +164,11 @@ export class Quotas {
 
   /** Also tells each client that there are quotas. */
   recallAll(): Promise<void> {
-    return this.holders.recall([...this.#c.lead.sessions.values()].map(({ id }) => id));
+    const { sessions, signal } = this.#c.lead;
+    return this.holders.recallAcrossBreaks(
+      [...sessions.values()].map(({ id }) => id),
+      signal,
+    );
   }
 
   /** Runs `work` while no room is given out. What was admitted before is applied when it begins. */
