@@ -1,6 +1,5 @@
 import { shareListener } from '../../src/base/abort.ts';
 import { asFsError, ERRNO, type ErrnoName, FsError } from '../../src/base/errno.ts';
-import type { Ino } from '../../src/base/ids.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { Profiler } from '../profile/profiler.ts';
@@ -9,6 +8,7 @@ import type { Answer, HandlerContext } from './handlers/handler.ts';
 import { HANDLERS } from './handlers/table.ts';
 import { type InterruptPolicy, immediateInterrupts, type PendingRequest } from './interrupts.ts';
 import type { KernelNames } from './kernel-names.ts';
+import { MovedDirectories } from './moved-directories.ts';
 import { type Validities, validityOf } from './protocol/attributes.ts';
 import { INIT_FLAG, INIT_FLAG2, OPCODE, opcodeName } from './protocol/constants.ts';
 import { decodeBatchForget, decodeForget } from './protocol/entries.ts';
@@ -36,6 +36,8 @@ export interface DispatcherComponents {
   readonly fileSystem: FileSystem;
   readonly logger: Logger;
   readonly names: KernelNames;
+  /** Default: no stand-ins are given. */
+  readonly moved?: MovedDirectories;
   /** Default: an interrupted request ends at once. */
   readonly interrupts?: InterruptPolicy;
   readonly profiler?: Profiler | undefined;
@@ -59,6 +61,7 @@ export class Dispatcher {
   readonly #fileSystem: FileSystem;
   readonly #logger: Logger;
   readonly #names: KernelNames;
+  readonly #moved: MovedDirectories;
   readonly #interrupts: InterruptPolicy;
   readonly #options: DispatcherOptions;
   readonly #validities: Validities;
@@ -78,6 +81,7 @@ export class Dispatcher {
     this.#fileSystem = components.fileSystem;
     this.#logger = components.logger;
     this.#names = components.names;
+    this.#moved = components.moved ?? new MovedDirectories();
     this.#interrupts = components.interrupts ?? immediateInterrupts;
     this.#profile =
       components.profiler && new RequestProfile(components.profiler, () => this.#pending.values());
@@ -150,6 +154,7 @@ export class Dispatcher {
           fileSystem: this.#fileSystem,
           validities: this.#validities,
           names: this.#names,
+          moved: this.#moved,
           clearsSuidSgid: (negotiated.flags & INIT_FLAG.HANDLE_KILLPRIV_V2) !== 0,
           accessLists: hasAccessLists(negotiated),
           hasCoherentDirectIo: (negotiated.flags2 & INIT_FLAG2.DIRECT_IO_ALLOW_MMAP) !== 0,
@@ -171,10 +176,12 @@ export class Dispatcher {
   #forget(header: RequestHeader, body: RequestReader): void {
     try {
       if (header.opcode === OPCODE.FORGET) {
-        this.#fileSystem.forget(header.nodeId as Ino, decodeForget(body));
+        this.#fileSystem.forget(this.#moved.forgotten(header.nodeId), decodeForget(body));
         return;
       }
-      for (const { nodeId, count } of decodeBatchForget(body)) this.#fileSystem.forget(nodeId as Ino, count);
+      for (const { nodeId, count } of decodeBatchForget(body)) {
+        this.#fileSystem.forget(this.#moved.forgotten(nodeId), count);
+      }
     } catch (error) {
       this.#logger.error({ err: error, ino: header.nodeId }, 'forgetting inodes failed');
     }
@@ -246,7 +253,7 @@ export class Dispatcher {
     if (context === undefined) throw new MalformedRequest('request before INIT');
     const { uid, gid, pid } = header;
     const ctx = { caller: { uid, gid, pid }, signal };
-    return handler({ ino: header.nodeId as Ino, ctx, body }, context);
+    return handler({ ino: this.#moved.inoOf(header.nodeId), ctx, body }, context);
   }
 
   #deliver(unique: number, reply: Answer): void {

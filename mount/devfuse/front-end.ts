@@ -35,6 +35,8 @@ import {
   NAMES_FUSE_MINOR_MIN,
   READERS_DEFAULT,
 } from './limits.ts';
+import { lookupPurpose } from './lookup-purpose.ts';
+import { MovedDirectories } from './moved-directories.ts';
 import { REQUEST_OVERHEAD_BYTES } from './protocol/constants.ts';
 import { encodeInvalInode } from './protocol/notices.ts';
 import { mountAsUser } from './user-mount.ts';
@@ -176,8 +178,9 @@ export class DevfuseFrontEnd implements FrontEnd {
       },
     );
     const names = new KernelNames(timers);
+    const moved = new MovedDirectories();
     const dispatcher = new Dispatcher(
-      { channel, fileSystem, logger, interrupts, names, profiler },
+      { channel, fileSystem, logger, interrupts, names, moved, profiler },
       {
         init: {
           maxWriteBytes: MAX_WRITE_BYTES,
@@ -199,6 +202,8 @@ export class DevfuseFrontEnd implements FrontEnd {
     );
     void Promise.allSettled([dispatcher.initialized]).then(([init]) => {
       if (init.status === 'rejected' || init.value.minor < NAMES_FUSE_MINOR_MIN) return;
+      // In older kernels, /proc would wait for a thread that looks a name up for execve(2).
+      moved.start((thread) => lookupPurpose(thread, timers));
       // Unlike other notices, this one takes no lock. So it is written at once, like a reply.
       names.start(
         (ino) => channel.reply([encodeInvalInode({ ino: ino as Ino, data: false })]) === 'delivered',

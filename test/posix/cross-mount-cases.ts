@@ -17,6 +17,7 @@ import {
 import { join } from 'node:path';
 import { defined } from '../../src/base/assert.ts';
 import { FILE_HANDLES } from './cases/handles.ts';
+import { MOVED_DIRECTORIES } from './moved-directories.ts';
 import { type Capability, pattern, python, sameBytes } from './posix-case.ts';
 import { withPrelude } from './python-case.ts';
 
@@ -518,6 +519,12 @@ export function crossMountCases(
     {
       name: 'a path that one mount has just used shows the change of another at once',
       run: (dirs) => pythonOn(dirs, KEPT_NAMES_END),
+    },
+    {
+      name: 'a directory that one mount has moved can be moved at once on another',
+      needs: ['rename-flags'],
+      root: true,
+      run: (dirs) => pythonOn(dirs, MOVED_DIRECTORIES, String(300 * scale)),
     },
     {
       name: 'a map that is created after a close on another mount shows the stores of that mount',

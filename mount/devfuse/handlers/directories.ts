@@ -1,5 +1,6 @@
 import type { Ino } from '../../../src/base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../src/base/limits.ts';
+import { isDirectory } from '../../../src/base/posix.ts';
 import type { DirectoryEntry } from '../../../src/ports/file-system.ts';
 import { DirectoryPacker, entriesPerReply } from '../protocol/directories.ts';
 import { decodeFsync, decodeHandle, decodeRead, encodeOpen } from '../protocol/files.ts';
@@ -37,6 +38,9 @@ async function list(request: Request, context: HandlerContext, plus: boolean): P
   const packer = new DirectoryPacker(sizeBytes, validities);
   let packed = 0;
   while (packed < entries.length && packer.add(entries[packed]!)) packed++;
+  for (const { attr } of plus ? entries.slice(0, packed) : []) {
+    if (attr !== undefined && isDirectory(attr)) context.moved.told({ ino: attr.ino as Ino, parent: ino });
+  }
   // The file system has counted a reference for each entry with attributes. The kernel only gets
   // the entries that fit.
   if (plus) forget(entries.slice(packed), context);

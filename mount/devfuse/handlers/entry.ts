@@ -1,7 +1,9 @@
 import { FsError } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
+import { isDirectory } from '../../../src/base/posix.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { Entry, OpContext } from '../../../src/ports/file-system.ts';
+import type { Place } from '../moved-directories.ts';
 import {
   decodeLink,
   decodeLookup,
@@ -19,7 +21,7 @@ import {
   type Request,
   withUmask,
 } from './handler.ts';
-import { attrValidities, entryValidities } from './validities.ts';
+import { attrValidities, entryValidities, NOT_KEPT } from './validities.ts';
 
 /**
  * LOOKUP, and requests that create an entry. Each reply has an inode, which the kernel then
@@ -46,7 +48,7 @@ export const lookup: Handler = (request, context) => {
 
 async function lookupName(request: Request, context: HandlerContext, name: Uint8Array): Promise<Answer> {
   try {
-    return lookupAnswer(
+    return await lookupAnswer(
       request,
       context,
       name,
@@ -54,7 +56,7 @@ async function lookupName(request: Request, context: HandlerContext, name: Uint8
     );
   } catch (error) {
     if (!(error instanceof FsError) || error.code !== 'ENOENT') throw error;
-    return lookupAnswer(request, context, name, null);
+    return await lookupAnswer(request, context, name, null);
   }
 }
 
@@ -63,10 +65,28 @@ function lookupAnswer(
   context: HandlerContext,
   name: Uint8Array,
   found: Attr | null,
-): Answer {
+): Answer | Promise<Answer> {
+  if (found !== null && isDirectory(found)) {
+    const place = { ino: found.ino as Ino, parent: ino };
+    if (context.moved.told(place)) return movedReply(found, place, ctx, context);
+  }
   if (found !== null) return entryReply(found, ctx, context, { parent: ino, name });
   const { entry } = entryValidities({ parent: ino, name }, null, ctx, context);
   return entry.sec === 0 && entry.nsec === 0 ? 'ENOENT' : { message: encodeAbsentEntry(entry) };
+}
+
+/** A recall may come before the reply is sent, so the kernel must not keep it. */
+async function movedReply(
+  attr: Attr,
+  place: Place,
+  { caller }: OpContext,
+  { moved, fileSystem }: HandlerContext,
+): Promise<Reply> {
+  const standIn = await moved.standInFor(place, caller.pid);
+  return {
+    message: encodeEntry(attr, NOT_KEPT, standIn),
+    undelivered: () => fileSystem.forget(moved.forgotten(standIn ?? attr.ino), 1),
+  };
 }
 
 async function lookupInode({ ctx, ino }: Request, context: HandlerContext, name: string): Promise<Reply> {
@@ -87,10 +107,9 @@ export const mknod: Handler = async ({ ctx, ino, body }, context) => {
 
 export const mkdir: Handler = async ({ ctx, ino, body }, context) => {
   const { name, mode, umask } = decodeMkdir(body);
-  return entryReply(await context.fileSystem.mkdir(withUmask(ctx, umask), ino, name, mode), ctx, context, {
-    parent: ino,
-    name,
-  });
+  const attr = await context.fileSystem.mkdir(withUmask(ctx, umask), ino, name, mode);
+  context.moved.told({ ino: attr.ino as Ino, parent: ino });
+  return entryReply(attr, ctx, context, { parent: ino, name });
 };
 
 export const symlink: Handler = async ({ ctx, ino, body }, context) => {

@@ -3,6 +3,7 @@ import type { Ino } from '../../../src/base/ids.ts';
 import type { Pins } from '../../../src/base/pins.ts';
 import type { FileHandle, FileSystem, OpContext } from '../../../src/ports/file-system.ts';
 import type { KernelNames } from '../kernel-names.ts';
+import type { MovedDirectories } from '../moved-directories.ts';
 import type { Validities } from '../protocol/attributes.ts';
 import type { RequestReader } from '../protocol/wire.ts';
 
@@ -36,6 +37,7 @@ export interface HandlerContext {
   /** For attributes, and for names that the kernel must ask for each time. */
   readonly validities: Validities;
   readonly names: KernelNames;
+  readonly moved: MovedDirectories;
   /** HANDLE_KILLPRIV_V2 is on: this process has to clear setuid and setgid bits. */
   readonly clearsSuidSgid: boolean;
   /** The kernel enforces access lists, and this process applies the umask. */

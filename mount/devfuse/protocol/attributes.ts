@@ -72,10 +72,10 @@ function attrValidity(attr: Attr, { attr: validity }: Validities): Validity {
 }
 
 /** struct fuse_entry_out. */
-export function putEntry(out: MessageWriter, attr: Attr, validities: Validities): void {
+export function putEntry(out: MessageWriter, attr: Attr, validities: Validities, nodeId = attr.ino): void {
   const validity = attrValidity(attr, validities);
   out
-    .u64(attr.ino)
+    .u64(nodeId)
     .u64(generationOf(attr))
     .u64(validities.entry.sec)
     .u64(validity.sec)

@@ -37,9 +37,9 @@ export function decodeLookup(body: RequestReader): Buffer | 'self' | 'parent' {
 }
 
 /** The reply to LOOKUP, MKNOD, MKDIR, SYMLINK and LINK: struct fuse_entry_out. */
-export function encodeEntry(attr: Attr, validities: Validities): Buffer {
+export function encodeEntry(attr: Attr, validities: Validities, nodeId?: number): Buffer {
   const out = MessageWriter.reply(ENTRY_BYTES);
-  putEntry(out, attr, validities);
+  putEntry(out, attr, validities, nodeId);
   return out.bytes;
 }
 

@@ -5,6 +5,7 @@ import fc from 'fast-check';
 import type { ReplyOutcome } from '../../../../mount/devfuse/channel.ts';
 import { Dispatcher } from '../../../../mount/devfuse/dispatcher.ts';
 import { KernelNames } from '../../../../mount/devfuse/kernel-names.ts';
+import { MovedDirectories } from '../../../../mount/devfuse/moved-directories.ts';
 import { FOPEN, INIT_FLAG2, OPCODE } from '../../../../mount/devfuse/protocol/constants.ts';
 import { portableOpenFlags } from '../../../../mount/devfuse/protocol/files.ts';
 import { deferred } from '../../../../src/base/async.ts';
@@ -34,6 +35,7 @@ const CTX = { caller: { uid: 1, gid: 2, pid: 3 } };
 class Harness {
   readonly fileSystem: MemoryFileSystem;
   readonly log: string[] = [];
+  readonly moved = new MovedDirectories();
   readonly dispatcher: Dispatcher;
   outcome: ReplyOutcome = 'delivered';
   onReply: (reply: DecodedReply) => void = () => {};
@@ -61,7 +63,10 @@ class Harness {
       congestionThreshold: 48,
     };
     const names = new KernelNames(new SteppedTimers());
-    this.dispatcher = new Dispatcher({ channel, fileSystem, logger, names }, { init, attrTimeoutMs: 1000 });
+    this.dispatcher = new Dispatcher(
+      { channel, fileSystem, logger, names, moved: this.moved },
+      { init, attrTimeoutMs: 1000 },
+    );
   }
 
   /** Sends a request, and resolves with its reply. */
@@ -94,6 +99,31 @@ function inoOf({ errno, body }: DecodedReply): number {
   assert.equal(errno, 0);
   return Number(body.readBigUInt64LE(0));
 }
+
+describe('a directory that another mount has moved', () => {
+  for (const purpose of ['rename', 'renameCheck', 'check', 'walk', undefined] as const) {
+    it(`has a stand-in only in a rename, and no reference is lost: ${purpose}`, async () => {
+      const h = await new Harness().initialized();
+      let asked = 0;
+      h.moved.start(async () => {
+        asked++;
+        return purpose;
+      });
+      const mkdir = async (name: string) =>
+        inoOf(await h.call(OPCODE.MKDIR, Buffer.concat([u32s(0o755, 0), cstrings(name)])));
+      const [ino, parent] = [await mkdir('d'), await mkdir('p')];
+      assert.deepEqual([inoOf(await h.call(OPCODE.LOOKUP, cstrings('d'))), asked], [ino, 0]);
+      await h.fileSystem.rename(CTX, ROOT_INO, Buffer.from('d'), parent as Ino, Buffer.from('d'), 0);
+      const references = h.fileSystem.lookupCount();
+      const nodeId = inoOf(await h.call(OPCODE.LOOKUP, cstrings('d'), { nodeId: parent }));
+      assert.equal(nodeId !== ino, purpose === 'rename');
+      const { body } = await h.call(OPCODE.GETATTR, u64s(0, 0), { nodeId });
+      assert.equal(Number(body.readBigUInt64LE(16)), ino);
+      h.send(fuseRequest(OPCODE.FORGET, u64s(1), { nodeId }));
+      assert.deepEqual([h.fileSystem.lookupCount(), h.moved.inoOf(nodeId)], [references, nodeId]);
+    });
+  }
+});
 
 describe('Dispatcher', () => {
   it('writes mapped pages back at their offset, even through a handle with O_APPEND', async () => {
