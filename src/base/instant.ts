@@ -26,3 +26,10 @@ export const utimesSeconds = (ms: number): string => String((ms + 0.001) / 1000)
 /** Such as `2026-01-31T17:00:00Z`. */
 export const utcText = ({ sec }: Pick<Instant, 'sec'>): string =>
   `${new Date(sec * 1000).toISOString().slice(0, 19)}Z`;
+
+/** Exact to the nanosecond, which a number of milliseconds since 1970 is not. */
+export function secondsBefore({ sec, nsec }: Instant, seconds: number): Instant {
+  const rest = nsec - Math.round((seconds % 1) * 1e9);
+  const borrowed = Number(rest < 0);
+  return { sec: sec - Math.floor(seconds) - borrowed, nsec: rest + borrowed * 1e9 };
+}

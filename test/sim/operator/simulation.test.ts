@@ -55,6 +55,11 @@ describe('a cluster with an operator', () => {
     }
   });
 
+  it('finds by its age a moment of the same millisecond', async () => {
+    const { violation } = await runOperator(2385155909, { ...DEFAULTS, history: 1, goesOn: 0.6 });
+    assert.equal(violation, undefined, violation?.message);
+  });
+
   it('still refuses an old image that has run for a long time, and is restarted', async () => {
     const { violation } = await runOperator(3866032153, { ...DEFAULTS, history: 1, goesOn: 0.6 });
     assert.equal(violation, undefined, violation?.message);

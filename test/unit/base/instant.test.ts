@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
-import { utimesSeconds } from '../../../src/base/instant.ts';
+import { secondsBefore, utimesSeconds } from '../../../src/base/instant.ts';
 
 test('a file keeps every millisecond of its time', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'ringfs-time-'));
@@ -17,4 +17,11 @@ test('a file keeps every millisecond of its time', () => {
   } finally {
     rmSync(folder, { recursive: true });
   }
+});
+
+test('an earlier instant keeps every nanosecond', () => {
+  const now = { sec: 1_800_000_000, nsec: 250_000_001 };
+  assert.deepEqual(secondsBefore(now, 0), now);
+  assert.deepEqual(secondsBefore(now, 60.25), { sec: 1_799_999_940, nsec: 1 });
+  assert.deepEqual(secondsBefore(now, 1.5), { sec: 1_799_999_998, nsec: 750_000_001 });
 });

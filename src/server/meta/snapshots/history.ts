@@ -1,5 +1,5 @@
 import { FsError } from '../../../base/errno.ts';
-import { instantOfMs, isBefore, msOfInstant, utcText } from '../../../base/instant.ts';
+import { isBefore, msOfInstant, secondsBefore, utcText } from '../../../base/instant.ts';
 import { DIRECTORY_WALK_MAX } from '../../../base/limits.ts';
 import { momentAfter, momentAt, readMoment } from '../../../core/namespace/history/moments.ts';
 import { readHistory } from '../../../core/namespace/history/read.ts';
@@ -43,14 +43,13 @@ export class History {
         (await readMoment(replica.state, when.index)) ?? (await this.#notKept('there is no such moment'))
       );
     }
-    const nowMs = msOfInstant(timers.wallTime());
-    const time = 'time' in when ? when.time : instantOfMs(Math.floor(nowMs - when.agoSeconds * 1000));
-    const aheadMs = msOfInstant(time) - nowMs;
+    const now = timers.wallTime();
+    const time = 'time' in when ? when.time : secondsBefore(now, when.agoSeconds);
+    const aheadMs = msOfInstant(time) - msOfInstant(now);
     if (aheadMs > CLOCK_SKEW_MS_MAX) {
-      const now = utcText(timers.wallTime());
       throw new FsError(
         'ENOENT',
-        `that time has not come: it is ${now}, and a time without an offset is UTC`,
+        `that time has not come: it is ${utcText(now)}, and a time without an offset is UTC`,
       );
     }
     if (aheadMs > 0) await timers.sleep(aheadMs, signal);
