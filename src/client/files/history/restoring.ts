@@ -102,8 +102,9 @@ export class Restoring {
     const now = await attrIn(presentOf(this.#c), names, this.#signal);
     if (now !== undefined && !isDirectory(now)) throw new FsError('EEXIST', 'it exists');
     const removal = at === undefined ? await this.#c.versions.beforeRemoval(names, this.#signal) : undefined;
-    if (removal === undefined)
+    if (removal === undefined) {
       return await this.#bringBack(names, at ?? (await this.#lastVersion(names, now)), now);
+    }
     const done = await this.#undo(names, removal, now);
     return removal.earlier === undefined ? done : { ...done, earlier: momentName(removal.earlier) };
   }
