@@ -4,6 +4,8 @@ import type { LookupPurpose } from './lookup-purpose.ts';
 
 /** Directories whose place in the kernel is remembered. */
 const PLACES_MAX = 131_072;
+/** A rename comes right after the lookups of its names, but other threads may ask in between. */
+const RECENT_MAX = 32;
 /** The highest numbers are those of no inode, of the present or of the past. */
 const STAND_INS_MAX = 2 ** 24;
 const STAND_IN_FIRST = 2 ** 53 - STAND_INS_MAX;
@@ -28,6 +30,8 @@ export class MovedDirectories {
   readonly #parents = new LruMap<Ino, Ino | null>(PLACES_MAX);
   /** By node id, until the kernel forgets it. */
   readonly #standIns = new Map<number, Ino>();
+  readonly #recent: Ino[] = [];
+  #told = 0;
   #given = 0;
   #purposeOf: FindPurpose | undefined;
 
@@ -38,6 +42,7 @@ export class MovedDirectories {
 
   /** A reply tells the kernel of a directory. True: the kernel may have it at another place. */
   told({ ino, parent }: Place): boolean {
+    this.#recent[this.#told++ % RECENT_MAX] = ino;
     const known = this.#parents.get(ino);
     if (known === parent) return false;
     this.#parents.set(ino, known === undefined ? parent : null);
@@ -47,6 +52,11 @@ export class MovedDirectories {
   /** A program here has moved a directory. If its place was in doubt, a stand-in may have moved. */
   renamed({ ino, parent }: Place): void {
     if (this.#parents.peek(ino) !== null) this.#parents.set(ino, parent);
+  }
+
+  /** A program here moves an entry out of `parent`, and it is not known which inode that is. */
+  leaving(parent: Ino): void {
+    for (const ino of this.#recent) if (this.#parents.peek(ino) === parent) this.#parents.set(ino, null);
   }
 
   /** For the reply to a LOOKUP, after `told`. Undefined: the own node id will do. Never rejects. */

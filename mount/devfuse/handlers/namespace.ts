@@ -35,11 +35,12 @@ async function renameAs(request: Request, context: HandlerContext, message: Rena
 function placesAfter(
   parent: Ino,
   { name, newParent, newName, flags }: RenameMessage,
-  { fileSystem }: HandlerContext,
+  { fileSystem, moved }: HandlerContext,
 ): Place[] {
   if (newParent === parent) return [];
   const moving = (from: Ino, each: Uint8Array, to: Ino): Place[] => {
     const attr = fileSystem.tryLookup(from, each);
+    if (attr === undefined) moved.leaving(from);
     if (!attr) return [];
     fileSystem.forget(attr.ino as Ino, 1);
     return isDirectory(attr) ? [{ ino: attr.ino as Ino, parent: to }] : [];

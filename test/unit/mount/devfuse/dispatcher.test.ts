@@ -101,6 +101,18 @@ function inoOf({ errno, body }: DecodedReply): number {
 }
 
 describe('a directory that another mount has moved', () => {
+  const mkdir = async (h: Harness, name: string) =>
+    inoOf(await h.call(OPCODE.MKDIR, Buffer.concat([u32s(0o755, 0), cstrings(name)])));
+
+  it('is noticed if it goes back to where a program here has taken it from, without a cache', async () => {
+    const h = await new Harness().initialized();
+    h.moved.start(async () => 'rename');
+    const [ino, parent] = [await mkdir(h, 'd'), await mkdir(h, 'p')];
+    await h.call(OPCODE.RENAME, Buffer.concat([u64s(parent), cstrings('d', 'd')]));
+    await h.fileSystem.rename(CTX, parent as Ino, Buffer.from('d'), ROOT_INO, Buffer.from('d'), 0);
+    assert.notEqual(inoOf(await h.call(OPCODE.LOOKUP, cstrings('d'))), ino);
+  });
+
   for (const purpose of ['rename', 'renameCheck', 'check', 'walk', undefined] as const) {
     it(`has a stand-in only in a rename, and no reference is lost: ${purpose}`, async () => {
       const h = await new Harness().initialized();
@@ -109,9 +121,7 @@ describe('a directory that another mount has moved', () => {
         asked++;
         return purpose;
       });
-      const mkdir = async (name: string) =>
-        inoOf(await h.call(OPCODE.MKDIR, Buffer.concat([u32s(0o755, 0), cstrings(name)])));
-      const [ino, parent] = [await mkdir('d'), await mkdir('p')];
+      const [ino, parent] = [await mkdir(h, 'd'), await mkdir(h, 'p')];
       assert.deepEqual([inoOf(await h.call(OPCODE.LOOKUP, cstrings('d'))), asked], [ino, 0]);
       await h.fileSystem.rename(CTX, ROOT_INO, Buffer.from('d'), parent as Ino, Buffer.from('d'), 0);
       const references = h.fileSystem.lookupCount();
