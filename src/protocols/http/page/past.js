@@ -67,7 +67,8 @@ function tell(text, isFailure = false) {
 /**
  * Asks before it leaves out files that history has not kept. Undefined if the user declines.
  * @param {string} url with a query
- * @returns {Promise<{ replaced: string | null, skipped: { count: number } } | undefined>}
+ * @returns {Promise<{ replaced: string | null, skipped: { count: number }, earlier?: string }
+ *   | undefined>}
  */
 async function bringBack(url, isFolder = false) {
   try {
