@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { LEVEL, LEVEL_MAX } from '../../../src/core/namespace/level.ts';
 import type { Build } from '../backend.ts';
 import { until } from '../commands.ts';
 import { RELEASED_COMMIT } from '../released-build.ts';
@@ -36,15 +37,15 @@ export const upgradeFromRelease: Scenario = {
     await lead(stage, 's1');
     for (const server of ['s2', 's3', 's1']) await replace(stage, server, 'this');
     const { before, level } = JSON.parse(await upgrade()) as { before: number; level: number };
-    assert.deepEqual([before, level], [1, 3]);
-    stage.note('raised the cluster to level 3');
+    assert.deepEqual([before, level], [LEVEL.base, LEVEL_MAX]);
+    stage.note(`raised the cluster to level ${level}`);
     await lead(stage, 's2');
     await rig.stop('s3');
     rig.install('s3', 'released');
     await rig.start('s3');
-    // The log has version 2 once it has moved to its files. Otherwise the rows have version 3.
+    // The log has version 2 once it has moved to its files. Otherwise the rows have a later one.
     await until('the old release refuses the data', REFUSED_MS, async () =>
-      /has format version [23]/.test(await rig.log('s3')),
+      /has format version \d/.test(await rig.log('s3')),
     );
     stage.note(`${RELEASED_COMMIT} refuses the data of s3`);
     await replace(stage, 's3', 'this');
