@@ -8,20 +8,20 @@ import { AnsweredChanges } from './answered-changes.ts';
 import type { SimWorld } from './world.ts';
 
 const [OWN, OTHER] = [1, 2];
-const [FILE, TWIN, DIRECTORY] = [10, 11, 12];
+const [FILE, TWIN, DIRECTORY, OTHER_DIRECTORY] = [10, 11, 12, 13];
 const [ANSWERED_SEC, OTHER_SEC] = [5, 6];
 
 type Kind = 'makeNode' | 'appendExtents' | 'writeExtents' | 'unlink' | 'setAttr';
-type Commit = readonly [session: number, kind: Kind, ino: number];
+type Commit = readonly [session: number, kind: Kind, ino: number, directory?: number];
 
 const opsOf = (kind: Kind): Op[] => [{ body: { $case: kind, value: { extents: [] } } } as unknown as Op];
 
 /** All files have the same time of birth. */
-function touchedBy(kind: Kind, ino: number): TouchedInode[] {
+function touchedBy(kind: Kind, ino: number, directory = DIRECTORY): TouchedInode[] {
   const attr = {
     ino,
     mode: S_IFREG,
-    btimeSec: ino === DIRECTORY ? 2 : 1,
+    btimeSec: ino >= DIRECTORY ? ino : 1,
     btimeNsec: 0,
     ctimeSec: ANSWERED_SEC,
     ctimeNsec: 0,
@@ -32,7 +32,7 @@ function touchedBy(kind: Kind, ino: number): TouchedInode[] {
     previousDataVersion: 1,
     removed: kind === 'unlink',
   };
-  return [touched as TouchedInode, ...(kind === 'makeNode' ? touchedBy('setAttr', DIRECTORY) : [])];
+  return [touched as TouchedInode, ...(kind === 'makeNode' ? touchedBy('setAttr', directory) : [])];
 }
 
 /** The checks that fail if OWN has answered a change of FILE, and the cluster applies `commits`. */
@@ -47,9 +47,9 @@ function verdict(answered: Kind, ...commits: Commit[]): string[] {
     apply({ $case: 'openSession', value: { client: `c${value}` } }, { value });
   }
   changes.answered(`c${OWN}`, opsOf(answered), touchedBy(answered, FILE), 0);
-  for (const [session, kind, ino] of commits) {
+  for (const [session, kind, ino, directory] of commits) {
     const time = { sec: session === OWN ? ANSWERED_SEC : OTHER_SEC, nsec: 0 };
-    const body = { $case: 'ok', value: { touched: touchedBy(kind, ino) } };
+    const body = { $case: 'ok', value: { touched: touchedBy(kind, ino, directory) } };
     apply({ $case: 'commit', value: { time, ops: opsOf(kind) } }, { session, result: { body } });
   }
   return failed;
@@ -92,4 +92,11 @@ test('a file that its own client has removed is made again only if the directory
   ] satisfies Commit[][]) {
     assert.deepEqual(verdict('makeNode', ...commits), ['replayed-twice'], JSON.stringify(commits));
   }
+});
+
+test('a name in another directory is another change, unless the first directory is gone', () => {
+  const made: Commit = [OWN, 'makeNode', FILE];
+  const elsewhere: Commit = [OWN, 'makeNode', TWIN, OTHER_DIRECTORY];
+  assert.deepEqual(verdict('makeNode', made, elsewhere), []);
+  assert.deepEqual(verdict('makeNode', made, [OTHER, 'unlink', DIRECTORY], elsewhere), ['replayed-twice']);
 });

@@ -111,7 +111,14 @@ export class AnsweredChanges {
     // Another caller of the client may have changed other names at the same virtual time.
     const names = ops.flatMap(namesOf).join('/');
     const isSame = (other: string): boolean => other === names || `${other}${names}`.includes(CONFLICT);
-    const earlier = change.applied.findLast((each) => each.inodes[0] === inodes[0] && isSame(each.names));
+    // Or it has made the same name in another directory. A replay leaves only one that is gone.
+    const isElsewhere = ([, directory = '']: readonly string[]): boolean =>
+      kindsOf(ops) === 'makeNode' &&
+      directory !== inodes[1] &&
+      !this.#touches.get(directory)?.some(({ removed }) => removed);
+    const earlier = change.applied.findLast(
+      (each) => each.inodes[0] === inodes[0] && isSame(each.names) && !isElsewhere(each.inodes),
+    );
     if (earlier !== undefined) {
       const mayRepeat =
         kindsOf(ops) === 'appendExtents'
