@@ -70,6 +70,26 @@ describe('busy mounts in one directory', () => {
     assert.ok(Math.max(...waits) < 2 * TURN_STRETCH_MAX * ROUND_MS, `waits of ${waits} ms`);
   });
 
+  for (const [latencyMs, pauseMs] of [
+    [4, 5],
+    [15, 12],
+  ] as const) {
+    it(`keep their turns over pauses of ${pauseMs} ms, if a message takes ${latencyMs} ms`, async () => {
+      const { cluster, clients, repeat, create, all } = await scene(2, latencyMs);
+      const commits = cluster.count('commit');
+      await all(clients.map((c, m) => repeat(100, (i) => create(c, `${m}-${i}`), pauseMs)));
+      assert.ok(commits() < 100, `${commits()} commits for 200 files`);
+    });
+  }
+
+  it('work side by side if their pauses are longer than commits', async () => {
+    const { timers, clients, repeat, create, all } = await scene(3);
+    const [files, pauseMs, startMs] = [60, 10, timers.nowMs()];
+    await all(clients.map((c, m) => repeat(files, (i) => create(c, `${m}-${i}`), pauseMs)));
+    const tookMs = timers.nowMs() - startMs;
+    assert.ok(tookMs < 2 * files * pauseMs, `${tookMs} ms of virtual time`);
+  });
+
   it('claim each job once, and have both directories in each turn', async () => {
     const { cluster, timers, plain, clients, todo, done, repeat, names, all } = await scene(2);
     const jobs = Array.from({ length: 400 }, (_, i) => `job${1000 + i}`);

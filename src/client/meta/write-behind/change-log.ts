@@ -103,6 +103,8 @@ export class ChangeLog {
   sharesPacks = false;
   batches = 0;
   changes = 0;
+  /** How long the last batch has waited for its answer. */
+  answerMs = 0;
 
   constructor(components: { readonly timers: Timers; readonly logger: Logger }, hooks: ChangeLogHooks) {
     this.#timers = components.timers;
@@ -296,6 +298,7 @@ export class ChangeLog {
     const done = deferred();
     this.#inFlight.set(done.promise, batch);
     const number = ++this.batches;
+    const startMs = this.#timers.nowMs();
     // After missing blocks, the batch carries the content of its pack itself.
     const uploadAgain = async (): Promise<BatchBody> => {
       await forEachLimited(batch.changes, UPLOADS_AGAIN_MAX, (change) => this.#uploadAgain(change));
@@ -314,6 +317,7 @@ export class ChangeLog {
       });
     this.#unanswered.add(answer);
     const isStranded = await answer;
+    this.answerMs = this.#timers.nowMs() - startMs;
     if (isStranded) await this.#replay;
     this.#inFlight.delete(done.promise);
     if (endsGroup) this.#groupsInFlight--;

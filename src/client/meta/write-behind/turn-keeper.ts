@@ -1,7 +1,11 @@
 import type { Timers } from '../../../ports/clock.ts';
 
-/** A turn that another client waits for ends after so long without a use. */
-export const TURN_IDLE_MS = 3;
+/** Between two checks whether a turn is in use. */
+const POLL_MS = 2;
+/** A timer can fire before a request of the kernel is read. So one idle poll proves nothing. */
+const IDLE_POLLS_MIN = 2;
+/** The part of a turn that may pass in one pause. */
+const IDLE_SHARE_MAX = 1 / 4;
 
 export interface TurnKeeperHooks {
   /** Whether a request or a commit of this client is under way. */
@@ -50,15 +54,22 @@ export class TurnKeeper {
     return turn !== undefined && this.#timers.nowMs() < turn.sharedUntilMs;
   }
 
-  /** Resolves when the turns among `directories` are idle, or one of them is `holdMs` old. */
-  async hold(directories: readonly number[], holdMs: number): Promise<void> {
+  /**
+   * Resolves when the turns among `directories` are idle, or one of them is `holdMs` old. A pause
+   * that is shorter than a commit costs less than a hand-over, and so does not count as idle.
+   */
+  async hold(directories: readonly number[], holdMs: number, commitMs: number): Promise<void> {
     const turns = directories.flatMap((directory) => this.#turns.get(directory) ?? []);
     const endMs = Math.min(...turns.map(({ grantedMs }) => grantedMs)) + holdMs;
     const uses = (): number => turns.reduce((sum, turn) => sum + turn.uses, 0);
-    while (turns.length > 0 && this.#timers.nowMs() < endMs) {
+    // Polls are counted, and not their time. A process that stood still could serve no program.
+    const idlePollsMax = Math.max(IDLE_POLLS_MIN, Math.min(commitMs, IDLE_SHARE_MAX * holdMs) / POLL_MS);
+    let idlePolls = 0;
+    while (turns.length > 0 && idlePolls < idlePollsMax && this.#timers.nowMs() < endMs) {
       const [before, wasWaiting] = [uses(), this.#hooks.isWaiting()];
-      await this.#timers.sleep(Math.min(TURN_IDLE_MS, Math.ceil(endMs - this.#timers.nowMs())));
-      if (uses() === before && !wasWaiting && !this.#hooks.isWaiting()) return;
+      await this.#timers.sleep(Math.min(POLL_MS, Math.ceil(endMs - this.#timers.nowMs())));
+      const isIdle = uses() === before && !wasWaiting && !this.#hooks.isWaiting();
+      idlePolls = isIdle ? idlePolls + 1 : 0;
     }
   }
 }

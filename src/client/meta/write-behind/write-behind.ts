@@ -71,6 +71,8 @@ export class WriteBehind {
   readonly #moves: Moves;
   readonly #hooks: WriteBehindHooks;
   recalls = 0;
+  /** Commits that the cluster decides while a program waits. */
+  awaitedCommits = 0;
   /** The session has had an earlier connection. */
   #wasConnected = false;
   /**
@@ -142,7 +144,8 @@ export class WriteBehind {
     void this.#giveBack(this.delegations.files.surplus());
     // The commit must come after every change that was answered, so nothing is awaited in between.
     log.seal();
-    const result = await route.submit();
+    this.awaitedCommits++;
+    const result = await route.submit().finally(() => this.awaitedCommits--);
     if (lock !== undefined) locks.answered(lock);
     return result;
   }
@@ -263,7 +266,7 @@ export class WriteBehind {
   /** Never rejects. */
   async recalled({ inos, holdMs }: RecallDelegations): Promise<void> {
     this.recalls++;
-    if (holdMs !== undefined) await this.#turns.hold(inos, holdMs);
+    if (holdMs !== undefined) await this.#turns.hold(inos, holdMs, this.log.answerMs);
     await this.#giveBack(inos);
   }
 
