@@ -26,6 +26,8 @@ const LISTINGS_TOGETHER_MAX = 4;
 export interface ReadAheadComponents {
   readonly cache: MetaCache;
   readonly nowMs: () => number;
+  /** Whether a program waits for a commit. Each of its steps would queue behind listings. */
+  readonly isCommitting: () => boolean;
   /** Bring the first page of a directory, and the extended attributes of a file, into the cache. */
   readonly loadPage: (directory: Ino) => Promise<unknown>;
   readonly loadXattrs: (ino: Ino) => Promise<unknown>;
@@ -104,6 +106,7 @@ export class ReadAhead {
     this.#coldVisits = 2 * DIRECTORIES_AHEAD_MAX;
     const loaded = Promise.allSettled([this.#c.loadPage(ino as Ino)]).then(() => {
       this.#flights.delete(ino);
+      if (this.#c.isCommitting()) return;
       // With more than two links, the listing has told of subdirectories.
       if ((nlink > 2 || leadsOn) && this.#isListed(ino)) this.#lead(from, top);
     });
