@@ -6,17 +6,28 @@ import type { Timers } from '../../../ports/clock.ts';
  */
 const READER_PAUSE_MS_MIN = 2;
 const READER_PAUSE_MS_MAX = 10;
-/** A reclaim waits for such readers at most this long after the holder has answered the look. */
-const READERS_TURN_MS = 25;
+/** The same for a reader that has been asking for at least as long. */
+const STEADY_READER_PAUSE_MS_MAX = 30;
+/**
+ * A reclaim waits for such readers so many times as long as the look took, within these limits.
+ * Their first requests only bring back what the last reclaim has recalled.
+ */
+const READERS_TURN_LOOKS = 8;
+const READERS_TURN_MS_MIN = 25;
+const READERS_TURN_MS_MAX = 100;
+/** After so many waits in a row without a further read, the reader probably waits for the holder. */
+const VAIN_WAITS_MAX = 2;
+/** Then only one of so many reclaims waits. */
+const WAIT_PROBE_RECLAIMS = 8;
 /** A reclaim waits at most this long for reads that have begun. They would have to begin again. */
 const BEGUN_READS_MS = 250;
 /** The holder gets this many times the time that it has waited. */
-const HOLDERS_SHARE = 2;
+const HOLDERS_SHARE = 3;
 /** Waits of the holder up to this sum delay no reader. So an occasional reader never waits. */
 const HOLDERS_FREE_WAIT_MS = 40;
 /** A look that came with the answer to a reclaim would take the directory before its use. */
 const HOLDERS_TURN_MS_MIN = 1;
-const HOLDERS_TURN_MS_MAX = 100;
+const HOLDERS_TURN_MS_MAX = 200;
 const POLL_MS = 1;
 
 /** How readers use a lent directory. */
@@ -37,6 +48,8 @@ export class LoanPace {
   #reclaimedMs = Number.NEGATIVE_INFINITY;
   #lookedMs = Number.NEGATIVE_INFINITY;
   #pauseMs = READER_PAUSE_MS_MIN;
+  #turnMs = READERS_TURN_MS_MIN;
+  #vainWaits = 0;
 
   constructor(timers: Timers) {
     this.#timers = timers;
@@ -45,20 +58,30 @@ export class LoanPace {
   /** The holder has answered a look that was sent at `sentMs`. */
   looked(sentMs: number): void {
     this.#lookedMs = this.#timers.nowMs();
-    this.#pauseMs = Math.min(Math.max(this.#lookedMs - sentMs, READER_PAUSE_MS_MIN), READER_PAUSE_MS_MAX);
+    const tookMs = this.#lookedMs - sentMs;
+    this.#pauseMs = Math.min(Math.max(tookMs, READER_PAUSE_MS_MIN), READER_PAUSE_MS_MAX);
+    this.#turnMs = Math.min(Math.max(READERS_TURN_LOOKS * tookMs, READERS_TURN_MS_MIN), READERS_TURN_MS_MAX);
   }
 
   /** Resolves when the holder may have these directories back. */
   async readersTurn(loans: () => readonly LoanUse[]): Promise<void> {
     const timers = this.#timers;
     const startMs = timers.nowMs();
-    const isInUse = ({ usedMs, readers }: LoanUse): boolean => {
-      const now = timers.nowMs();
-      if (now - startMs >= BEGUN_READS_MS) return false;
-      if (readers > 0) return true;
-      return now - usedMs < this.#pauseMs && now - Math.max(startMs, this.#lookedMs) < READERS_TURN_MS;
-    };
-    while (loans().some(isInUse)) await timers.sleep(POLL_MS);
+    const isBegun = ({ usedMs, readers }: LoanUse): boolean => readers > 0 || usedMs > startMs;
+    const isInUse = (loan: LoanUse): boolean => this.#isInUse(loan, startMs);
+    if (!loans().some(isInUse)) return;
+    const isPatient = this.#vainWaits < VAIN_WAITS_MAX || this.#vainWaits % WAIT_PROBE_RECLAIMS === 0;
+    if (isPatient || loans().some(isBegun)) while (loans().some(isInUse)) await timers.sleep(POLL_MS);
+    this.#vainWaits = loans().some(isBegun) ? 0 : this.#vainWaits + 1;
+  }
+
+  #isInUse({ usedMs, readers }: LoanUse, startMs: number): boolean {
+    const now = this.#timers.nowMs();
+    if (now - startMs >= BEGUN_READS_MS) return false;
+    if (readers > 0) return true;
+    // A reader that has asked for long has got much, and works from its cache for longer.
+    const pauseMs = Math.max(this.#pauseMs, Math.min(usedMs - this.#lookedMs, STEADY_READER_PAUSE_MS_MAX));
+    return now - usedMs < pauseMs && now - Math.max(startMs, this.#lookedMs) < this.#turnMs;
   }
 
   /** The holder has waited for a reclaim since `startMs`. */
