@@ -4,12 +4,22 @@ import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { F_WRLCK } from '../../../src/base/posix.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { BUSY_MS } from '../../../src/client/meta/write-behind/lending.ts';
+import { SPARING_MS } from '../../../src/client/meta/write-behind/sparing.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import type { Hello } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { RECLAIMS_IN_A_ROW_MAX } from '../../../src/server/meta/leader/lender.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
-import { bytes, mkdir, mkfile, rename, text, unlink } from '../../support/namespace/namespace-ops.ts';
+import {
+  bytes,
+  inline,
+  mkdir,
+  mkfile,
+  rename,
+  text,
+  unlink,
+  write,
+} from '../../support/namespace/namespace-ops.ts';
 
 /** A writer that holds the root directory, and a reader. */
 class Scene {
@@ -165,6 +175,78 @@ test('a writer and a reader that never pause both go on, and the writer has most
   );
   assert.ok(written > 500 / 2 && read > 500 / 10, `${written} changes, ${read} reads`);
   assert.equal(writer.stats().delegationsRecalled, 0);
+});
+
+test('a file that is written all the time does not stop the reader of its neighbours', async () => {
+  const scene = await Scene.start();
+  const { timers, writer, reader } = scene;
+  const [directory] = (await scene.tree(1)) as [Ino];
+  const log = await scene.make(mkfile(directory, 'log'));
+  let size = 0;
+  const rounds = async (count: number): Promise<void> => {
+    for (let i = 0; i < count; i++) {
+      await scene.make(write(log, [inline(size++, 'x')]));
+      assert.ok(await timers.resolve(reader.lookup(directory, bytes('f'))));
+      await timers.advance(5);
+    }
+  };
+  await rounds(10);
+  const [{ requests }, { changesAhead }] = [reader.stats(), writer.stats()];
+  await rounds(30);
+  assert.deepEqual([reader.stats().requests - requests, writer.stats().changesAhead - changesAhead], [0, 30]);
+  // The second pause ends the delegation of the file.
+  for (const pauseMs of [0, 3_000, 0]) {
+    await timers.advance(pauseMs);
+    await rounds(1);
+    assert.equal((await timers.resolve(reader.getattr(log))).size, size);
+  }
+  await scene.makeAhead(directory, 'g');
+  assert.equal(await scene.list(directory), 'f,g,log');
+});
+
+/** A writer makes a file every 20 ms, beside a reader that looks every `everyFiles` files. */
+async function slowWriter(everyFiles: number) {
+  const scene = await Scene.start();
+  const [directory] = (await scene.tree(1)) as [Ino];
+  const file = (await scene.timers.resolve(scene.reader.lookup(directory, bytes('f'))))!.ino as Ino;
+  for (let i = 1; i <= 5 * everyFiles; i++) {
+    await scene.make(write(await scene.make(mkfile(directory, `n${i}`)), [inline(0, 'x')]));
+    if (i % everyFiles === 0) assert.equal((await scene.list(directory)).split(',').length, 1 + i);
+    await scene.timers.advance(20);
+  }
+  return { scene, directory, file };
+}
+
+test('a slow writer leaves a steady reader its leases, until the reader has left', async () => {
+  const { scene, directory, file } = await slowWriter(1);
+  await scene.make(mkfile(directory, 'g'));
+  assert.ok(scene.reader.watches(file));
+  for (let ms = 0; ms < SPARING_MS; ms += 100) {
+    await scene.make(mkfile(directory, `at${ms}`));
+    await scene.timers.advance(100);
+  }
+  await scene.makeAhead(directory, 'h');
+});
+
+test('a slow writer that becomes fast is soon ahead again', async () => {
+  const { scene, directory } = await slowWriter(1);
+  for (let i = 0; i < 20; i++) await scene.make(mkfile(directory, `burst${i}`));
+  await scene.makeAhead(directory, 'g');
+});
+
+test('a slow writer stays ahead beside a reader that looks twice a second', async () => {
+  const { scene, directory } = await slowWriter(25);
+  await scene.makeAhead(directory, 'g');
+});
+
+test('a writer of many files of a lent directory reclaims it, and waits for no commit', async () => {
+  const scene = await Scene.start();
+  const files: Ino[] = [];
+  for (let i = 0; i < 10; i++) files.push(await scene.make(mkfile(ROOT_INO, `f${i}`)));
+  await scene.list(ROOT_INO);
+  const { changesAhead } = scene.writer.stats();
+  for (const file of [...files, ...files]) await scene.make(write(file, [inline(0, 'x')]));
+  assert.deepEqual([scene.reclaims(), scene.writer.stats().changesAhead - changesAhead], [1, 20]);
 });
 
 test('a change by the reader recalls the delegation, also in a new directory', async () => {

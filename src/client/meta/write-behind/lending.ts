@@ -7,6 +7,7 @@ import type { Timers } from '../../../ports/clock.ts';
 import type { ChangeLog } from './change-log.ts';
 import type { HeldDelegations } from './held-delegations.ts';
 import type { LocalCommit } from './local-commit.ts';
+import { Sparing } from './sparing.ts';
 
 /** A directory is busy for this long after a change. A pause between two files is shorter. */
 export const BUSY_MS = 4;
@@ -16,7 +17,7 @@ export const RECLAIMS_PER_CHANGE_MAX = 3;
 
 export interface LendingComponents {
   readonly timers: Timers;
-  readonly log: Pick<ChangeLog, 'giveBack'>;
+  readonly log: Pick<ChangeLog, 'giveBack' | 'answerMs'>;
   readonly delegations: Pick<HeldDelegations, 'grants' | 'unitOf' | 'directories'>;
 }
 
@@ -34,6 +35,7 @@ export interface LendingHooks {
 export class Lending {
   readonly #c: LendingComponents;
   readonly #hooks: LendingHooks;
+  readonly #sparing: Sparing;
   /** Time of the last change, for the directories that were changed last. */
   readonly #changedMs = new LruMap<number, number>(BUSY_DIRECTORIES_MAX);
   /** Set from a look until the next reclaim. The leader may lend all other directories. */
@@ -45,6 +47,7 @@ export class Lending {
   constructor(components: LendingComponents, hooks: LendingHooks) {
     this.#c = components;
     this.#hooks = hooks;
+    this.#sparing = new Sparing(components);
   }
 
   /** The directories and held files that cover the changed inodes, before and after the change. */
@@ -69,12 +72,19 @@ export class Lending {
   /**
    * Returns the directories of a change if one of them is lent. The others may be lent before the
    * reclaim arrives. Undefined: the caller must answer the change, and its directories are busy.
+   * 'cluster': the caller should commit the change, and leave the directories lent.
    */
-  admit(change: LocalCommit): number[] | undefined {
+  admit(change: LocalCommit): number[] | 'cluster' | undefined {
     const units = this.#unitsOf(change);
-    if (units.some((unit) => this.#isLent(unit))) return units;
+    const lent = units.find((unit) => this.#isLent(unit));
+    if (lent !== undefined) {
+      return this.#reclaiming === undefined && this.#sparing.spares(change.changes, lent) ? 'cluster' : units;
+    }
     const now = this.#c.timers.nowMs();
-    for (const unit of units) this.#changedMs.set(unit, now);
+    for (const unit of units) {
+      this.#changedMs.set(unit, now);
+      this.#sparing.changed(change.changes, unit);
+    }
     return undefined;
   }
 

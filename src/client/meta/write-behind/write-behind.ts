@@ -167,6 +167,7 @@ export class WriteBehind {
     if (unpaid === 'cluster') return undefined;
     if (unpaid !== 'paid') return () => obtainAhead(this.#credit, unpaid, options.signal);
     const lent = this.lending.admit(local);
+    if (lent === 'cluster') return undefined;
     if (lent !== undefined) return () => this.lending.reclaim(lent).then(() => true);
     const { changes, reliesOn, footprint } = local;
     this.#moves.answered(changes, footprint.attrs);

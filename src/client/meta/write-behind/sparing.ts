@@ -1,0 +1,96 @@
+import { LruMap } from '../../../base/lru-map.ts';
+import { isRegular } from '../../../base/posix.ts';
+import { isCreated } from '../../../core/namespace/change-set.ts';
+import { BUSY_DIRECTORIES_MAX } from '../../../core/namespace/lending.ts';
+import type { ChangeSet } from '../../../core/namespace/types.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import { FILES_HELD_MAX } from './held-files.ts';
+
+/** Readers are spared for this long after a reclaim. The next one shows whether they have left. */
+export const SPARING_MS = 2_000;
+/** A directory has a steady reader after so many reclaims in a row. */
+const RECLAIMS_MIN = 3;
+/** Reclaims are in a row within this time. It exceeds the turns of holder and reader together. */
+const RECLAIM_GAP_MS_MAX = 400;
+/** A writer is slow if commits would take less than this part of its time. */
+const WAITING_SHARE_MAX = 1 / 2;
+/** It may be ahead of that pace by so many changes. */
+const BURST_CHANGES_MAX = 6;
+
+export interface SparingComponents {
+  readonly timers: Timers;
+  readonly log: { readonly answerMs: number };
+}
+
+interface Contest {
+  /** In a row. */
+  reclaims: number;
+  reclaimedMs: number;
+  /** The time of the last change that found the directory lent. */
+  lentMs: number;
+  /** When a slow writer would have made all changes so far. */
+  dueMs: number;
+}
+
+/**
+ * Chooses between a reclaim and a commit, for a change in a lent directory. A reclaim recalls the
+ * leases of all its files, and stops the readers. A commit recalls only what it changes, but the
+ * writer waits for it. Both are safe, so a wrong guess costs only time.
+ */
+export class Sparing {
+  readonly #c: SparingComponents;
+  /** When a change of each of these files alone has last reclaimed its directory. */
+  readonly #files = new LruMap<number, number>(FILES_HELD_MAX / 2);
+  readonly #directories = new LruMap<number, Contest>(BUSY_DIRECTORIES_MAX);
+  #newestFile = 0;
+
+  constructor(components: SparingComponents) {
+    this.#c = components;
+  }
+
+  /** True if the change should be committed. Otherwise the caller reclaims `lent`. */
+  spares(changes: ChangeSet, lent: number): boolean {
+    const file = loneFile(changes);
+    if (file === lent) return false;
+    const now = this.#c.timers.nowMs();
+    // After a few commits, the leader delegates a log or a database by itself.
+    const fileMs = file === undefined ? undefined : this.#files.peek(file);
+    if (fileMs !== undefined && now - fileMs < SPARING_MS) return true;
+    const known = this.#directories.get(lent);
+    const goesOn = known !== undefined && now - known.lentMs <= RECLAIM_GAP_MS_MAX;
+    const contest = goesOn ? known : { reclaims: 0, reclaimedMs: now, lentMs: now, dueMs: now };
+    this.#directories.set(lent, contest);
+    contest.lentMs = now;
+    const isRead = contest.reclaims >= RECLAIMS_MIN && now - contest.reclaimedMs < SPARING_MS;
+    if (isRead && contest.dueMs - now < BURST_CHANGES_MAX * this.#paceMs) {
+      this.changed(changes, lent);
+      return true;
+    }
+    contest.reclaims++;
+    contest.reclaimedMs = now;
+    if (file !== undefined) this.#files.set(file, now);
+    return false;
+  }
+
+  /** Must be called for each directory of a change that is answered ahead. */
+  changed(changes: ChangeSet, directory: number): void {
+    const contest = this.#directories.peek(directory);
+    // The commit that makes a file also delegates it. So its content would cost no further one.
+    if (contest === undefined || loneFile(changes) === this.#newestFile) return;
+    this.#newestFile = changes.inodes.find(isCreated)?.attr.ino ?? this.#newestFile;
+    const now = this.#c.timers.nowMs();
+    const latestMs = now + BURST_CHANGES_MAX * this.#paceMs + RECLAIM_GAP_MS_MAX;
+    contest.dueMs = Math.min(Math.max(contest.dueMs, now) + this.#paceMs, latestMs);
+  }
+
+  /** The least time between two changes of a slow writer. */
+  get #paceMs(): number {
+    return this.#c.log.answerMs / WAITING_SHARE_MAX;
+  }
+}
+
+/** The regular file that is the only inode of a change. */
+function loneFile({ inodes }: ChangeSet): number | undefined {
+  const attr = inodes.length === 1 ? inodes[0]!.attr : undefined;
+  return attr !== undefined && isRegular(attr) ? attr.ino : undefined;
+}
