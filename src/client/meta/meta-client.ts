@@ -169,6 +169,7 @@ export class MetaClient extends MetaReads implements MetaService {
     options: CommitOptions = {},
   ): Promise<CommitOk & { readonly index: number }> {
     this.#commitCount++;
+    this.committing(ops);
     const { writeBehind, commits, closing } = this.#state;
     if (closing) throw new FsError('EIO', 'the client is closed');
     const { preconditions = [], sameSession = false, uploadedAt, signal } = options;

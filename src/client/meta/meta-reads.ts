@@ -5,7 +5,7 @@ import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { S_IFDIR } from '../../base/posix.ts';
 import { countsByBlock } from '../../core/namespace/read-reclaim.ts';
 import type { MetaRequest, StatFsReply } from '../../gen/ringfs/v1/meta.ts';
-import type { Attr, Chunk } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, Chunk, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { QuotaPlace } from '../../gen/ringfs/v1/usage.ts';
 import type { CachedTree } from '../../ports/meta-service.ts';
 import type { ValuesOf } from '../../ports/rpc.ts';
@@ -68,6 +68,11 @@ export class MetaReads {
       loadPage: (ino) => this.#page({ ...WHOLE_PAGE, ino, after: EMPTY_BYTES }, undefined),
       loadXattrs: (ino) => this.#askXattrs(ino, undefined),
     });
+  }
+
+  /** Changes tell what a program reads next. */
+  protected committing(ops: readonly Op[]): void {
+    for (const op of ops) this.#ahead.committing(op);
   }
 
   async lookup(parent: Ino, name: Uint8Array, signal?: AbortSignal): Promise<Attr | undefined> {

@@ -1,10 +1,13 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
-import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
+import { NEXT_FILES_MAX, READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
+import { LruMap } from '../../../base/lru-map.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
-import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import { moveBy } from '../../../core/namespace/operations.ts';
+import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import { layoutGroups } from '../cache/layout-groups.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
+import type { Place } from '../replay/steps.ts';
 import { FileChoice } from './file-choice.ts';
 import { TreeOrder } from './tree-order.ts';
 import { Walks } from './walks.ts';
@@ -22,6 +25,9 @@ const DIRECTORIES_AHEAD_MAX = 64;
 const LISTINGS_IN_FLIGHT_MAX = 16;
 /** Listings that are sent together are answered together, and the program waits for the first. */
 const LISTINGS_TOGETHER_MAX = 4;
+
+/** Moved files that are remembered: one for each worker of a queue. */
+const MOVED_FILES_MAX = 64;
 
 export interface ReadAheadComponents {
   readonly cache: MetaCache;
@@ -46,6 +52,8 @@ export class ReadAhead {
   readonly xattrs: FileChoice;
   /** The listings under way. They never reject. */
   readonly #flights = new Map<number, Promise<unknown>>();
+  /** The former places of files that this client has moved to another directory. */
+  readonly #moved = new LruMap<number, Place>(MOVED_FILES_MAX);
   /** Entries that may still be fetched ahead. */
   #earned = 0;
   /** Directories that walks may still visit without a miss, before the tree counts as cached. */
@@ -126,8 +134,29 @@ export class ReadAhead {
     );
   }
 
+  /**
+   * This client is about to commit `op`. The worker of a queue moves a job away and then reads it.
+   * The next jobs are beside its former place.
+   */
+  committing(op: Op): void {
+    const move = moveBy(op);
+    if (move === undefined || move.from.parent === move.to.parent) return;
+    const { parent, name } = move.from;
+    const entry = this.#c.cache.entry(parent, name);
+    if (entry) this.#moved.set(entry.ino, { parent, name: new Uint8Array(name) });
+  }
+
   #following(choice: FileChoice, ino: number): Attr[] {
-    const attr = this.#c.cache.attr(ino);
+    const { cache } = this.#c;
+    const former = this.#moved.peek(ino);
+    if (former !== undefined) {
+      const next = cache.page(former.parent, former.name, NEXT_FILES_MAX, false)?.entries ?? [];
+      return choice.choose(
+        former.parent,
+        next.flatMap((entry) => cache.attr(entry.ino) ?? []),
+      );
+    }
+    const attr = cache.attr(ino);
     if (attr === undefined || attr.parent === 0) return [];
     const top = this.#walks.topOf(attr.parent);
     return choice.choose(top ?? attr.parent, this.#order.after(attr, top));
