@@ -2,6 +2,7 @@ import { coveringDirectory } from '../../core/namespace/delegations.ts';
 import { findAttrs, lookup } from '../../core/namespace/read.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from './context.ts';
+import { coversOver } from './leader/foreign-covers.ts';
 import type { Obstacle } from './leader/loans.ts';
 
 type Context = Pick<SessionContext, 'lead' | 'session' | 'replica'>;
@@ -31,9 +32,14 @@ export class Reach {
       if (this.#roots.has(directory)) continue;
       const above = directory === attr.ino && attr.parent !== 0 ? this.#roots.get(attr.parent) : undefined;
       hasAsked ||= above === undefined;
-      this.#roots.set(directory, [directory, ...(above ?? (await coversOver(this.#ctx, directory)))]);
+      this.#roots.set(directory, [directory, ...(above ?? (await this.#coversOver(directory)))]);
     }
     return hasAsked;
+  }
+
+  #coversOver(directory: number): Promise<number[]> {
+    const { lead, session, replica } = this.#ctx;
+    return coversOver({ delegations: lead.delegations, rows: replica.state, session: session.id }, directory);
   }
 
   /** The inodes whose delegations may cover these. `learn` must have been given them. */
@@ -90,7 +96,7 @@ export class Reach {
     await lead.delegations.recall(await creatorsOf(this.#ctx, inos));
     const covers: number[] = [];
     for (const directory of new Set((await findAttrs(replica.state, inos)).map(coveringDirectory))) {
-      covers.push(...(await coversOver(this.#ctx, directory)));
+      covers.push(...(await this.#coversOver(directory)));
     }
     await lead.delegations.recall(lead.delegations.heldByOthers(session.id, covers));
     lead.check();
@@ -113,25 +119,6 @@ export class Reach {
       delegations.recall(delegations.heldByOthers(session.id, [...new Set(inos.flat())])),
     );
   }
-}
-
-/** The delegations of other sessions under which `directory` may have been made. */
-async function coversOver({ lead, session, replica }: Context, directory: number): Promise<number[]> {
-  const rootsOf = (ino: number): number[] => lead.delegations.possibleCovers(session.id, ino);
-  const covers: number[] = [];
-  const passed = new Set([0]);
-  // Each directory on the way up to the delegated one has a cover too.
-  for (let at = directory; !passed.has(at) && rootsOf(at).length > 0; ) {
-    passed.add(at);
-    const [attr] = await findAttrs(replica.state, [at]);
-    // After the read, because the rows may show a move that has added to them.
-    const roots = rootsOf(directory);
-    // If the holder has removed a directory meanwhile, the way is not known.
-    if (attr === undefined || attr.nlink === 0) return [...covers, ...roots];
-    if (roots.includes(attr.parent) && rootsOf(at).includes(attr.parent)) covers.push(attr.parent);
-    at = attr.parent;
-  }
-  return covers;
 }
 
 /**

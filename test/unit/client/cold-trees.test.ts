@@ -14,8 +14,10 @@ import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import {
   bytes,
   inline,
+  link,
   mkdir,
   mkfile,
+  rename,
   rmdir,
   setAttr,
   setXattr,
@@ -288,5 +290,106 @@ describe('a tree that a client has not seen', () => {
     await tree.cluster.timers.advance(100);
     const other = (await tree.run(reader.lookup(tree.top, bytes('d1'))))!.ino as Ino;
     assert.equal(reader.mayKeepNames(other), false);
+  });
+});
+
+describe('a tree that another client has written', () => {
+  const CHANGES: Record<string, (file: ListedEntry, parent: Ino, target: Ino) => Op> = {
+    'chmod -R': ({ attr }) => setAttr(attr.ino, { mode: 0o600 }),
+    'find -delete': ({ name }, parent) => unlink(parent, text(name)),
+    'cp -al': ({ attr }, _, target) => link(attr.ino, target, `${attr.ino}`),
+    mv: ({ name, attr }, parent, target) => rename(parent, text(name), target, `${attr.ino}`),
+  };
+
+  /** Resolves with the number of changes that have waited for the cluster. */
+  async function changeFiles(tree: ColdTree, program: string): Promise<number> {
+    const { reader } = tree;
+    const target = (await tree.run(reader.commit([mkdir(ROOT_INO, 'target')]))).results[0]!.ino as Ino;
+    const change = async (entry: ListedEntry, parent: Ino): Promise<unknown> =>
+      isDirectory(entry.attr) || reader.commit([CHANGES[program]!(entry, parent, target)]);
+    await tree.run(tree.walk(tree.top, change));
+    return tree.files.length - reader.stats().changesAhead;
+  }
+
+  for (const program of Object.keys(CHANGES)) {
+    it(`is delegated ahead of ${program}`, async () => {
+      const waited = await changeFiles(await ColdTree.of([4, 12], 6), program);
+      assert.ok(waited <= 35, `${waited} changes in 53 directories have waited for the cluster`);
+    });
+  }
+
+  it('is delegated to cp -al directory by directory, if a third client has read it', async () => {
+    const tree = await ColdTree.of([5], 20);
+    const third = await tree.cluster.leased('third');
+    await tree.run(third.lookup(ROOT_INO, bytes('top')));
+    await tree.run(third.readdir(tree.top, EMPTY_BYTES, 100, true));
+    const waited = await changeFiles(tree, 'cp -al');
+    assert.ok(waited <= 40, `${waited} of 120 links have waited for the cluster`);
+  });
+
+  /** The writer holds `top`, and has a cover in it. The other subdirectories are free. */
+  async function withCover(tree: ColdTree): Promise<Ino> {
+    const { writer, cluster, top } = tree;
+    cluster.network.breakStreams('writer');
+    await cluster.timers.advance(3000);
+    await tree.run(writer.commit([mkfile(top, 'new')]));
+    await cluster.timers.until(() => writer.mayKeepNames(top), 1000, 'a delegation');
+    await tree.run(writer.readdir(top, EMPTY_BYTES, 100, false));
+    const covered = (await tree.run(writer.commit([mkdir(top, 'covered')]))).results[0]!.ino as Ino;
+    await tree.run(writer.durable());
+    return covered;
+  }
+
+  async function walkBesideCover(): Promise<void> {
+    const tree = await ColdTree.of([6], 1);
+    const { reader, writer } = tree;
+    const covered = await withCover(tree);
+    for (const { name, ino } of (await tree.run(reader.readdir(tree.top, EMPTY_BYTES, 100, false))).entries) {
+      if (text(name).startsWith('d')) await tree.run(reader.commit([unlink(ino, 'f0')]));
+    }
+    await tree.cluster.timers.advance(100);
+    assert.deepEqual([writer.mayKeepNames(covered), reader.mayKeepNames(covered)], [true, false]);
+  }
+
+  async function unlinkBesideCover(): Promise<void> {
+    const tree = await ColdTree.of([1], 4);
+    const { reader, writer } = tree;
+    const covered = await withCover(tree);
+    for (const ino of tree.files.slice(4)) await tree.run(writer.commit([link(ino, covered, `${ino}`)]));
+    const home = (await tree.run(reader.lookup(tree.top, bytes('d0'))))!.ino;
+    for (let i = 0; i < 4; i++) {
+      await tree.run(reader.commit([unlink(home, `f${i}`)]));
+      // The first unlink recalls a delegation, which begins a pause.
+      await tree.cluster.timers.advance(600);
+    }
+    assert.deepEqual([writer.mayKeepNames(covered), reader.mayKeepNames(covered)], [true, false]);
+  }
+
+  for (const [where, scene] of [
+    ['beside those of a walk', walkBesideCover],
+    ['that becomes the home of hard links', unlinkBesideCover],
+  ] as const) {
+    it(`keeps the cover of a directory ${where}`, scene);
+
+    it(`is found to have two holders of a directory ${where}, if the leader overlooks covers`, async (t) => {
+      t.mock.method(DelegationTable.prototype, 'possibleCovers', () => []);
+      await assert.rejects(scene(), { name: 'AssertionError', actual: [true, true] });
+    });
+  }
+
+  it('has its layouts fetched in bulk by a client that moves each file before it reads it', async () => {
+    const tree = await ColdTree.of([], 150);
+    const { reader, top, cluster } = tree;
+    const done = (await tree.run(reader.commit([mkdir(ROOT_INO, 'done')]))).results[0]!.ino;
+    const [layouts, commits] = [cluster.count('getChunks'), cluster.count('commit')];
+    const claim = async ({ name, attr }: ListedEntry): Promise<void> => {
+      await reader.commit([rename(top, text(name), done, text(name))]);
+      await tree.read(attr.ino as Ino);
+    };
+    await tree.run(tree.walk(top, claim));
+    assert.ok(
+      layouts() <= 15 && commits() <= 20,
+      `${layouts()} reads and ${commits()} commits for 150 files`,
+    );
   });
 });

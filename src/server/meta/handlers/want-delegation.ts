@@ -21,7 +21,7 @@ export async function wantDelegation(
   lead.check();
   // Another session may have made the directory, and change it without a row.
   const covers = delegations.heldByOthers(session.id, [...reach.rootsOf([attr])]);
-  if (covers.length > 0 || (!changesEntries && leases.isUsedByOthers(ino, session.id))) return {};
+  if (covers.length > 0 || (!changesEntries && leases.isReadByOthers(ino, session.id))) return {};
   grants.proposeGrant(session.id, attr);
   if (!changesEntries) return {};
   // This command follows the grant in the log, also if that was proposed earlier.

@@ -22,7 +22,7 @@ import { RemovalWalks } from './removal-walks.ts';
 export interface GrantPolicyComponents {
   readonly timers: Timers;
   readonly logger: Logger;
-  readonly leases: Pick<LeaseTable, 'isUsedByOthers'>;
+  readonly leases: Pick<LeaseTable, 'isReadByOthers'>;
   readonly delegations: Pick<DelegationTable, 'accepts' | 'heldByOthers' | 'isFree' | 'propose' | 'recall'>;
   /** See Loans.isBusy. */
   readonly isBusy: (session: number, directory: number) => boolean;
@@ -32,6 +32,10 @@ export interface GrantPolicyComponents {
   /** Whether a session waits for its turn in the directory. */
   readonly isAwaited: (directory: number) => boolean;
   readonly listSubdirectories: (directory: number) => Promise<readonly number[]>;
+  /** Those that no delegation of another session covers. */
+  readonly listUncovered: (session: number, directory: number) => Promise<readonly number[]>;
+  /** Whether another session may have made the directory under a delegation that it still holds. */
+  readonly hasCover: (session: number, directory: number) => Promise<boolean>;
   /** The directory whose delegation would cover the inode. */
   readonly readCovering: (ino: number) => Promise<Attr | undefined>;
 }
@@ -44,8 +48,9 @@ interface Walk {
 
 /** The directories that are delegated together with another one. */
 interface Around {
-  /** The parent, if the siblings are among them. */
-  readonly siblingsOf: number | undefined;
+  /** Undefined if it is outside the path of the session. */
+  readonly parent: number | undefined;
+  readonly withSiblings: boolean;
   readonly withBelow: boolean;
 }
 
@@ -68,6 +73,8 @@ export class GrantPolicy {
   /** The last walk below each directory. */
   readonly #walks = new LruMap<number, Walk>(DELEGATION_MEMORY_MAX);
   readonly #strides = new LruMap<number, Stride>(DELEGATION_MEMORY_MAX);
+  /** The last session that has walked through grandchildren of each directory. */
+  readonly #grandparents = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
   /** The last session that renamed a subdirectory of each directory. */
   readonly #renamers = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
   /** The last session that used each file or directory. */
@@ -97,10 +104,11 @@ export class GrantPolicy {
       void this.#proposeRemoved(session, () => this.#removals.committed(session, directory, inodes));
     }
     for (const { ino, from } of renamedDirectories(edits)) void this.#renamed(session, ino, from);
-    if (changed.length > 0) return;
     for (const { attr } of inodes) {
       const covering = coveringDirectory(attr);
-      if (covering !== 0) void this.used(session, covering);
+      // A hard link also needs the home of its file.
+      const isHome = !isDirectory(attr) && !changed.some((each) => each.attr.ino === covering);
+      if (covering !== 0 && (changed.length === 0 || isHome)) void this.used(session, covering);
     }
   }
 
@@ -165,20 +173,23 @@ export class GrantPolicy {
    * After DELEGATION_WALK_MIN subdirectories of one parent, the session probably changes the others
    * too, as `rm -r` and `tar` do. After as many directories anywhere, one soon after another, it
    * probably changes those below this one. They are delegated too, unless another
-   * session uses them.
+   * session has read them.
    */
   proposeGrant(session: number, { ino, parent }: Pick<Attr, 'ino' | 'parent'>): void {
     if (!this.#c.delegations.accepts(session) || !this.#isWorthGranting(ino)) return;
     const before = this.#walks.peek(parent);
     const changed = before?.session === session ? before.changed + 1 : 1;
     this.#walks.set(parent, { session, changed });
-    const siblingsOf = changed > DELEGATION_WALK_MIN && ino !== this.#c.rootOf(session) ? parent : undefined;
     const isWalking = this.#isWalking(session);
     const { directories, lastMs } = this.#strides.peek(session) ?? NO_STRIDE;
     const now = this.#c.timers.nowMs();
     const goesOn = now - lastMs < DELEGATION_STRIDE_MS;
     this.#strides.set(session, { directories: goesOn ? directories + 1 : 1, lastMs: now });
-    void this.#propose(session, ino, { siblingsOf, withBelow: isWalking });
+    void this.#propose(session, ino, {
+      parent: ino === this.#c.rootOf(session) ? undefined : parent,
+      withSiblings: changed > DELEGATION_WALK_MIN,
+      withBelow: isWalking,
+    });
   }
 
   /** Whether the session changes many directories, one soon after another. */
@@ -200,7 +211,7 @@ export class GrantPolicy {
     if (!again || !delegations.isFree(ino) || !delegations.accepts(session)) return;
     try {
       const directory = await this.#c.readCovering(ino);
-      if (directory === undefined) return;
+      if (directory === undefined || (await this.#c.hasCover(session, directory.ino))) return;
       // The home of a file with several names may be outside.
       const root = this.#c.rootOf(session);
       if (root === undefined || (await this.#c.isInside(directory, root))) {
@@ -237,11 +248,9 @@ export class GrantPolicy {
    * Directories that the session probably changes after this one: those below it, the nearest
    * first, then its siblings and those below them. Never rejects.
    */
-  async #directoriesAround(
-    session: number,
-    directory: number,
-    { siblingsOf, withBelow }: Around,
-  ): Promise<number[]> {
+  async #directoriesAround(session: number, directory: number, around: Around): Promise<number[]> {
+    const { withBelow } = around;
+    const siblingsOf = await this.#walkedParent(session, around);
     const found = [directory];
     const add = async (parent: number): Promise<void> => {
       // The parent may have been removed. Then it has no subdirectories.
@@ -258,12 +267,28 @@ export class GrantPolicy {
     return found.slice(1);
   }
 
+  /**
+   * The parent, if the session probably changes all its subdirectories. A walk through those of one
+   * parent predicts the same for the next parent. Never rejects.
+   */
+  async #walkedParent(
+    session: number,
+    { parent, withSiblings, withBelow }: Around,
+  ): Promise<number | undefined> {
+    if (parent === undefined || !(withSiblings || withBelow)) return undefined;
+    // The root is its own parent.
+    const above = (await this.#c.readCovering(parent).catch(() => undefined))?.parent ?? parent;
+    if (above === parent) return withSiblings ? parent : undefined;
+    if (withSiblings) this.#grandparents.set(above, session);
+    return this.#grandparents.peek(above) === session ? parent : undefined;
+  }
+
   /** Subdirectories of `parent` that can be delegated, first those after `directory`. */
   async #subdirectories(session: number, directory: number, parent: number): Promise<readonly number[]> {
-    const all = await this.#c.listSubdirectories(parent);
+    const all = await this.#c.listUncovered(session, parent);
     const next = all.indexOf(directory) + 1;
     return [...all.slice(next), ...all.slice(0, next)].filter(
-      (ino) => this.#isWorthGranting(ino) && !this.#c.leases.isUsedByOthers(ino, session),
+      (ino) => this.#isWorthGranting(ino) && !this.#c.leases.isReadByOthers(ino, session),
     );
   }
 }

@@ -31,6 +31,7 @@ import { DelegationTable } from './delegation-table.ts';
 import { DirectoryParents } from './directory-parents.ts';
 import { EntryHistory } from './entry-history.ts';
 import { FileGrants } from './file-grants.ts';
+import { type CoverSearch, coversOver, uncoveredSubdirectories } from './foreign-covers.ts';
 import { type DeleteCopies, GarbageCollector, type GarbageCollectorOptions } from './garbage-collector.ts';
 import { GracePeriod } from './grace-period.ts';
 import { GrantPolicy } from './grant-policy.ts';
@@ -179,6 +180,11 @@ export class LeaderState {
       sessions: this.sessions,
       delegations: this.delegations,
     });
+    const coversFor = (session: number): CoverSearch => ({
+      delegations: this.delegations,
+      rows: state,
+      session,
+    });
     this.grants = new GrantPolicy({
       timers,
       logger,
@@ -188,6 +194,8 @@ export class LeaderState {
       isInside: (directory, root) => this.parents.isInside(directory, root),
       isAwaited: (directory) => this.turns.isAwaited(directory),
       listSubdirectories: (ino) => subdirectories(state, ino, READDIR_ENTRIES_MAX),
+      listUncovered: (session, ino) => uncoveredSubdirectories(coversFor(session), ino),
+      hasCover: async (session, ino) => (await coversOver(coversFor(session), ino)).length > 0,
       isBusy: (session, directory) => this.loans.isBusy(session, directory),
       readCovering: async (ino) => {
         const [attr] = await findAttrs(state, [ino]);

@@ -24,13 +24,16 @@ export interface SessionChange {
   readonly inodes: readonly ChangedInode[];
 }
 
+/** What a session has last done to get a lease. */
+type LeaseCause = 'read' | 'change';
+
 interface Holder extends LeaseHolder {
   validUntilMs: number;
   /** Undefined: the stream is gone. */
   stream: LeaseStream | undefined;
   ended: boolean;
   /** Leased inodes. Those that were leased longest ago are evicted first. */
-  readonly inos: LruMap<number, true>;
+  readonly inos: LruMap<number, LeaseCause>;
   readonly pending: Map<number, PendingRecall>;
 }
 
@@ -186,7 +189,7 @@ export class LeaseTable {
     if (ticket.holder === undefined) return;
     const holder = own(ticket.holder);
     if (!this.#usable(holder)) return;
-    for (const ino of ticket.inos) this.#list(ino, holder);
+    for (const ino of ticket.inos) this.#list(ino, holder, 'read');
     this.#keepShare(holder);
     this.#keepBudget();
   }
@@ -221,7 +224,7 @@ export class LeaseTable {
       for (const { attr } of inodes) {
         this.#take(changed.get(attr.ino)!, session, recalls);
         if (committer === undefined) continue;
-        if (this.#usable(committer)) this.#list(attr.ino, committer);
+        if (this.#usable(committer)) this.#list(attr.ino, committer, 'change');
         else if (this.#overfull(committer)) this.#dropClient(committer);
       }
       this.noteDirectories(inodes.map(({ attr }) => attr));
@@ -244,7 +247,7 @@ export class LeaseTable {
       this.#release(ino, holder);
       recalls.add(holder, recalled);
     }
-    assert(!this.isUsedByOthers(ino, exceptSession ?? 0), 'no other session keeps its lease');
+    assert(!this.#isUsedByOthers(ino, exceptSession ?? 0), 'no other session keeps its lease');
   }
 
   /** Records the directories of leased files, for `recallDirectories`. */
@@ -258,8 +261,15 @@ export class LeaseTable {
   }
 
   /** Whether another session has a lease for this inode. */
-  isUsedByOthers(ino: number, session: number): boolean {
+  #isUsedByOthers(ino: number, session: number): boolean {
     return this.#byIno.get(ino)?.some((holder) => holder.session !== session) === true;
+  }
+
+  /** Whether another session has asked for its lease. A writer gets leases that it may never use. */
+  isReadByOthers(ino: number, session: number): boolean {
+    const isReader = (holder: Holder): boolean =>
+      holder.session !== session && holder.inos.peek(ino) === 'read';
+    return this.#byIno.get(ino)?.some(isReader) === true;
   }
 
   /**
@@ -377,10 +387,10 @@ export class LeaseTable {
     return true;
   }
 
-  #list(ino: number, holder: Holder): void {
+  #list(ino: number, holder: Holder, cause: LeaseCause): void {
     assert(holder.stream !== undefined && !holder.ended, 'a new lease can be recalled');
     const listed = holder.inos.has(ino);
-    holder.inos.set(ino, true);
+    holder.inos.set(ino, cause);
     if (listed) return;
     this.#stats.leases++;
     const holders = this.#byIno.get(ino);

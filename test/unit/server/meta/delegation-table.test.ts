@@ -60,10 +60,11 @@ async function table(): Promise<{
     leases: {
       directoryOf: () => undefined,
       recallDirectories: () => new Promise<void>((resolve) => settled.push(resolve)),
-      isUsedByOthers: (ino: number) => ino === USED_BY_OTHERS,
+      isReadByOthers: (ino: number) => ino === USED_BY_OTHERS,
     },
     listGrants: () => Promise.resolve([]),
-    listSubdirectories: (ino: number) => Promise.resolve(SUBDIRECTORIES[ino] ?? []),
+    listUncovered: (_: number, ino: number) => Promise.resolve(SUBDIRECTORIES[ino] ?? []),
+    hasCover: () => Promise.resolve(false),
     readCovering: (ino: number) => Promise.resolve({ ino, parent: 0 }),
     replica: {
       propose: (command: Uint8Array) => {
