@@ -35,7 +35,7 @@ export interface LendingHooks {
 export class Lending {
   readonly #c: LendingComponents;
   readonly #hooks: LendingHooks;
-  readonly #sparing: Sparing;
+  readonly sparing: Sparing;
   /** Time of the last change, for the directories that were changed last. */
   readonly #changedMs = new LruMap<number, number>(BUSY_DIRECTORIES_MAX);
   /** Set from a look until the next reclaim. The leader may lend all other directories. */
@@ -47,7 +47,7 @@ export class Lending {
   constructor(components: LendingComponents, hooks: LendingHooks) {
     this.#c = components;
     this.#hooks = hooks;
-    this.#sparing = new Sparing(components);
+    this.sparing = new Sparing(components);
   }
 
   /** The directories and held files that cover the changed inodes, before and after the change. */
@@ -78,12 +78,12 @@ export class Lending {
     const units = this.#unitsOf(change);
     const lent = units.find((unit) => this.#isLent(unit));
     if (lent !== undefined) {
-      return this.#reclaiming === undefined && this.#sparing.spares(change.changes, lent) ? 'cluster' : units;
+      return this.#reclaiming === undefined && this.sparing.spares(change.changes, lent) ? 'cluster' : units;
     }
     const now = this.#c.timers.nowMs();
     for (const unit of units) {
       this.#changedMs.set(unit, now);
-      this.#sparing.changed(change.changes, unit);
+      this.sparing.changed(change.changes, unit);
     }
     return undefined;
   }
@@ -125,6 +125,8 @@ export class Lending {
     if (this.#reclaiming !== undefined) return this.#reclaiming.promise;
     const reclaiming = deferred();
     this.#reclaiming = reclaiming;
+    const startMs = this.#c.timers.nowMs();
+    void reclaiming.promise.then(() => this.sparing.waited(startMs));
     void this.#hooks.reclaim(directories.slice(0, BUSY_DIRECTORIES_MAX)).then((isAccepted) => {
       if (!isAccepted && this.#reclaiming === reclaiming) this.#endReclaim();
     });

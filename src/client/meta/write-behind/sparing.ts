@@ -12,10 +12,8 @@ export const SPARING_MS = 2_000;
 const RECLAIMS_MIN = 3;
 /** Reclaims are in a row within this time. It exceeds the turns of holder and reader together. */
 const RECLAIM_GAP_MS_MAX = 400;
-/** A writer is slow if commits would take less than this part of its time. */
-const WAITING_SHARE_MAX = 1 / 2;
-/** It may be ahead of that pace by so many changes. */
-const BURST_CHANGES_MAX = 6;
+/** A slow writer pauses for as long as a commit takes. It may omit so many of these pauses. */
+const BURST_CHANGES_MAX = 3;
 
 export interface SparingComponents {
   readonly timers: Timers;
@@ -28,7 +26,7 @@ interface Contest {
   reclaimedMs: number;
   /** The time of the last change that found the directory lent. */
   lentMs: number;
-  /** When a slow writer would have made all changes so far. */
+  /** When a slow writer would have made all changes so far, as a value of `#freeMs`. */
   dueMs: number;
 }
 
@@ -43,6 +41,8 @@ export class Sparing {
   readonly #files = new LruMap<number, number>(FILES_HELD_MAX / 2);
   readonly #directories = new LruMap<number, Contest>(BUSY_DIRECTORIES_MAX);
   #newestFile = 0;
+  #waitedMs = 0;
+  #waitedUntilMs = 0;
 
   constructor(components: SparingComponents) {
     this.#c = components;
@@ -58,11 +58,11 @@ export class Sparing {
     if (fileMs !== undefined && now - fileMs < SPARING_MS) return true;
     const known = this.#directories.get(lent);
     const goesOn = known !== undefined && now - known.lentMs <= RECLAIM_GAP_MS_MAX;
-    const contest = goesOn ? known : { reclaims: 0, reclaimedMs: now, lentMs: now, dueMs: now };
+    const contest = goesOn ? known : { reclaims: 0, reclaimedMs: now, lentMs: now, dueMs: 0 };
     this.#directories.set(lent, contest);
     contest.lentMs = now;
     const isRead = contest.reclaims >= RECLAIMS_MIN && now - contest.reclaimedMs < SPARING_MS;
-    if (isRead && contest.dueMs - now < BURST_CHANGES_MAX * this.#paceMs) {
+    if (isRead && contest.dueMs - this.#freeMs < BURST_CHANGES_MAX * this.#c.log.answerMs) {
       this.changed(changes, lent);
       return true;
     }
@@ -78,14 +78,21 @@ export class Sparing {
     // The commit that makes a file also delegates it. So its content would cost no further one.
     if (contest === undefined || loneFile(changes) === this.#newestFile) return;
     this.#newestFile = changes.inodes.find(isCreated)?.attr.ino ?? this.#newestFile;
-    const now = this.#c.timers.nowMs();
-    const latestMs = now + BURST_CHANGES_MAX * this.#paceMs + RECLAIM_GAP_MS_MAX;
-    contest.dueMs = Math.min(Math.max(contest.dueMs, now) + this.#paceMs, latestMs);
+    const [now, { answerMs }] = [this.#freeMs, this.#c.log];
+    const latestMs = now + BURST_CHANGES_MAX * answerMs + RECLAIM_GAP_MS_MAX;
+    contest.dueMs = Math.min(Math.max(contest.dueMs, now) + answerMs, latestMs);
   }
 
-  /** The least time between two changes of a slow writer. */
-  get #paceMs(): number {
-    return this.#c.log.answerMs / WAITING_SHARE_MAX;
+  /** A change has waited for a reclaim or a commit since `startMs`. That was no pause of a writer. */
+  waited(startMs: number): void {
+    const now = this.#c.timers.nowMs();
+    this.#waitedMs += now - Math.max(startMs, this.#waitedUntilMs);
+    this.#waitedUntilMs = now;
+  }
+
+  /** The time without those waits. */
+  get #freeMs(): number {
+    return this.#c.timers.nowMs() - this.#waitedMs;
   }
 }
 

@@ -144,8 +144,10 @@ export class WriteBehind {
     void this.#giveBack(this.delegations.files.surplus());
     // The commit must come after every change that was answered, so nothing is awaited in between.
     log.seal();
+    const startMs = this.#timers.nowMs();
     this.awaitedCommits++;
     const result = await route.submit().finally(() => this.awaitedCommits--);
+    this.lending.sparing.waited(startMs);
     if (lock !== undefined) locks.answered(lock);
     return result;
   }
