@@ -60,6 +60,15 @@ interface Stride {
   readonly lastMs: number;
 }
 
+/** Uses of a file or directory by one session, with none of another in between. */
+interface Run {
+  readonly session: number;
+  readonly uses: number;
+}
+
+/** A run of this length ends a first pause. A single file is delegated by itself before that. */
+const LONG_RUN_USES = 8;
+
 const NO_STRIDE: Stride = { directories: 0, lastMs: 0 };
 
 /**
@@ -77,8 +86,7 @@ export class GrantPolicy {
   readonly #grandparents = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
   /** The last session that renamed a subdirectory of each directory. */
   readonly #renamers = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
-  /** The last session that used each file or directory. */
-  readonly #users = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
+  readonly #runs = new LruMap<number, Run>(DELEGATION_MEMORY_MAX);
   readonly #removals: RemovalWalks;
 
   constructor(components: GrantPolicyComponents) {
@@ -88,7 +96,7 @@ export class GrantPolicy {
       readDirectory: components.readCovering,
       isHeldByOthers: (session, ino) => components.delegations.heldByOthers(session, [ino]).length > 0,
       recall: (inos) => components.delegations.recall(inos),
-      isWorthGranting: (ino) => this.#isWorthRemoving(ino),
+      isWorthGranting: (ino) => this.#isWorthTaking(ino),
     });
   }
 
@@ -125,7 +133,7 @@ export class GrantPolicy {
     const { delegations, logger } = this.#c;
     if (!delegations.accepts(session)) return;
     try {
-      const free = (await find()).filter((ino) => this.#isWorthRemoving(ino));
+      const free = (await find()).filter((ino) => this.#isWorthTaking(ino));
       if (free.length === 0 || !delegations.accepts(session)) return;
       for (const ino of free) this.#endPause(ino);
       await delegations.propose(session, free);
@@ -205,8 +213,11 @@ export class GrantPolicy {
    * rejects.
    */
   async used(session: number, ino: number): Promise<void> {
-    const again = this.#users.peek(ino) === session || this.#isWalking(session);
-    this.#users.set(ino, session);
+    const run = this.#runs.peek(ino);
+    const uses = run?.session === session ? run.uses + 1 : 1;
+    this.#runs.set(ino, { session, uses });
+    if (uses === LONG_RUN_USES && this.#isWorthTaking(ino)) this.#endPause(ino);
+    const again = uses > 1 || this.#isWalking(session);
     const { delegations } = this.#c;
     if (!again || !delegations.isFree(ino) || !delegations.accepts(session)) return;
     try {
@@ -227,8 +238,8 @@ export class GrantPolicy {
     return this.pauseLeftMs(directory) === 0 && !isAwaited(directory) && delegations.isFree(directory);
   }
 
-  /** The removal has probably caused a single recall itself. That is no contention. */
-  #isWorthRemoving(directory: number): boolean {
+  /** A removal or a long run has probably caused a single recall itself. That is no contention. */
+  #isWorthTaking(directory: number): boolean {
     const { delegations, isAwaited } = this.#c;
     const isFirstPause = this.#pauses.peek(directory)?.lengthMs === DELEGATION_PAUSE_MS_MIN;
     if (!isFirstPause) return this.#isWorthGranting(directory);
