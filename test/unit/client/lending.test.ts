@@ -157,24 +157,54 @@ test('a reclaim leaves the other leases, until the writer walks through the tree
   for (const directory of directories) assert.equal(await scene.list(directory), 'f,g');
 });
 
+/** Works once in each millisecond. Resolves with the number of times. */
+async function repeat(
+  timers: Scene['timers'],
+  forMs: number,
+  work: (at: number) => Promise<unknown>,
+): Promise<number> {
+  const endMs = timers.nowMs() + forMs;
+  let count = 0;
+  for (; timers.nowMs() < endMs; await timers.sleep(1)) await work(count++);
+  return count;
+}
+
 test('a writer and a reader that never pause both go on, and the writer has most of the time', async () => {
   const scene = await Scene.start();
   const { timers, writer, reader } = scene;
   const [directory] = await scene.tree(1);
-  const endMs = timers.nowMs() + 500;
-  const repeat = async (work: (at: number) => Promise<unknown>): Promise<number> => {
-    let count = 0;
-    for (; timers.nowMs() < endMs; await timers.sleep(1)) await work(count++);
-    return count;
-  };
   const [written, read] = await timers.resolve(
     Promise.all([
-      repeat((at) => writer.commit([mkfile(directory!, `n${at}`)])),
-      repeat(() => reader.getattr(directory!)),
+      repeat(timers, 500, (at) => writer.commit([mkfile(directory!, `n${at}`)])),
+      repeat(timers, 500, () => reader.getattr(directory!)),
     ]),
   );
   assert.ok(written > 500 / 2 && read > 500 / 10, `${written} changes, ${read} reads`);
   assert.equal(writer.stats().delegationsRecalled, 0);
+});
+
+test('a reader that only uses its cache of a busy directory gets its share of the time too', async () => {
+  const scene = await Scene.start();
+  const { timers, writer, reader } = scene;
+  const [directory] = (await scene.tree(1)) as [Ino];
+  scene.latencyMs = 1;
+  const [written, read] = await timers.resolve(
+    Promise.all([
+      repeat(timers, 2000, (at) => writer.commit([mkfile(directory, `n${at}`)])),
+      repeat(timers, 2000, () => reader.getattr(directory)),
+    ]),
+  );
+  assert.ok(written > 2000 / 2 && read > 2000 / 6, `${written} changes, ${read} reads`);
+});
+
+test('a reader that changes many files gets their directory at once', async () => {
+  const scene = await Scene.start();
+  const { timers, reader } = scene;
+  const files: Ino[] = [];
+  for (let i = 0; i < 50; i++) files.push(await scene.make(mkfile(ROOT_INO, `f${i}`)));
+  await scene.list(ROOT_INO);
+  for (const file of files) await timers.resolve(reader.commit([write(file, [inline(0, 'x')])]));
+  assert.ok(reader.stats().changesAhead >= 38, `${reader.stats().changesAhead} changes ahead`);
 });
 
 test('a file that is written all the time does not stop the reader of its neighbours', async () => {

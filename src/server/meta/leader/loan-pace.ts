@@ -19,6 +19,14 @@ const READERS_TURN_MS_MAX = 100;
 const VAIN_WAITS_MAX = 2;
 /** Then only one of so many reclaims waits. */
 const WAIT_PROBE_RECLAIMS = 8;
+/**
+ * A reader that asks again this soon after a reclaim was using its cache, such as for paths through
+ * the directory. The leader cannot see that use otherwise.
+ */
+const RETURN_MS_MAX = 3;
+/** Between these numbers, each such return doubles the pause that the reader may make. */
+const RETURNS_MIN = 2;
+const RETURNS_MAX = 6;
 /** A reclaim waits at most this long for reads that have begun. They would have to begin again. */
 const BEGUN_READS_MS = 250;
 /** The holder gets this many times the time that it has waited. */
@@ -27,7 +35,8 @@ const HOLDERS_SHARE = 3;
 const HOLDERS_FREE_WAIT_MS = 40;
 /** A look that came with the answer to a reclaim would take the directory before its use. */
 const HOLDERS_TURN_MS_MIN = 1;
-const HOLDERS_TURN_MS_MAX = 200;
+/** It is longer by the time that the readers have had, up to READERS_TURN_MS_MAX. */
+const HOLDERS_TURN_MS_MAX = 100;
 const POLL_MS = 1;
 
 /** How readers use a lent directory. */
@@ -50,6 +59,9 @@ export class LoanPace {
   #pauseMs = READER_PAUSE_MS_MIN;
   #turnMs = READERS_TURN_MS_MIN;
   #vainWaits = 0;
+  /** Prompt returns of readers, less the late ones. */
+  #returns = 0;
+  #hasReturned = true;
 
   constructor(timers: Timers) {
     this.#timers = timers;
@@ -81,7 +93,9 @@ export class LoanPace {
     if (readers > 0) return true;
     // A reader that has asked for long has got much, and works from its cache for longer.
     const pauseMs = Math.max(this.#pauseMs, Math.min(usedMs - this.#lookedMs, STEADY_READER_PAUSE_MS_MAX));
-    return now - usedMs < pauseMs && now - Math.max(startMs, this.#lookedMs) < this.#turnMs;
+    // A holder that asks only after the last read may be what the reader waits for.
+    const doublings = usedMs > startMs ? Math.max(0, this.#returns - RETURNS_MIN) : 0;
+    return now - usedMs < pauseMs * 2 ** doublings && now - Math.max(startMs, this.#lookedMs) < this.#turnMs;
   }
 
   /** The holder has waited for a reclaim since `startMs`. */
@@ -89,13 +103,23 @@ export class LoanPace {
     const now = this.#timers.nowMs();
     const owedMs = Math.max(this.#evenAtMs - startMs, 0) + (now - startMs) * HOLDERS_SHARE;
     this.#reclaimedMs = now;
-    this.#evenAtMs = now + Math.min(owedMs, HOLDERS_FREE_WAIT_MS * HOLDERS_SHARE + HOLDERS_TURN_MS_MAX);
+    this.#hasReturned = false;
+    const readersMs = Math.min(now - Math.max(startMs, this.#lookedMs), READERS_TURN_MS_MAX);
+    this.#evenAtMs =
+      now + Math.min(owedMs, HOLDERS_FREE_WAIT_MS * HOLDERS_SHARE + HOLDERS_TURN_MS_MAX + readersMs);
   }
 
   /** Resolves when the holder may be sent a look. Undefined: now. */
   holdersTurn(): Promise<void> | undefined {
+    if (!this.#hasReturned) this.#returned(this.#timers.nowMs() - this.#reclaimedMs);
     const owedUntilMs = this.#evenAtMs - HOLDERS_FREE_WAIT_MS * HOLDERS_SHARE;
     const leftMs = Math.max(owedUntilMs, this.#reclaimedMs + HOLDERS_TURN_MS_MIN) - this.#timers.nowMs();
     return leftMs > 0 ? this.#timers.sleep(leftMs) : undefined;
+  }
+
+  #returned(afterMs: number): void {
+    this.#hasReturned = true;
+    if (afterMs <= RETURN_MS_MAX) this.#returns = Math.min(this.#returns + 1, RETURNS_MAX);
+    else this.#returns = afterMs > STEADY_READER_PAUSE_MS_MAX ? 0 : Math.max(this.#returns - 1, 0);
   }
 }
