@@ -23,7 +23,9 @@ const WAIT_PROBE_RECLAIMS = 8;
  * A reader that asks again this soon after a reclaim was using its cache, such as for paths through
  * the directory. The leader cannot see that use otherwise.
  */
-const RETURN_MS_MAX = 3;
+const PROMPT_RETURN_MS = 3;
+/** Or within this part of the time that the look took. A slow link delays both. */
+const PROMPT_RETURN_LOOKS = 1 / 3;
 /** Between these numbers, each such return doubles the pause that the reader may make. */
 const RETURNS_MIN = 2;
 const RETURNS_MAX = 6;
@@ -58,6 +60,7 @@ export class LoanPace {
   #lookedMs = Number.NEGATIVE_INFINITY;
   #pauseMs = READER_PAUSE_MS_MIN;
   #turnMs = READERS_TURN_MS_MIN;
+  #promptMs = PROMPT_RETURN_MS;
   #vainWaits = 0;
   /** Prompt returns of readers, less the late ones. */
   #returns = 0;
@@ -72,6 +75,7 @@ export class LoanPace {
     this.#lookedMs = this.#timers.nowMs();
     const tookMs = this.#lookedMs - sentMs;
     this.#pauseMs = Math.min(Math.max(tookMs, READER_PAUSE_MS_MIN), READER_PAUSE_MS_MAX);
+    this.#promptMs = Math.max(PROMPT_RETURN_MS, PROMPT_RETURN_LOOKS * tookMs);
     this.#turnMs = Math.min(Math.max(READERS_TURN_LOOKS * tookMs, READERS_TURN_MS_MIN), READERS_TURN_MS_MAX);
   }
 
@@ -119,7 +123,7 @@ export class LoanPace {
 
   #returned(afterMs: number): void {
     this.#hasReturned = true;
-    if (afterMs <= RETURN_MS_MAX) this.#returns = Math.min(this.#returns + 1, RETURNS_MAX);
-    else this.#returns = afterMs > STEADY_READER_PAUSE_MS_MAX ? 0 : Math.max(this.#returns - 1, 0);
+    if (afterMs <= this.#promptMs) this.#returns = Math.min(this.#returns + 1, RETURNS_MAX);
+    else this.#returns = afterMs > this.#turnMs ? 0 : Math.max(this.#returns - 1, 0);
   }
 }
