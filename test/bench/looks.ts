@@ -1,7 +1,7 @@
 /**
  * Measures what a reader and a writer on two mounts cost each other: the first look at what was
- * written, the first change of it, and the rate of a writer beside a reader that polls. The systems
- * take turns. Prints a table of medians.
+ * written, changes of it, and the rate of each beside the other. The systems take turns. Prints a
+ * table of medians.
  *
  *     node dist/test/bench/looks.js [--rounds 3] [--files 2000] [--only a,b] NAME=DIR,SECOND ...
  *
@@ -81,6 +81,30 @@ async function firstVisitMs(write: (at: number) => void, visit: (at: number) => 
 
 const writeRate = (directory: string): number => (1000 * FILES) / elapsedMs(() => fill(directory, FILES));
 
+/** `command` runs in the directory. */
+const shellMs = (command: string, cwd: string): number =>
+  elapsedMs(() => execFileSync('sh', ['-ec', command], { cwd, stdio: 'ignore' }));
+
+/** The other mount reads 200 files in `below` by their whole paths, while `command` is repeated. */
+const readBeside =
+  (command: string, below = '.'): Case =>
+  (a, b) => {
+    fill(`${a}/${below}`, 200);
+    return beside(command, a, () =>
+      elapsedMs(() => {
+        for (let i = 0; i < 200; i++) fs.readFileSync(`${b}/${below}/f${i}`);
+      }),
+    );
+  };
+
+/** The other mount runs `command` beside a new tree, which has the name `tree`. */
+const changeTree =
+  (command: string): Case =>
+  (a, b) => {
+    plant(`${a}/tree`);
+    return shellMs(command, b);
+  };
+
 const CASES: Readonly<Record<string, Case>> = {
   'first look at 20 new files (ms)': (a, b) =>
     firstVisitMs(
@@ -125,6 +149,29 @@ const CASES: Readonly<Record<string, Case>> = {
     const list = (): unknown => execFileSync('ls', ['-l', b], { stdio: 'ignore' });
     return beside('echo $i > "$1/f0"', a, () => elapsedMs(list));
   },
+  'read 200 files beside a log (ms)': readBeside('echo $i >> "$1/log"; sleep 0.005'),
+  'read 200 files beside 20 new ones a second (ms)': readBeside('echo $i > "$1/$i"; sleep 0.05'),
+  'read 200 files beside a flood of new ones (ms)': readBeside('echo $i > "$1/$i"'),
+  'read 200 files below such a directory (ms)': readBeside('echo $i > "$1/$i"', 'below'),
+  'chmod -R of 500 files (ms)': changeTree('chmod -R g+w tree'),
+  'find -delete of 500 files (ms)': changeTree('find tree -type f -delete'),
+  'cp -al of 500 files (ms)': changeTree('cp -al tree copy'),
+  'move and read 200 files (ms)': (a, b) => {
+    fill(`${a}/todo`, 200);
+    return elapsedMs(() => {
+      for (const name of fs.readdirSync(`${b}/todo`)) {
+        fs.renameSync(`${b}/todo/${name}`, `${b}/${name}`);
+        fs.readFileSync(`${b}/${name}`);
+      }
+    });
+  },
+  'read 50 files, each as soon as it is written (ms)': (a, b) =>
+    elapsedMs(() => {
+      for (let i = 0; i < 50; i++) {
+        fs.writeFileSync(`${a}/${i}`, CONTENT);
+        fs.readFileSync(`${b}/${i}`);
+      }
+    }),
 };
 
 const systems = positionals.map((argument) => argument.split(/[=,]/));
