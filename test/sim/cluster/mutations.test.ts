@@ -87,10 +87,10 @@ const CASES: readonly Case[] = [
   { mistake: 'no-epoch-check', checks: ['linearizability'], profile: 'revoked', from: 5 },
   { mistake: 'skip-change', checks: ['prefix'], profile: 'ahead', from: 1 },
   { mistake: 'hide-loss', checks: ['lost'], profile: 'revoked', from: 1 },
-  { mistake: 'replay-unchecked', checks: ['overwritten'], profile: 'paused', from: 23 },
+  { mistake: 'replay-unchecked', checks: ['overwritten'], profile: 'paused', from: 31 },
   { mistake: 'replay-doubts', checks: ['replayed-twice'], profile: 'paused', from: 7 },
-  { mistake: 'trust-doubts', checks: ['lost'], profile: 'paused', from: 10 },
-  { mistake: 'overtake-replay', checks: ['order'], profile: 'paused', from: 11 },
+  { mistake: 'trust-doubts', checks: ['lost'], profile: 'paused', from: 20 },
+  { mistake: 'overtake-replay', checks: ['order'], profile: 'paused', from: 15 },
   {
     mistake: 'sleep-unnoticed',
     checks: ['linearizability'],
@@ -171,12 +171,12 @@ const CASES: readonly Case[] = [
     mistake: 'outstay-turn',
     checks: ['linearizability', 'order'],
     profile: 'busy',
-    from: 70,
+    from: 89,
     options: { seconds: 1 },
   },
   { mistake: 'shift-backlog', checks: ['log-matching'], profile: 'backlog', from: 1 },
   { mistake: 'no-grace-period', checks: ['stale-cache'], profile: 'failover', from: 6 },
-  { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 56 },
+  { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 70 },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];
 

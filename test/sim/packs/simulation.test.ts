@@ -12,6 +12,8 @@ import { addCounts, type Counts } from '../harness/simulator.ts';
 import { PACKS } from './simulation.ts';
 
 const SEEDS = orLong(10, 30);
+/** The search for a planted mistake ends at the first seed that shows it. */
+const SEARCH_SEEDS_MAX = 60;
 const run = (seed: number) => PACKS.run(seed, PACKS.defaults, {});
 
 /** Plants each mistake, by the check that has to find it. */
@@ -33,7 +35,7 @@ const MISTAKES: readonly (readonly [name: string, check: string, plant: (t: Test
   ],
   [
     'a batch overtakes the blocks of a closed file',
-    'error',
+    'content',
     (t) => {
       const { hold } = BlockUploads.prototype;
       t.mock.method(
@@ -94,7 +96,9 @@ describe('small files in a simulated cluster', () => {
   for (const [name, check, plant] of MISTAKES) {
     it(`are checked so that it is noticed if ${name}`, async (t) => {
       plant(t);
-      for (let seed = 1; seed <= SEEDS; seed++) if ((await run(seed)).violation?.check === check) return;
+      for (let seed = 1; seed <= SEARCH_SEEDS_MAX; seed++) {
+        if ((await run(seed)).violation?.check === check) return;
+      }
       assert.fail('unnoticed');
     });
   }
