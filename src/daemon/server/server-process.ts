@@ -20,6 +20,7 @@ import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
 import { type AdminHandlers, GrpcServer, ListenError } from '../../io/grpc/server.ts';
 import { AuditLog } from '../../io/log/audit-log.ts';
 import { limitHeapGrowth } from '../../io/os/heap-growth.ts';
+import { lockCode } from '../../io/os/lock-code.ts';
 import { hashInLanes } from '../../io/os/sha256-lanes.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
@@ -106,6 +107,9 @@ export class ServerProcess implements MetricsSource {
     this.#grpc.addAdmin(this.#adminHandlers(firstStart));
     const initialMembers = await firstStart.initialMembers(() => this.#listen());
     await this.#openRoles(firstStart, initialMembers);
+    if (this.#meta !== undefined && !lockCode()) {
+      this.#logger.info({}, 'the program is not locked in memory; that needs a memlock limit of 256 MiB');
+    }
     await this.#listen();
     await this.#meta?.start();
     this.#block?.start();
