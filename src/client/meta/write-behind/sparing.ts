@@ -83,7 +83,7 @@ export class Sparing {
     contest.dueMs = Math.min(Math.max(contest.dueMs, now) + answerMs, latestMs);
   }
 
-  /** A change has waited for a reclaim or a commit since `startMs`. That was no pause of a writer. */
+  /** A change has waited for a reclaim or a commit since `startMs`. Its writer did not pause. */
   waited(startMs: number): void {
     const now = this.#c.timers.nowMs();
     this.#waitedMs += now - Math.max(startMs, this.#waitedUntilMs);

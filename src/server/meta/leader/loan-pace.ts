@@ -15,7 +15,7 @@ const STEADY_READER_PAUSE_MS_MAX = 30;
 const READERS_TURN_LOOKS = 8;
 const READERS_TURN_MS_MIN = 25;
 const READERS_TURN_MS_MAX = 100;
-/** After so many waits in a row without a further read, the reader probably waits for the holder. */
+/** After so many waits in a row without a new read, the reader probably waits for the holder. */
 const VAIN_WAITS_MAX = 2;
 /** Then only one of so many reclaims waits. */
 const WAIT_PROBE_RECLAIMS = 8;

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { LoanPace } from '../../../../src/server/meta/leader/loan-pace.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 
-/** Returns a function that plays a look and a reclaim, and resolves with the wait of the reclaim. */
+/** Returns a function that plays a look and a reclaim, and resolves with the reclaim's wait. */
 function loans(lookMs: number): (gapsMs: readonly number[]) => Promise<number> {
   const timers = new VirtualTimers();
   const pace = new LoanPace(timers);
