@@ -1,6 +1,13 @@
 import type { ServerId } from '../base/ids.ts';
 import type { RaftMessage, SnapshotPart } from '../gen/ringfs/v1/raft.ts';
 
+/** Tells a stalled peer from one that is dead or cut off. */
+export interface PeerProbe {
+  /** Whether the machine of the peer has answered, and its process has not yet. */
+  readonly isStalled: boolean;
+  close(): void;
+}
+
 /** Best-effort, ordered delivery between replicas. Raft tolerates loss, delay and duplication. */
 export interface RaftTransport {
   /**
@@ -15,6 +22,8 @@ export interface RaftTransport {
   removePeer(id: ServerId): void;
   /** Whether a server has accepted the stream for this peer. It may be another server. */
   isConnected(id: ServerId): boolean;
+  /** Undefined if no stream to the peer is open. The caller must close the probe. */
+  probe(id: ServerId): PeerProbe | undefined;
   /** Sends an envelope without messages, which tells the peer this server's address. */
   greet(id: ServerId): void;
   /**

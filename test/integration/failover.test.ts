@@ -4,7 +4,7 @@ import { after, before, describe, it } from 'node:test';
 import { defined } from '../../src/base/assert.ts';
 import { sh, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
 
-describe('kill -9 of one of three servers during a copy', () => {
+describe('a fault of one of three servers', () => {
   const source = path.resolve(import.meta.dirname, '../../../node_modules/typescript');
   let cluster: TestCluster;
   before(async () => {
@@ -13,7 +13,7 @@ describe('kill -9 of one of three servers during a copy', () => {
   after(() => cluster.remove());
 
   for (const role of ['leader', 'follower']) {
-    it(`the ${role}: the copy succeeds, and the server catches up`, async () => {
+    it(`kill -9 of the ${role}: a copy succeeds, and the server catches up`, async () => {
       const status = await cluster.healthy();
       const victim = defined(
         status.servers.find((server) => server.raft?.role === role),
@@ -41,4 +41,20 @@ describe('kill -9 of one of three servers during a copy', () => {
       });
     });
   }
+
+  it('a leader that hangs: the others wait for it, and then replace it', async () => {
+    const { id, pid } = await cluster.leader();
+    const count = (text: string): number =>
+      Number(sh(`cat ${cluster.data}/logs/s*.log | grep -F '${text}' | wc -l`));
+    const [waits, leads] = [`"stalled":["${id}"]`, '"msg":"leading"'];
+    const earlier = { waits: count(waits), leads: count(leads) };
+    process.kill(defined(pid, 'its pid'), 'SIGSTOP');
+    try {
+      await until('another server leads', () => count(leads) > earlier.leads);
+    } finally {
+      process.kill(defined(pid, 'its pid'), 'SIGCONT');
+    }
+    assert(count(waits) > earlier.waits);
+    await cluster.healthy();
+  });
 });

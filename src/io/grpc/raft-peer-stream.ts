@@ -8,6 +8,7 @@ import { FrameWriter } from './frame-writer.ts';
 import { frameOf } from './frames.ts';
 import { openCall } from './open-call.ts';
 import { type OpenClient, openClient } from './open-client.ts';
+import { PortProbe } from './port-probe.ts';
 import { type Endpoints, endpointsOf, targetOf } from './resolved-target.ts';
 
 /** Envelopes that wait in the stream of one peer. More are dropped, which Raft allows. */
@@ -63,6 +64,11 @@ export class PeerStream {
 
   get ready(): boolean {
     return this.#writer !== undefined;
+  }
+
+  /** A server that is starting has no stream yet, and is not worth a wait. */
+  probe(): PortProbe | undefined {
+    return this.ready ? new PortProbe(this.#endpoints) : undefined;
   }
 
   send(envelope: RaftEnvelope): void {

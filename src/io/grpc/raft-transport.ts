@@ -5,7 +5,7 @@ import { raceAbort } from '../../base/async.ts';
 import type { ServerId } from '../../base/ids.ts';
 import { type RaftMessage, SnapshotDone, SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
 import { RaftService } from '../../gen/ringfs/v1/service.ts';
-import type { RaftTransport } from '../../ports/raft-transport.ts';
+import type { PeerProbe, RaftTransport } from '../../ports/raft-transport.ts';
 import { deserializer, serializer } from './codec.ts';
 import { type PeerComponents, PeerStream } from './raft-peer-stream.ts';
 
@@ -56,6 +56,10 @@ export class GrpcRaftTransport implements RaftTransport {
 
   isConnected(id: ServerId): boolean {
     return this.#peers.get(id)?.stream.ready === true;
+  }
+
+  probe(id: ServerId): PeerProbe | undefined {
+    return this.#peers.get(id)?.stream.probe();
   }
 
   #sendEnvelope(to: ServerId, messages: RaftMessage[]): void {

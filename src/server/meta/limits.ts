@@ -135,10 +135,7 @@ export const RAFT_TICK_MS = 50;
 export const SNAPSHOT_SILENCE_MS = 15_000;
 /** Ticks between two heartbeats: 100 ms. */
 export const RAFT_HEARTBEAT_TICKS = 2;
-/**
- * Election timeout, chosen at random in [n, 2n): 600 to 1,200 ms. That is several times the longest
- * stall of an event loop that was seen under load.
- */
+/** Election timeout, chosen at random in [n, 2n): 600 to 1,200 ms. StallWatch may extend it. */
 export const RAFT_ELECTION_TICKS = 12;
 /** Interval at which a leader checks whether a new member has caught up. */
 export const PROMOTE_INTERVAL_TICKS = 4;

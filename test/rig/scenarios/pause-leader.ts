@@ -8,7 +8,7 @@ export const pauseLeader: Scenario = {
     const leader = await stage.leader();
     await stage.rig.signal(leader, 'SIGSTOP');
     stage.note(`paused the leader, ${leader}`);
-    await stage.hold(8);
+    await Promise.all([stage.hold(8), stage.otherLeader(leader)]);
     await stage.rig.signal(leader, 'SIGCONT');
     stage.note(`resumed ${leader}`);
     await stage.hold(3);

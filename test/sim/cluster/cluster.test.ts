@@ -11,6 +11,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['crash', 3],
   ['partition', 3],
   ['clock', 3],
+  ['stalls', 3],
   ['disk', 3],
   ['membership', 3],
   ['backlog', 2],

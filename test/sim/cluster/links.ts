@@ -1,13 +1,14 @@
 import type { ServerId } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { RaftMessage, SnapshotPart } from '../../../src/gen/ringfs/v1/raft.ts';
-import type { RaftReceiver, RaftTransport } from '../../../src/ports/raft-transport.ts';
+import type { PeerProbe, RaftReceiver, RaftTransport } from '../../../src/ports/raft-transport.ts';
 import type { SimProcess, World } from '../harness/world.ts';
 import { type NetworkEnvironment, SimNetwork } from '../raft/network.ts';
 import type { SimOptions } from './options.ts';
 
 interface LinksWorld extends World {
-  readonly options: Pick<SimOptions, 'loss' | 'duplication' | 'delayMs' | 'straggling' | 'snapshotLoss'>;
+  readonly options: Pick<SimOptions, 'loss' | 'duplication' | 'delayMs' | 'straggling' | 'snapshotLoss'> &
+    Partial<Pick<SimOptions, 'seenPauses' | 'stuckProbes'>>;
   readonly counts: NetworkEnvironment['counts'];
 }
 
@@ -37,7 +38,7 @@ interface SnapshotStream {
  * overtaken on its own.
  */
 export class RaftLinks {
-  readonly #world: World;
+  readonly #world: LinksWorld;
   readonly #random: Random;
   readonly #clusterId: string;
   readonly #ends = new Map<string, LinkEnd>();
@@ -98,9 +99,24 @@ export class RaftLinks {
       setPeer: (peer) => void peers.add(peer),
       removePeer: (peer) => void peers.delete(peer),
       isConnected: () => true,
+      probe: (peer) => this.#probe(id, peer),
       greet: () => undefined,
       sendSnapshot: (to, parts, signal) => this.#sendSnapshot(process, id, to, parts, signal),
       close: async () => undefined,
+    };
+  }
+
+  #probe(from: string, to: string): PeerProbe | undefined {
+    const { seenPauses = 0, stuckProbes = 0 } = this.#world.options;
+    if (seenPauses + stuckProbes === 0) return undefined;
+    const isStuck = this.#random.next() < stuckProbes;
+    const isCut = this.network.isCut(from, to) || this.network.isCut(to, from);
+    const process = !isCut && this.#random.next() < seenPauses ? this.#ends.get(to)?.process : undefined;
+    return {
+      get isStalled() {
+        return isStuck || (process?.alive === true && process.paused);
+      },
+      close: () => undefined,
     };
   }
 

@@ -90,6 +90,10 @@ export const DEFAULTS = {
   failpoints: 0.12,
   /** The event loop pauses. */
   pauses: 0.12,
+  /** Share of the probes that see such a pause. For the others, the whole machine is silent. */
+  seenPauses: 0,
+  /** Share of the probes that report a stall forever, as through a proxy that hangs. */
+  stuckProbes: 0,
   /**
    * Maximum deviation of a clock's speed. Leases assume that two clocks drift apart by less than
    * 6%.
@@ -144,6 +148,7 @@ export const FAULTS = [
   'blackouts',
   'failpoints',
   'pauses',
+  'stuckProbes',
   'drift',
   'clockJumps',
   'slowReads',
@@ -196,6 +201,7 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     slowLinks: 0.3,
   },
   clock: { ...NO_FAULTS, drift: 0.025, clockJumps: 1, pauses: 0.8, sleeps: 0.5, partitions: 0.1 },
+  stalls: { pauses: 0.8, seenPauses: 0.9, stuckProbes: 0.3, partitions: 0.3, drift: 0.025 },
   disk: { ...NO_FAULTS, diskStalls: 0.4, diskFull: 0.2, readErrors: 0.15, damage: 0.3, powerLosses: 0.3 },
   membership: {
     ...NO_FAULTS,

@@ -1,6 +1,6 @@
 import type { ServerId } from '../../../src/base/ids.ts';
 import { RaftMessage, SnapshotPart } from '../../../src/gen/ringfs/v1/raft.ts';
-import type { RaftReceiver, RaftTransport } from '../../../src/ports/raft-transport.ts';
+import type { PeerProbe, RaftReceiver, RaftTransport } from '../../../src/ports/raft-transport.ts';
 
 /**
  * Delivers Raft messages between replicas of one process. Messages are encoded, keep their order,
@@ -10,6 +10,9 @@ export class MemoryRaftNetwork {
   readonly #receivers = new Map<string, RaftReceiver>();
   readonly #cut = new Set<string>();
   readonly #clusterId: string;
+  /** What waits for each paused process. */
+  readonly #paused = new Map<string, (() => void)[]>();
+  readonly openProbes = new Set<PeerProbe>();
   #inFlight = 0;
   /** Return false to lose a message. */
   filter: (message: RaftMessage) => boolean = () => true;
@@ -46,6 +49,30 @@ export class MemoryRaftNetwork {
     this.#cut.clear();
   }
 
+  pause(id: ServerId): void {
+    this.#paused.set(id, []);
+  }
+
+  resume(id: ServerId): void {
+    const waiting = this.#paused.get(id) ?? [];
+    this.#paused.delete(id);
+    for (const action of waiting) action();
+  }
+
+  /** Runs `action` as soon as the process is not paused. */
+  runAt(id: string, action: () => void): void {
+    const waiting = this.#paused.get(id);
+    if (waiting === undefined) action();
+    else waiting.push(action);
+  }
+
+  #probe(from: string, to: string): PeerProbe {
+    const probe = { isStalled: this.reaches(from, to), close: () => void this.openProbes.delete(probe) };
+    this.runAt(to, () => (probe.isStalled = false));
+    this.openProbes.add(probe);
+    return probe;
+  }
+
   reaches(from: string, to: string): boolean {
     return this.#receivers.has(to) && !this.#cut.has(from) && !this.#cut.has(to);
   }
@@ -67,6 +94,7 @@ export class MemoryRaftNetwork {
       setPeer: (id, address) => void peers.set(id, address),
       removePeer: (id) => void peers.delete(id),
       isConnected: (id) => [...this.#receivers.keys()].some((any) => this.addressOf(any) === peers.get(id)),
+      probe: (id) => this.#probe(from, id),
       greet: (id) => isThere(id) && this.#deliver(from, id, []),
       sendSnapshot: (to, parts, signal) => this.#sendSnapshot(from, to, parts, signal),
       close: async () => undefined,
@@ -91,7 +119,8 @@ export class MemoryRaftNetwork {
       this.#inFlight--;
       if (!this.reaches(from, to)) return;
       const sender = { id: from, address: this.addressOf(from), clusterId: this.#clusterId };
-      this.#receivers.get(to)?.onMessages(messages, { ...sender, reachedAt: this.addressOf(to) });
+      const reachedAt = this.addressOf(to);
+      this.runAt(to, () => this.#receivers.get(to)?.onMessages(messages, { ...sender, reachedAt }));
     });
   }
 

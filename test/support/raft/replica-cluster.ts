@@ -3,6 +3,7 @@ import { count } from '../../../src/base/counts.ts';
 import { ROOT_INO, type ServerId } from '../../../src/base/ids.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { Command, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { Timers } from '../../../src/ports/clock.ts';
 import type { KvWriteOptions } from '../../../src/ports/kv-store.ts';
 import type { LogKv, MetaStorage } from '../../../src/ports/meta-storage.ts';
 import type { LogLimits } from '../../../src/server/meta/raft/compactor.ts';
@@ -91,12 +92,23 @@ export class ReplicaCluster {
     return stall.then(() => this.network.attach(id, this.get(id)));
   }
 
+  /** A paused replica gets no ticks. */
+  #timersOf(id: ServerId): Timers {
+    const { timers, network } = this;
+    return {
+      nowMs: () => timers.nowMs(),
+      wallTime: () => timers.wallTime(),
+      sleep: (ms, signal) => timers.sleep(ms, signal),
+      after: (ms, callback) => timers.after(ms, () => network.runAt(id, callback)),
+    };
+  }
+
   /** Creates a replica that is neither started nor connected. */
   async create(id: ServerId, clusterId = CLUSTER_ID): Promise<RaftReplica> {
     const founders = this.ids.includes(id) ? this.ids : [];
     const replica = new RaftReplica(
       {
-        timers: this.timers,
+        timers: this.#timersOf(id),
         random: seededRandom(this.#seed++),
         logger: this.logger,
         transport: this.network.transport(id),
@@ -178,6 +190,11 @@ export class ReplicaCluster {
     }
     const states = [...this.replicas.values()].map((r) => JSON.stringify({ ...r.status(), ...r.health() }));
     assert.fail(`never happened: ${what}\n${states.join('\n')}`);
+  }
+
+  wait(ms: number): Promise<void> {
+    const endMs = this.timers.nowMs() + ms;
+    return this.until(() => this.timers.nowMs() >= endMs, 'the time');
   }
 
   /** Lets time pass while `work` is in progress. */

@@ -16,6 +16,7 @@ import { Members, type MembersOptions } from './members.ts';
 import type { PeerGate } from './peer-gate.ts';
 import { SilenceReport } from './silence-report.ts';
 import type { SnapshotTransfers } from './snapshot-transfers.ts';
+import { StallWatch } from './stall-watch.ts';
 import type { StateChecks } from './state-checks.ts';
 import type { StateStore } from './state-store.ts';
 import { TermDistance } from './term-distance.ts';
@@ -53,6 +54,7 @@ export class Messenger {
   readonly members: Members;
   readonly silence: SilenceReport;
   readonly permit: BlockPermit;
+  readonly stalls: StallWatch;
   readonly #c: MessengerComponents;
   readonly #id: ServerId;
   readonly #clusterId: string;
@@ -68,6 +70,7 @@ export class Messenger {
     this.#clusterId = clusterId;
     this.members = new Members(transport, options);
     this.silence = new SilenceReport(timers);
+    this.stalls = new StallWatch(components, id);
     this.#lease = new LeaseClock(id);
     this.permit = new BlockPermit((peer) =>
       this.#lease.valid(leadership.standing.term, state.applied.confState, timers.nowMs(), peer),
@@ -138,6 +141,7 @@ export class Messenger {
     const alone = voters.length === 1 && voters[0] === this.#id && votersOutgoing.length === 0;
     const { term } = leadership.standing;
     this.members.meet(id, address, from.reachedAt);
+    this.stalls.heard(id);
     for (const message of messages) {
       const fault = raftMessage(message);
       if (fault !== undefined) {

@@ -150,6 +150,7 @@ export class RaftReplica implements Replica, RaftReceiver {
     const running = this.#running;
     if (running !== undefined) {
       running.ticker.stop();
+      running.messenger.stalls.stop();
       running.leadership.end();
       await running.auditor.stop();
       running.applyLoop.rejectWaiters(new ReplicaStoppedError());
@@ -365,7 +366,7 @@ export class RaftReplica implements Replica, RaftReceiver {
   #onTick(): void {
     const running = this.#active;
     if (running === undefined) return;
-    running.core.tick();
+    if (running.messenger.stalls.admitsTick()) running.core.tick();
     running.membership.tick(running.messenger.members.moved());
     running.checks.tick();
     running.auditor.tick();

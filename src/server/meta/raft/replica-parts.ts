@@ -186,7 +186,7 @@ export function assemble(
   return {
     ...{ core, log, state, gate, faults, leadership, reads, checks, snapshots, messenger, applyLoop, loop },
     ...{ disk, watch, applier, catchUp },
-    ticker: new Ticker(timers, owner.onTick),
+    ticker: new Ticker(base, owner.onTick),
     compactor: new LogCompactor(
       { ...base, catchUp, identity: { clusterId, serverId: id }, exclusive: (work) => loop.exclusive(work) },
       logLimits,

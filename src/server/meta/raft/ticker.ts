@@ -1,5 +1,7 @@
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
+import type { Logger } from '../../../ports/logger.ts';
 import { RAFT_TICK_MS } from '../limits.ts';
+import { LEASE_MS } from './lease-clock.ts';
 
 /**
  * Calls `onTick` every RAFT_TICK_MS. Ticks that were missed during a stall of the event loop are
@@ -8,12 +10,14 @@ import { RAFT_TICK_MS } from '../limits.ts';
  */
 export class Ticker {
   readonly #timers: Timers;
+  readonly #logger: Logger;
   readonly #onTick: () => void;
   #timer: TimerHandle | undefined;
   #dueMs = 0;
 
-  constructor(timers: Timers, onTick: () => void) {
-    this.#timers = timers;
+  constructor(components: { readonly timers: Timers; readonly logger: Logger }, onTick: () => void) {
+    this.#timers = components.timers;
+    this.#logger = components.logger;
     this.#onTick = onTick;
   }
 
@@ -30,6 +34,8 @@ export class Ticker {
   #arm(): void {
     const delayMs = Math.max(1, this.#dueMs - this.#timers.nowMs());
     this.#timer = this.#timers.after(delayMs, () => {
+      const stalledMs = Math.round(this.#timers.nowMs() - this.#dueMs);
+      if (stalledMs >= LEASE_MS) this.#logger.info({ stalledMs }, 'this server was stalled');
       // After a small delay the rate is kept. After a long one, counting starts again.
       this.#dueMs = Math.max(this.#dueMs + RAFT_TICK_MS, this.#timers.nowMs() + RAFT_TICK_MS / 2);
       this.#arm();

@@ -15,6 +15,7 @@ function fixture() {
     setPeer: (peer, address) => void peers.set(peer, address),
     removePeer: (peer) => void peers.delete(peer),
     isConnected: () => true,
+    probe: () => undefined,
     greet: () => undefined,
     sendSnapshot: async () => undefined,
     close: async () => undefined,

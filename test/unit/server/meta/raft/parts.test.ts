@@ -19,6 +19,7 @@ import { StateStore } from '../../../../../src/server/meta/raft/state-store.ts';
 import { Ticker } from '../../../../../src/server/meta/raft/ticker.ts';
 import { type Applied, ProposalLostError } from '../../../../../src/server/meta/replica.ts';
 import { SteppedTimers } from '../../../../support/clock/stepped-timers.ts';
+import { RecordingLogger } from '../../../../support/output/recording-logger.ts';
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
 
 const CONF: RaftConfState = { ...NO_MEMBERS, voters: ['s1', 's2', 's3'] };
@@ -213,7 +214,7 @@ describe('Ticker', () => {
   it('ticks at its rate', () => {
     const timers = new SteppedTimers();
     let ticks = 0;
-    const ticker = new Ticker(timers, () => ticks++);
+    const ticker = new Ticker({ timers, logger: new RecordingLogger() }, () => ticks++);
     ticker.start();
     timers.advance(RAFT_TICK_MS * 20);
     assert.equal(ticks, 20);
@@ -226,7 +227,7 @@ describe('Ticker', () => {
   it('does not repeat the ticks that a stall prevented', () => {
     const timers = new SteppedTimers();
     let ticks = 0;
-    const ticker = new Ticker(timers, () => ticks++);
+    const ticker = new Ticker({ timers, logger: new RecordingLogger() }, () => ticks++);
     ticker.start();
     timers.stall(RAFT_TICK_MS * 100);
     assert.equal(ticks, 1);

@@ -9,11 +9,6 @@ import { DISK_WAIT_MS_MAX } from '../../../../../src/server/meta/raft/ready-loop
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
 import { openSessionCommand, ReplicaCluster } from '../../../../support/raft/replica-cluster.ts';
 
-function wait(cluster: ReplicaCluster, ms: number): Promise<void> {
-  const endMs = cluster.timers.nowMs() + ms;
-  return cluster.until(() => cluster.timers.nowMs() >= endMs, 'the time');
-}
-
 /** Three replicas with a leader. `stall` holds the writes of some until its result is called. */
 async function start() {
   const disks = new Map<ServerId, MemoryMetaStorage>();
@@ -23,7 +18,7 @@ async function start() {
   await cluster.startAll();
   const leader = await cluster.elect();
   await cluster.untilCaughtUp();
-  await wait(cluster, 200);
+  await cluster.wait(200);
   const stall = (ids: readonly ServerId[]): (() => void) => {
     const end = deferred();
     for (const id of ids) cluster.stalls.set(id, end.promise);
@@ -82,7 +77,7 @@ describe('Raft driver on a slow disk', () => {
     assert(Math.max(...cluster.blockingWrites.values()) >= 9);
     assert(!cluster.blockingWrites.has(leader.id));
     await cluster.stop(cluster.followers()[0]!.id);
-    await wait(cluster, LEASE_MS);
+    await cluster.wait(LEASE_MS);
     cluster.blockingWrites.clear();
     for (let n = 11; n <= 20; n++) await commit(n);
     assert.equal(cluster.blockingWrites.size, 0);
