@@ -106,6 +106,8 @@ export class AnsweredChanges {
     if (!this.#appliedAt.has(key)) this.#appliedAt.set(key, at);
     const change = this.#ahead.get(key);
     if (change === undefined) return undefined;
+    // A batch keeps the inode numbers. In other directories, this is a second change.
+    if (touched === undefined && parentsOf(ops) !== parentsOf(change.ops)) return undefined;
     const inodes = touched?.map(({ attr }) => identityOf(attr!)) ?? change.inodes;
     // A conflict copy is another inode. A new inode is made again only if no trace of it is left.
     // Another caller of the client may have changed other names at the same virtual time.
@@ -259,6 +261,12 @@ export class AnsweredChanges {
 function namesOf({ body }: Op): string[] {
   const { name, newName } = (body?.value ?? {}) as { name?: Uint8Array; newName?: Uint8Array };
   return [name, newName].flatMap((each) => (each === undefined ? [] : [text(each)]));
+}
+
+/** The directories that the operations name. */
+function parentsOf(ops: readonly Op[]): string {
+  const values = ops.map(({ body }) => (body?.value ?? {}) as { parent?: number; newParent?: number });
+  return values.map(({ parent, newParent }) => `${parent}>${newParent}`).join();
 }
 
 function hasConflictName(op: Op): boolean {

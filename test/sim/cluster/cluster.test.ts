@@ -58,6 +58,7 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [366418569, 'trees', 'the checker forgot the cover of a directory whose own delegation had ended'],
   [2079483280, 'trees', 'the checker ended a cover below a delegation that had moved'],
   [11503420, 'walks', 'the checker took two changes at one instant for one that was applied twice'],
+  [3282050613, 'walks', 'the same, with two links of one file that were renamed to one name'],
   [116, 'mixed', 'timers that fired early were set again without end'],
 ];
 
