@@ -17,9 +17,13 @@ const LOOK_INTERVAL_MS = 250;
 /** A process is idle after so many looks in a row that found its event loop mostly waiting. */
 const IDLE_LOOKS = 60;
 const IDLE_UTILIZATION_MAX = 0.1;
-/** An idle process collects its garbage if its buffers have grown by this much. */
+/** Periodic work, such as a TLS handshake, may exceed that for the time of so many looks. */
+const IDLE_EXCESS_MAX = 1;
+/** An idle process collects its garbage if heap and buffers have grown by this much. */
 const IDLE_GARBAGE_BYTES_MIN = 32 * MIB;
-/** It has the allocator return free pages if its other memory has grown by this much. */
+/** That collection stops the process. A larger heap is left to V8, which works in steps. */
+const IDLE_HEAP_BYTES_MAX = 256 * MIB;
+/** An idle process has the allocator return free pages if its other memory has grown so much. */
 const IDLE_OTHER_BYTES_MIN = 32 * MIB;
 /** Looks between two checks of that. Each reads a file of /proc. */
 const TRIM_LOOKS = 20;
@@ -50,8 +54,12 @@ export class HeapGrowth {
   user: HeapUser = 'server';
   #percent = 0;
   #idleLooks = 0;
+  /** Recent utilization beyond that of an idle process. Quiet looks reduce it. */
+  #excess = 0;
   /** Least bytes of buffers since the last collection of an idle process. */
   #bufferBytesMin = Number.POSITIVE_INFINITY;
+  /** Least bytes of objects since the process was last idle. So only a burst counts as growth. */
+  #heapBytesMin = Number.POSITIVE_INFINITY;
   /** Least resident bytes outside of heap and buffers, while idle and since the last trim. */
   #otherBytesMin = 0;
 
@@ -60,26 +68,35 @@ export class HeapGrowth {
   }
 
   look({ heapBytes, bufferBytes, residentBytes, utilization }: HeapLook): void {
-    const steps = Math.floor(
-      (100 * GARBAGE_BYTES_MAX[this.user]) / (heapBytes + bufferBytes) / GROWTH_PERCENT_STEP,
-    );
+    const usedBytes = heapBytes + bufferBytes;
+    const steps = Math.floor((100 * GARBAGE_BYTES_MAX[this.user]) / usedBytes / GROWTH_PERCENT_STEP);
     const percent = Math.min(GROWTH_PERCENT_MAX, Math.max(GROWTH_PERCENT_MIN, steps * GROWTH_PERCENT_STEP));
     if (percent !== this.#percent) this.#collector.setGrowthPercent(percent);
     this.#percent = percent;
     this.#bufferBytesMin = Math.min(this.#bufferBytesMin, bufferBytes);
-    this.#idleLooks = utilization <= IDLE_UTILIZATION_MAX ? this.#idleLooks + 1 : 0;
-    if (this.#idleLooks < IDLE_LOOKS) return;
-    if (bufferBytes >= this.#bufferBytesMin + IDLE_GARBAGE_BYTES_MIN) {
+    this.#heapBytesMin = Math.min(this.#heapBytesMin, heapBytes);
+    if (!this.#isIdle(utilization)) return;
+    const grownBytes = usedBytes - this.#heapBytesMin - this.#bufferBytesMin;
+    this.#heapBytesMin = heapBytes;
+    if (grownBytes >= IDLE_GARBAGE_BYTES_MIN && heapBytes <= IDLE_HEAP_BYTES_MAX) {
       this.#collector.collect();
       this.#bufferBytesMin = Number.POSITIVE_INFINITY;
       return;
     }
     if (this.#idleLooks % TRIM_LOOKS !== 0) return;
-    const otherBytes = residentBytes() - heapBytes - bufferBytes;
+    const otherBytes = residentBytes() - usedBytes;
     this.#otherBytesMin = Math.min(this.#otherBytesMin, otherBytes);
     if (otherBytes < this.#otherBytesMin + IDLE_OTHER_BYTES_MIN) return;
     this.#collector.trim();
-    this.#otherBytesMin = residentBytes() - heapBytes - bufferBytes;
+    this.#otherBytesMin = residentBytes() - usedBytes;
+  }
+
+  #isIdle(utilization: number): boolean {
+    const excess = Math.max(0, this.#excess + utilization - IDLE_UTILIZATION_MAX);
+    this.#excess = Math.min(excess, IDLE_EXCESS_MAX);
+    this.#idleLooks = excess < IDLE_EXCESS_MAX ? this.#idleLooks + 1 : 0;
+    // A busy look may be the first one of a burst.
+    return this.#idleLooks >= IDLE_LOOKS && utilization <= IDLE_UTILIZATION_MAX;
   }
 }
 

@@ -13,13 +13,13 @@ function rig() {
     trim: () => void Object.assign(allocator, { freeMib: 0, trims: allocator.trims + 1 }),
   });
   growth.user = 'client';
-  const look = (bufferMib = 0, utilization = 1, times = 1): void => {
+  const look = (bufferMib = 0, utilization = 1, times = 1, heapMib = 20): void => {
     for (let i = 0; i < times; i++) {
       growth.look({
-        heapBytes: 20 * MIB,
+        heapBytes: heapMib * MIB,
         bufferBytes: bufferMib * MIB,
         utilization,
-        residentBytes: () => (100 + bufferMib + allocator.freeMib) * MIB,
+        residentBytes: () => (80 + heapMib + bufferMib + allocator.freeMib) * MIB,
       });
     }
   };
@@ -42,6 +42,35 @@ describe('growth of the heap', () => {
       look(10, 0, 1000);
       assert.deepEqual(allocator, { freeMib: 0, trims: burst + 1 });
     }
+  });
+
+  it('collects the objects of a burst that made no buffers', () => {
+    const { collections, look } = rig();
+    look(10, 0, 1000);
+    look(10, 1, 1000, 100);
+    look(10, 0, 1000, 100);
+    assert.equal(collections(), 1);
+  });
+
+  it('does not stop for a heap that grows slowly, or is large', () => {
+    const { collections, look } = rig();
+    for (let heapMib = 20; heapMib < 200; heapMib++) look(10, 0.05, 10, heapMib);
+    look(100, 1, 1000, 1000);
+    look(100, 0, 1000, 1000);
+    assert.equal(collections(), 0);
+  });
+
+  it('is idle in spite of short periodic work, and not under a light load', () => {
+    const { collections, look } = rig();
+    look(10, 0, 1000);
+    look(100, 1, 10);
+    look(100, 0.15, 1000);
+    assert.equal(collections(), 0);
+    for (let period = 0; period < 5; period++) {
+      look(100, 0.03, 39);
+      look(100, 0.7);
+    }
+    assert.equal(collections(), 1);
   });
 
   it('collects once when the process is idle after a burst', () => {
