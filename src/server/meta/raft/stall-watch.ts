@@ -84,8 +84,8 @@ export class StallWatch {
 
   #countSilences(expected: readonly string[]): void {
     for (const id of expected) {
-      if (id !== this.#self && !this.#silences.has(id))
-        this.#silences.set(id, { ticks: 0, probe: undefined });
+      if (id === this.#self || this.#silences.has(id)) continue;
+      this.#silences.set(id, { ticks: 0, probe: undefined });
     }
     for (const [id, silence] of this.#silences) {
       silence.ticks++;
