@@ -19,6 +19,7 @@ import type { Timers } from '../../ports/clock.ts';
 import type { CachedLeaves, LeafCache } from '../../ports/leaf-cache.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { RpcConnector } from '../../ports/rpc.ts';
+import { RunningTime } from '../../ports/running-time.ts';
 import type { OpenStoreFiles } from '../../ports/store-files.ts';
 import type { BlockClientStats } from '../client-stats.ts';
 import { Deadline } from '../deadline.ts';
@@ -30,7 +31,6 @@ import {
   PREFETCHES_IN_FLIGHT_MAX,
 } from '../limits.ts';
 import type { Refusal } from '../refusal.ts';
-import { RunningTime } from '../running-time.ts';
 import { BlockCache } from './block-cache.ts';
 import { BlockGet, type Fetched } from './block-get.ts';
 import { BlockMemory } from './block-memory.ts';

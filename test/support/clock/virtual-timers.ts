@@ -53,6 +53,11 @@ export class VirtualTimers implements Timers {
     return this.#pending.size;
   }
 
+  /** Blocks the event loop for `ms`. Timers that become due fire late, in the next `advance`. */
+  stall(ms: number): void {
+    this.#now += ms;
+  }
+
   /** Lets `ms` pass. */
   async advance(ms: number): Promise<void> {
     const end = this.#now + ms;

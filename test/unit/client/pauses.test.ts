@@ -6,8 +6,8 @@ import { MetaCache } from '../../../src/client/meta/cache/meta-cache.ts';
 import { StaleCache } from '../../../src/client/meta/cache/stale-cache.ts';
 import { Lease } from '../../../src/client/meta/connection/lease.ts';
 import { SleepClock } from '../../../src/client/meta/connection/sleep-clock.ts';
-import { RunningTime } from '../../../src/client/running-time.ts';
 import type { Instant } from '../../../src/ports/clock.ts';
+import { RunningTime } from '../../../src/ports/running-time.ts';
 import { HandTimers } from '../../support/mount/vfs-fixture.ts';
 
 const TTL_MS = 800;

@@ -18,7 +18,8 @@ import { BlockNodeMode } from '../../../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../../../ports/block-service.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
-import { DELEGATION_CHECK_MS, REST_AFTER_MS, SESSIONS_AWAKE_MAX } from '../limits.ts';
+import { RunningTime } from '../../../ports/running-time.ts';
+import { BLOCK_NODE_ALIVE_MS, DELEGATION_CHECK_MS, REST_AFTER_MS, SESSIONS_AWAKE_MAX } from '../limits.ts';
 import { MirrorState } from '../mirror/mirror-state.ts';
 import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
 import { Past } from '../snapshots/past.ts';
@@ -103,6 +104,8 @@ export class LeaderState {
   readonly quotas: Quotas;
   readonly #c: LeaderStateComponents;
   readonly #sharing: Sharing;
+  /** Measures the silence of block nodes. Their reports wait while this process is stalled. */
+  readonly #runningTime: RunningTime;
   readonly #abort = new AbortController();
   #active = true;
   #noticed: number;
@@ -214,13 +217,19 @@ export class LeaderState {
       // Clients still see what the delta has unlinked, and it may link it again.
       isPaused: () => this.mirror.isUnfinished,
     });
+    this.#runningTime = new RunningTime(timers, BLOCK_NODE_ALIVE_MS / 2);
     this.registry = new BlockNodeRegistry({
       replica,
-      timers,
+      timers: this.#runningTime,
       listBlockNodes: () => listBlockNodes(state),
     });
     this.registryFeed = new RegistryFeed({ registry: this.registry, timers });
-    this.nodeGate = new BlockNodeGate({ replica, timers, logger, registry: this.registry });
+    this.nodeGate = new BlockNodeGate({
+      replica,
+      timers: this.#runningTime,
+      logger,
+      registry: this.registry,
+    });
     this.past = new Past({
       ...components,
       lead: this,
@@ -390,6 +399,7 @@ export class LeaderState {
     this.sessions.close();
     this.leases.close();
     this.gracePeriod.close();
+    this.#runningTime.close();
   }
 }
 

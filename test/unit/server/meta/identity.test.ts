@@ -79,6 +79,8 @@ describe('a block node with blocks of other metadata', () => {
       assert.match(f.server.doubt() ?? '', message);
       assert.deepEqual(await nodes(), []);
       assert.deepEqual([early.open, (await hello()).$case], [false, 'error']);
+      f.timers.stall(BLOCK_NODE_ALIVE_MS + 1);
+      assert.equal((await hello()).$case, 'error', 'the node was not silent while the leader stood still');
       await f.timers.advance(BLOCK_NODE_ALIVE_MS + 1);
       assert.deepEqual([f.server.doubt(), (await hello()).$case], [undefined, 'hello']);
     });

@@ -146,6 +146,20 @@ describe('draining, removing and re-adding block nodes', () => {
     assert.equal((await own('n4', placedAt))?.agreed, true);
   });
 
+  for (const stallMs of [1_400, 2_500, 60_000]) {
+    it(`a leader that has stood still for ${stallMs} ms takes no node for dead`, async () => {
+      const nodes = await Nodes.start('n1', 'n2', 'n3', 'n4');
+      await nodes.done('n4', DRAINING);
+      await nodes.fixture.timers.advance(1_000);
+      nodes.fixture.timers.stall(stallMs);
+      const states = await nodes.report('n4', { placedAt: 1_000_000 });
+      assert.equal(states.find(({ info }) => info?.id === 'n4')?.agreed, false);
+      assert.equal(states.filter(({ alive }) => alive).length, 4);
+      await nodes.fixture.timers.advance(BLOCK_NODE_ALIVE_MS);
+      assert.equal((await nodes.report('n4')).filter(({ alive }) => alive).length, 1);
+    });
+  }
+
   it('a new leader does not count agreements before it has heard from the nodes', async () => {
     const nodes = await Nodes.start('n1', 'n2', 'n3', 'n4');
     await nodes.done('n4', DRAINING);

@@ -1,22 +1,24 @@
-import type { Instant, TimerHandle, Timers } from '../ports/clock.ts';
+import type { Instant, TimerHandle, Timers } from './clock.ts';
 
-const TICK_MS = 1_000;
-/** If the clock was not read for this long, the process has stood still. */
-const STALL_MS_MIN = 3 * TICK_MS;
+const STALL_MS_DEFAULT = 3_000;
+const TICKS_PER_STALL = 3;
 
 /**
  * Timers for deadlines. Their clock leaves out the time in which this process did not run, for
- * example after SIGSTOP. That time says nothing about the servers. Not for leases.
+ * example after SIGSTOP. That time says nothing about its peers. Not for leases.
  */
 export class RunningTime implements Timers {
   readonly #timers: Timers;
+  readonly #stallMs: number;
   #timer: TimerHandle;
   #lastMs: number;
   #leftOutMs = 0;
   /** The time of this clock at the last call of `progress`. */
   #progressMs = 0;
 
-  constructor(timers: Timers) {
+  /** If the clock was not read for `stallMs`, the process has stood still. */
+  constructor(timers: Timers, stallMs = STALL_MS_DEFAULT) {
+    this.#stallMs = stallMs;
     this.#timers = timers;
     this.#lastMs = timers.nowMs();
     this.#timer = this.#tick();
@@ -24,7 +26,7 @@ export class RunningTime implements Timers {
 
   nowMs(): number {
     const now = this.#timers.nowMs();
-    if (now - this.#lastMs >= STALL_MS_MIN) this.#leftOutMs += now - this.#lastMs;
+    if (now - this.#lastMs >= this.#stallMs) this.#leftOutMs += now - this.#lastMs;
     this.#lastMs = now;
     return now - this.#leftOutMs;
   }
@@ -35,7 +37,7 @@ export class RunningTime implements Timers {
    */
   progress(): void {
     const stepMs = this.nowMs() - this.#progressMs;
-    if (stepMs < STALL_MS_MIN) this.#leftOutMs += stepMs;
+    if (stepMs < this.#stallMs) this.#leftOutMs += stepMs;
     this.#progressMs = this.nowMs();
   }
 
@@ -56,7 +58,7 @@ export class RunningTime implements Timers {
   }
 
   #tick(): TimerHandle {
-    return this.#timers.after(TICK_MS, () => {
+    return this.#timers.after(this.#stallMs / TICKS_PER_STALL, () => {
       this.nowMs();
       this.#timer = this.#tick();
     });
