@@ -56,6 +56,8 @@ export class ClientState {
   isReadOnly = false;
   /** No call may begin any more. */
   closing = false;
+  /** Recoveries of the cluster that this client has met. */
+  recoveries = 0;
   readonly #c: MetaClientComponents;
   readonly #timeoutMs: number;
   readonly #clock: SleepClock;
@@ -289,6 +291,7 @@ export class ClientState {
    */
   #epochEnded(): void {
     this.#c.logger.warn({}, 'the cluster was restored or recovered; files that are open here are stale');
+    this.recoveries++;
     this.writeBehind?.epochEnded();
     this.commits.epochEnded();
     this.stale?.forget();

@@ -170,16 +170,21 @@ export class MetaClient extends MetaReads implements MetaService {
   ): Promise<CommitOk & { readonly index: number }> {
     this.#commitCount++;
     this.committing(ops);
-    const { writeBehind, commits, closing } = this.#state;
+    const { writeBehind, commits, closing, recoveries } = this.#state;
     if (closing) throw new FsError('EIO', 'the client is closed');
     const { preconditions = [], sameSession = false, uploadedAt, signal } = options;
     const uid = (this.stamp?.level ?? LEVEL.base) >= LEVEL.history ? options.uid : undefined;
     const deadline = (): Deadline => this.#state.deadline('commit', signal);
-    const submit = (): Promise<CommitResult> =>
-      commits.submit(
+    const submit = (): Promise<CommitResult> => {
+      // The commit may have waited for rows or blocks. The queue knows only those that it holds.
+      if (this.#state.recoveries !== recoveries) {
+        return Promise.reject(new FsError('EIO', 'the cluster was recovered while the commit waited'));
+      }
+      return commits.submit(
         { ops, credited: options.credited, preconditions, uploadedAt, sameSession, uid },
         deadline(),
       );
+    };
     return okOf(await (writeBehind?.commit(ops, options, { reads: this, deadline, submit }) ?? submit()));
   }
 

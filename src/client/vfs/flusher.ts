@@ -5,6 +5,7 @@ import { BlocksMissing, PreconditionFailed } from '../../ports/meta-service.ts';
 import { BlockUploads, uploadAgain, type WriteBackCounters } from './block-uploads.ts';
 import type { Compactor } from './compaction.ts';
 import type { Committed, VfsCore } from './core.ts';
+import { staleError } from './handle-table.ts';
 import type { InodeState } from './inode-state.ts';
 import {
   COMMIT_MISSING_TRIES_MAX,
@@ -188,6 +189,7 @@ export class Flusher {
     group: readonly WriteSlice[],
     rest: Pick<SliceCommit, 'extra' | 'truncated'>,
   ): Promise<Committed> {
+    if (state.stale) throw staleError();
     const unstored = this.#uploads.hold(state, group);
     const ok = await commitSlices(this.#core, state, { group, unstored, ...rest });
     this.counters.commits++;

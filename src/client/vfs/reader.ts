@@ -7,7 +7,7 @@ import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from './context.ts';
 import type { VfsCore } from './core.ts';
 import { cachedLayout, type Layout, loadLayout } from './fetch.ts';
-import type { OpenFile } from './handle-table.ts';
+import { type OpenFile, staleError } from './handle-table.ts';
 import { VFS_READ_ATTEMPTS_MAX } from './limits.ts';
 import type { Range } from './overlay.ts';
 
@@ -38,10 +38,13 @@ export async function readFile(
   const ahead = file.readAhead.observe(offset, length);
   for (let attempt = 1; ; attempt++) {
     const plan = await planRead(ctx, file, offset, length, ahead);
+    if (file.state.stale) throw staleError();
     if (plan.from >= plan.to) return NOTHING;
     if (attempt === 1) core.directoryReadAhead.observe(file.state.attr, offset, bytesInBlocks(plan.extents));
     try {
       const pieces = await fetchExtents(core, plan.extents, signal, pins);
+      // A recovery drops the pages while the kernel copies them. read(2) would return only a part.
+      if (file.state.stale) throw staleError();
       // The kernel keeps the pages. Nothing would tell it about the next change.
       if (!core.meta.watches(file.state.ino)) core.kernel.dropPages(file.state.ino);
       return assemble(plan, pieces);

@@ -164,8 +164,8 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return attr;
   }
 
-  setattr(ctx: OpContext, ino: Ino, request: SetAttrRequest, _handle?: FileHandle): Promise<Attr> {
-    return this.#run(ctx, 'setattr', ino, (ctx, ino) => setattr(ctx, ino, request));
+  setattr(ctx: OpContext, ino: Ino, request: SetAttrRequest, handle?: FileHandle): Promise<Attr> {
+    return this.#run(ctx, 'setattr', ino, (ctx, ino) => setattr(ctx, ino, request, handle));
   }
 
   readlink(ctx: OpContext, ino: Ino): Promise<Uint8Array> {

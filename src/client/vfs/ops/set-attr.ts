@@ -3,9 +3,10 @@ import type { Ino } from '../../../base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import type { Attr, SetAttr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Instant } from '../../../ports/clock.ts';
-import type { SetAttrRequest } from '../../../ports/file-system.ts';
+import type { FileHandle, SetAttrRequest } from '../../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
 import type { VfsCore } from '../core.ts';
+import { staleError } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
@@ -20,7 +21,9 @@ export async function setattr(
   { core, writeBack, caller, signal }: VfsContext,
   ino: Ino,
   request: SetAttrRequest,
+  handle?: FileHandle,
 ): Promise<Attr> {
+  if (handle !== undefined && core.handles.openFile(handle)?.state.stale === true) throw staleError();
   const { size } = request;
   const { owner } = core.options;
   if (owner && ((request.uid ?? owner.uid) !== owner.uid || (request.gid ?? owner.gid) !== owner.gid)) {

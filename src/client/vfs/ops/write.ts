@@ -3,7 +3,7 @@ import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import { withoutSuidSgid } from '../../../base/posix.ts';
 import type { TryWriteOptions, WriteOptions } from '../../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
-import type { OpenFile } from '../handle-table.ts';
+import { type OpenFile, staleError } from '../handle-table.ts';
 import { needsCredit, payForWrite, tryPayForWrite } from '../write-credit.ts';
 
 /**
@@ -34,6 +34,11 @@ export async function write(
       if (options.fromPageCache === true) state.recordError(asFsError(error));
       throw error;
     });
+  }
+  // A recovery drops unflushed data, and so ends the wait for memory.
+  if (state.stale) {
+    ctx.core.budget.release(data.length);
+    throw staleError();
   }
   return copyIn(ctx, file, offset, data, append);
 }
