@@ -265,7 +265,7 @@ export class LeaseTable {
     return this.#byIno.get(ino)?.some((holder) => holder.session !== session) === true;
   }
 
-  /** Whether another session has asked for its lease. A writer gets leases that it may not use. */
+  /** Whether another session has asked for its lease. A writer gets leases without asking. */
   isReadByOthers(ino: number, session: number): boolean {
     const isReader = (holder: Holder): boolean =>
       holder.session !== session && holder.inos.peek(ino) === 'read';

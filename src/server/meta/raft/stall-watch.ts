@@ -1,4 +1,5 @@
 import type { ServerId } from '../../../base/ids.ts';
+import { majorityVote } from '../../../core/raft/quorum.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { PeerProbe, RaftTransport } from '../../../ports/raft-transport.ts';
 import { RAFT_ELECTION_TICKS, RAFT_TICK_MS } from '../limits.ts';
@@ -99,7 +100,7 @@ export class StallWatch {
   #stalledAmong(groups: readonly (readonly string[])[]): string[] {
     const isHeard = (id: string): boolean => (this.#silences.get(id)?.ticks ?? 0) < SILENT_TICKS;
     const hasMajorities = (counts: (id: string) => boolean): boolean =>
-      groups.every((ids) => ids.length === 0 || ids.filter(counts).length > ids.length / 2);
+      groups.every((ids) => majorityVote(ids, counts) === 'won');
     if (hasMajorities(isHeard)) return [];
     const stalled: string[] = [];
     for (const [id, silence] of this.#silences) {
