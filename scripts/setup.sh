@@ -12,32 +12,37 @@ if [ "$major" -lt 20 ]; then
   exit 1
 fi
 
+install_packages() {
+  [ $# -gt 0 ] || return 0
+  say "installing Debian packages: $*"
+  log=$({ apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends "$@"; } 2>&1) || {
+    printf '%s\n' "$log" >&2
+    say "apt-get failed; install these packages and try again: $*"
+    return 1
+  }
+}
+
 # mount(8) is in the package mount, and fusermount3 in fuse3. Only the driver fuse-native needs
 # libfuse2, so an ordinary user is not asked for it.
 wanted=""
+extra=""
 if [ "$(uname -s)" = Linux ]; then
   [ "$(id -u)" != 0 ] || ldconfig -p 2>/dev/null | grep -q 'libfuse\.so\.2' || [ -e /usr/lib/x86_64-linux-gnu/libfuse.so.2 ] || [ -e /lib/x86_64-linux-gnu/libfuse.so.2 ] || wanted="$wanted libfuse2"
   command -v fusermount >/dev/null 2>&1 || command -v fusermount3 >/dev/null 2>&1 || wanted="$wanted fuse3"
   command -v mount >/dev/null 2>&1 || wanted="$wanted mount"
-  wanted="$wanted ${RINGFS_SETUP_EXTRA:-}"
+  extra=${RINGFS_SETUP_EXTRA:-}
 fi
-wanted=$(echo $wanted)
-if [ -n "$wanted" ]; then
-  if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null 2>&1; then
-    say "installing Debian packages: $wanted"
-    log=$(mktemp)
-    { apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends $wanted; } >"$log" 2>&1 || {
-      cat "$log" >&2
-      rm -f "$log"
-      say "apt-get failed; install these packages and try again: $wanted"
-      exit 1
-    }
-    rm -f "$log"
-  else
-    say "these packages are missing; install them as root: apt-get install $wanted"
-    exit 1
-  fi
+missing=$(echo $wanted $extra)
+if [ -n "$missing" ] && { [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null 2>&1; }; then
+  say "these packages are missing; install them as root: apt-get install $missing"
+  exit 1
 fi
+install_packages $wanted
+# npm needs none of the extra packages, so they are installed beside it. If npm fails, the script
+# still waits for apt-get, whose lock would refuse the next attempt.
+install_packages $extra &
+extras=$!
+trap wait EXIT
 
 lock=$(cksum <package-lock.json)
 if [ ! -d node_modules ] || [ "$(cat node_modules/.ringfs-lock 2>/dev/null)" != "$lock" ]; then
@@ -51,3 +56,4 @@ sh scripts/rocksdb-binary.sh .
 
 say 'building'
 node scripts/bundle.mjs >&2
+wait "$extras"
