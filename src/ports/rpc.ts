@@ -35,6 +35,8 @@ export interface RpcCallOptions {
   readonly silenceMs?: number;
   /** Called when the call has made progress, at most every 100 ms. */
   readonly onProgress?: () => void;
+  /** Called synchronously when the reply arrives, in order with the pushes. */
+  readonly onReply?: () => void;
 }
 
 export interface RpcConnection<Req extends RpcMessage, Res extends RpcMessage> {

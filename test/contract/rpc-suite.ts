@@ -178,7 +178,7 @@ function pushContract(fixture: () => RpcFixture): void {
       },
     });
     const calls = Array.from({ length: 50 }, (_, n) =>
-      connection.call(request(n)).then((body) => order.push(`reply ${copiesOf(body)}`)),
+      connection.call(request(n), { onReply: () => order.push(`reply ${n}`) }),
     );
     const requests = await served.requests.atLeast(50);
     for (const { body, answer } of requests) {
@@ -186,15 +186,12 @@ function pushContract(fixture: () => RpcFixture): void {
       answer(reply(numberOf(body)));
       await Promise.resolve(); // the answer goes out
     }
-    await Promise.all(calls);
+    assert.deepEqual((await Promise.all(calls)).map(copiesOf), [...calls.keys()]);
     await pushes.atLeast(50);
-    const numbers = (kind: string): string[] => order.filter((entry) => entry.startsWith(kind));
-    const expected = (kind: string): string[] => calls.map((_, n) => `${kind} ${n}`);
-    assert.deepEqual(numbers('push'), expected('push'));
-    assert.deepEqual(numbers('reply'), expected('reply'));
-    for (let n = 0; n < 50; n++) {
-      assert.ok(order.indexOf(`push ${n}`) < order.indexOf(`reply ${n}`), `push ${n} was overtaken`);
-    }
+    assert.deepEqual(
+      order,
+      calls.flatMap((_, n) => [`push ${n}`, `reply ${n}`]),
+    );
   });
 
   it('delivers one-way messages without an answer', async () => {

@@ -110,7 +110,9 @@ export class PendingCalls<Reply> {
 
   answer(id: number, reply: Reply): void {
     this.messageEnds();
-    this.#take(id)?.resolve(reply);
+    const answered = this.#take(id);
+    answered?.options.onReply?.();
+    answered?.resolve(reply);
     for (const [later, call] of this.#slow) if (later > id) call.moved = true;
   }
 

@@ -5,6 +5,9 @@ import type { Timers } from '../../ports/clock.ts';
 import { type RpcConnection, type RpcConnector, RpcError, type RpcPeer } from '../../ports/rpc.ts';
 import type { ReplyBody, RequestBody } from './context.ts';
 import { RELAY_CALL_TIMEOUT_MS, RELAY_CONNECT_TIMEOUT_MS } from './limits.ts';
+import { RelayOrder } from './relay-order.ts';
+
+type Upstream = RpcConnection<MetaRequest, MetaReply>;
 
 export interface RelayComponents {
   readonly connector: RpcConnector<MetaRequest, MetaReply>;
@@ -25,26 +28,23 @@ export interface RelayComponents {
  */
 export class Relay {
   readonly #c: RelayComponents;
-  #upstream: RpcConnection<MetaRequest, MetaReply> | undefined;
+  readonly #order: RelayOrder;
+  #upstream: Upstream | undefined;
   #closed = false;
 
   constructor(components: RelayComponents) {
     this.#c = components;
+    this.#order = new RelayOrder(components.timers);
   }
 
   /** Connects to the leader and returns its answer to `hello`. Throws RpcError. */
   async open(hello: Hello, leader: string): Promise<ReplyBody> {
-    const { connector, timers, peer, onClose } = this.#c;
+    const { connector, peer, onClose } = this.#c;
     const upstream = await connector.connect(leader, {
       connectTimeoutMs: RELAY_CONNECT_TIMEOUT_MS,
-      // Forwards the push in a later turn of the event loop. By then, a reply that arrived before
-      // it is on the client's stream, so the order is kept. The delay is harmless, because the
-      // leader waits until the client has confirmed a recall.
-      onPush: (body) => {
-        timers.after(0, () => peer.push(body));
-      },
+      onPush: (body) => this.#order.push(() => peer.push(body)),
       onClose: () => {
-        timers.after(0, () => {
+        this.#order.push(() => {
           if (!this.#closed) onClose();
         });
       },
@@ -55,7 +55,7 @@ export class Relay {
     }
     this.#upstream = upstream;
     const value = { ...hello, relay: false };
-    const reply = await upstream.call({ $case: 'hello', value }, { silenceMs: HELLO_TIMEOUT_MS });
+    const reply = await this.#call(upstream, { $case: 'hello', value }, HELLO_TIMEOUT_MS);
     return reply.$case === 'hello' ? { ...reply, value: { ...reply.value, relayedTo: leader } } : reply;
   }
 
@@ -68,13 +68,24 @@ export class Relay {
     if (upstream === undefined) throw new RpcError('unavailable', 'there is no connection to the leader');
     if (body.$case === 'recallAck' || body.$case === 'openInodesReply') return void upstream.send(body);
     try {
-      return await upstream.call(body, { silenceMs: RELAY_CALL_TIMEOUT_MS });
+      return await this.#call(upstream, body, RELAY_CALL_TIMEOUT_MS);
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       if (error.code === 'overloaded') throw new FsError('EAGAIN', error.message, { cause: error });
       if (error.code === 'protocol') throw new FsError('EPROTO', error.message, { cause: error });
       throw error;
     }
+  }
+
+  /** Resolves with the reply when the pushes before it are forwarded. Throws RpcError. */
+  async #call(upstream: Upstream, body: RequestBody, silenceMs: number): Promise<ReplyBody> {
+    let turn: Promise<void> | undefined;
+    const onReply = (): void => {
+      turn = this.#order.reply();
+    };
+    const reply = await upstream.call(body, { silenceMs, onReply });
+    await turn;
+    return reply;
   }
 
   close(): void {

@@ -1,5 +1,5 @@
 import { isRegular } from '../../../src/base/posix.ts';
-import type { Attr, Change, Command, Op, TouchedInode } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { Attr, Batch, Change, Command, Op, TouchedInode } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { Applied } from '../../../src/server/meta/replica.ts';
 import { text } from '../../support/namespace/namespace-ops.ts';
 import { Violation } from '../harness/world.ts';
@@ -70,6 +70,8 @@ export class AnsweredChanges {
   readonly #divertedAt = new Map<string, number>();
   /** The client that has made each inode. */
   readonly #makers = new Map<number, string>();
+  /** The log index at which the delegations of each session were last revoked. */
+  readonly #revokedAt = new Map<number, number>();
 
   constructor(world: SimWorld) {
     this.#world = world;
@@ -79,6 +81,7 @@ export class AnsweredChanges {
   applied(command: Command['body'], outcome: Applied['outcome']): void {
     const { duplicate, result, session } = outcome;
     if (command?.$case === 'openSession') this.#clients.set(outcome.value, command.value.client);
+    if (command?.$case === 'revokeDelegations') this.#revokedAt.set(command.value.session, result.index);
     const client = this.#clients.get(session);
     if (duplicate || client === undefined) return;
     const { body } = result;
@@ -87,13 +90,25 @@ export class AnsweredChanges {
       if (change !== undefined) this.#checkOverwrite(change, body.value.touched);
       this.#touched(client, body.value.touched);
       if (command.value.ops.some(hasConflictName)) this.#divertedAt.set(client, this.#world.moment());
-    } else if (command?.$case === 'batch' && body?.$case === 'batch' && !body.value.lost) {
+    } else if (command?.$case === 'batch' && body?.$case === 'batch' && body.value.lost) {
+      this.#checkRevoked(client, command.value);
+    } else if (command?.$case === 'batch' && body?.$case === 'batch') {
       const { failures } = body.value;
       for (const [at, change] of command.value.changes.entries()) {
         if (!failures.some((failure) => failure.change === at)) this.#note(client, change, undefined);
       }
       this.#touched(client, outcome.changes?.inodes ?? []);
     }
+  }
+
+  /**
+   * Only a revocation ends a delegation that its client still uses. Other checks excuse the changes
+   * of a refused batch, because they are in doubt until their replay.
+   */
+  #checkRevoked(client: string, { session, reliesOn }: Batch): void {
+    if (reliesOn.some(({ epoch }) => epoch < (this.#revokedAt.get(session) ?? 0))) return;
+    const inos = reliesOn.map(({ ino }) => ino).join(', ');
+    this.#world.fail(new Violation('returned-delegation', `${client} has given back one of ${inos}`));
   }
 
   #note(

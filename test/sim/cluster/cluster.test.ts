@@ -22,6 +22,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['trees', 3],
   ['shared', 2],
   ['files', 2],
+  ['relayed', 2],
   ['looks', 1],
   ['walks', 1],
   ['turns', 1],
@@ -60,6 +61,7 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [11503420, 'walks', 'the checker took two changes at one instant for one that was applied twice'],
   [3282050613, 'walks', 'the same, with two links of one file that were renamed to one name'],
   [116, 'mixed', 'timers that fired early were set again without end'],
+  [2033512205, 'files', 'a relay forwarded a grant after the answer to the batch that gave it back'],
 ];
 
 async function run(seed: number, profile: string): Promise<SimCounts> {
@@ -79,6 +81,7 @@ describe('the simulated metadata cluster', () => {
       assert.equal(total.undecided, 0);
       assert.ok(total.operations > 40 * seeds, `${total.operations} operations`);
       if (profile === 'busy') assert.ok(total.changesAhead > 100, `${total.changesAhead} changes ahead`);
+      if (profile === 'relayed') assert.ok(total.relayed > 0, 'no follower carried a stream');
       if (profile === 'backlog') assert.ok(total.backlogReads > 0, 'no follower needed the backlog');
       if (profile !== 'mixed') return;
       // A simulation without faults proves nothing.

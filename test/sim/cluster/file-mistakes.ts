@@ -3,6 +3,7 @@ import { CommitContext } from '../../../src/core/namespace/context.ts';
 import type { Granted } from '../../../src/core/namespace/types.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
 import { Reach } from '../../../src/server/meta/reach.ts';
+import { RelayOrder } from '../../../src/server/meta/relay-order.ts';
 import type { Mutation } from './mutation.ts';
 
 /** Mistakes in the delegations of single files. */
@@ -35,4 +36,8 @@ export const FILE_MUTATIONS = {
   'lend-to-rival': { methods: (mock) => void mock.method(Reach.prototype, 'rivalFor', () => undefined) },
   /** A client goes on changing a file that it has given back. */
   'keep-returned-file': { methods: (mock) => void mock.method(HeldFiles.prototype, 'end', () => undefined) },
+  /** A relay forwards the answer to a batch before the grant that this batch has ended. */
+  'reply-before-grant': {
+    methods: (mock) => void mock.method(RelayOrder.prototype, 'reply', () => undefined),
+  },
 } as const satisfies Readonly<Record<string, Mutation>>;

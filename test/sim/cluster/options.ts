@@ -321,6 +321,21 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     seconds: 6,
     thinkMs: 40,
   },
+  /** Clients that work ahead in shared directories reach the leader only through followers. */
+  relayed: {
+    ...NO_FAULTS,
+    leaderCuts: 6,
+    clientCutMs: 200_000,
+    streamBreaks: 0.5,
+    slowReads: 0.1,
+    groups: 2,
+    owning: 0.5,
+    eagerGrants: 0.3,
+    names: 8,
+    workingAhead: 1,
+    seconds: 8,
+    thinkMs: 40,
+  },
   /** Clients keep changing their own directories and trees, and read those of the others. */
   looks: {
     ...NO_FAULTS,

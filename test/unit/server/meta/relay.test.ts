@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import type { MetaReply, MetaRequest } from '../../../../src/gen/ringfs/v1/meta.ts';
 import { type RpcConnection, type RpcConnectOptions, RpcError } from '../../../../src/ports/rpc.ts';
 import type { ReplyBody, RequestBody } from '../../../../src/server/meta/context.ts';
@@ -37,9 +38,13 @@ function setUp() {
   let closed = false;
   const upstream: RpcConnection<MetaRequest, MetaReply> = {
     open: true,
-    call: (body) =>
+    call: (body, { onReply } = {}) =>
       new Promise((resolve, reject) => {
-        calls.push({ body, answer: resolve, fail: reject });
+        const answer = (reply: ReplyBody): void => {
+          onReply?.();
+          resolve(reply);
+        };
+        calls.push({ body, answer, fail: reject });
       }),
     send: (body) => void sent.push(body),
     close: () => {
@@ -85,16 +90,27 @@ describe('a relay', () => {
     assert.ok(reply.$case === 'hello' && reply.value.relayedTo === 's1:1');
   });
 
-  it('never lets a push overtake an earlier reply', async () => {
-    const { open, relay, calls, told, push, timers } = setUp();
-    await open();
-    const reply = relay.request(GET).then(() => told.push('reply'));
-    // Both messages arrive in one piece of the stream.
-    calls[1]!.answer({ $case: 'getAttr', value: { attr: undefined, leased: true } });
-    push();
-    await timers.advance(1);
-    await reply;
-    assert.deepEqual(told, ['reply', 'push recall']);
+  it('keeps each order of replies and pushes, however they are cut into pieces', async () => {
+    // Each digit is a reply, a push, the end of a piece of the stream, or a pause.
+    for (let number = 0; number < 4 ** 5; number++) {
+      const steps = number.toString(4).padStart(5, '0');
+      const { open, relay, calls, told, push, drop, timers } = setUp();
+      await open();
+      const expected: string[] = [];
+      for (let at = 0; at < steps.length; at++) void relay.request(GET).then(() => told.push(`reply ${at}`));
+      for (let at = 0; at < steps.length; at++) {
+        if (steps[at] === '0') {
+          calls[at + 1]!.answer({ $case: 'getAttr', value: { attr: undefined, leased: true } });
+          expected.push(`reply ${at}`);
+        } else if (steps[at] === '1') {
+          push();
+          expected.push('push recall');
+        } else await (steps[at] === '2' ? setImmediate() : timers.advance(1));
+      }
+      drop();
+      await timers.advance(1);
+      assert.deepEqual(told, [...expected, 'closed'], steps);
+    }
   });
 
   it('forwards one-way messages, and informs the client when the leader is gone', async () => {
