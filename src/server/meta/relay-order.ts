@@ -15,7 +15,10 @@ interface Waiting {
  */
 export class RelayOrder {
   readonly #timers: Timers;
-  /** Empty, or the first message is a push that waits for a timer. */
+  /**
+   * Empty, or the first message is a push that waits for a timer. A message waits one turn, and at
+   * most one more for each reply before it. So the client's open calls limit the wait.
+   */
   readonly #waiting: Waiting[] = [];
 
   constructor(timers: Timers) {
