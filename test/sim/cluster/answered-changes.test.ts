@@ -94,9 +94,7 @@ test('a file that its own client has removed is made again only if the directory
   }
 });
 
-test('a name in another directory is another change, unless the first directory is gone', () => {
-  const made: Commit = [OWN, 'makeNode', FILE];
+test('a file that is made again in another directory is a repeat too', () => {
   const elsewhere: Commit = [OWN, 'makeNode', TWIN, OTHER_DIRECTORY];
-  assert.deepEqual(verdict('makeNode', made, elsewhere), []);
-  assert.deepEqual(verdict('makeNode', made, [OTHER, 'unlink', DIRECTORY], elsewhere), ['replayed-twice']);
+  assert.deepEqual(verdict('makeNode', [OWN, 'makeNode', FILE], elsewhere), ['replayed-twice']);
 });

@@ -13,7 +13,7 @@ interface AheadChange {
   readonly inodes: readonly string[];
   readonly answeredAt: number;
   /** Each time that the cluster has applied it. */
-  readonly applied: { readonly at: number; readonly inodes: readonly string[]; readonly names: string }[];
+  readonly applied: { readonly at: number; readonly inodes: readonly string[] }[];
 }
 
 /** A client has changed an inode in the cluster. */
@@ -29,20 +29,11 @@ interface Touch {
 
 const CONFLICT = '(conflict of';
 
-/**
- * An inode keeps its time of birth when a replay gives it another number. Two callers of one client
- * can make inodes at the same instant, so only the number proves that two inodes are the same.
- */
+/** An inode keeps its time of birth when a replay gives it another number. */
 const identityOf = ({ btimeSec, btimeNsec }: Attr): string => `${btimeSec}.${btimeNsec}`;
 const kindsOf = (ops: readonly Op[]): string => ops.map(({ body }) => body?.$case).join('+');
-/** Tells apart the changes that two callers of one client make at the same instant. */
-function markOf({ body }: Op): string {
-  if (body?.$case === 'setAttr') return `${body.value.gid ?? ''}`;
-  if (body?.$case !== 'writeExtents' && body?.$case !== 'appendExtents') return '';
-  return body.value.extents.map(({ inline }) => text(inline)).join('');
-}
 const keyOf = (client: string, sec: number, nsec: number, ops: readonly Op[]): string =>
-  `${kindsOf(ops)} ${ops.map(markOf).join('')} of ${client} at ${sec}.${nsec}`;
+  `${kindsOf(ops)} of ${client} at ${sec}.${nsec}`;
 const hasData = ({ ops }: AheadChange): boolean => /makeNode|Extents/.test(kindsOf(ops));
 
 /**
@@ -53,8 +44,6 @@ export class AnsweredChanges {
   readonly #world: SimWorld;
   /** By key, in the order of the answers. */
   readonly #ahead = new Map<string, AheadChange>();
-  /** Keys of several changes. */
-  readonly #ambiguous = new Set<string>();
   /** When the cluster has first applied each change or commit. */
   readonly #appliedAt = new Map<string, number>();
   /** Commits that the cluster has decided, with the time of their call. */
@@ -121,21 +110,9 @@ export class AnsweredChanges {
     if (!this.#appliedAt.has(key)) this.#appliedAt.set(key, at);
     const change = this.#ahead.get(key);
     if (change === undefined) return undefined;
-    // A batch keeps the inode numbers. In other directories, this is a second change.
-    if (touched === undefined && parentsOf(ops) !== parentsOf(change.ops)) return undefined;
     const inodes = touched?.map(({ attr }) => identityOf(attr!)) ?? change.inodes;
     // A conflict copy is another inode. A new inode is made again only if no trace of it is left.
-    // Another caller of the client may have changed other names at the same virtual time.
-    const names = ops.flatMap(namesOf).join('/');
-    const isSame = (other: string): boolean => other === names || `${other}${names}`.includes(CONFLICT);
-    // Or it has made the same name in another directory. A replay leaves only one that is gone.
-    const isElsewhere = ([, directory = '']: readonly string[]): boolean =>
-      kindsOf(ops) === 'makeNode' &&
-      directory !== inodes[1] &&
-      !this.#touches.get(directory)?.some(({ removed }) => removed);
-    const earlier = change.applied.findLast(
-      (each) => each.inodes[0] === inodes[0] && isSame(each.names) && !isElsewhere(each.inodes),
-    );
+    const earlier = change.applied.findLast((each) => each.inodes[0] === inodes[0]);
     if (earlier !== undefined) {
       const mayRepeat =
         kindsOf(ops) === 'appendExtents'
@@ -143,7 +120,7 @@ export class AnsweredChanges {
           : this.#isTouchedByOthers(change, inodes.slice(0, 1)) || this.#hasLeftNoTrace(change);
       if (!mayRepeat) this.#world.fail(new Violation('replayed-twice', key));
     }
-    change.applied.push({ at, inodes, names });
+    change.applied.push({ at, inodes });
     return change;
   }
 
@@ -210,12 +187,11 @@ export class AnsweredChanges {
     // A replay leaves out changes of attributes of a removed directory.
     if (first === undefined || touched.every(({ removed }) => removed)) return;
     const key = keyOf(client, first.ctimeSec, first.ctimeNsec, ops);
-    // Callers that waited for one reclaim go on at one virtual time, so their keys can be equal.
-    if (this.#ahead.delete(key)) this.#ambiguous.add(key);
-    if (this.#ambiguous.has(key)) return;
+    if (this.#ahead.has(key) || this.#decided.has(key)) {
+      this.#world.fail(new Violation('same-time', `two changes are ${key}`));
+    }
     if (this.#appliedAt.has(key)) {
-      const firstCall = Math.min(calledAt, this.#decided.get(key)?.calledAt ?? calledAt);
-      this.#decided.set(key, { client, key, calledAt: firstCall });
+      this.#decided.set(key, { client, key, calledAt });
       return;
     }
     const inodes = touched.map(({ attr }) => identityOf(attr!));
@@ -272,18 +248,7 @@ export class AnsweredChanges {
   }
 }
 
-/** The name that an operation makes comes last. */
-function namesOf({ body }: Op): string[] {
-  const { name, newName } = (body?.value ?? {}) as { name?: Uint8Array; newName?: Uint8Array };
-  return [name, newName].flatMap((each) => (each === undefined ? [] : [text(each)]));
-}
-
-/** The directories that the operations name. */
-function parentsOf(ops: readonly Op[]): string {
-  const values = ops.map(({ body }) => (body?.value ?? {}) as { parent?: number; newParent?: number });
-  return values.map(({ parent, newParent }) => `${parent}>${newParent}`).join();
-}
-
-function hasConflictName(op: Op): boolean {
-  return namesOf(op).at(-1)?.includes(CONFLICT) === true;
+function hasConflictName({ body }: Op): boolean {
+  const { name, newName = name } = (body?.value ?? {}) as { name?: Uint8Array; newName?: Uint8Array };
+  return newName !== undefined && text(newName).includes(CONFLICT);
 }

@@ -62,6 +62,7 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [3282050613, 'walks', 'the same, with two links of one file that were renamed to one name'],
   [116, 'mixed', 'timers that fired early were set again without end'],
   [2033512205, 'files', 'a relay forwarded a grant after the answer to the batch that gave it back'],
+  [1331869477, 'trees', 'two changes of one client had the same time'],
 ];
 
 async function run(seed: number, profile: string): Promise<SimCounts> {

@@ -39,6 +39,18 @@ class Clocks {
 }
 
 describe('ClusterTime', () => {
+  it('never gives one time twice, although the local clock stands still', () => {
+    const clocks = new Clocks();
+    let last = clocks.ping();
+    for (let i = 0; i < 2_000; i++) {
+      if (i === 1_000) clocks.monotonicMs += 0.5;
+      const now = clocks.read();
+      assert.ok(now > last);
+      last = now;
+    }
+    assert.equal(clocks.ping(), clocks.serverMs);
+  });
+
   for (const stepMs of [HOUR_MS, -HOUR_MS, 6_000, -6_000, 400 * 24 * HOUR_MS, -400 * 24 * HOUR_MS]) {
     it(`follows a step of the leader's clock by ${stepMs} ms with the next ping, and counts on`, () => {
       const clocks = new Clocks();
@@ -70,6 +82,7 @@ describe('ClusterTime', () => {
       assert.equal(clocks.read(), clocks.serverMs + aheadMs);
       assert.equal(clocks.ping(), clocks.serverMs);
       clocks.clientAheadMs = 0;
+      clocks.monotonicMs += 1;
       assert.equal(clocks.read(), clocks.serverMs);
     });
   }

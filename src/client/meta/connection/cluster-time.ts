@@ -11,6 +11,11 @@ const DRIFT_MS_MAX = 20;
  */
 const SLEW_MS_MAX = 5_000;
 const SLEW_RATE = 0.5;
+/**
+ * Two readings differ by at least this, also within one tick of a coarse clock. A replay recognizes
+ * a change by its time.
+ */
+const STEP_MS_MIN = 0.001;
 
 interface Sample {
   readonly roundTripMs: number;
@@ -62,7 +67,7 @@ export class ClusterTime {
   now(): Instant {
     const nowMs = this.#clock.nowMs();
     const estimateMs = this.#offsetMs === undefined ? this.#wallMs() : nowMs + this.#offsetMs;
-    const slewedMs = this.#lastMs + (nowMs - this.#lastAtMs) * SLEW_RATE;
+    const slewedMs = this.#lastMs + Math.max((nowMs - this.#lastAtMs) * SLEW_RATE, STEP_MS_MIN);
     this.#lastMs = this.#lastMs - estimateMs > SLEW_MS_MAX ? estimateMs : Math.max(estimateMs, slewedMs);
     this.#lastAtMs = nowMs;
     const sec = Math.floor(this.#lastMs / 1000);
