@@ -37,11 +37,11 @@ check() {
 }
 
 # Runs a function of stages in the background, at a lower priority. `join_background` prints its
-# output.
+# output. With this priority, the background of `npm test` lasts about as long as its foreground.
 in_background() {
   background_log=$(mktemp)
   (
-    renice -n 10 -p "$(exec sh -c 'echo $PPID')" >/dev/null
+    renice -n 11 -p "$(exec sh -c 'echo $PPID')" >/dev/null
     "$@"
   ) >"$background_log" 2>&1 &
   background=$!

@@ -28,9 +28,9 @@ in_background without_clusters
 tests posix
 stage 'tests: other versions of Node.js'
 sh scripts/test-node-versions.sh || echo 'FAILED: other versions of Node.js'
-check 'rig: a mount is cut off from the leader' node dist/test/rig/main.js --scale "$holds" partition-mount
+[ -z "${RINGFS_LONG:-}" ] || check 'rig: a mount is killed' node dist/test/rig/main.js kill-mount
 wait "$images"
-check 'rig in containers: a mount is killed' node dist/test/rig/main.js --scale "$holds" --docker kill-mount
+check 'rig in containers: a mount is cut off from the leader' node dist/test/rig/main.js --scale "$holds" --docker partition-mount
 check 'compose files: the leader is killed' sh docker/smoke.sh
 tests integration
 join_background
