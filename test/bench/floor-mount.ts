@@ -3,7 +3,10 @@
  * real FUSE front end over a tree in memory. Written bytes go over gRPC to two disks, and fsync
  * waits for them. Names, locks and reads cost no message. Nothing outlasts the process.
  *
- *     node FLAGS dist/test/bench/floor-mount.js DIRECTORY [folder]
+ *     node FLAGS dist/test/bench/floor-mount.js [--shared] DIRECTORY [folder]
+ *
+ * `--shared` is for files that another mount has written, and names for which mounts compete. A
+ * read then hashes its leaves from a disk, and a rename waits for two disks.
  *
  * FLAGS and the environment are those of the `ringfs` script. It ends with `umount DIRECTORY`.
  */
@@ -11,6 +14,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { parseArgs } from 'node:util';
 import { DevfuseFrontEnd } from '../../mount/devfuse/front-end.ts';
 import { defined } from '../../src/base/assert.ts';
 import type { Ino } from '../../src/base/ids.ts';
@@ -20,6 +24,7 @@ import { SystemTimers } from '../../src/io/os/system-timers.ts';
 import { MemoryFileSystem } from '../support/mount/memory-file-system.ts';
 import { lineLogger } from '../support/output/mount-logger.ts';
 import { type Chain, startChain } from './floor/chain.ts';
+import { type Leaves, storeLeaves } from './floor/leaves.ts';
 
 const BLOCK = Buffer.alloc(4 * MIB, 1);
 const IN_FLIGHT_MAX = 6;
@@ -76,15 +81,38 @@ class FloorFileSystem extends MemoryFileSystem {
   }
 }
 
-const directory = defined(process.argv[2], 'the directory to mount');
-const folder = await mkdtemp(join(process.argv[3] ?? tmpdir(), 'bench-floor-'));
+class SharedFileSystem extends FloorFileSystem {
+  readonly #leaves: Leaves;
+
+  constructor(chain: Chain, leaves: Leaves) {
+    super(chain);
+    this.#leaves = leaves;
+  }
+
+  override async read(...call: Parameters<MemoryFileSystem['read']>): Promise<readonly Uint8Array[]> {
+    const [context, ino, , offset, length] = call;
+    await this.#leaves.read(offset, length, (await this.getattr(context, ino)).size);
+    return await super.read(...call);
+  }
+
+  override async rename(...call: Parameters<MemoryFileSystem['rename']>): Promise<void> {
+    await super.rename(...call);
+    await this.fsync();
+  }
+}
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { shared: { type: 'boolean' } },
+});
+const directory = defined(positionals[0], 'the directory to mount');
+const folder = await mkdtemp(join(positionals[1] ?? tmpdir(), 'bench-floor-'));
 try {
   using chain = await startChain('grpc', [join(folder, '1'), join(folder, '2')]);
+  await using leaves = values.shared ? await storeLeaves(join(folder, 'leaves')) : undefined;
+  const fileSystem = leaves === undefined ? new FloorFileSystem(chain) : new SharedFileSystem(chain, leaves);
   const logger = lineLogger('warn', (line) => process.stderr.write(`${line}\n`));
-  const frontEnd = new DevfuseFrontEnd(
-    { fileSystem: new FloorFileSystem(chain), logger, timers },
-    { directory },
-  );
+  const frontEnd = new DevfuseFrontEnd({ fileSystem, logger, timers }, { directory });
   await frontEnd.start();
   process.stdout.write('ready\n');
   await frontEnd.unmounted;
