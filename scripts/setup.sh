@@ -12,14 +12,16 @@ if [ "$major" -lt 20 ]; then
   exit 1
 fi
 
+updated=false
 install_packages() {
   [ $# -gt 0 ] || return 0
   say "installing Debian packages: $*"
-  log=$({ apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends "$@"; } 2>&1) || {
+  log=$({ $updated || apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends "$@"; } 2>&1) || {
     printf '%s\n' "$log" >&2
     say "apt-get failed; install these packages and try again: $*"
     return 1
   }
+  updated=true
 }
 
 # mount(8) is in the package mount, and fusermount3 in fuse3. Only the driver fuse-native needs
