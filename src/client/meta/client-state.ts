@@ -187,6 +187,7 @@ export class ClientState {
         now: () => this.time.now(),
         seenIndex: () => this.session.seenIndex,
         isWaiting: () => this.requests.inFlight + this.commits.pending > 0,
+        undecided: () => this.commits.undecided,
         send: (batch, uploadAgain) => this.commits.submitBatch(batch, uploadAgain),
         reclaim: (inos) => this.#tell(this.leader.link?.connection, { $case: 'reclaim', value: { inos } }),
         level: () => this.session.known?.level ?? LEVEL.base,

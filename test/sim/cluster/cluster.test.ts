@@ -63,6 +63,7 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [116, 'mixed', 'timers that fired early were set again without end'],
   [2033512205, 'files', 'a relay forwarded a grant after the answer to the batch that gave it back'],
   [1331869477, 'trees', 'two changes of one client had the same time'],
+  [974764740, 'trees', 'a rename was overtaken, and then moved a covered directory in place of a file'],
 ];
 
 async function run(seed: number, profile: string): Promise<SimCounts> {

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
+import { RENAME_EXCHANGE } from '../../../src/base/posix.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { COVERS_MAX } from '../../../src/client/meta/write-behind/covers.ts';
 import { HeldDelegations } from '../../../src/client/meta/write-behind/held-delegations.ts';
+import { Moves } from '../../../src/client/meta/write-behind/moves.ts';
 import { CommitContext } from '../../../src/core/namespace/context.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
@@ -134,6 +136,34 @@ async function moveBelowAnother(): Promise<{ scene: Scene; other: MetaClient; to
   assert.equal(scene.owner.stats().changesPending, 1);
   return { scene, other, top, inner };
 }
+
+/** The rename of a file waits for a recall. Meanwhile a covered directory takes the file's name. */
+async function overtakeRename(overtaking: (from: Ino) => Op[]): Promise<void> {
+  const scene = await Scene.open();
+  const other = await scene.cluster.leased('other', { worksAhead: true });
+  const [from, to] = [await scene.old(ROOT_INO, 'from'), await scene.old(ROOT_INO, 'to')];
+  await scene.earn(to, other);
+  const covered = await scene.commit(mkdir(await scene.earn(from), 'new'));
+  const moving = scene.owner.commit([rename(from, 'earned', to, 'moved')]);
+  await scene.cluster.timers.advance(0);
+  await scene.wait(Promise.all([moving, scene.owner.commit(overtaking(from))]));
+  assert.equal((await scene.wait(scene.owner.getattr(covered))).parent, to);
+  assert.equal(scene.owner.mayKeepNames(covered), false, 'still covered');
+  await scene.close(other);
+}
+
+describe('a directory loses its cover if a queued rename moves it in place of a file', () => {
+  for (const [what, ops] of Object.entries({
+    'an exchange': (from: Ino) => [rename(from, 'earned', from, 'new', RENAME_EXCHANGE)],
+    'an unlink and a rename': (from: Ino) => [unlink(from, 'earned'), rename(from, 'new', from, 'earned')],
+  })) {
+    it(`after ${what}`, async (t) => {
+      await overtakeRename(ops);
+      t.mock.method(Moves.prototype, 'queuing', () => []);
+      await assert.rejects(overtakeRename(ops), /still covered/);
+    });
+  }
+});
 
 describe('covers', () => {
   const NUMBER = 2 ** 40;

@@ -2,7 +2,7 @@ import { assert } from '../../../base/assert.ts';
 import { Backoff } from '../../../base/backoff.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Random } from '../../../base/random.ts';
-import type { CommitResult, Time } from '../../../gen/ringfs/v1/namespace.ts';
+import type { CommitResult, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { Deadline } from '../../deadline.ts';
@@ -97,6 +97,11 @@ export class CommitQueue {
   /** Size of the commits in flight. */
   get bytesInFlight(): number {
     return this.#window.entries().reduce((bytes, { command }) => bytes + (command?.length ?? 0), 0);
+  }
+
+  /** The operations of the commits that wait or are in flight, without those of batches. */
+  get undecided(): Op[] {
+    return [...this.#window.entries(), ...this.#waiting].flatMap(({ body }) => body.ops);
   }
 
   get closed(): boolean {

@@ -1,3 +1,4 @@
+import { equalBytes } from '../../../base/bytes.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { isDirectory, RENAME_EXCHANGE, S_IFDIR } from '../../../base/posix.ts';
 import { type AnsweredChangeSet, isCreated } from '../../../core/namespace/change-set.ts';
@@ -19,7 +20,16 @@ const WANTED_MS = 1_000;
 const isExchange = ({ body }: Op): boolean =>
   body?.$case === 'rename' && body.value.flags === RENAME_EXCHANGE;
 
+const isRename = ({ body }: Op): boolean => body?.$case === 'rename';
+
+const shareName = (op: Op, other: Op): boolean =>
+  entriesNamedBy(op).some((a) =>
+    entriesNamedBy(other).some((b) => a.parent === b.parent && equalBytes(a.name, b.name)),
+  );
+
 export interface MovesHooks {
+  /** The operations of all queued commits whose outcome is unknown. */
+  undecided(): readonly Op[];
   /** Resolves when the leader has decided. A grant arrives before. Never rejects. */
   want(request: WantDelegation): Promise<void>;
 }
@@ -96,6 +106,19 @@ export class Moves {
       }
     }
     return left;
+  }
+
+  /**
+   * As `prepare`, at the moment at which `ops` are queued. A commit can overtake one that waits for
+   * a recall. So of two renames with a name in common, each may move what the other has put there.
+   * The cache hides the names of queued commits, and `prepare` then assumes a covered directory.
+   */
+  queuing(ops: readonly Op[]): number[] {
+    if (this.#tree.delegations.coverCount === 0) return [];
+    return ops.filter(isRename).flatMap((op) => {
+      const rivals = this.#hooks.undecided().filter((other) => isRename(other) && shareName(op, other));
+      return rivals.length === 0 ? [] : this.prepare([op, ...rivals]);
+    });
   }
 
   /** Whether a rename may move a covered directory to a place below other delegations. */

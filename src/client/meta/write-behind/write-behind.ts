@@ -140,6 +140,7 @@ export class WriteBehind {
     if (unstored !== undefined) await unstored.store().finally(() => unstored.release());
     await race(this.#prepare(ops));
     if (lock === undefined && options.sameSession === true) await race(locks.confirmed(ops));
+    void this.#giveBack([...new Set(this.#moves.queuing(ops))]);
     // A batch is sent now anyway, so giving files back costs no further one.
     void this.#giveBack(this.delegations.files.surplus());
     // The commit must come after every change that was answered, so nothing is awaited in between.
