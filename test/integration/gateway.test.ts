@@ -146,13 +146,18 @@ describe('a gateway beside a mount', () => {
   });
 
   it('reports the same cluster status as ringfs status, and is healthy', async () => {
-    await until('the repair after the restart is over', async () => (await cluster.status()).health === 'ok');
-    const told = (await (await fetch(`${base}/v1/cluster`)).json()) as StatusJson;
-    const { health, leader, servers } = await cluster.status();
-    assert.deepEqual(
-      [told.health, told.leader, told.servers.map(({ id, roles }) => [id, roles])],
-      [health, leader, servers.map(({ id, roles }) => [id, roles])],
-    );
+    const reports: StatusJson[] = [];
+    // The two reports are of different moments, and the cluster still recovers from the restart.
+    await until('both report a healthy cluster', async () => {
+      reports[0] = (await (await fetch(`${base}/v1/cluster`)).json()) as StatusJson;
+      reports[1] = await cluster.status();
+      return reports.every(({ health }) => health === 'ok');
+    });
+    const [told, printed] = reports.map(({ leader, servers }) => [
+      leader,
+      servers.map(({ id, roles }) => [id, roles]),
+    ]);
+    assert.deepEqual(told, printed);
     const healthz = await fetch(`${base}/healthz`);
     assert.deepEqual([healthz.status, await healthz.text()], [200, 'ok\n']);
   });

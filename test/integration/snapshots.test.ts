@@ -59,9 +59,14 @@ describe('snapshots of a real cluster', () => {
 
   it('show the old tree in .snapshots, to ordinary programs', () => {
     assert.equal(differences(cluster.path('p/.snapshots/first')), '');
-    assert.deepEqual(readdirSync(cluster.path('p/moved/.snapshots')), ['first']);
+    // The list also has a point of the history, if the clock has just passed a round time.
+    const named = readdirSync(cluster.path('p/moved/.snapshots')).filter((name) => !/^\d{4}-.*Z$/.test(name));
+    assert.deepEqual(named, ['first']);
     assert.ok(!readdirSync(cluster.path('p')).includes('.snapshots'));
-    assert.equal(sh('tar -c .snapshots | tar -tv | grep -c " link to "', cluster.path('p')), '1\n');
+    assert.equal(
+      sh('tar -c .snapshots | tar -tv | grep -c " link to .snapshots/first/"', cluster.path('p')),
+      '1\n',
+    );
     sh('cp .snapshots/first/hard hard', cluster.path('p'));
     assert.deepEqual(readFileSync(cluster.path('p/hard')), readFileSync(path.join(original, 'hard')));
     assert.throws(() => writeFileSync(cluster.path('p/.snapshots/first/big'), ''), { code: 'EROFS' });
