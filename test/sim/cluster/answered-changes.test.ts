@@ -96,5 +96,7 @@ test('a file that its own client has removed is made again only if the directory
 
 test('a file that is made again in another directory is a repeat too', () => {
   const elsewhere: Commit = [OWN, 'makeNode', TWIN, OTHER_DIRECTORY];
-  assert.deepEqual(verdict('makeNode', [OWN, 'makeNode', FILE], elsewhere), ['replayed-twice']);
+  const made: Commit = [OWN, 'makeNode', FILE];
+  assert.deepEqual(verdict('makeNode', made, elsewhere), ['replayed-twice']);
+  assert.deepEqual(verdict('makeNode', made, [OTHER, 'unlink', DIRECTORY], elsewhere), ['replayed-twice']);
 });
