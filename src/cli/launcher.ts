@@ -11,17 +11,21 @@ import { CachedScript } from '../io/os/code-cache.ts';
 import { commandWords } from './command-words.ts';
 
 /** scripts/bundle.mjs ends the program with its SHA-256. */
-const HASH_LINE_CHARS = 65;
+const HASH_LINE_BYTES = 65;
+const PROLOGUE = Buffer.from('(function (require, __filename, __dirname) {');
+const EPILOGUE = Buffer.from('})');
 
 function runCached(file: string, args: readonly string[]): void {
-  const bytes = readFileSync(file);
+  const body = readFileSync(file);
+  // The process keeps the text. A joined or sliced string would keep a second copy of it.
+  const bytes = Buffer.concat([PROLOGUE, body, EPILOGUE]);
   const source = bytes.toString(isAscii(bytes) ? 'latin1' : 'utf8');
   // `ringfs mount` only starts a child with the same command, which does the work.
   const role = process.send === undefined ? 'parent' : 'child';
-  const cached = new CachedScript(`(function (require, __filename, __dirname) {${source}})`, file, {
+  const cached = new CachedScript(source, file, {
     folder: `/tmp/ringfs-code-${ownUid()}`,
     isTrusted: (folder) => isPrivateFolder(folder, ownUid()),
-    key: source.slice(-HASH_LINE_CHARS),
+    key: body.subarray(-HASH_LINE_BYTES).toString(),
     // Each command has its own cache, because V8 loads all bytecode of a cache at once.
     use: `${commandWords(args)} ${role}`,
   });
