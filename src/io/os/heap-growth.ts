@@ -1,13 +1,13 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { MIB } from '../../base/limits.ts';
-import { ownFunction } from './own-functions.ts';
+import { FreePages, MALLOC } from './free-pages.ts';
 
 /**
  * Heap and buffers together may grow by somewhat less than this between two full collections. A
  * server frees its blocks itself, and so needs less than a client.
  */
-const GARBAGE_BYTES_MAX = { client: 128 * MIB, server: 64 * MIB } as const;
+const GARBAGE_BYTES_MAX = { client: 128 * MIB, server: 48 * MIB } as const;
 export type HeapUser = keyof typeof GARBAGE_BYTES_MAX;
 /** A collection takes time for each living object. So a large heap must grow in proportion. */
 const GROWTH_PERCENT_MIN = 25;
@@ -23,16 +23,11 @@ const IDLE_EXCESS_MAX = 1;
 const IDLE_GARBAGE_BYTES_MIN = 32 * MIB;
 /** That collection stops the process. A larger heap is left to V8, which works in steps. */
 const IDLE_HEAP_BYTES_MAX = 256 * MIB;
-/** An idle process has the allocator return free pages if its other memory has grown so much. */
-const IDLE_OTHER_BYTES_MIN = 32 * MIB;
-/** Looks between two checks of that. Each reads a file of /proc. */
-const TRIM_LOOKS = 20;
 
 export interface HeapLook {
   /** Objects in the heap of V8, and buffers outside of it. Both include garbage. */
   readonly heapBytes: number;
   readonly bufferBytes: number;
-  readonly residentBytes: () => number;
   /** Part of the time since the last look in which the event loop was busy. */
   readonly utilization: number;
 }
@@ -40,8 +35,6 @@ export interface HeapLook {
 export interface Collector {
   setGrowthPercent(percent: number): void;
   collect(): void;
-  /** Gives the free pages of the allocator back to the system. */
-  trim(): void;
 }
 
 /**
@@ -60,14 +53,12 @@ export class HeapGrowth {
   #bufferBytesMin = Number.POSITIVE_INFINITY;
   /** Least bytes of objects since the process was last idle. So only a burst counts as growth. */
   #heapBytesMin = Number.POSITIVE_INFINITY;
-  /** Least resident bytes outside of heap and buffers, while idle and since the last trim. */
-  #otherBytesMin = 0;
 
   constructor(collector: Collector) {
     this.#collector = collector;
   }
 
-  look({ heapBytes, bufferBytes, residentBytes, utilization }: HeapLook): void {
+  look({ heapBytes, bufferBytes, utilization }: HeapLook): void {
     const usedBytes = heapBytes + bufferBytes;
     const steps = Math.floor((100 * GARBAGE_BYTES_MAX[this.user]) / usedBytes / GROWTH_PERCENT_STEP);
     const percent = Math.min(GROWTH_PERCENT_MAX, Math.max(GROWTH_PERCENT_MIN, steps * GROWTH_PERCENT_STEP));
@@ -81,14 +72,7 @@ export class HeapGrowth {
     if (grownBytes >= IDLE_GARBAGE_BYTES_MIN && heapBytes <= IDLE_HEAP_BYTES_MAX) {
       this.#collector.collect();
       this.#bufferBytesMin = Number.POSITIVE_INFINITY;
-      return;
     }
-    if (this.#idleLooks % TRIM_LOOKS !== 0) return;
-    const otherBytes = residentBytes() - usedBytes;
-    this.#otherBytesMin = Math.min(this.#otherBytesMin, otherBytes);
-    if (otherBytes < this.#otherBytesMin + IDLE_OTHER_BYTES_MIN) return;
-    this.#collector.trim();
-    this.#otherBytesMin = residentBytes() - usedBytes;
   }
 
   #isIdle(utilization: number): boolean {
@@ -98,14 +82,6 @@ export class HeapGrowth {
     // A busy look may be the first one of a burst.
     return this.#idleLooks >= IDLE_LOOKS && utilization <= IDLE_UTILIZATION_MAX;
   }
-}
-
-let mallocTrim: ReturnType<typeof ownFunction>;
-
-/** free(3) returns only the end of the heap to the system. Only glibc has malloc_trim(3). */
-function trimAllocator(): void {
-  mallocTrim ??= ownFunction('malloc_trim', 'int', () => ['size_t']);
-  mallocTrim?.(0);
 }
 
 let running: HeapGrowth | undefined;
@@ -131,15 +107,16 @@ function startLooking(flagAtStart: string): HeapGrowth {
       setFlagsFromString('--expose-gc');
       runInNewContext('gc()');
     },
-    trim: trimAllocator,
   });
+  const freePages = new FreePages(MALLOC);
   let before = performance.eventLoopUtilization();
   setInterval(() => {
     const now = performance.eventLoopUtilization();
     const { utilization } = performance.eventLoopUtilization(now, before);
     before = now;
     const { used_heap_size: heapBytes, external_memory: bufferBytes } = getHeapStatistics();
-    growth.look({ heapBytes, bufferBytes, residentBytes: () => process.memoryUsage.rss(), utilization });
+    growth.look({ heapBytes, bufferBytes, utilization });
+    freePages.look();
   }, LOOK_INTERVAL_MS).unref();
   return growth;
 }

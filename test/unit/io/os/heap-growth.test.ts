@@ -4,13 +4,11 @@ import { MIB } from '../../../../src/base/limits.ts';
 import { HeapGrowth } from '../../../../src/io/os/heap-growth.ts';
 
 function rig() {
-  const allocator = { freeMib: 0, trims: 0 };
   const percents: number[] = [];
   let collections = 0;
   const growth = new HeapGrowth({
     setGrowthPercent: (percent) => void percents.push(percent),
     collect: () => void collections++,
-    trim: () => void Object.assign(allocator, { freeMib: 0, trims: allocator.trims + 1 }),
   });
   growth.user = 'client';
   const look = (bufferMib = 0, utilization = 1, times = 1, heapMib = 20): void => {
@@ -19,11 +17,10 @@ function rig() {
         heapBytes: heapMib * MIB,
         bufferBytes: bufferMib * MIB,
         utilization,
-        residentBytes: () => (80 + heapMib + bufferMib + allocator.freeMib) * MIB,
       });
     }
   };
-  return { percents, collections: () => collections, look, allocator };
+  return { percents, collections: () => collections, look };
 }
 
 describe('growth of the heap', () => {
@@ -31,17 +28,6 @@ describe('growth of the heap', () => {
     const { percents, look } = rig();
     for (const bufferMib of [0, 1, 108, 108, 236, 10_000]) look(bufferMib);
     assert.deepEqual(percents, [300, 100, 50, 25]);
-  });
-
-  it('returns free pages once after each burst, and never during one', () => {
-    const { allocator, look } = rig();
-    for (let burst = 0; burst < 3; burst++) {
-      allocator.freeMib = 100;
-      look(10, 1, 1000);
-      assert.deepEqual(allocator, { freeMib: 100, trims: burst });
-      look(10, 0, 1000);
-      assert.deepEqual(allocator, { freeMib: 0, trims: burst + 1 });
-    }
   });
 
   it('collects the objects of a burst that made no buffers', () => {
