@@ -88,6 +88,8 @@ export const KNOWN_BLOCKS_PER_REQUEST_MAX = 4096;
 // Delegations -------------------------------------------------------------------------------------
 /** Directories delegated to one session. They are listed in one row. */
 export const DELEGATIONS_PER_SESSION_MAX = 1024;
+/** Directories that a client asks for at once. Their grant is one entry of the log. */
+export const DELEGATIONS_WANTED_MAX = 64;
 /**
  * Changes in one batch. At about 50 µs each, it occupies a replica's event loop for 15 ms at most.
  */

@@ -81,7 +81,11 @@ const FIELDS: readonly Field[] = [
   ['listXattr', false, (ino) => ({ $case: 'listXattr', value: { ino } })],
   ['getLock', false, (ino) => ({ $case: 'getLock', value: { wanted: lock(ino) } })],
   ['lockWait', false, (ino) => ({ $case: 'lockWait', value: { ino, ticket: 1 } })],
-  ['wantDelegation', false, (ino) => ({ $case: 'wantDelegation', value: { ino, changesEntries: false } })],
+  [
+    'wantDelegation',
+    false,
+    (ino) => ({ $case: 'wantDelegation', value: { ino, changesEntries: false, inos: [] } }),
+  ],
   ['makeNode', true, (ino, own) => ops.mkfile(ino, own.name)],
   ['O_TMPFILE', true, (ino) => ops.makeNode(ino, '', ops.REG, { unnamed: { linkable: true } })],
   ['link to', false, (ino, own) => ops.link(ino, own.directory, own.name)],

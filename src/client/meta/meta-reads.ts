@@ -64,6 +64,7 @@ export class MetaReads {
     this.#ahead = new ReadAhead({
       cache: components.cache,
       nowMs: () => components.runningTime.nowMs(),
+      delegations: components.writeBehind,
       isCommitting: () => (components.writeBehind?.awaitedCommits ?? 0) > 0,
       loadPage: (ino) => this.#page({ ...WHOLE_PAGE, ino, after: EMPTY_BYTES }, undefined),
       loadXattrs: (ino) => this.#askXattrs(ino, undefined),

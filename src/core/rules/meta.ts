@@ -1,6 +1,7 @@
 import {
   CHUNKS_PER_REPLY_MAX,
   COMMAND_BYTES_MAX,
+  DELEGATIONS_WANTED_MAX,
   DIRECTORY_WALK_MAX,
   FILE_SIZE_BYTES_MAX,
   KNOWN_BLOCKS_PER_REQUEST_MAX,
@@ -219,7 +220,11 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
   reconcileBlocks: message({ copies: listOf(blockCopy, RECONCILE_PAGE_BLOCKS) }),
   getLock: message({ wanted: required(setLock) }),
   lockWait: message({ ino: judgedLater, ticket: free }),
-  wantDelegation: message({ ino: judgedLater, changesEntries: free }),
+  wantDelegation: message({
+    ino: judgedLater,
+    changesEntries: free,
+    inos: listOf(judgedLater, DELEGATIONS_WANTED_MAX),
+  }),
   readPoint: nothing,
   forms: formsRequest,
   tiers: tiersRequest,

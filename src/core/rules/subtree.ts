@@ -46,6 +46,7 @@ const READ: Table<RequestBody, readonly number[]> = {
   listXattr: inoOf,
   getLock: ({ wanted }) => (wanted === undefined ? [] : [wanted.ino]),
   lockWait: inoOf,
+  // Its handler leaves out those of `inos` that are outside.
   wantDelegation: inoOf,
   getUsage: ({ inos }) => inos,
   listQuotas: ({ of }) => (of?.kind === QuotaKind.DIRECTORY ? [of.id] : []),

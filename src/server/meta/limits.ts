@@ -52,14 +52,6 @@ export const DELEGATION_CHECK_MS = 250;
  */
 export const DELEGATION_PAUSE_MS_MIN = 1000;
 export const DELEGATION_PAUSE_MS_MAX = 60_000;
-/**
- * A session that has changed more subdirectories of one directory than this gets others delegated
- * before it changes them, up to the given number at once.
- */
-export const DELEGATION_WALK_MIN = 3;
-/** A session that changes the next directory within this time is on a walk. */
-export const DELEGATION_STRIDE_MS = 1_000;
-export const DELEGATIONS_PER_WALK_MAX = 64;
 /** Subdirectories that a session gets at once if it renames them. A client gives back as many. */
 export const DELEGATIONS_PER_RENAME_MAX = 128;
 /** Directories of which the leader remembers a recall, or the end of a delegation. */

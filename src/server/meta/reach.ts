@@ -50,6 +50,12 @@ export class Reach {
     }
   }
 
+  /** The delegations of other sessions that may cover it. `learn` must have been given it. */
+  foreignRootsOf(attr: Attr): number[] {
+    const { lead, session } = this.#ctx;
+    return lead.delegations.heldByOthers(session.id, [...this.rootsOf([attr])]);
+  }
+
   /**
    * Returns what keeps these inodes from being leased in this turn of the event loop. All else is
    * noted as lent. `learn` must have been given them, and their rows were read after `tick`.

@@ -14,6 +14,7 @@ type Claims = (session: number, directory: number) => boolean;
 /**
  * A batch may change a directory only if its session holds the delegation of this directory, or one
  * under which it has made the directory. No command may change a file that another session holds.
+ * None may change or delegate a directory that another session covers.
  */
 export class DelegationCheck {
   readonly #world: SimWorld;
@@ -55,7 +56,7 @@ export class DelegationCheck {
       const message = `entry ${index} of session ${session} changed file ${attr.ino} of session ${grant.session}`;
       this.#world.fail(new Violation('delegation', message));
     }
-    for (const { attr } of changes?.inodes ?? []) this.#checkCover(index, session, attr.ino);
+    for (const { attr } of changes?.inodes ?? []) this.#checkCover(index, session, attr.ino, 'changed');
     for (const ino of givenBack) {
       const grant = this.#grants.get(ino);
       if (grant === undefined) continue;
@@ -63,6 +64,7 @@ export class DelegationCheck {
       this.#givenBackAt.set(grant.session, index);
     }
     for (const { ino } of granted ? [...granted.delegations, ...granted.files] : []) {
+      this.#checkCover(index, granted!.session, ino, 'got');
       this.#grants.set(ino, { session: granted!.session, ended: false });
     }
   }
@@ -71,14 +73,14 @@ export class DelegationCheck {
    * The end of another delegation ends a cover too if their groups are joined. The log does not
    * show all joins, so the holder is asked then. A later batch must not rely on the cover.
    */
-  #checkCover(index: number, session: number, ino: number): void {
+  #checkCover(index: number, session: number, ino: number, deed: 'changed' | 'got'): void {
     const cover = this.#covers.get(ino);
     const holder = cover?.grants.find(({ ended }) => !ended)?.session;
     if (cover === undefined || holder === undefined || holder === session) return;
     this.#covers.delete(ino);
     const mayHaveEnded = (this.#givenBackAt.get(holder) ?? 0) >= cover.since;
     if (mayHaveEnded && !this.#claims.some((claims) => claims(holder, ino))) return;
-    const message = `entry ${index} of session ${session} changed directory ${ino} under another's cover`;
+    const message = `entry ${index} of session ${session} ${deed} directory ${ino} under another's cover`;
     this.#world.fail(new Violation('delegation', message));
   }
 

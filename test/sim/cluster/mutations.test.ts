@@ -148,6 +148,13 @@ const CASES: readonly Case[] = [
     options: { seconds: 4, looking: 0.85, nesting: 1, servers: 1, thinkMs: 20 },
   },
   {
+    mistake: 'tree-past-cover',
+    checks: ['delegation'],
+    profile: 'trees',
+    from: 13,
+    options: { seconds: 3, servers: 1, walking: 0.1 },
+  },
+  {
     mistake: 'ignore-recalls',
     checks: ['linearizability'],
     profile: 'walks',

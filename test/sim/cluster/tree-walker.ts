@@ -5,8 +5,8 @@ import type { SharedTree } from './tree-user.ts';
 const DIRECTORIES_MAX = 8;
 
 /**
- * Walks a tree as `ls -lR` does, or with `removes` as `rm -r`. The client then reads ahead, and the
- * leader delegates ahead. `perform` records each step in the history.
+ * Walks a tree as `ls -lR` does, or with `removes` as `rm -r`. The client then reads ahead, and
+ * asks for delegations ahead. `perform` records each step in the history.
  */
 export async function walkTree(
   tree: SharedTree,

@@ -3,12 +3,15 @@ import type { Ino } from '../../../base/ids.ts';
 import { NEXT_FILES_MAX, READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
+import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import { moveBy } from '../../../core/namespace/operations.ts';
 import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import { layoutGroups } from '../cache/layout-groups.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
 import type { Place } from '../replay/steps.ts';
+import { ChangedTrees, type Delegations } from './changed-trees.ts';
 import { FileChoice } from './file-choice.ts';
+import { Runs } from './runs.ts';
 import { TreeOrder } from './tree-order.ts';
 import { Walks } from './walks.ts';
 
@@ -26,12 +29,16 @@ const LISTINGS_IN_FLIGHT_MAX = 16;
 /** Listings that are sent together are answered together, and the program waits for the first. */
 const LISTINGS_TOGETHER_MAX = 4;
 
+/** Misses that are further apart come from different programs. */
+const MISS_PAUSE_MS = 100;
 /** Moved files that are remembered: one for each worker of a queue. */
 const MOVED_FILES_MAX = 64;
 
 export interface ReadAheadComponents {
   readonly cache: MetaCache;
   readonly nowMs: () => number;
+  /** Undefined if this client waits for the cluster with each change. */
+  readonly delegations: Delegations | undefined;
   /** Whether a program waits for a commit. Each of its steps would queue behind listings. */
   readonly isCommitting: () => boolean;
   /** Bring the first page of a directory, and the extended attributes of a file, into the cache. */
@@ -48,6 +55,9 @@ export class ReadAhead {
   readonly #order: TreeOrder;
   readonly #directories: TreeOrder;
   readonly #walks: Walks;
+  /** Of the directories whose files were not in the cache. */
+  readonly #fileMisses: Runs;
+  readonly #changed: ChangedTrees | undefined;
   readonly layouts: FileChoice;
   readonly xattrs: FileChoice;
   /** The listings under way. They never reject. */
@@ -60,11 +70,24 @@ export class ReadAhead {
   #coldVisits = 0;
 
   constructor(components: ReadAheadComponents) {
-    const { cache, nowMs } = components;
+    const { cache, nowMs, delegations } = components;
     this.#c = components;
     this.#order = new TreeOrder(cache, 'inodes');
     this.#directories = new TreeOrder(cache, 'directories');
     this.#walks = new Walks(nowMs);
+    this.#fileMisses = new Runs(components, MISS_PAUSE_MS);
+    this.#changed =
+      delegations &&
+      new ChangedTrees({
+        cache,
+        nowMs,
+        delegations,
+        directories: this.#directories,
+        listAfter: (from, top, isMiss) => {
+          this.#earn(from, isMiss);
+          if (isMiss || this.#coldVisits-- > 0) this.#lead(from, top);
+        },
+      });
     this.layouts = new FileChoice((attr) => isRegular(attr) && attr.size > 0 && !cache.chunksOf(attr, 0, 1));
     this.xattrs = new FileChoice(({ ino }) => cache.xattrs(ino) === undefined);
   }
@@ -80,13 +103,17 @@ export class ReadAhead {
     const top = isWalk ? this.#walks.topOf(ino) : undefined;
     if (top !== undefined) {
       const isMiss = !this.#isListed(ino) && !this.#flights.has(ino);
-      const earned = ENTRIES_PER_USE * (1 + directory.size) + (isMiss ? ENTRIES_PER_MISS : 0);
-      this.#earned = Math.min(this.#earned + earned, 2 * READDIR_ENTRIES_MAX);
+      this.#earn(directory, isMiss);
       // The leader would answer the listing for which the program waits together with the others.
       if (isMiss) this.#load(directory, directory, top, true);
       else if (this.#coldVisits-- > 0) this.#lead(directory, top);
     }
     return this.#flights.get(ino);
+  }
+
+  #earn({ size }: Attr, isMiss: boolean): void {
+    const earned = ENTRIES_PER_USE * (1 + size) + (isMiss ? ENTRIES_PER_MISS : 0);
+    this.#earned = Math.min(this.#earned + earned, 2 * READDIR_ENTRIES_MAX);
   }
 
   #isListed(directory: number): boolean {
@@ -139,6 +166,7 @@ export class ReadAhead {
    * The next jobs are beside its former place.
    */
   committing(op: Op): void {
+    this.#changed?.changing(op);
     const move = moveBy(op);
     if (move === undefined || move.from.parent === move.to.parent) return;
     const { parent, name } = move.from;
@@ -157,8 +185,10 @@ export class ReadAhead {
       );
     }
     const attr = cache.attr(ino);
-    if (attr === undefined || attr.parent === 0) return [];
-    const top = this.#walks.topOf(attr.parent);
-    return choice.choose(top ?? attr.parent, this.#order.after(attr, top));
+    const parent = attr && (attr.parent || coveringDirectory(attr));
+    if (!parent) return [];
+    const runTop = this.#fileMisses.use(parent).top;
+    const top = this.#walks.topOf(parent) ?? runTop;
+    return choice.choose(top ?? parent, this.#order.after({ ...attr, parent }, top));
   }
 }

@@ -84,7 +84,7 @@ export class Moves {
     const now = this.#timers.nowMs();
     if (now < (this.#wanted.peek(ino) ?? 0)) return undefined;
     this.#wanted.set(ino, now + WANTED_MS);
-    return this.#hooks.want({ ino, changesEntries });
+    return this.#hooks.want({ ino, changesEntries, inos: [] });
   }
 
   /**

@@ -260,6 +260,15 @@ export class WriteBehind {
     }
   }
 
+  holds(directory: number): boolean {
+    return this.delegations.delegationOf(directory) !== undefined;
+  }
+
+  /** Asks for the directories that a program will probably change after `ino`. */
+  wantTree(ino: number, inos: number[]): void {
+    if (this.#hooks.level() >= LEVEL.epochs) void this.#hooks.want({ ino, changesEntries: false, inos });
+  }
+
   /** Whether the directory is delegated, and no other client is likely to need it. */
   mayKeepNames(directory: number): boolean {
     const root = this.delegations.delegationOf(directory)?.ino;

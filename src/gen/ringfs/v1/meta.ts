@@ -502,6 +502,8 @@ export interface WantDelegation {
   ino: number;
   /** the client waits for the reply, and then changes entries there */
   changesEntries: boolean;
+  /** The directories that a program will probably change after `ino`. If there are any, only they are wanted. */
+  inos: number[];
 }
 
 export interface WantDelegationReply {
@@ -4260,7 +4262,7 @@ export const ListXattrReply: MessageFns<ListXattrReply> = {
 };
 
 function createBaseWantDelegation(): WantDelegation {
-  return { ino: 0, changesEntries: false };
+  return { ino: 0, changesEntries: false, inos: [] };
 }
 
 export const WantDelegation: MessageFns<WantDelegation> = {
@@ -4270,6 +4272,13 @@ export const WantDelegation: MessageFns<WantDelegation> = {
     }
     if (message.changesEntries !== false) {
       writer.uint32(16).bool(message.changesEntries);
+    }
+    if (message.inos.length !== 0) {
+      writer.uint32(26).fork();
+      for (const v of message.inos) {
+        writer.uint64(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -4302,6 +4311,24 @@ export const WantDelegation: MessageFns<WantDelegation> = {
 
             message.changesEntries = reader.bool();
             continue;
+          }
+          case 3: {
+            if (tag === 24) {
+              message.inos.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 26) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.inos.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

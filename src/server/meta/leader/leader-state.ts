@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import { GC_GRACE_MS_DEFAULT, READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
+import { GC_GRACE_MS_DEFAULT } from '../../../base/limits.ts';
 import { isCreated, renamedDirectories } from '../../../core/namespace/change-set.ts';
 import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import { levelOf } from '../../../core/namespace/level.ts';
@@ -10,7 +10,6 @@ import {
   listOrphans,
   listSessions,
   readCluster,
-  subdirectories,
 } from '../../../core/namespace/read.ts';
 import type { ApplyOutcome } from '../../../core/namespace/types.ts';
 import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
@@ -196,10 +195,8 @@ export class LeaderState {
       rootOf: (session) => this.sessions.get(session)?.link?.root,
       isInside: (directory, root) => this.parents.isInside(directory, root),
       isAwaited: (directory) => this.turns.isAwaited(directory),
-      listSubdirectories: (ino) => subdirectories(state, ino, READDIR_ENTRIES_MAX),
       listUncovered: (session, ino) => uncoveredSubdirectories(coversFor(session), ino),
       hasCover: async (session, ino) => (await coversOver(coversFor(session), ino)).length > 0,
-      isBusy: (session, directory) => this.loans.isBusy(session, directory),
       readCovering: async (ino) => {
         const [attr] = await findAttrs(state, [ino]);
         return attr && (await findAttrs(state, [coveringDirectory(attr)]))[0];
@@ -376,12 +373,9 @@ export class LeaderState {
       if (moved !== undefined && moved.length > 0) this.delegations.movedDirectory(outcome.session);
     }
     for (const { outcome } of batch) {
-      if (outcome.changes === undefined) continue;
-      if (isBatch(outcome)) this.grants.batchApplied(outcome.session, outcome.changes);
-      else {
-        this.grants.committed(outcome.session, outcome.changes);
-        this.fileGrants.committed(outcome.session, outcome.changes);
-      }
+      if (outcome.changes === undefined || isBatch(outcome)) continue;
+      this.grants.committed(outcome.session, outcome.changes);
+      this.fileGrants.committed(outcome.session, outcome.changes);
     }
   }
 

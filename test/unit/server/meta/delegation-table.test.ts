@@ -19,11 +19,6 @@ const grant = (epoch: number): Granted => ({
 });
 
 const USED_BY_OTHERS = 15;
-const SUBDIRECTORIES: Readonly<Record<number, number[]>> = {
-  1: [10, 11, 12, 13, 14, USED_BY_OTHERS, 16],
-  20: [21, 22],
-  21: [23],
-};
 
 /**
  * The table of a leader with one session, whose messages are recorded. The leases of all others are
@@ -63,7 +58,6 @@ async function table(): Promise<{
       isReadByOthers: (ino: number) => ino === USED_BY_OTHERS,
     },
     listGrants: () => Promise.resolve([]),
-    listUncovered: (_: number, ino: number) => Promise.resolve(SUBDIRECTORIES[ino] ?? []),
     hasCover: () => Promise.resolve(false),
     readCovering: (ino: number) => Promise.resolve({ ino, parent: 0 }),
     replica: {
@@ -114,30 +108,15 @@ test('a session does not learn of a delegation that has ended and was granted ag
   assert.deepEqual(messages, ['granted ', 'granted 6']);
 });
 
-test('a session that changes one subdirectory after another gets the next ones too', async () => {
-  const { policy, settle, proposed } = await table();
-  for (const ino of [10, 11, 12, 13]) {
-    policy.proposeGrant(7, { ino, parent: 1 });
-    await settle();
-  }
-  assert.deepEqual(proposed, [[10], [11], [12], [13], [14, 16]]);
-  policy.proposeGrant(7, { ino: 14, parent: 1 });
-  policy.proposeGrant(8, { ino: 15, parent: 1 });
-  await settle();
-  assert.deepEqual(proposed.slice(5), [[15]], 'a proposed one is not proposed again');
-});
-
-test('a session that changes directories anywhere, soon one after another, gets those below too', async () => {
-  const { policy, settle, proposed, timers } = await table();
-  for (const ino of [30, 40, 50, 60]) policy.proposeGrant(7, { ino, parent: ino - 1 });
-  await timers.advance(2_000);
-  policy.proposeGrant(7, { ino: 70, parent: 69 });
-  await settle();
-  assert.deepEqual(proposed, [[30], [40], [50], [60], [70]], 'a pause ends the walk');
-  for (const ino of [80, 90, 100]) policy.proposeGrant(7, { ino, parent: ino - 1 });
-  policy.proposeGrant(7, { ino: 20, parent: 19 });
-  await settle();
-  assert.deepEqual(proposed.slice(8), [[20], [21, 22, 23]]);
+test('a session that changes a tree gets directories in spite of readers and of a first pause', async () => {
+  const { delegations, policy, proposed } = await table();
+  const [once, twice, held] = [10, 11, 1];
+  for (const ino of [once, twice, twice]) policy.recalled(ino);
+  delegations.granted(grant(5));
+  const directories = [once, twice, held, 12, USED_BY_OTHERS].map((ino) => ({ ino }));
+  policy.take(7, directories);
+  policy.take(7, directories);
+  assert.deepEqual(proposed, [[once, 12, USED_BY_OTHERS]], 'a proposed one is not proposed again');
 });
 
 test('a session gets a directory that it uses twice in a row without changing its entries', async () => {
@@ -156,10 +135,10 @@ test('a recalled directory is not proposed again before a pause is over', async 
   const recalled = delegations.recall([1]);
   delegations.ended([1]);
   await recalled;
-  policy.proposeGrant(7, { ino: 1, parent: 1 });
+  policy.proposeGrant(7, 1);
   assert.deepEqual(proposed, []);
   await timers.advance(DELEGATION_PAUSE_MS_MIN);
-  policy.proposeGrant(7, { ino: 1, parent: 1 });
+  policy.proposeGrant(7, 1);
   assert.deepEqual(proposed, [[1]]);
 });
 

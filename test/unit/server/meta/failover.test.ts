@@ -101,8 +101,8 @@ describe('change of leader', () => {
 
   it('the new leader tells of no delegation while leases of the old one may be in use', async () => {
     const requests: RequestBody[] = [
-      { $case: 'wantDelegation', value: { ino: ROOT, changesEntries: false } },
-      { $case: 'wantDelegation', value: { ino: ROOT, changesEntries: true } },
+      { $case: 'wantDelegation', value: { ino: ROOT, changesEntries: false, inos: [] } },
+      { $case: 'wantDelegation', value: { ino: ROOT, changesEntries: true, inos: [] } },
     ];
     for (const request of [undefined, ...requests]) {
       const { second, a, timers, change } = await failover();

@@ -4,7 +4,7 @@ import { fromHex, toHex } from '../../../../src/base/bytes.ts';
 import { ERRNO, FsError } from '../../../../src/base/errno.ts';
 import { MetaReply } from '../../../../src/gen/ringfs/v1/meta.ts';
 import { Command, CommitResult, type Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
-import { DELEGATION_WALK_MIN, SESSIONS_PER_CLIENT_MAX } from '../../../../src/server/meta/limits.ts';
+import { SESSIONS_PER_CLIENT_MAX } from '../../../../src/server/meta/limits.ts';
 import { leaderFixture, turn } from '../../../support/meta/meta-server-fixture.ts';
 import { inoOf, type StubMetaClient } from '../../../support/meta/stub-meta-client.ts';
 import {
@@ -68,17 +68,23 @@ describe('a client with a path', () => {
 
   it('gets no delegation outside, with which it could stall other clients', async () => {
     const { fixture, admin, dir, secret } = await setUp();
-    await admin.commit([mkdir(ROOT, 'beside'), link(secret, dir, 'shared')]);
+    const beside = inoOf(await admin.commit([mkdir(ROOT, 'beside'), link(secret, dir, 'shared')]));
+    const below = inoOf(await admin.commit([mkdir(dir, 'below')]));
     await admin.call({ $case: 'goodbye', value: {} });
     const mount = await fixture.clientWith({ subtree: { path: '/projects', ino: 0 } }, { worksAhead: true });
     // The home of this file is the root directory.
     for (const mode of [0o600, 0o640, 0o644]) await mount.commit([setAttr(secret, { mode })]);
-    for (let i = 0; i <= DELEGATION_WALK_MIN; i++) {
-      await mount.commit([mkfile(dir, `f${i}`)]);
-      await turn();
-      await batch(mount, [], [dir]);
-    }
-    assert.deepEqual([...new Set(mount.delegated)], [dir]);
+    await mount.commit([mkfile(dir, 'f')]);
+    await turn();
+    await batch(mount, [], [dir]);
+    const inos = [ROOT, beside, secret, 1_000_000, below, below];
+    await mount.ask(
+      { $case: 'wantDelegation', value: { ino: dir, changesEntries: false, inos } },
+      'wantDelegation',
+    );
+    await turn();
+    assert.deepEqual(mount.delegated.slice(-1), [below]);
+    assert.deepEqual([...new Set(mount.delegated)], [dir, below]);
   });
 
   it('gets its part of a pack, and never the name by which it could read the rest', async () => {

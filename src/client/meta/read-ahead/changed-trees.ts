@@ -1,0 +1,156 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { DELEGATIONS_WANTED_MAX } from '../../../base/limits.ts';
+import { LruMap } from '../../../base/lru-map.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import { coveringDirectory } from '../../../core/namespace/delegations.ts';
+import { withHome, withoutName } from '../../../core/namespace/names.ts';
+import { entriesNamedBy, operationOf } from '../../../core/namespace/operations.ts';
+import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
+import type { MetaCache } from '../cache/meta-cache.ts';
+import { Runs } from './runs.ts';
+import type { TreeOrder } from './tree-order.ts';
+
+/** A run ends if no further directory is changed for this long. */
+export const RUN_PAUSE_MS = 1_000;
+/** A right guess pays for so many others. Many directories of a tree have no files. */
+export const DIRECTORIES_PER_USE = 4;
+/** A miss costs a commit and a grant. So many more directories in a grant cost less. */
+export const DIRECTORIES_PER_MISS = 12;
+/** Requests lead the program by at most so many directories. */
+const DIRECTORIES_AHEAD_MAX = 2 * DELEGATIONS_WANTED_MAX;
+/** A request for fewer directories waits for more, unless the program is so close to the first. */
+const DIRECTORIES_PER_REQUEST_MIN = 24;
+/** Entries of a directory whose hard links are looked at. The others mostly have the same homes. */
+const LINKED_ENTRIES_MAX = 8;
+/** Directories that are remembered. It exceeds the delegations of a session. */
+const MEMORY_MAX = 4096;
+/** A directory counts once in this time, also if it stays with other clients. */
+const COUNTED_MS = 10_000;
+
+export interface Delegations {
+  holds(directory: number): boolean;
+  /** Asks for the directories that follow `from`. The grant comes later, or not at all. */
+  wantTree(from: number, directories: number[]): void;
+}
+
+export interface ChangedTreesComponents {
+  readonly cache: MetaCache;
+  readonly nowMs: () => number;
+  readonly directories: TreeOrder;
+  readonly delegations: Delegations;
+  /** Lists the directories that follow `from`. Only listed ones tell of their subdirectories. */
+  readonly listAfter: (from: Attr, top: number, isMiss: boolean) => void;
+}
+
+/**
+ * Recognises programs that change a whole tree, such as `rm -r`, `chown -R`, `tar` and `rsync`. It
+ * asks for the directories that follow in the cached tree, before the program gets there. Each
+ * would otherwise cost a commit and a grant. A wrong guess costs time, and never correctness.
+ */
+export class ChangedTrees {
+  readonly #c: ChangedTreesComponents;
+  /** Directories that the run has asked for, and has not changed yet. */
+  readonly #asked = new LruMap<number, true>(MEMORY_MAX);
+  /** When each directory has last counted for a run. */
+  readonly #countedMs = new LruMap<number, number>(MEMORY_MAX);
+  readonly #runs: Runs;
+  /** Directories that the run may still ask for. */
+  #earned = 0;
+  /** Whether it has removed a name of a file that has names in several directories. */
+  #hasLinks = false;
+
+  constructor(components: ChangedTreesComponents) {
+    this.#c = components;
+    this.#runs = new Runs(components, RUN_PAUSE_MS);
+  }
+
+  /** A program is about to commit `op`. */
+  changing(op: Op): void {
+    const { cache, delegations, nowMs, listAfter } = this.#c;
+    const place = this.#placeOf(op);
+    const isMiss = !this.#asked.delete(place);
+    if (isMiss && (place === 0 || delegations.holds(place) || this.#hasCounted(place))) return;
+    const directory = cache.attr(place);
+    if (directory === undefined) return;
+    this.#countedMs.set(place, nowMs());
+    const { beginsRun, top } = this.#runs.use(place);
+    if (beginsRun) this.#begin();
+    this.#hasLinks ||= this.#removesLink(op);
+    const earned = isMiss ? DIRECTORIES_PER_MISS : DIRECTORIES_PER_USE;
+    this.#earned = Math.min(this.#earned + earned, DELEGATIONS_WANTED_MAX);
+    if (top === undefined) return;
+    this.#askAfter(directory, top);
+    listAfter(directory, top, isMiss);
+  }
+
+  #begin(): void {
+    this.#earned = 0;
+    this.#hasLinks = false;
+    this.#asked.clear();
+  }
+
+  /** The directory that the program has reached. 0: it is not known. */
+  #placeOf(op: Op): number {
+    const { body } = op;
+    const operation = body && operationOf(body);
+    if (body === undefined || operation === undefined || operation.subject === 'locks') return 0;
+    // `cp -l` walks through the originals, and makes the directories of the links.
+    if (operation.subject === 'names' && body.$case !== 'link') return entriesNamedBy(op)[0]?.parent ?? 0;
+    const ino = body.$case === 'link' ? body.value.ino : (operation.changes(body.value)[0] ?? 0);
+    const attr = this.#c.cache.newestAttr(ino);
+    return attr === undefined ? 0 : coveringDirectory(attr);
+  }
+
+  #hasCounted(directory: number): boolean {
+    const countedMs = this.#countedMs.peek(directory);
+    return countedMs !== undefined && this.#c.nowMs() - countedMs < COUNTED_MS;
+  }
+
+  #removesLink({ body }: Op): boolean {
+    const { cache } = this.#c;
+    const entry = body?.$case === 'unlink' ? cache.entry(body.value.parent, body.value.name) : undefined;
+    return !!entry && cache.attr(entry.ino)?.parent === 0;
+  }
+
+  #askAfter(from: Attr, top: number): void {
+    const { delegations } = this.#c;
+    const wanted = new Set<number>();
+    let [passed, isClose] = [0, false];
+    for (const ino of this.#following(from, top)) {
+      if (++passed > DIRECTORIES_AHEAD_MAX || wanted.size >= this.#earned) break;
+      if (this.#asked.has(ino) || delegations.holds(ino)) continue;
+      wanted.add(ino);
+      isClose ||= passed <= DIRECTORIES_PER_REQUEST_MIN;
+    }
+    if (!isClose && wanted.size < DIRECTORIES_PER_REQUEST_MIN) return;
+    this.#earned -= wanted.size;
+    for (const ino of wanted) if (ino !== from.ino) this.#asked.set(ino, true);
+    delegations.wantTree(from.ino, [...wanted]);
+  }
+
+  /** `rm -r` and `chown -R` change a directory after its entries. So those above come too. */
+  *#following(from: Attr, top: number): Generator<number, void> {
+    if (this.#hasLinks) yield* this.#homesIn(from);
+    const path = this.#runs.pathOf(from.ino);
+    yield* path.slice(0, Math.max(1, path.indexOf(top)));
+    for (const directory of this.#c.directories.after(from, top)) {
+      if (this.#hasCounted(directory.ino)) continue;
+      yield directory.ino;
+      if (this.#hasLinks) yield* this.#homesIn(directory);
+    }
+  }
+
+  /** The homes that files of the directory have before and after they lose their names in it. */
+  #homesIn({ ino }: Attr): Set<number> {
+    const { cache } = this.#c;
+    const homes = new Set<number>();
+    for (const entry of cache.page(ino, EMPTY_BYTES, LINKED_ENTRIES_MAX, false)?.entries ?? []) {
+      const file = cache.attr(entry.ino);
+      if (file === undefined || isDirectory(file) || file.parent !== 0) continue;
+      for (const names of [file.names, withHome(file, withoutName(file, ino))]) {
+        if (names?.home !== undefined && names.home !== ino) homes.add(names.home);
+      }
+    }
+    return homes;
+  }
+}
