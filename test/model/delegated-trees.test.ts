@@ -178,7 +178,7 @@ it('finds a planted mistake: a new directory keeps its cover when it moves away'
 });
 
 it('finds a planted mistake: a file handle leads past the cover of a new directory', async (t) => {
-  t.mock.method(DelegationTable.prototype, 'possibleCovers', () => []);
+  t.mock.method(DelegationTable.prototype, 'mayBeCovered', () => false);
   await assert.rejects(search(), { name: 'AssertionError', message: /^seed / });
 });
 

@@ -387,7 +387,7 @@ export const MUTATIONS = {
   'move-with-cover': { methods: (mock) => mock.method(HeldDelegations.prototype, 'hasCover', () => false) },
   /** A file handle leads into a new directory without a recall of the delegation above it. */
   'handle-past-cover': {
-    methods: (mock) => mock.method(DelegationTable.prototype, 'possibleCovers', () => []),
+    methods: (mock) => mock.method(DelegationTable.prototype, 'mayBeCovered', () => false),
   },
   /** A new leader answers changes while leases of the old one are in use. */
   'no-grace-period': { methods: (mock) => mock.method(GracePeriod.prototype, 'wait', () => undefined) },

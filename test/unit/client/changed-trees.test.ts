@@ -296,18 +296,18 @@ describe('a directory that another client has made under its delegation', () => 
 
   it('stays with its maker if it becomes the home of hard links', unlinkBesideCover);
 
-  for (const [mistake, method] of [
-    ['covers', 'possibleCovers'],
-    ['other clients', 'heldByOthers'],
+  for (const [mistake, method, result] of [
+    ['covers', 'mayBeCovered', false],
+    ['other clients', 'heldByOthers', []],
   ] as const) {
     it(`is found to have two holders, if the leader overlooks ${mistake}`, async (t) => {
-      t.mock.method(DelegationTable.prototype, method, () => []);
+      t.mock.method(DelegationTable.prototype, method, () => result);
       assert.deepEqual(await changeBesideCover(false), [true, true]);
     });
   }
 
   it('is found to have two holders as the home of hard links, if the leader overlooks covers', async (t) => {
-    t.mock.method(DelegationTable.prototype, 'possibleCovers', () => []);
+    t.mock.method(DelegationTable.prototype, 'mayBeCovered', () => false);
     await assert.rejects(unlinkBesideCover(), { name: 'AssertionError', actual: [true, true] });
   });
 });

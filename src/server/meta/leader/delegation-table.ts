@@ -80,6 +80,8 @@ export class DelegationTable {
   readonly #nextInos = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
   /** That number at the grant of each delegation. Unknown for the grants of former leaders. */
   readonly #firstInos = new Map<number, number>();
+  /** The least of those numbers for each holder. Undefined after a change of the delegations. */
+  #oldestInos: Map<number, number> | undefined;
   /** Recalls under way, by directory. */
   readonly #recalls = new Map<number, PendingRecall>();
   /** The value of `ends` when the last delegation of a directory ended. */
@@ -178,16 +180,37 @@ export class DelegationTable {
    * tells. Such a delegation covers it too.
    */
   possibleCovers(session: number, directory: number): number[] {
-    const out: number[] = [];
-    for (const [root, holder] of this.#directories) {
-      if (holder === session || directory < (this.#firstInos.get(root) ?? 0)) continue;
-      const ranges = this.#reserved.peek(holder) ?? [];
-      // Numbers before the first range may have been reserved too.
-      if (ranges.some(({ next, end }, at) => (at === 0 || next <= directory) && directory < end)) {
-        out.push(root);
-      }
+    return [...this.#directories.keys()].filter((root) => this.mayCover(session, root, directory));
+  }
+
+  /** Whether `root` is among the `possibleCovers`. */
+  mayCover(session: number, root: number, directory: number): boolean {
+    const holder = this.#directories.get(root) ?? session;
+    return holder !== session && this.#mayHaveMade(holder, this.#firstInos.get(root) ?? 0, directory);
+  }
+
+  /** Whether there are `possibleCovers`. Each read asks that, and a holder can have a thousand. */
+  mayBeCovered(session: number, directory: number): boolean {
+    this.#oldestInos ??= this.#findOldestInos();
+    for (const [holder, firstIno] of this.#oldestInos) {
+      if (holder !== session && this.#mayHaveMade(holder, firstIno, directory)) return true;
     }
-    return out;
+    return false;
+  }
+
+  #findOldestInos(): Map<number, number> {
+    const oldest = new Map<number, number>();
+    for (const [root, holder] of this.#directories) {
+      const firstIno = this.#firstInos.get(root) ?? 0;
+      oldest.set(holder, Math.min(firstIno, oldest.get(holder) ?? firstIno));
+    }
+    return oldest;
+  }
+
+  #mayHaveMade(holder: number, firstIno: number, directory: number): boolean {
+    const ranges = directory < firstIno ? [] : (this.#reserved.peek(holder) ?? []);
+    // Numbers before the first range may have been reserved too.
+    return ranges.some(({ next, end }, at) => (at === 0 || next <= directory) && directory < end);
   }
 
   /** Whether a delegation of one of `directories` may have ended since `ends` was `mark`. */
@@ -260,6 +283,7 @@ export class DelegationTable {
     const isKnown = roots.length === this.#held.get(session);
     const first = isKnown ? Math.min(...roots.map((root) => this.#firstInos.get(root)!)) : 0;
     for (const root of roots) this.#firstInos.set(root, first);
+    this.#oldestInos = undefined;
   }
 
   /**
@@ -381,6 +405,7 @@ export class DelegationTable {
     this.#release(directory);
     this.#holders.set(directory, session);
     this.#directories.set(directory, session);
+    this.#oldestInos = undefined;
     count(this.#held, session, 1);
   }
 
@@ -391,6 +416,7 @@ export class DelegationTable {
     this.#holders.delete(directory);
     this.#directories.delete(directory);
     this.#firstInos.delete(directory);
+    this.#oldestInos = undefined;
     count(this.#held, session, -1);
     return true;
   }

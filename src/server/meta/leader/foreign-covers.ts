@@ -4,7 +4,10 @@ import type { RowSource } from '../../../core/namespace/types.ts';
 import type { DelegationTable } from './delegation-table.ts';
 
 export interface CoverSearch {
-  readonly delegations: Pick<DelegationTable, 'heldByOthers' | 'possibleCovers'>;
+  readonly delegations: Pick<
+    DelegationTable,
+    'heldByOthers' | 'mayBeCovered' | 'mayCover' | 'possibleCovers'
+  >;
   readonly rows: RowSource;
   /** Its own covers do not count. */
   readonly session: number;
@@ -15,18 +18,19 @@ export async function coversOver(
   { delegations, rows, session }: CoverSearch,
   directory: number,
 ): Promise<number[]> {
-  const rootsOf = (ino: number): number[] => delegations.possibleCovers(session, ino);
   const covers: number[] = [];
   const passed = new Set([0]);
   // Each directory on the way up to the delegated one has a cover too.
-  for (let at = directory; !passed.has(at) && rootsOf(at).length > 0; ) {
+  for (let at = directory; !passed.has(at) && delegations.mayBeCovered(session, at); ) {
     passed.add(at);
     const [attr] = await findAttrs(rows, [at]);
-    // After the read, because the rows may show a move that has added to them.
-    const roots = rootsOf(directory);
-    // If the holder has removed a directory meanwhile, the way is not known.
-    if (attr === undefined || attr.nlink === 0) return [...covers, ...roots];
-    if (roots.includes(attr.parent) && rootsOf(at).includes(attr.parent)) covers.push(attr.parent);
+    // After the read, because the rows may show a move that has added to the possible covers.
+    if (attr === undefined || attr.nlink === 0) {
+      // The holder has removed a directory meanwhile, so the way is not known.
+      return [...covers, ...delegations.possibleCovers(session, directory)];
+    }
+    const mayCover = (ino: number): boolean => delegations.mayCover(session, attr.parent, ino);
+    if (mayCover(directory) && mayCover(at)) covers.push(attr.parent);
     at = attr.parent;
   }
   return covers;
@@ -43,5 +47,5 @@ export async function uncoveredSubdirectories(search: CoverSearch, parent: numbe
   if (all.length === 0) return all;
   const roots = [parent, ...(await coversOver(search, parent))];
   if (delegations.heldByOthers(session, roots).length === 0) return all;
-  return all.filter((ino) => delegations.possibleCovers(session, ino).length === 0);
+  return all.filter((ino) => !delegations.mayBeCovered(session, ino));
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { seededRandom } from '../../../../src/base/random.ts';
 import type { Granted } from '../../../../src/core/namespace/types.ts';
 import { Command } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import {
@@ -140,6 +141,32 @@ test('a recalled directory is not proposed again before a pause is over', async 
   await timers.advance(DELEGATION_PAUSE_MS_MIN);
   policy.proposeGrant(7, 1);
   assert.deepEqual(proposed, [[1]]);
+});
+
+test('the quick test for covers agrees with their list after every change of the delegations', async () => {
+  const { delegations } = await table();
+  const random = seededRandom(1);
+  const sessions = [7, 8, 9];
+  const next = new Map(sessions.map((session) => [session, session * 100]));
+  for (const [session, first] of next) {
+    delegations.granted({ session, delegations: [], files: [], inos: { next: first, end: first + 50_000 } });
+  }
+  const answers = new Set<boolean>();
+  for (let step = 0; step < 2000; step++) {
+    const [session, ino, dice] = [sessions[random.below(3)]!, 1 + random.below(6), random.below(10)];
+    const granted = [{ ino, epoch: step }];
+    if (dice < 2) delegations.made(session, next.set(session, next.get(session)! + 1).get(session)!);
+    else if (dice < 3) delegations.movedDirectory(session);
+    else if (delegations.holderOf(ino) !== undefined) delegations.ended([ino]);
+    else if (dice < 5) delegations.granted({ session, delegations: [], files: granted, inos: undefined });
+    else delegations.granted({ session, delegations: granted, files: [], inos: undefined });
+    for (let directory = 650; directory < 1100; directory += 7) {
+      const isCovered = delegations.possibleCovers(session, directory).length > 0;
+      assert.equal(delegations.mayBeCovered(session, directory), isCovered, `step ${step}`);
+      answers.add(isCovered);
+    }
+  }
+  assert.equal(answers.size, 2);
 });
 
 test('a second holder of one directory stops the leader', async () => {
