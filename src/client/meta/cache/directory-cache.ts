@@ -32,6 +32,8 @@ class Directory {
   }
 }
 
+const isListed = ({ complete, knownUpTo }: Directory): boolean => complete || knownUpTo !== undefined;
+
 /**
  * Weight of a directory, in dentries. The constant part limits the number of directories to
  * CACHED_DIRECTORIES_MAX.
@@ -97,10 +99,16 @@ export class DirectoryCache {
     return { entries, end: complete && start + page.length >= names.length };
   }
 
+  /** Whether the first page of the directory is known. */
+  isListed(ino: number): boolean {
+    const directory = this.#directories.peek(ino);
+    return directory !== undefined && isListed(directory);
+  }
+
   /** The entries of a directory by name, as far as they were listed. */
   listed(ino: number): CachedEntry[] {
     const directory = this.#directories.peek(ino);
-    if (directory === undefined || (!directory.complete && directory.knownUpTo === undefined)) return [];
+    if (directory === undefined || !isListed(directory)) return [];
     return sortedNames(directory).map((name) => directory.entries.get(name)!);
   }
 
@@ -176,7 +184,7 @@ export class DirectoryCache {
     const directory = this.#directories.peek(ino);
     if (directory === undefined) return;
     this.#directories.delete(ino);
-    if (directory.complete || directory.knownUpTo !== undefined) this.#aside.set(ino, directory);
+    if (isListed(directory)) this.#aside.set(ino, directory);
   }
 
   /** The data version of the listing that was set aside. */

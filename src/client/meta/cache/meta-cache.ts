@@ -211,6 +211,12 @@ export class MetaCache {
     return this.#directories.listed(directory);
   }
 
+  /** Whether a listing could begin from the cache. Only a hint, which does not read the clock. */
+  isListed(directory: number): boolean {
+    const isCurrent = this.#directories.version(directory) === this.#attrs.peek(directory)?.dataVersion;
+    return isCurrent && this.#directories.isListed(directory);
+  }
+
   /** Whether a small directory is listed, and at most `max` of its entries lack attributes. */
   lacksFewAttrs(directory: number, max: number): boolean {
     const list = this.#directories.list(directory, EMPTY_BYTES, SMALL_LISTING_ENTRIES_MAX);

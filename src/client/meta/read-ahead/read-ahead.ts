@@ -1,4 +1,3 @@
-import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { NEXT_FILES_MAX, READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { LruMap } from '../../../base/lru-map.ts';
@@ -102,7 +101,7 @@ export class ReadAhead {
     const isWalk = this.#walks.visit(directory) && (cause === 'listing' || this.#walks.isBranching);
     const top = isWalk ? this.#walks.topOf(ino) : undefined;
     if (top !== undefined) {
-      const isMiss = !this.#isListed(ino) && !this.#flights.has(ino);
+      const isMiss = !this.#c.cache.isListed(ino) && !this.#flights.has(ino);
       this.#earn(directory, isMiss);
       // The leader would answer the listing for which the program waits together with the others.
       if (isMiss) this.#load(directory, directory, top, true);
@@ -116,16 +115,16 @@ export class ReadAhead {
     this.#earned = Math.min(this.#earned + earned, 2 * READDIR_ENTRIES_MAX);
   }
 
-  #isListed(directory: number): boolean {
-    return this.#c.cache.page(directory, EMPTY_BYTES, 1, false) !== undefined;
-  }
-
   /** Fetches the directories that follow `from`, as far as they are paid for. */
   #lead(from: Attr, top: number): void {
     let [passed, sent] = [0, 0];
     for (const attr of this.#directories.after(from, top)) {
       if (++passed > DIRECTORIES_AHEAD_MAX || this.#flights.size >= LISTINGS_IN_FLIGHT_MAX) return;
-      if (this.#isListed(attr.ino) || this.#flights.has(attr.ino) || attr.size > READDIR_ENTRIES_MAX) {
+      if (
+        this.#c.cache.isListed(attr.ino) ||
+        this.#flights.has(attr.ino) ||
+        attr.size > READDIR_ENTRIES_MAX
+      ) {
         continue;
       }
       if (attr.size >= this.#earned) return;
@@ -143,7 +142,7 @@ export class ReadAhead {
       this.#flights.delete(ino);
       if (this.#c.isCommitting()) return;
       // With more than two links, the listing has told of subdirectories.
-      if ((nlink > 2 || leadsOn) && this.#isListed(ino)) this.#lead(from, top);
+      if ((nlink > 2 || leadsOn) && this.#c.cache.isListed(ino)) this.#lead(from, top);
     });
     this.#flights.set(ino, loaded);
   }

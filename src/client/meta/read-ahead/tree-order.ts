@@ -46,7 +46,7 @@ export class TreeOrder {
   }
 
   /**
-   * The leased inodes that follow `from` in a walk of `top`. Without `top`, the other inodes of its
+   * The cached inodes that follow `from` in a walk of `top`. Without `top`, the other inodes of its
    * directory, which a program may read in any order.
    */
   *after(from: Attr, top: number | undefined): Generator<Attr, void> {
@@ -56,7 +56,7 @@ export class TreeOrder {
       if (frame === undefined) return;
       if (frame.next === frame.end) frames.pop();
       else {
-        const attr = this.#cache.attr(frame.inos[frame.next++]!);
+        const attr = this.#cache.newestAttr(frame.inos[frame.next++]!);
         if (attr === undefined || attr.nlink === 0) continue;
         yield attr;
         if (top !== undefined && isDirectory(attr)) frames.push(this.#whole(attr));
@@ -77,7 +77,7 @@ export class TreeOrder {
       passed.add(at.ino);
       const rest = this.#rest(at.parent, at.ino);
       if (rest !== undefined) frames.push(rest);
-      at = this.#cache.attr(at.parent);
+      at = this.#cache.newestAttr(at.parent);
     }
     return frames.reverse();
   }
@@ -103,7 +103,7 @@ export class TreeOrder {
   #build(directory: number): Order {
     const inos: number[] = [];
     // A larger directory displaces the attributes of its own entries.
-    const fits = (this.#cache.attr(directory)?.size ?? CACHED_ATTRS_MAX) < CACHED_ATTRS_MAX;
+    const fits = (this.#cache.newestAttr(directory)?.size ?? CACHED_ATTRS_MAX) < CACHED_ATTRS_MAX;
     for (const { ino, type } of fits ? this.#cache.listed(directory) : []) {
       if (!this.#onlyDirectories || type === S_IFDIR) inos.push(ino);
     }
