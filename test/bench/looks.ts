@@ -49,6 +49,11 @@ function plant(root: string): void {
   for (let i = 0; i < TREE_DIRECTORIES; i++) fill(`${root}/${i % 10}/${i}`, 5);
 }
 
+/** 500 files in 300 directories, as a tree of packages has them. */
+function plantDeep(root: string): void {
+  for (let i = 0; i < TREE_DIRECTORIES; i++) fill(`${root}/${i >> 1}/lib/${i % 2}/src`, 5);
+}
+
 function expectNames(directory: string, count: number): void {
   const { length } = fs.readdirSync(directory);
   if (length !== count) throw new Error(`${directory} has ${length} names instead of ${count}`);
@@ -105,6 +110,15 @@ const changeTree =
     return shellMs(command, b);
   };
 
+/** The same beside a deep tree, after the writer has run `before`. */
+const changeDeepTree =
+  (command: string, before = 'true'): Case =>
+  (a, b) => {
+    plantDeep(`${a}/tree`);
+    shellMs(before, a);
+    return shellMs(command, b);
+  };
+
 const CASES: Readonly<Record<string, Case>> = {
   'first look at 20 new files (ms)': (a, b) =>
     firstVisitMs(
@@ -156,6 +170,10 @@ const CASES: Readonly<Record<string, Case>> = {
   'chmod -R of 500 files (ms)': changeTree('chmod -R g+w tree'),
   'find -delete of 500 files (ms)': changeTree('find tree -type f -delete'),
   'cp -al of 500 files (ms)': changeTree('cp -al tree copy'),
+  'deep tree of 500 files: chown -R (ms)': changeDeepTree('chown -R 1:1 tree'),
+  'deep tree of 500 files: tar x over it (ms)': changeDeepTree('tar xf tree.tar', 'tar cf tree.tar tree'),
+  'deep tree of 500 files: rm -rf of a linked copy (ms)': changeDeepTree('rm -rf copy', 'cp -al tree copy'),
+  'deep tree of 500 files: rm -rf of the originals (ms)': changeDeepTree('rm -rf tree', 'cp -al tree copy'),
   'move and read 200 files (ms)': (a, b) => {
     fill(`${a}/todo`, 200);
     return elapsedMs(() => {
