@@ -7,7 +7,7 @@ import { FreePages, MALLOC } from './free-pages.ts';
  * Heap and buffers together may grow by somewhat less than this between two full collections. A
  * server frees its blocks itself, and so needs less than a client.
  */
-const GARBAGE_BYTES_MAX = { client: 128 * MIB, server: 48 * MIB } as const;
+const GARBAGE_BYTES_MAX = { client: 128 * MIB, server: 64 * MIB } as const;
 export type HeapUser = keyof typeof GARBAGE_BYTES_MAX;
 /** A collection takes time for each living object. So a large heap must grow in proportion. */
 const GROWTH_PERCENT_MIN = 25;
