@@ -188,6 +188,16 @@ describe('a tree that another client has written', () => {
     for (const ino of tree.files) assert.equal((await tree.run(third.getattr(ino))).uid, 5);
   });
 
+  it('is delegated ahead of a second program, if it has more directories than a client keeps', async () => {
+    const tree = await ColdTree.of([35, 17, 1], 1);
+    const { reader } = tree;
+    const chmod = async ({ attr }: ListedEntry): Promise<unknown> =>
+      attr.nlink > 2 || reader.commit([setAttr(attr.ino, { mode: 0o700 })]);
+    await waitsOf(tree, tree.top, chmod);
+    const waited = await waitsOf(tree, tree.top, (entry, parent) => tree.remove(entry, parent));
+    assert.ok(waited <= 100, `${waited} changes in 1,226 directories have waited for the cluster`);
+  });
+
   it('is listed and delegated ahead of tar, which only looks paths up', async () => {
     const tree = await ColdTree.of(DEEP, 1);
     const { reader, cluster } = tree;

@@ -24,8 +24,14 @@ const DIRECTORIES_PER_REQUEST_MIN = 24;
 const LINKED_ENTRIES_MAX = 8;
 /** Directories that are remembered. It exceeds the delegations of a session. */
 const MEMORY_MAX = 4096;
-/** A directory counts once in this time, also if it stays with other clients. */
-const COUNTED_MS = 10_000;
+/**
+ * A directory counts once in this time, and is asked for once, also if it stays with other clients.
+ * After it, a second program may have come to a directory that was given back.
+ */
+const REPEAT_MS = 1_000;
+
+const isRecent = (times: LruMap<number, number>, directory: number, nowMs: number): boolean =>
+  nowMs - (times.peek(directory) ?? Number.NEGATIVE_INFINITY) < REPEAT_MS;
 
 export interface Delegations {
   holds(directory: number): boolean;
@@ -49,8 +55,8 @@ export interface ChangedTreesComponents {
  */
 export class ChangedTrees {
   readonly #c: ChangedTreesComponents;
-  /** Directories that the run has asked for, and has not changed yet. */
-  readonly #asked = new LruMap<number, true>(MEMORY_MAX);
+  /** When the run has asked for each directory that it has not changed yet. */
+  readonly #askedMs = new LruMap<number, number>(MEMORY_MAX);
   /** When each directory has last counted for a run. */
   readonly #countedMs = new LruMap<number, number>(MEMORY_MAX);
   readonly #runs: Runs;
@@ -66,27 +72,29 @@ export class ChangedTrees {
 
   /** A program is about to commit `op`. */
   changing(op: Op): void {
-    const { cache, delegations, nowMs, listAfter } = this.#c;
+    const { cache, delegations, listAfter } = this.#c;
     const place = this.#placeOf(op);
-    const isMiss = !this.#asked.delete(place);
-    if (isMiss && (place === 0 || delegations.holds(place) || this.#hasCounted(place))) return;
+    const isMiss = !this.#askedMs.delete(place);
+    if (isMiss && (place === 0 || delegations.holds(place))) return;
+    const nowMs = this.#c.nowMs();
+    if (isMiss && isRecent(this.#countedMs, place, nowMs)) return;
     const directory = cache.attr(place);
     if (directory === undefined) return;
-    this.#countedMs.set(place, nowMs());
+    this.#countedMs.set(place, nowMs);
     const { beginsRun, top } = this.#runs.use(place);
     if (beginsRun) this.#begin();
     this.#hasLinks ||= this.#removesLink(op);
     const earned = isMiss ? DIRECTORIES_PER_MISS : DIRECTORIES_PER_USE;
     this.#earned = Math.min(this.#earned + earned, DELEGATIONS_WANTED_MAX);
     if (top === undefined) return;
-    this.#askAfter(directory, top);
+    this.#askAfter(directory, top, nowMs);
     listAfter(directory, top, isMiss);
   }
 
   #begin(): void {
     this.#earned = 0;
     this.#hasLinks = false;
-    this.#asked.clear();
+    this.#askedMs.clear();
   }
 
   /** The directory that the program has reached. 0: it is not known. */
@@ -101,40 +109,35 @@ export class ChangedTrees {
     return attr === undefined ? 0 : coveringDirectory(attr);
   }
 
-  #hasCounted(directory: number): boolean {
-    const countedMs = this.#countedMs.peek(directory);
-    return countedMs !== undefined && this.#c.nowMs() - countedMs < COUNTED_MS;
-  }
-
   #removesLink({ body }: Op): boolean {
     const { cache } = this.#c;
     const entry = body?.$case === 'unlink' ? cache.entry(body.value.parent, body.value.name) : undefined;
     return !!entry && cache.attr(entry.ino)?.parent === 0;
   }
 
-  #askAfter(from: Attr, top: number): void {
+  #askAfter(from: Attr, top: number, nowMs: number): void {
     const { delegations } = this.#c;
     const wanted = new Set<number>();
     let [passed, isClose] = [0, false];
-    for (const ino of this.#following(from, top)) {
+    for (const ino of this.#following(from, top, nowMs)) {
       if (++passed > DIRECTORIES_AHEAD_MAX || wanted.size >= this.#earned) break;
-      if (this.#asked.has(ino) || delegations.holds(ino)) continue;
+      if (isRecent(this.#askedMs, ino, nowMs) || delegations.holds(ino)) continue;
       wanted.add(ino);
       isClose ||= passed <= DIRECTORIES_PER_REQUEST_MIN;
     }
     if (!isClose && wanted.size < DIRECTORIES_PER_REQUEST_MIN) return;
     this.#earned -= wanted.size;
-    for (const ino of wanted) if (ino !== from.ino) this.#asked.set(ino, true);
+    for (const ino of wanted) if (ino !== from.ino) this.#askedMs.set(ino, nowMs);
     delegations.wantTree(from.ino, [...wanted]);
   }
 
   /** `rm -r` and `chown -R` change a directory after its entries. So those above come too. */
-  *#following(from: Attr, top: number): Generator<number, void> {
+  *#following(from: Attr, top: number, nowMs: number): Generator<number, void> {
     if (this.#hasLinks) yield* this.#homesIn(from);
     const path = this.#runs.pathOf(from.ino);
     yield* path.slice(0, Math.max(1, path.indexOf(top)));
     for (const directory of this.#c.directories.after(from, top)) {
-      if (this.#hasCounted(directory.ino)) continue;
+      if (isRecent(this.#countedMs, directory.ino, nowMs)) continue;
       yield directory.ino;
       if (this.#hasLinks) yield* this.#homesIn(directory);
     }
