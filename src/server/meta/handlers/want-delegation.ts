@@ -47,12 +47,13 @@ async function wantTree(ctx: SessionContext, wanted: readonly number[]): Promise
   grants.take(session.id, (await survey(ctx, inos)).unheld);
 }
 
-/** The directories among `inos` that the client may use. The home of a file may be outside. */
-async function inside({ lead, replica, rights }: SessionContext, inos: readonly number[]): Promise<number[]> {
+/** Leaves out what is outside the path of the client, as the home of a file may be. */
+async function inside({ lead, replica, rights }: SessionContext, inos: number[]): Promise<number[]> {
   const root = rights?.subtree?.ino;
+  if (root === undefined) return inos;
   const found: number[] = [];
   for (const attr of (await findAttrs(replica.state, inos)).filter(isDirectory)) {
-    if (root === undefined || (await lead.parents.isInside(attr, root))) found.push(attr.ino);
+    if (await lead.parents.isInside(attr, root)) found.push(attr.ino);
   }
   return found;
 }
