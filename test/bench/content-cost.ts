@@ -7,12 +7,12 @@
  * DIR and SECOND are separate mounts of one tree (RingFS: `-o nosharecache`). It needs root, as
  * it drops the kernel's caches. A local folder as both shows the cost of this program itself.
  */
-import { execFileSync } from 'node:child_process';
 import { randomBytes, randomFillSync, randomInt } from 'node:crypto';
 import * as fs from 'node:fs';
 import { parseArgs } from 'node:util';
 import { KIB, MIB } from '../../src/base/limits.ts';
 import { type Cost, costOf } from './machine-cpu.ts';
+import { dropKernelCaches, median, printRow, systemsOf, withFile } from './systems.ts';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -36,12 +36,6 @@ const LARGE = filesOf('large', LARGE_BYTES, LARGE_BYTES);
 const MIDDLE = filesOf('middle', MIB, LARGE_BYTES / 2);
 const SMALL = filesOf('small', 100 * KIB, LARGE_BYTES / 8);
 
-function withFile(path: string, flags: string, work: (fd: number) => void): void {
-  const fd = fs.openSync(path, flags);
-  work(fd);
-  fs.closeSync(fd);
-}
-
 function write(root: string, { folder, count, bytes }: Files): Promise<Cost> {
   fs.mkdirSync(`${root}/${folder}`);
   return costOf((count * bytes) / MIB, () => {
@@ -59,8 +53,7 @@ function write(root: string, { folder, count, bytes }: Files): Promise<Cost> {
 }
 
 function cold(units: number, work: () => void): Promise<Cost> {
-  execFileSync('sync');
-  fs.writeFileSync('/proc/sys/vm/drop_caches', '3');
+  dropKernelCaches();
   return costOf(units, work);
 }
 
@@ -95,12 +88,11 @@ const CASES: Record<string, (a: string, b: string) => Promise<Cost>> = {
   'other mount: read the files of 100 KiB, MiB': (_, b) => read(b, SMALL),
 };
 
-const median = (all: readonly number[]): number => all.toSorted((x, y) => x - y)[all.length >> 1]!;
-
-const systems = positionals.map((each) => {
-  const [name = '', a = '', b = ''] = each.split(/[=,]/);
-  return { name, a, b, costs: new Map(Object.keys(CASES).map((what) => [what, [] as Cost[]])) };
-});
+const USAGE = 'content-cost.js [--rounds N] [--mib N] NAME=DIR,SECOND ...';
+const systems = systemsOf(positionals, 2, USAGE).map((system) => ({
+  ...system,
+  costs: new Map(Object.keys(CASES).map((what) => [what, [] as Cost[]])),
+}));
 const top = `content-cost-${process.pid}`;
 for (let round = 0; round < Number(values.rounds); round++) {
   for (const { a } of systems) fs.mkdirSync(`${a}/${top}/${round}`, { recursive: true });
@@ -113,13 +105,12 @@ for (let round = 0; round < Number(values.rounds); round++) {
 // Deleting between the rounds would add its cost to the next case.
 for (const { a } of systems) fs.rmSync(`${a}/${top}`, { recursive: true });
 
-const print = (cells: readonly string[]): boolean => process.stdout.write(`| ${cells.join(' | ')} |\n`);
-print(['what, unit', ...systems.map(({ name }) => name)]);
-print(['---', ...systems.map(() => '---')]);
+printRow(['what, unit', ...systems.map(({ name }) => name)]);
+printRow(['---', ...systems.map(() => '---')]);
 for (const what of Object.keys(CASES)) {
   const cells = systems.map(({ costs }) => {
     const all = costs.get(what)!;
     return `${median(all.map(({ cpuMs }) => cpuMs))} ms, ${median(all.map(({ perS }) => perS))}/s`;
   });
-  print([what, ...cells]);
+  printRow([what, ...cells]);
 }

@@ -13,6 +13,7 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { median, printRow, systemsOf } from './systems.ts';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -31,8 +32,6 @@ const CONTENT = randomBytes(1024);
 
 /** One new directory, through the mount of the writer and through that of the reader. */
 type Case = (a: string, b: string) => Promise<number> | number;
-
-const median = (all: readonly number[]): number => all.toSorted((x, y) => x - y)[all.length >> 1]!;
 
 function elapsedMs(work: () => void): number {
   const start = performance.now();
@@ -192,19 +191,18 @@ const CASES: Readonly<Record<string, Case>> = {
     }),
 };
 
-const systems = positionals.map((argument) => argument.split(/[=,]/));
-if (systems.length === 0 || systems.some((parts) => parts.length !== 3)) {
-  process.stderr.write('usage: looks.js [--rounds N] [--files N] [--only a,b] NAME=DIR,SECOND ...\n');
-  process.exit(2);
-}
+const systems = systemsOf(
+  positionals,
+  2,
+  'looks.js [--rounds N] [--files N] [--only a,b] NAME=DIR,SECOND ...',
+);
 /** Shared by all cases, as a project folder is. */
 const top = `looks-${process.pid}`;
 const only = values.only.split(',');
-console.log(
-  `| case | ${systems.map(([name]) => name).join(' | ')} |\n|---|${'---:|'.repeat(systems.length)}`,
-);
+printRow(['case', ...systems.map(({ name }) => name)]);
+printRow(['---', ...systems.map(() => '---')]);
 // The first thousand files of a mount or server also wait for the compiler of its runtime.
-for (const [, a, b] of systems) {
+for (const { a, b } of systems) {
   fill(`${a}/${top}/warm`, FILES);
   execFileSync('ls', ['-l', `${b}/${top}/warm`], { stdio: 'ignore' });
 }
@@ -212,12 +210,12 @@ for (const [at, [name, run]] of Object.entries(CASES).entries()) {
   if (!only.some((part) => name.includes(part))) continue;
   const results = systems.map((): number[] => []);
   for (let round = 0; round < Number(values.rounds); round++) {
-    for (const [system, [, a, b]] of systems.entries()) {
+    for (const [system, { a, b }] of systems.entries()) {
       const place = `${top}/${at}-${round}`;
       fs.mkdirSync(`${a}/${place}`, { recursive: true });
       results[system]!.push(await run(`${a}/${place}`, `${b}/${place}`));
     }
   }
-  console.log(`| ${name} | ${results.map((all) => median(all).toFixed(1)).join(' | ')} |`);
+  printRow([name, ...results.map((all) => median(all).toFixed(1))]);
 }
-for (const [, a] of systems) fs.rmSync(`${a}/${top}`, { recursive: true, force: true });
+for (const { a } of systems) fs.rmSync(`${a}/${top}`, { recursive: true, force: true });

@@ -1,0 +1,121 @@
+/** The parts from which the cases of `compare.ts` are made. */
+import { execFileSync, spawn } from 'node:child_process';
+import { randomBytes, randomFillSync, randomInt } from 'node:crypto';
+import { once } from 'node:events';
+import * as fs from 'node:fs';
+import { KIB, MIB } from '../../../src/base/limits.ts';
+import { dropKernelCaches, withFile } from '../systems.ts';
+
+export const PAGE_BYTES = 4 * KIB;
+const NOISE = randomBytes(MIB);
+
+/** One directory through both mounts. Returns a rate. A case may use the files of earlier ones. */
+export type Case = (a: string, b: string) => Promise<number>;
+
+export interface Sizes {
+  /** A number of files or mebibytes, multiplied by the scale of the run. */
+  scaled(count: number): number;
+  /** An archive of at most so many C headers of this machine, from the start or the end by name. */
+  headers(end: 'head' | 'tail', count: number): Archive;
+}
+
+export interface Archive {
+  readonly path: string;
+  readonly files: number;
+}
+
+export function sizesOf(scale: number, scratch: string): Sizes {
+  const scaled = (count: number): number => Math.max(8, Math.round(count * scale));
+  return {
+    scaled,
+    headers(end, count) {
+      const path = `${scratch}/${end}.tar`;
+      const pack = `find . -type f | sort | ${end} -${scaled(count)} | tar -cvf "$1" -T - | wc -l`;
+      return { path, files: Number(shell(`cd /usr/include; ${pack}`, path)) };
+    },
+  };
+}
+
+export async function rate(count: number, work: () => unknown): Promise<number> {
+  const start = performance.now();
+  await work();
+  return (1000 * count) / (performance.now() - start);
+}
+
+export function coldRate(count: number, work: () => unknown): Promise<number> {
+  dropKernelCaches();
+  return rate(count, work);
+}
+
+export function repeat(count: number, work: (i: number) => void): void {
+  for (let i = 0; i < count; i++) work(i);
+}
+
+/** No two results have an equal block, and none compresses. Valid until the next call. */
+export const unique = (bytes: number): Buffer => randomFillSync(NOISE, 0, 16).subarray(0, bytes);
+
+export const shell = (script: string, ...args: string[]): string =>
+  execFileSync('sh', ['-ec', script, 'sh', ...args], {
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+
+/** Runs the program once for each list of arguments. Python starts faster than Node.js. */
+export async function sideBySide(
+  program: string,
+  runs: readonly (readonly (string | number)[])[],
+): Promise<void> {
+  const ends = runs.map((args) => {
+    const words = ['-S', '-c', `import os, sys\n${program}`, ...args.map(String)];
+    return once(spawn('/usr/bin/python3', words, { stdio: ['ignore', 'ignore', 'inherit'] }), 'exit');
+  });
+  if ((await Promise.all(ends)).some(([status]) => status !== 0)) throw new Error('a process has failed');
+}
+
+/** Each directory gets `count` files of 4 KiB from a process of its own. */
+export const writeSideBySide = (directories: readonly string[], count: number): Promise<void> =>
+  sideBySide(
+    `for i in range(int(sys.argv[2])):
+  with open(f"{sys.argv[1]}/{os.getpid()}-{i}", "wb") as f: f.write(os.urandom(4096))`,
+    directories.map((directory) => [directory, count]),
+  );
+
+export function writeLarge(path: string, mib: number): void {
+  withFile(path, 'w', (fd) => {
+    repeat(mib, () => fs.writeSync(fd, unique(MIB)));
+    fs.fsyncSync(fd);
+  });
+}
+
+export function readLarge(path: string, mib: number): void {
+  const buffer = Buffer.alloc(MIB);
+  withFile(path, 'r', (fd) => repeat(mib, () => expectBytes(fs.readSync(fd, buffer), MIB)));
+}
+
+export const randomPage = (mib: number): number => randomInt((mib * MIB) / PAGE_BYTES) * PAGE_BYTES;
+
+export function readPages(path: string, mib: number, count: number): void {
+  const page = Buffer.alloc(PAGE_BYTES);
+  withFile(path, 'r', (fd) =>
+    repeat(count, () => expectBytes(fs.readSync(fd, page, 0, PAGE_BYTES, randomPage(mib)), PAGE_BYTES)),
+  );
+}
+
+/** A new directory of files whose names are numbers. */
+export function writeFiles(directory: string, count: number, bytes: number): void {
+  fs.mkdirSync(directory);
+  repeat(count, (i) => fs.writeFileSync(`${directory}/${i}`, unique(bytes)));
+}
+
+export function readFiles(directory: string, count: number, bytes: number): void {
+  repeat(count, (i) => expectBytes(fs.readFileSync(`${directory}/${i}`).length, bytes));
+}
+
+export function unpack(archive: Archive, directory: string): void {
+  fs.mkdirSync(directory);
+  execFileSync('tar', ['-C', directory, '-xf', archive.path]);
+}
+
+function expectBytes(found: number, expected: number): void {
+  if (found !== expected) throw new Error(`read ${found} bytes instead of ${expected}`);
+}

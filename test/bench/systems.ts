@@ -1,0 +1,44 @@
+/** What the benchmarks share that run on the mounts of any file system. */
+import { execFileSync } from 'node:child_process';
+import { closeSync, openSync, writeFileSync } from 'node:fs';
+
+/** `a` and `b` are separate mounts of one tree (RingFS: `-o nosharecache`). */
+export interface System {
+  readonly name: string;
+  readonly a: string;
+  readonly b: string;
+}
+
+/** Parses each `NAME=DIR,SECOND`, or `NAME=DIR` if one mount is enough. Exits on other words. */
+export function systemsOf(words: readonly string[], mounts: 1 | 2, usage: string): System[] {
+  const systems = words.flatMap((word) => {
+    const [, name, a, b = mounts === 1 ? a : undefined] = /^([^=]+)=([^,]+)(?:,([^,]+))?$/.exec(word) ?? [];
+    return name && a && b ? [{ name, a, b }] : [];
+  });
+  if (systems.length === 0 || systems.length < words.length) exitWithUsage(usage);
+  return systems;
+}
+
+export function exitWithUsage(usage: string): never {
+  process.stderr.write(`usage: ${usage}\n`);
+  process.exit(2);
+}
+
+export const median = (all: readonly number[]): number => all.toSorted((x, y) => x - y)[all.length >> 1]!;
+
+export const printRow = (cells: readonly string[]): void => console.log(`| ${cells.join(' | ')} |`);
+
+/** Needs root. The caches of the mounts' own processes stay. */
+export function dropKernelCaches(): void {
+  execFileSync('sync');
+  writeFileSync('/proc/sys/vm/drop_caches', '3');
+}
+
+export function withFile(path: string, flags: string, work: (fd: number) => void): void {
+  const fd = openSync(path, flags);
+  try {
+    work(fd);
+  } finally {
+    closeSync(fd);
+  }
+}
