@@ -21,6 +21,13 @@ const USAGE = 'compare.js one|two [--rounds N] [--scale X] [--only a,b] NAME=DIR
 /** For each case and system, the rate in each round. That of a failed run is NaN. */
 type Rates = Map<string, number[][]>;
 
+/** The directory of a system's work. Two systems may be mounts of one tree. */
+const top = (system: number): string => `compare-${process.pid}-${system}`;
+
+function removeWork(systems: readonly System[]): void {
+  for (const [at, { a }] of systems.entries()) shell('rm -rf "$1"', `${a}/${top(at)}`);
+}
+
 async function attempt(what: string, run: () => Promise<number>): Promise<number> {
   try {
     const rate = await run();
@@ -36,7 +43,7 @@ async function attempt(what: string, run: () => Promise<number>): Promise<number
 async function measure(systems: readonly System[], cases: [string, Case][], rounds: number): Promise<Rates> {
   const rates: Rates = new Map(cases.map(([what]) => [what, systems.map(() => [])]));
   for (let round = 1; round <= rounds; round++) {
-    const top = (system: number): string => `compare-${process.pid}-${round}-${system}`;
+    removeWork(systems);
     for (const [at, { a }] of systems.entries()) fs.mkdirSync(`${a}/${top(at)}`);
     for (const [what, run] of cases) {
       for (const [at, { name, a, b }] of systems.entries()) {
@@ -46,7 +53,6 @@ async function measure(systems: readonly System[], cases: [string, Case][], roun
         rates.get(what)![at]!.push(rate);
       }
     }
-    for (const [at, { a }] of systems.entries()) shell('rm -rf "$1"', `${a}/${top(at)}`);
   }
   return rates;
 }
@@ -98,4 +104,6 @@ try {
   );
 } finally {
   fs.rmSync(scratch, { recursive: true });
+  // Only after the table, because ceph-fuse may hang here.
+  removeWork(systems);
 }
