@@ -10,6 +10,8 @@ import type { SimReport } from './worker.ts';
 import { WorkerPool } from './worker-pool.ts';
 
 const SEED_LIMIT = 2 ** 32;
+/** A long hunt prints a line after so many seeds. */
+const PROGRESS_SEEDS = 250;
 /** One profile of each simulation. The help lists their options. */
 const HELP_PROFILES = [
   'mixed',
@@ -169,6 +171,7 @@ class Campaign {
   async #one(seed: number): Promise<void> {
     const report = await this.#pool.run({ seed, profile: this.#flags.profile.name, options: this.#options });
     this.#seeds += 1;
+    if (this.#seeds % PROGRESS_SEEDS === 0) process.stderr.write(`${this.#seeds} seeds have run\n`);
     addCounts(this.#counts, report.counts);
     if (this.#flags.seed !== undefined) say(`digest ${report.digest}`);
     if (report.check !== undefined) await this.#failed(report);
