@@ -5,9 +5,10 @@
  *     node dist/test/bench/cold-reads.js [--files 30000]
  */
 import { execFileSync } from 'node:child_process';
-import { closeSync, fsyncSync, mkdirSync, openSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { MountedThrice } from '../posix/cross-mounts.ts';
+import { syncDirectory } from './systems.ts';
 
 /** Files in each directory of the tree, and subdirectories. */
 const FILES_PER_DIRECTORY = 20;
@@ -27,9 +28,7 @@ function make(top: string, filesPerDirectory: number): void {
     }
     for (let i = 0; i < FAN_OUT; i++) directories.push(`${directory}/directory-${i}`);
   }
-  const fd = openSync(top, 'r');
-  fsyncSync(fd);
-  closeSync(fd);
+  syncDirectory(top);
 }
 
 function filesPerSecond(command: string, path: string): number {

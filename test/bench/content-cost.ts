@@ -7,20 +7,21 @@
  * DIR and SECOND are separate mounts of one tree (RingFS: `-o nosharecache`). It needs root, as
  * it drops the kernel's caches. A local folder as both shows the cost of this program itself.
  */
-import { randomBytes, randomFillSync, randomInt } from 'node:crypto';
 import * as fs from 'node:fs';
 import { parseArgs } from 'node:util';
 import { KIB, MIB } from '../../src/base/limits.ts';
+import { readPages, unique } from './compare/work.ts';
 import { type Cost, costOf } from './machine-cpu.ts';
-import { dropKernelCaches, median, printRow, systemsOf, withFile } from './systems.ts';
+import { dropKernelCaches, median, printRow, syncDirectory, systemsOf, withFile } from './systems.ts';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: { rounds: { type: 'string', default: '3' }, mib: { type: 'string', default: '256' } },
 });
-const LARGE_BYTES = Number(values.mib) * MIB;
+const LARGE_MIB = Number(values.mib);
+const LARGE_BYTES = LARGE_MIB * MIB;
 const RANDOM_READS = 1000;
-const BUFFER = randomBytes(MIB);
+const BUFFER = Buffer.alloc(MIB);
 
 interface Files {
   readonly folder: string;
@@ -41,14 +42,11 @@ function write(root: string, { folder, count, bytes }: Files): Promise<Cost> {
   return costOf((count * bytes) / MIB, () => {
     for (let i = 0; i < count; i++) {
       withFile(`${root}/${folder}/${i}`, 'w', (fd) => {
-        // No two blocks are equal.
-        for (let at = 0; at < bytes; at += MIB) {
-          fs.writeSync(fd, randomFillSync(BUFFER, 0, 16), 0, Math.min(MIB, bytes - at));
-        }
+        for (let at = 0; at < bytes; at += MIB) fs.writeSync(fd, unique(Math.min(MIB, bytes - at)));
         if (count === 1) fs.fsyncSync(fd);
       });
     }
-    withFile(`${root}/${folder}`, 'r', fs.fsyncSync);
+    syncDirectory(`${root}/${folder}`);
   });
 }
 
@@ -67,22 +65,12 @@ function read(root: string, { folder, count, bytes }: Files): Promise<Cost> {
   });
 }
 
-function readPages(root: string): Promise<Cost> {
-  const pageBytes = 4 * KIB;
-  return cold(RANDOM_READS, () =>
-    withFile(`${root}/${LARGE.folder}/0`, 'r', (fd) => {
-      for (let i = 0; i < RANDOM_READS; i++) {
-        fs.readSync(fd, BUFFER, 0, pageBytes, randomInt(LARGE_BYTES / pageBytes) * pageBytes);
-      }
-    }),
-  );
-}
-
 const CASES: Record<string, (a: string, b: string) => Promise<Cost>> = {
   'write a large file, MiB': (a) => write(a, LARGE),
   'write files of 1 MiB, MiB': (a) => write(a, MIDDLE),
   'write files of 100 KiB, MiB': (a) => write(a, SMALL),
-  'other mount: read 4 KiB at random, read': (_, b) => readPages(b),
+  'other mount: read 4 KiB at random, read': (_, b) =>
+    cold(RANDOM_READS, () => readPages(`${b}/${LARGE.folder}/0`, LARGE_MIB, RANDOM_READS)),
   'other mount: read the large file, MiB': (_, b) => read(b, LARGE),
   'other mount: read the files of 1 MiB, MiB': (_, b) => read(b, MIDDLE),
   'other mount: read the files of 100 KiB, MiB': (_, b) => read(b, SMALL),

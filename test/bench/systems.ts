@@ -1,6 +1,6 @@
 /** What the benchmarks share that run on the mounts of any file system. */
 import { execFileSync } from 'node:child_process';
-import { closeSync, openSync, writeFileSync } from 'node:fs';
+import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs';
 
 /** `a` and `b` are separate mounts of one tree (RingFS: `-o nosharecache`). */
 export interface System {
@@ -42,3 +42,5 @@ export function withFile(path: string, flags: string, work: (fd: number) => void
     closeSync(fd);
   }
 }
+
+export const syncDirectory = (path: string): void => withFile(path, 'r', fsyncSync);

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { KIB, MIB } from '../../../src/base/limits.ts';
-import { withFile } from '../systems.ts';
+import { syncDirectory, withFile } from '../systems.ts';
 import {
   type Case,
   coldRate,
@@ -39,8 +39,6 @@ export const twoMountCases = (sizes: Sizes): Record<string, Case> => ({
   ...nameCases(sizes),
   ...syncCases(sizes),
 });
-
-const syncDirectory = (path: string): void => withFile(path, 'r', fs.fsyncSync);
 
 function writeDurably(directory: string, count: number, bytes: number): void {
   writeFiles(directory, count, bytes);
