@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { NO_SHRINK_FLAG } from '../../src/io/os/heap-growth.ts';
 import { isAlive, ringfs, sh, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 describe('ringfs up', () => {
@@ -30,6 +31,16 @@ describe('ringfs up', () => {
     );
     const shares = (await cluster.status()).servers.map((server) => server.ring?.share ?? 0);
     assert.ok(Math.abs(shares.reduce((a, b) => a + b) - 1) < 1e-6, `shares ${shares.join(' ')}`);
+  });
+
+  it('keeps the optimized code of the mount, and lets the servers shrink', () => {
+    const run = JSON.parse(readFileSync(path.join(cluster.data, 'run.json'), 'utf8'));
+    const shrinks = (pid: number) => !readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(NO_SHRINK_FLAG);
+    assert.equal(shrinks(run.mountPid), false);
+    assert.deepEqual(
+      run.servers.map(({ pid }: { pid: number }) => shrinks(pid)),
+      [true, true, true],
+    );
   });
 
   it('prints a table without --json', () => {

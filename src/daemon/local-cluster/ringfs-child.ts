@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, fchmodSync, fstatSync, mkdirSync, openSync, readSync } from 'node:fs';
 import path from 'node:path';
+import { NO_SHRINK_FLAG } from '../../io/os/heap-growth.ts';
 import { CliError } from '../../text/cli-error.ts';
 
 /** Ringfs processes that are started by another one. They report over IPC when they are ready. */
@@ -29,6 +30,11 @@ export function ringfsMain(): string {
 /** Logs contain file names. */
 const LOG_MODE = 0o600;
 
+/** `ringfs up` has the V8 flags of both its servers and its mount. See the `ringfs` script. */
+function nodeFlagsFor([command]: readonly string[]): string[] {
+  return process.execArgv.filter((flag) => command !== 'server' || flag !== NO_SHRINK_FLAG);
+}
+
 /**
  * Starts a ringfs process that appends to `logFile`. It has a session of its own, so that signals
  * of the terminal do not reach it.
@@ -41,7 +47,7 @@ export function spawnRingfs(args: readonly string[], logFile: string, entry = ri
   // A mount never needs the key of a bucket.
   const withheld = args[0] === 'mount' && { AWS_SECRET_ACCESS_KEY: undefined, AWS_SESSION_TOKEN: undefined };
   try {
-    return spawn(process.execPath, [...process.execArgv, entry, ...args], {
+    return spawn(process.execPath, [...nodeFlagsFor(args), entry, ...args], {
       stdio: ['ignore', log, log, 'ipc'],
       detached: true,
       env: {

@@ -23,6 +23,8 @@ const IDLE_EXCESS_MAX = 1;
 const IDLE_GARBAGE_BYTES_MIN = 32 * MIB;
 /** That collection stops the process. A larger heap is left to V8, which works in steps. */
 const IDLE_HEAP_BYTES_MAX = 256 * MIB;
+/** V8 considers a shrink every 8 s. An idle process asks for one during so many looks, or 20 s. */
+const SHRINK_LOOKS = 80;
 
 export interface HeapLook {
   /** Objects in the heap of V8, and buffers outside of it. Both include garbage. */
@@ -35,6 +37,11 @@ export interface HeapLook {
 export interface Collector {
   setGrowthPercent(percent: number): void;
   collect(): void;
+  /**
+   * Whether V8 shall return the free pages of its heap. By itself it does so only if the process
+   * allocates next to nothing. The heartbeats of a leader are too much for that.
+   */
+  setShrinking(isShrinking: boolean): void;
 }
 
 /**
@@ -47,6 +54,7 @@ export class HeapGrowth {
   user: HeapUser = 'server';
   #percent = 0;
   #idleLooks = 0;
+  #isShrinking = false;
   /** Recent utilization beyond that of an idle process. Quiet looks reduce it. */
   #excess = 0;
   /** Least bytes of buffers since the last collection of an idle process. */
@@ -66,13 +74,21 @@ export class HeapGrowth {
     this.#percent = percent;
     this.#bufferBytesMin = Math.min(this.#bufferBytesMin, bufferBytes);
     this.#heapBytesMin = Math.min(this.#heapBytesMin, heapBytes);
-    if (!this.#isIdle(utilization)) return;
+    const isIdle = this.#isIdle(utilization);
+    const mayPause = isIdle && heapBytes <= IDLE_HEAP_BYTES_MAX;
+    this.#setShrinking(mayPause && this.#idleLooks < IDLE_LOOKS + SHRINK_LOOKS);
+    if (!isIdle) return;
     const grownBytes = usedBytes - this.#heapBytesMin - this.#bufferBytesMin;
     this.#heapBytesMin = heapBytes;
-    if (grownBytes >= IDLE_GARBAGE_BYTES_MIN && heapBytes <= IDLE_HEAP_BYTES_MAX) {
+    if (grownBytes >= IDLE_GARBAGE_BYTES_MIN && mayPause) {
       this.#collector.collect();
       this.#bufferBytesMin = Number.POSITIVE_INFINITY;
     }
+  }
+
+  #setShrinking(isShrinking: boolean): void {
+    if (isShrinking !== this.#isShrinking) this.#collector.setShrinking(isShrinking);
+    this.#isShrinking = isShrinking;
   }
 
   #isIdle(utilization: number): boolean {
@@ -98,15 +114,27 @@ export function limitHeapGrowth(user: HeapUser): void {
   if (user === 'client') running.user = user;
 }
 
+/** A shrink drops much optimized code. So a mount has this flag, and never shrinks. */
+export const NO_SHRINK_FLAG = '--no-memory-reducer';
+
+function setShrinking(isShrinking: boolean): void {
+  if (process.execArgv.includes(NO_SHRINK_FLAG)) return;
+  setFlagsFromString(isShrinking ? '--optimize-for-size' : '--no-optimize-for-size');
+}
+
 function startLooking(flagAtStart: string): HeapGrowth {
   // The cache of bytecode is saved at the exit, and is valid only for the flags of that moment.
-  process.prependOnceListener('exit', () => setFlagsFromString(flagAtStart));
+  process.prependOnceListener('exit', () => {
+    setFlagsFromString(flagAtStart);
+    setShrinking(false);
+  });
   const growth = new HeapGrowth({
     setGrowthPercent: (percent) => setFlagsFromString(`--heap-growing-percent=${percent}`),
     collect: () => {
       setFlagsFromString('--expose-gc');
       runInNewContext('gc()');
     },
+    setShrinking,
   });
   const freePages = new FreePages(MALLOC);
   let before = performance.eventLoopUtilization();

@@ -5,10 +5,12 @@ import { HeapGrowth } from '../../../../src/io/os/heap-growth.ts';
 
 function rig() {
   const percents: number[] = [];
+  const shrinking: boolean[] = [];
   let collections = 0;
   const growth = new HeapGrowth({
     setGrowthPercent: (percent) => void percents.push(percent),
     collect: () => void collections++,
+    setShrinking: (isShrinking) => void shrinking.push(isShrinking),
   });
   growth.user = 'client';
   const look = (bufferMib = 0, utilization = 1, times = 1, heapMib = 20): void => {
@@ -20,7 +22,7 @@ function rig() {
       });
     }
   };
-  return { percents, collections: () => collections, look };
+  return { percents, shrinking, collections: () => collections, look };
 }
 
 describe('growth of the heap', () => {
@@ -66,5 +68,29 @@ describe('growth of the heap', () => {
     assert.equal(collections(), 0);
     look(100, 0, 1000);
     assert.equal(collections(), 1);
+  });
+
+  it('asks for a shrink for a while, once after each burst', () => {
+    const { shrinking, look } = rig();
+    look(100, 1, 1000);
+    look(100, 0.05, 50);
+    assert.deepEqual(shrinking, []);
+    look(100, 0.05, 50);
+    assert.deepEqual(shrinking, [true]);
+    look(100, 0.05, 10_000);
+    assert.deepEqual(shrinking, [true, false]);
+    look(100, 1, 10);
+    look(100, 0.05, 10_000);
+    assert.deepEqual(shrinking, [true, false, true, false]);
+  });
+
+  it('ends a shrink at the first sign of work, and begins none with a large heap', () => {
+    const { shrinking, look } = rig();
+    look(100, 0.05, 70);
+    look(100, 0.5);
+    assert.deepEqual(shrinking, [true, false]);
+    look(100, 1, 1000, 1000);
+    look(100, 0, 1000, 1000);
+    assert.deepEqual(shrinking, [true, false]);
   });
 });
