@@ -25,6 +25,8 @@ const IDLE_GARBAGE_BYTES_MIN = 32 * MIB;
 const IDLE_HEAP_BYTES_MAX = 256 * MIB;
 /** V8 considers a shrink every 8 s. An idle process asks for one during so many looks, or 20 s. */
 const SHRINK_LOOKS = 80;
+/** A shrink works in steps. The chores of a leader can take a tenth of a slow processor. */
+const SHRINK_UTILIZATION_MAX = 0.25;
 
 export interface HeapLook {
   /** Objects in the heap of V8, and buffers outside of it. Both include garbage. */
@@ -44,6 +46,25 @@ export interface Collector {
   setShrinking(isShrinking: boolean): void;
 }
 
+/** Counts the looks in a row in which the utilization was below a limit, apart from short peaks. */
+class QuietLooks {
+  readonly #utilizationMax: number;
+  /** Recent utilization beyond the limit. Quiet looks reduce it. */
+  #excess = 0;
+  #looks = 0;
+
+  constructor(utilizationMax: number) {
+    this.#utilizationMax = utilizationMax;
+  }
+
+  count(utilization: number): number {
+    const excess = Math.max(0, this.#excess + utilization - this.#utilizationMax);
+    this.#excess = Math.min(excess, IDLE_EXCESS_MAX);
+    this.#looks = excess < IDLE_EXCESS_MAX ? this.#looks + 1 : 0;
+    return this.#looks;
+  }
+}
+
 /**
  * V8 lets its heap grow by a factor, and counts buffers as a part of it. With a cache of blocks,
  * the garbage would be a multiple of the cache. This class changes the factor so that the garbage
@@ -53,10 +74,9 @@ export class HeapGrowth {
   readonly #collector: Collector;
   user: HeapUser = 'server';
   #percent = 0;
-  #idleLooks = 0;
+  readonly #idleLooks = new QuietLooks(IDLE_UTILIZATION_MAX);
+  readonly #shrinkLooks = new QuietLooks(SHRINK_UTILIZATION_MAX);
   #isShrinking = false;
-  /** Recent utilization beyond that of an idle process. Quiet looks reduce it. */
-  #excess = 0;
   /** Least bytes of buffers since the last collection of an idle process. */
   #bufferBytesMin = Number.POSITIVE_INFINITY;
   /** Least bytes of objects since the process was last idle. So only a burst counts as growth. */
@@ -74,29 +94,26 @@ export class HeapGrowth {
     this.#percent = percent;
     this.#bufferBytesMin = Math.min(this.#bufferBytesMin, bufferBytes);
     this.#heapBytesMin = Math.min(this.#heapBytesMin, heapBytes);
-    const isIdle = this.#isIdle(utilization);
-    const mayPause = isIdle && heapBytes <= IDLE_HEAP_BYTES_MAX;
-    this.#setShrinking(mayPause && this.#idleLooks < IDLE_LOOKS + SHRINK_LOOKS);
-    if (!isIdle) return;
+    this.#considerShrink(heapBytes, utilization);
+    if (!this.#isIdle(utilization)) return;
     const grownBytes = usedBytes - this.#heapBytesMin - this.#bufferBytesMin;
     this.#heapBytesMin = heapBytes;
-    if (grownBytes >= IDLE_GARBAGE_BYTES_MIN && mayPause) {
+    if (grownBytes >= IDLE_GARBAGE_BYTES_MIN && heapBytes <= IDLE_HEAP_BYTES_MAX) {
       this.#collector.collect();
       this.#bufferBytesMin = Number.POSITIVE_INFINITY;
     }
   }
 
-  #setShrinking(isShrinking: boolean): void {
+  #considerShrink(heapBytes: number, utilization: number): void {
+    const looks = this.#shrinkLooks.count(utilization) - IDLE_LOOKS;
+    const isShrinking = looks >= 0 && looks < SHRINK_LOOKS && heapBytes <= IDLE_HEAP_BYTES_MAX;
     if (isShrinking !== this.#isShrinking) this.#collector.setShrinking(isShrinking);
     this.#isShrinking = isShrinking;
   }
 
   #isIdle(utilization: number): boolean {
-    const excess = Math.max(0, this.#excess + utilization - IDLE_UTILIZATION_MAX);
-    this.#excess = Math.min(excess, IDLE_EXCESS_MAX);
-    this.#idleLooks = excess < IDLE_EXCESS_MAX ? this.#idleLooks + 1 : 0;
     // A busy look may be the first one of a burst.
-    return this.#idleLooks >= IDLE_LOOKS && utilization <= IDLE_UTILIZATION_MAX;
+    return this.#idleLooks.count(utilization) >= IDLE_LOOKS && utilization <= IDLE_UTILIZATION_MAX;
   }
 }
 

@@ -84,10 +84,23 @@ describe('growth of the heap', () => {
     assert.deepEqual(shrinking, [true, false, true, false]);
   });
 
-  it('ends a shrink at the first sign of work, and begins none with a large heap', () => {
+  it('shrinks beside the chores of a leader, and not under a load', () => {
+    const { shrinking, collections, look } = rig();
+    look(10, 1, 10);
+    look(100, 0.3, 1000);
+    assert.deepEqual(shrinking, []);
+    for (let period = 0; period < 100; period++) {
+      look(100, 0.12, 9);
+      look(100, 0.7);
+    }
+    assert.deepEqual(shrinking, [true, false]);
+    assert.equal(collections(), 0);
+  });
+
+  it('ends a shrink when a burst begins, and begins none with a large heap', () => {
     const { shrinking, look } = rig();
     look(100, 0.05, 70);
-    look(100, 0.5);
+    look(100, 1, 2);
     assert.deepEqual(shrinking, [true, false]);
     look(100, 1, 1000, 1000);
     look(100, 0, 1000, 1000);
