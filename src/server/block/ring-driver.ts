@@ -156,8 +156,10 @@ export class RingDriver {
     const deadline = timers.nowMs() + RING_SETTLE_MS;
     for (;;) {
       const answer = await this.lookup(key, count);
-      const expected = Math.min(count, this.#recentNodes());
-      if (answer.owners.length > expected / 2 || timers.nowMs() >= deadline) return answer;
+      const isMajorityOf = (nodes: number): boolean => answer.owners.length > nodes / 2;
+      // Counting the nodes passes all successor lists, so an ordinary put does not.
+      if (isMajorityOf(count) || isMajorityOf(this.#recentNodes())) return answer;
+      if (timers.nowMs() >= deadline) return answer;
       await timers.sleep(RING_TICK_MS);
     }
   }
@@ -200,13 +202,17 @@ export class RingDriver {
 
   /** Number of nodes that take blocks and were in the ring in the last RING_RECENT_MS. */
   #recentNodes(): number {
+    this.#expireLost();
+    const known = this.#core.knownMembers().map((m) => m.nodeId);
+    const recent = new Set([...known, ...this.#present, ...this.#lost.keys()]);
+    return [...recent].filter((nodeId) => this.#core.placement.takesBlocks(nodeId)).length;
+  }
+
+  #expireLost(): void {
     const now = this.#components.timers.nowMs();
     for (const [nodeId, lostAtMs] of this.#lost) {
       if (now - lostAtMs > RING_RECENT_MS) this.#lost.delete(nodeId);
     }
-    const known = this.#core.knownMembers().map((m) => m.nodeId);
-    const recent = new Set([...known, ...this.#present, ...this.#lost.keys()]);
-    return [...recent].filter((nodeId) => this.#core.placement.takesBlocks(nodeId)).length;
   }
 
   /** True if this process has just stalled. A missing answer then says nothing about a node. */
@@ -267,6 +273,7 @@ export class RingDriver {
     const now = this.#components.timers.nowMs();
     for (const nodeId of this.#present) if (!present.has(nodeId)) this.#lost.set(nodeId, now);
     for (const nodeId of present) this.#lost.delete(nodeId);
+    this.#expireLost();
     this.#present = present;
     for (const address of this.#contacts.keys()) {
       if (this.#contacts.size <= RING_CONTACTS_MAX) break;
