@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
 import { NO_SHRINK_FLAG } from '../../src/io/os/heap-growth.ts';
 import { isAlive, ringfs, sh, TestCluster, until } from '../support/processes/test-cluster.ts';
 
@@ -34,11 +35,12 @@ describe('ringfs up', () => {
   });
 
   it('keeps the optimized code of the mount, and lets the servers shrink', () => {
-    const run = JSON.parse(readFileSync(path.join(cluster.data, 'run.json'), 'utf8'));
+    const run = readRun(cluster.data);
+    assert.ok(run?.mountPid);
     const shrinks = (pid: number) => !readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(NO_SHRINK_FLAG);
     assert.equal(shrinks(run.mountPid), false);
     assert.deepEqual(
-      run.servers.map(({ pid }: { pid: number }) => shrinks(pid)),
+      run.servers.map(({ pid }) => shrinks(pid)),
       [true, true, true],
     );
   });
