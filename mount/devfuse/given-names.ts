@@ -140,6 +140,14 @@ export class GivenNames {
     return waits.length === 0 ? undefined : Promise.all(waits.map(({ expired }) => expired.promise));
   }
 
+  /** A closed directory, and those whose names may have moved into it. */
+  closedWith(directory: number): number[] {
+    return this.#generations.flatMap(({ closed, joined }) => {
+      if (!closed.has(directory)) return [];
+      return joined.has(directory) ? [...joined] : [directory];
+    });
+  }
+
   #hasRun(thread: number): void {
     for (const generation of this.#generations) {
       if (generation.threads.delete(thread)) generation.begunMs = this.#timers.nowMs();

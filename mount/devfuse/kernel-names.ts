@@ -7,14 +7,12 @@ import {
   LISTING_PAUSE_MS,
   LISTING_THREADS_MAX,
   LONG_LISTING_ENTRIES_MIN,
-  NAME_DIRECTORIES_MAX,
   NAME_POLL_MS,
   NAME_SWEEP_MS,
   NAME_VALIDITY_MS,
-  NAMES_REFUSED_AFTER_RECALL,
-  NAMES_REFUSED_AFTER_WAIT,
   WALK_NAME_VALIDITY_MS,
 } from './limits.ts';
+import { NameRefusals } from './name-refusals.ts';
 
 /** Makes the kernel drop the attributes of an inode, at once. False: it does not have the inode. */
 export type DropAttributes = (ino: number) => boolean;
@@ -43,8 +41,7 @@ export class KernelNames {
   readonly #timers: Timers;
   readonly #progress: ThreadProgress;
   readonly #given: GivenNames;
-  /** Lookups that each directory answers without a validity, before it gives names again. */
-  readonly #refusals = new LruMap<number, number>(NAME_DIRECTORIES_MAX);
+  readonly #refusals = new NameRefusals();
   /** The names that each thread has asked for since its last pause. */
   readonly #asked = new LruMap<number, { names: number; lastMs: number }>(LISTING_THREADS_MAX);
   readonly #changes = new SetMap<number, OwnChange>();
@@ -66,9 +63,7 @@ export class KernelNames {
   offers(thread: number, directory: number, isOwn: boolean): boolean {
     // /proc does not show a thread of another PID namespace, which has the number 0 here.
     if (this.#drop === undefined || thread === 0) return false;
-    const refusals = isOwn ? 0 : (this.#refusals.peek(directory) ?? 0);
-    if (refusals > 0) this.#refusals.set(directory, refusals - 1);
-    return refusals === 0 && !this.#given.isMarked(directory);
+    return !this.#refusals.refuses(directory, isOwn) && !this.#given.isMarked(directory);
   }
 
   /** A leased name goes to `thread` in this turn of the event loop. Without `ino`, it is absent. */
@@ -92,7 +87,7 @@ export class KernelNames {
 
   /** The lease on the inode ends. Must be called before the recall is confirmed. */
   recalled(ino: number): void {
-    this.#refuse(ino, NAMES_REFUSED_AFTER_RECALL);
+    this.#refusals.closed(ino);
     if (this.#given.isEmpty) return;
     for (const move of this.#moves) move.isRecalled ||= ino === move.from || ino === move.to;
     this.#close(ino);
@@ -105,19 +100,16 @@ export class KernelNames {
 
   #close(directory: number): void {
     for (const closed of this.#given.close(directory)) {
-      this.#refuse(closed, NAMES_REFUSED_AFTER_RECALL);
+      this.#refusals.closed(closed);
       this.#drop?.(closed);
     }
-  }
-
-  #refuse(directory: number, lookups: number): void {
-    this.#refusals.set(directory, Math.max(lookups, this.#refusals.peek(directory) ?? 0));
   }
 
   /** A program has to wait until the names of the directory have expired. Undefined: it has not. */
   #reopened(directory: number): Promise<unknown> | undefined {
     const reopened = this.#given.reopened(directory);
-    if (reopened !== undefined) this.#refuse(directory, NAMES_REFUSED_AFTER_WAIT);
+    if (reopened === undefined) return undefined;
+    for (const cause of this.#given.closedWith(directory)) this.#refusals.waited(cause);
     return reopened;
   }
 

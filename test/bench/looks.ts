@@ -118,6 +118,17 @@ const changeDeepTree =
     return shellMs(command, b);
   };
 
+/** Reads and moves `count` files, as they appear. */
+function takeFiles(from: string, to: string, count: number): void {
+  for (let left = count; left > 0; ) {
+    for (const name of fs.readdirSync(from).slice(0, left)) {
+      fs.readFileSync(`${from}/${name}`);
+      fs.renameSync(`${from}/${name}`, `${to}/${name}`);
+      left--;
+    }
+  }
+}
+
 const CASES: Readonly<Record<string, Case>> = {
   'first look at 20 new files (ms)': (a, b) =>
     firstVisitMs(
@@ -181,6 +192,11 @@ const CASES: Readonly<Record<string, Case>> = {
         fs.readFileSync(`${b}/${name}`);
       }
     });
+  },
+  'take 100 files from a spool while they are delivered (ms)': (a, b) => {
+    for (const name of ['tmp', 'new', 'cur']) fs.mkdirSync(`${a}/${name}`);
+    const deliver = 'echo $i > "$1/tmp/$i"; mv "$1/tmp/$i" "$1/new/"';
+    return beside(deliver, a, () => elapsedMs(() => takeFiles(`${b}/new`, `${b}/cur`, 100)));
   },
   'read 50 files, each as soon as it is written (ms)': (a, b) =>
     elapsedMs(() => {

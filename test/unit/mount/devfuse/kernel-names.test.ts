@@ -94,9 +94,47 @@ test('a directory that has made a program wait gets no names until its lookups h
   fixture.names.give(THREAD, DIRECTORY, FILE);
   await waitAfterRecall(fixture);
   assert.ok(fixture.names.offers(THREAD, DIRECTORY, true), 'a delegated directory gets them at once');
-  let refused = 0;
+  let refused = 1;
   while (!fixture.names.offers(THREAD, DIRECTORY, false)) refused++;
   assert.equal(refused, NAMES_REFUSED_AFTER_WAIT);
+});
+
+const OWN = 20;
+const FILES = 200;
+
+/** Ways in which a program uses a delegated directory beside one that another mount changes. */
+const BESIDE_SHARED: Readonly<Record<string, (given: KernelNames) => Promise<unknown>>> = {
+  'moves files into a shared one': (given) => given.moving(OWN, DIRECTORY, async () => undefined),
+  'takes files from a shared one': (given) => given.moving(DIRECTORY, OWN, async () => undefined),
+  'is recalled and delegated again': async (given) => given.recalled(OWN),
+};
+
+for (const [name, change] of Object.entries(BESIDE_SHARED)) {
+  test(`a delegated directory that ${name} makes a program wait twice, not for each file`, async () => {
+    const { timers, names: given } = names({});
+    let waits = 0;
+    for (let file = 0; file < FILES; file++) {
+      const before = timers.nowMs();
+      if (given.offers(THREAD, OWN, true)) given.give(THREAD, OWN, 100 + file);
+      await timers.resolve(change(given));
+      given.recalled(DIRECTORY);
+      for (const ino of [DIRECTORY, OWN])
+        await timers.resolve(given.passage(ino, THREAD) ?? Promise.resolve());
+      if (timers.nowMs() > before) waits++;
+    }
+    assert.equal(waits, 2);
+    let lookups = FILES;
+    while (!given.offers(THREAD, OWN, true)) lookups++;
+    assert.ok(lookups < 2 * NAMES_REFUSED_AFTER_WAIT, 'it gives names again');
+  });
+}
+
+test('programs that wait together do not cost a delegated directory its names', async () => {
+  const { timers, names: given } = names({});
+  given.give(THREAD, DIRECTORY, FILE);
+  given.recalled(DIRECTORY);
+  await timers.resolve(Promise.all([1, 2, 3].map((other) => given.passage(DIRECTORY, THREAD + other))));
+  assert.ok(given.offers(THREAD, DIRECTORY, true));
 });
 
 test('a directory whose names have expired without a wait soon gets names again', async () => {
