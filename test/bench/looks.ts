@@ -168,6 +168,15 @@ const CASES: Readonly<Record<string, Case>> = {
     plant(`${a}/old`);
     return beside('ls -lR "$1"', `${b}/old`, () => writeRate(`${a}/new`));
   },
+  'writer beside another one, 5 files a second (files/s)': (a, b) =>
+    beside('echo $i > "$1/other$i"; sleep 0.2', b, () => writeRate(a)),
+  'one file now and then beside a busy writer (ms)': (a, b) =>
+    beside('echo $i > "$1/$i"', a, () =>
+      firstVisitMs(
+        () => undefined,
+        (at) => fill(b, 1, `other${at}-`),
+      ),
+    ),
   'ls -l of 200 files beside their writer (ms)': (a, b) => {
     fill(a, 200);
     const list = (): unknown => execFileSync('ls', ['-l', b], { stdio: 'ignore' });

@@ -5,7 +5,7 @@ import { MetaCache } from '../../../src/client/meta/cache/meta-cache.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { Credit, type CreditHooks } from '../../../src/client/meta/quota/credit.ts';
 import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
-import { BUSY_CHANGES_MIN, WRITER_MS } from '../../../src/server/meta/leader/sharing.ts';
+import { BUSY_CHANGES_MIN, WRITER_COMMITS, WRITER_MS } from '../../../src/server/meta/leader/sharing.ts';
 import { ROUND_MS, TURN_STRETCH_MAX } from '../../../src/server/meta/leader/turns.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { bytes, inline, mkdir, mkfile, rename, text, write } from '../../support/namespace/namespace-ops.ts';
@@ -158,13 +158,30 @@ describe('busy mounts in one directory', () => {
 });
 
 describe('a mount that changes a shared directory now and then', () => {
-  it('waits for no recall of a busy one', async () => {
+  for (const busyMounts of [1, 2]) {
+    it(`waits for no turn, and costs ${busyMounts} busy ones a few commits each time`, async () => {
+      const { cluster, clients, todo, repeat, create, names, all } = await scene(1 + busyMounts);
+      const [rare, ...busy] = clients as [MetaClient, ...MetaClient[]];
+      const [visits, files] = [4, 800 / busyMounts];
+      const commits = cluster.count('commit');
+      const [waitMs] = await all([
+        repeat(visits, (i) => create(rare, `r${i}`), 200),
+        ...busy.map((c, m) => repeat(files, (i) => create(c, `${m}-${i}`))),
+      ]);
+      assert.ok(waitMs! < busyMounts * ROUND_MS, `a wait of ${waitMs} ms`);
+      assert.ok(commits() < (visits + 1) * 5 * WRITER_COMMITS, `${commits()} commits`);
+      assert.equal((await names(todo)).length, visits + 800);
+    });
+  }
+
+  it('waits for no recall if the other one makes few changes in between', async () => {
     const { clients, repeat, create, all } = await scene(2);
     const [busy, rare] = clients as [MetaClient, MetaClient];
     await all([create(busy, 'x')]);
     await all([create(rare, 'y')]);
     const before = busy.stats().delegationsRecalled;
-    await all([repeat(150, (i) => create(busy, `b${i}`)), repeat(4, (i) => create(rare, `r${i}`), 200)]);
+    const steps = (i: number) => repeat(WRITER_COMMITS - 1, (j) => create(busy, `b${i}-${j}`));
+    await all([repeat(4, (i) => steps(i).then(() => create(rare, `r${i}`)), 100)]);
     assert.equal(busy.stats().delegationsRecalled, before);
   });
 

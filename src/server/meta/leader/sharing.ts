@@ -17,6 +17,11 @@ const COMMIT_MS_DECAY = 0.75;
 const BUSY_MS = 250;
 /** A session counts as a writer of a directory for so long after its last change there. */
 export const WRITER_MS = 1_000;
+/**
+ * A writer that is not busy prevents turns until others have waited for so many commits there. That
+ * costs them about as much as the recall before its next change.
+ */
+export const WRITER_COMMITS = 8;
 /** More writers would wait too long for their turns. Their commits share the log's writes. */
 const MEMBERS_MAX = 8;
 /** The directories that one turn brings. */
@@ -38,6 +43,8 @@ interface Writer {
   changes: number;
   lastMs: number;
   askedMs: number;
+  /** The value of `commits` of the directory at its last change. */
+  lastCommit: number;
   /** When its last turn began. The wait for that was no pause of the program. */
   turnMs: number;
   /** How long its commits have lately waited for their answers. */
@@ -46,18 +53,27 @@ interface Writer {
 
 interface Directory {
   readonly writers: Map<number, Writer>;
+  /** The number of calls of `asked`. */
+  commits: number;
   /** Since the last judgement. */
   yield: { turns: number; entries: number; edits: number };
   /** A time without turns. */
   pause: Pause | undefined;
 }
 
+/** Whether a writer has probably made its last change for a while. */
+function hasLeft({ writers, commits }: Directory, session: number): boolean {
+  const { changes, lastCommit } = writers.get(session)!;
+  return changes < BUSY_CHANGES_MIN && commits - lastCommit >= WRITER_COMMITS;
+}
+
 /**
  * Guesses whether the writers of a directory are faster if they take turns. A writer is a session
  * that has changed the entries lately. A member is a writer that gets turns.
  *
- * A directory has members only if all its writers are busy. So a session that makes a change now
- * and then waits for no turn of another one. A wrong guess costs time, and never correctness.
+ * Only busy writers are members. A session that makes a change now and then waits for no turn: it
+ * recalls the directory at once, and the turns stop for a few commits. A wrong guess costs time,
+ * and never correctness.
  */
 export class Sharing {
   readonly #c: SharingComponents;
@@ -79,6 +95,7 @@ export class Sharing {
     writer.changes = now - Math.max(writer.lastMs, writer.turnMs) <= gapMs ? writer.changes + 1 : 1;
     writer.lastMs = now;
     writer.askedMs = now;
+    writer.lastCommit = ++directory.commits;
     if (writer.changes >= BUSY_CHANGES_MIN) this.#recentOf(session).set(ino, true);
   }
 
@@ -103,6 +120,7 @@ export class Sharing {
       }
       const writer = this.#writer(directory, session);
       if (isBatch) writer.changes += made;
+      writer.lastCommit = directory.commits;
       writer.lastMs = this.#c.timers.nowMs();
     }
   }
@@ -139,7 +157,7 @@ export class Sharing {
   members(ino: number): number[] {
     const directory = this.#directories.peek(ino);
     if (directory === undefined || this.#c.timers.nowMs() < (directory.pause?.untilMs ?? 0)) return [];
-    const sessions = this.#writersOf(directory);
+    const sessions = this.#writersOf(directory).filter((session) => !hasLeft(directory, session));
     if (sessions.length > MEMBERS_MAX || (sessions.length === 1 && this.#c.pauseLeftMs(ino) === 0)) return [];
     const isMember = (session: number): boolean =>
       directory.writers.get(session)!.changes >= BUSY_CHANGES_MIN && this.#c.takesTurns(session);
@@ -171,7 +189,12 @@ export class Sharing {
   }
 
   #add(ino: number): Directory {
-    const directory = { writers: new Map(), yield: { turns: 0, entries: 0, edits: 0 }, pause: undefined };
+    const directory = {
+      writers: new Map(),
+      commits: 0,
+      yield: { turns: 0, entries: 0, edits: 0 },
+      pause: undefined,
+    };
     this.#directories.set(ino, directory);
     return directory;
   }
@@ -181,7 +204,14 @@ export class Sharing {
     if (known !== undefined) return known;
     this.#writersOf(directory);
     const now = this.#c.timers.nowMs();
-    const writer = { changes: 0, lastMs: now, askedMs: now, turnMs: now, commitMs: 0 };
+    const writer = {
+      changes: 0,
+      lastMs: now,
+      askedMs: now,
+      turnMs: now,
+      commitMs: 0,
+      lastCommit: directory.commits,
+    };
     directory.writers.set(session, writer);
     return writer;
   }
