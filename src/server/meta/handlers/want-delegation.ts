@@ -43,7 +43,8 @@ async function wantTree(ctx: SessionContext, wanted: readonly number[]): Promise
   const isIdle = (ino: number): boolean => !loans.isBusy(session.id, ino) && !grants.isContended(ino);
   const idle = held.filter(({ ino, roots }) => [ino, ...roots].every(isIdle));
   if (idle.length === 0) return;
-  await delegations.recall([...new Set(idle.flatMap(({ roots }) => roots))]);
+  // A hand-over is no contention, so it starts no pause.
+  await delegations.recall([...new Set(idle.flatMap(({ roots }) => roots))], 0);
   grants.take(session.id, (await survey(ctx, inos)).unheld);
 }
 

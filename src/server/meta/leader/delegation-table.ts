@@ -36,7 +36,7 @@ export interface DelegationComponents {
   /** Whether only clients that take credit may work ahead. */
   readonly hasQuotas: () => boolean;
   readonly listGrants: () => Promise<readonly SessionGrants[]>;
-  /** The recall of a directory or of a file begins, other than for a turn. */
+  /** The recall of a directory or of a file begins, other than for a hand-over. */
   readonly onRecall: (ino: number, isFile: boolean) => void;
   /** For how long a recall of the directory is likely. */
   readonly sharedMs: (directory: number) => number;
@@ -48,8 +48,8 @@ interface PendingRecall {
   readonly done: Deferred<void>;
   timer: TimerHandle | undefined;
   revoking: boolean;
-  /** Only a turn waits for it. */
-  isForTurn: boolean;
+  /** Only a turn, or a run through a tree, waits for it. */
+  isHandOver: boolean;
 }
 
 /**
@@ -223,8 +223,8 @@ export class DelegationTable {
 
   /**
    * Resolves when the present delegations of `directories` have ended. The rows have all accepted
-   * changes of their holders then. `holdMs` is for turns, as in RecallDelegations. After `close` it
-   * resolves at once.
+   * changes of their holders then. With `holdMs`, as in RecallDelegations, it is a hand-over and
+   * starts no pause. After `close` it resolves at once.
    */
   async recall(directories: readonly number[], holdMs?: number): Promise<void> {
     if (this.#closed) return;
@@ -237,8 +237,8 @@ export class DelegationTable {
       if (!this.#recalls.has(directory)) bySession.add(session, directory);
       const pending = this.#recalls.get(directory) ?? this.#begin(directory, session);
       assert(pending.session === session, 'a recall ends with its delegation');
-      if (holdMs === undefined && pending.isForTurn) {
-        pending.isForTurn = false;
+      if (holdMs === undefined && pending.isHandOver) {
+        pending.isHandOver = false;
         this.#c.onRecall(directory, !this.#directories.has(directory));
       }
       waits.push(pending.done.promise);
@@ -433,7 +433,7 @@ export class DelegationTable {
       done: deferred(),
       timer: undefined,
       revoking: false,
-      isForTurn: true,
+      isHandOver: true,
     };
     this.#recalls.set(directory, pending);
     this.#watch(directory, pending);

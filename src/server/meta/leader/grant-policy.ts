@@ -35,7 +35,10 @@ interface Run {
   readonly uses: number;
 }
 
-/** A run of this length ends a first pause. A single file is delegated by itself before that. */
+/**
+ * A run of this length ends a pause, because it has cost more than a grant and its recall. A single
+ * file is delegated by itself before that.
+ */
 const LONG_RUN_USES = 8;
 
 /**
@@ -60,7 +63,10 @@ export class GrantPolicy {
    */
   committed(session: number, { inodes, edits }: ChangeSet): void {
     const changed = inodes.filter((inode) => isDirectory(inode.attr) && !inode.removed && hasNewData(inode));
-    for (const { attr } of changed) this.proposeGrant(session, attr.ino);
+    for (const { attr } of changed) {
+      if (this.#runs.peek(attr.ino)?.session !== session) this.#runs.delete(attr.ino);
+      this.proposeGrant(session, attr.ino);
+    }
     for (const { ino, from } of renamedDirectories(edits)) void this.#renamed(session, ino, from);
     for (const { attr } of inodes) {
       const covering = coveringDirectory(attr);
@@ -101,6 +107,7 @@ export class GrantPolicy {
 
   /** The pause doubles if the directory is recalled again soon. */
   recalled(directory: number): void {
+    this.#runs.delete(directory);
     this.#pauses.set(directory, nextPause(this.#pauses.peek(directory), this.#c.timers.nowMs()));
   }
 
@@ -132,7 +139,7 @@ export class GrantPolicy {
     const run = this.#runs.peek(ino);
     const uses = run?.session === session ? run.uses + 1 : 1;
     this.#runs.set(ino, { session, uses });
-    if (uses === LONG_RUN_USES && this.#isWorthTaking(ino)) this.#endPause(ino);
+    if (uses >= LONG_RUN_USES) this.#endPause(ino);
     const { delegations } = this.#c;
     if (uses === 1 || !delegations.isFree(ino) || !delegations.accepts(session)) return;
     try {
