@@ -183,8 +183,8 @@ export class MetaReads {
 
   async #page(request: PageRequest, signal: AbortSignal | undefined): Promise<DirectoryPage> {
     const { ino, after, limit, withAttrs } = request;
-    const isRecalled = this.#c.cache.entriesSince(ino) !== undefined;
-    if (isRecalled) await this.#askAttr(ino, this.#c.deadline('readdir', signal));
+    if (this.#c.cache.shouldCatchUp(ino, withAttrs))
+      await this.#askAttr(ino, this.#c.deadline('readdir', signal));
     const cached = this.#count(this.#c.cache.page(ino, after, limit, withAttrs));
     if (cached !== undefined) return cached;
     const deadline = this.#c.deadline('readdir', signal);

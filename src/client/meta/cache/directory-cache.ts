@@ -158,6 +158,7 @@ export class DirectoryCache {
       }
       if (end) directory.complete = true;
     }
+    if (directory.complete) this.#aside.delete(ino);
     directory.sorted = undefined;
     this.#directories.set(ino, directory);
   }
@@ -190,6 +191,11 @@ export class DirectoryCache {
   /** The data version of the listing that was set aside. */
   versionAside(ino: number): number | undefined {
     return this.#aside.peek(ino)?.dataVersion;
+  }
+
+  /** The number of its entries. */
+  sizeAside(ino: number): number | undefined {
+    return this.#aside.peek(ino)?.entries.size;
   }
 
   /**

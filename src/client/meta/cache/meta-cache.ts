@@ -228,6 +228,15 @@ export class MetaCache {
     return this.#directories.versionAside(directory);
   }
 
+  /**
+   * Whether a page should bring a recalled listing up to date first. Attributes that are missing
+   * need a request anyway, and that brings a small listing whole.
+   */
+  shouldCatchUp(directory: number, withAttrs: boolean): boolean {
+    const entries = this.#directories.sizeAside(directory);
+    return entries !== undefined && (!withAttrs || entries > SMALL_LISTING_ENTRIES_MAX);
+  }
+
   // Reading ---------------------------------------------------------------------------------------
 
   attr(ino: number): Attr | undefined {
