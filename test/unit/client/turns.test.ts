@@ -127,8 +127,8 @@ describe('busy mounts in one directory', () => {
     assert.equal(a.mayKeepNames(todo), true);
   });
 
-  it('stop taking turns that save no commits', async () => {
-    const { clients, repeat, create, all } = await scene(2);
+  it('stop taking turns that save no commits, until one of them is alone', async () => {
+    const { cluster, timers, clients, repeat, create, all } = await scene(2);
     const synced = async (client: MetaClient, name: string): Promise<void> => {
       await create(client, name);
       await client.durable();
@@ -140,6 +140,12 @@ describe('busy mounts in one directory', () => {
     await all(clients.map((c, m) => repeat(30, (i) => synced(c, `${m}+${i}`))));
     assert.ok(before >= 8, `${before} recalls`);
     assert.equal(recalls(), before);
+    // The pause of the turns doubles, until it is longer than a writer is remembered.
+    await all(clients.map((c, m) => repeat(700, (i) => synced(c, `${m}=${i}`))));
+    await timers.advance(WRITER_MS + 1);
+    const commits = cluster.count('commit');
+    await all([repeat(100, (i) => create(clients[0]!, `alone${i}`))]);
+    assert.ok(commits() <= 3 * BUSY_CHANGES_MIN, `${commits()} commits`);
   });
 
   it('let a client without turns in', async () => {

@@ -57,7 +57,7 @@ interface Directory {
   commits: number;
   /** Since the last judgement. */
   yield: { turns: number; entries: number; edits: number };
-  /** A time without turns. */
+  /** A time without turns between several writers. */
   pause: Pause | undefined;
 }
 
@@ -156,9 +156,11 @@ export class Sharing {
   /** One busy writer is a member only while GrantPolicy would not delegate the directory to it. */
   members(ino: number): number[] {
     const directory = this.#directories.peek(ino);
-    if (directory === undefined || this.#c.timers.nowMs() < (directory.pause?.untilMs ?? 0)) return [];
+    if (directory === undefined) return [];
     const sessions = this.#writersOf(directory).filter((session) => !hasLeft(directory, session));
-    if (sessions.length > MEMBERS_MAX || (sessions.length === 1 && this.#c.pauseLeftMs(ino) === 0)) return [];
+    const isPaused = this.#c.timers.nowMs() < (directory.pause?.untilMs ?? 0);
+    const needsNone = sessions.length === 1 ? this.#c.pauseLeftMs(ino) === 0 : isPaused;
+    if (needsNone || sessions.length > MEMBERS_MAX) return [];
     const isMember = (session: number): boolean =>
       directory.writers.get(session)!.changes >= BUSY_CHANGES_MIN && this.#c.takesTurns(session);
     return sessions.every(isMember) ? sessions : [];
