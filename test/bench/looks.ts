@@ -89,6 +89,10 @@ const writeRate = (directory: string): number => (1000 * FILES) / elapsedMs(() =
 const shellMs = (command: string, cwd: string): number =>
   elapsedMs(() => execFileSync('sh', ['-ec', command], { cwd, stdio: 'ignore' }));
 
+/** The mounts run `command` in turns, three times each. */
+const backAndForthMs = (command: string, a: string, b: string): number =>
+  [b, a, b, a, b, a].reduce((sum, cwd) => sum + shellMs(command, cwd), 0);
+
 /** The other mount reads 200 files in `below` by their whole paths, while `command` is repeated. */
 const readBeside =
   (command: string, below = '.'): Case =>
@@ -193,6 +197,19 @@ const CASES: Readonly<Record<string, Case>> = {
   'deep tree of 500 files: tar x over it (ms)': changeDeepTree('tar xf tree.tar', 'tar cf tree.tar tree'),
   'deep tree of 500 files: rm -rf of a linked copy (ms)': changeDeepTree('rm -rf copy', 'cp -al tree copy'),
   'deep tree of 500 files: rm -rf of the originals (ms)': changeDeepTree('rm -rf tree', 'cp -al tree copy'),
+  'touch 200 files, back and forth six times (ms)': (a, b) => {
+    fill(a, 200);
+    return backAndForthMs('touch *', a, b);
+  },
+  'chmod -R of 500 files, back and forth six times (ms)': (a, b) => {
+    plant(a);
+    return backAndForthMs('chmod -R g+w .', a, b);
+  },
+  'move 200 directories back, and remove them (ms)': (a, b) => {
+    shellMs('mkdir x y; cd x; mkdir $(seq 200)', a);
+    shellMs('mv x/* y', b);
+    return shellMs('mv y/* x', a) + shellMs('rmdir x/*', b);
+  },
   'move and read 200 files (ms)': (a, b) => {
     fill(`${a}/todo`, 200);
     return elapsedMs(() => {

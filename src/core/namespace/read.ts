@@ -1,7 +1,7 @@
 import { defined } from '../../base/assert.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
-import { isDirectory, S_IFDIR } from '../../base/posix.ts';
+import { isDirectory } from '../../base/posix.ts';
 import type { DirEntry, FileStart } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr, BlockNodeInfo, Chunk, ClientList } from '../../gen/ringfs/v1/namespace.ts';
 import type {
@@ -139,22 +139,6 @@ async function listEntries(
     entries.push({ name: nameOfKey(key), ino: target, type, attr: undefined, since: dentry.since });
   }
   return entries;
-}
-
-/**
- * The subdirectories among the first `limit` entries, in the order of their names. They need not be
- * of one moment. Throws ESTALE.
- */
-export async function subdirectories(source: RowSource, ino: number, limit: number): Promise<number[]> {
-  // Each subdirectory adds a link. So most directories need no scan.
-  const count = (await getattr(source, ino)).nlink - 2;
-  const found: number[] = [];
-  if (count <= 0) return found;
-  for await (const [, value] of source.scan({ ...dentryRange(ino, EMPTY_BYTES), limit })) {
-    const dentry = DENTRY.decode(value);
-    if (dentry.type === S_IFDIR && found.push(dentry.ino) === count) break;
-  }
-  return found;
 }
 
 async function addAttrs(source: RowSource, entries: readonly DirEntry[]): Promise<void> {

@@ -52,8 +52,6 @@ export const DELEGATION_CHECK_MS = 250;
  */
 export const DELEGATION_PAUSE_MS_MIN = 1000;
 export const DELEGATION_PAUSE_MS_MAX = 60_000;
-/** Subdirectories that a session gets at once if it renames them. A client gives back as many. */
-export const DELEGATIONS_PER_RENAME_MAX = 128;
 /** Directories of which the leader remembers a recall, or the end of a delegation. */
 export const DELEGATION_MEMORY_MAX = 4096;
 

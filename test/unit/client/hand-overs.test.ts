@@ -1,11 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { EMPTY_BYTES } from '../../../src/base/bytes.ts';
 import type { Ino } from '../../../src/base/ids.ts';
-import { isDirectory } from '../../../src/base/posix.ts';
+import { F_RDLCK, F_UNLCK, isDirectory } from '../../../src/base/posix.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { DIRECTORIES_PER_MISS, RUN_PAUSE_MS } from '../../../src/client/meta/read-ahead/changed-trees.ts';
+import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
+import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { ColdTree } from '../../support/meta/cold-tree.ts';
-import { mkfile, setAttr } from '../../support/namespace/namespace-ops.ts';
+import { mkfile, rename, rmdir, setAttr, text } from '../../support/namespace/namespace-ops.ts';
 
 const ROUNDS = 6;
 
@@ -43,6 +47,89 @@ for (const restMs of [0, 20_000]) {
     });
   });
 }
+
+/** Runs `change` for each name of `top`, at the pace of a program. Counts the changes that waited. */
+async function waitsFor(tree: ColdTree, change: (name: string) => Op): Promise<number> {
+  const { reader, cluster } = tree;
+  const entries = await tree.run(tree.list(tree.top));
+  const before = reader.stats().changesAhead;
+  for (const { name } of entries) {
+    await tree.run(reader.lookup(tree.top, name));
+    await tree.run(reader.commit([change(text(name))]));
+    await cluster.timers.advance(1);
+  }
+  return entries.length - (reader.stats().changesAhead - before);
+}
+
+describe('many subdirectories of one directory', () => {
+  it('are renamed ahead of the cluster by two clients in turns, and then removed', async () => {
+    const tree = await ColdTree.of([300], 0);
+    const waits: number[] = [];
+    for (let round = 0; round < 3; round++) {
+      waits.push(await waitsFor(tree, (name) => rename(tree.top, name, tree.top, `${round}${name}`)));
+      [tree.reader, tree.writer] = [tree.writer, tree.reader];
+    }
+    waits.push(await waitsFor(tree, (name) => rmdir(tree.top, name)));
+    assert.ok(Math.max(...waits) <= 15, `${waits} of 300 changes have waited`);
+    assert.deepEqual((await tree.run(tree.writer.readdir(tree.top, EMPTY_BYTES, 1, false))).entries, []);
+  });
+
+  for (const [pauseMs, delegationsMax] of [
+    [RUN_PAUSE_MS, 1],
+    [10, 1 + DIRECTORIES_PER_MISS],
+  ] as const) {
+    it(`go to a client in proportion to its renames, ${pauseMs} ms apart`, async () => {
+      const tree = await ColdTree.of([100, 2], 0);
+      await tree.run(tree.list(tree.top));
+      for (const name of ['d1', 'd2']) {
+        await tree.run(tree.reader.commit([rename(tree.top, name, tree.top, `${name}.old`)]));
+        await tree.cluster.timers.advance(pauseMs);
+      }
+      await tree.cluster.timers.advance(100);
+      const { delegations } = tree.reader.stats();
+      assert.ok(delegations <= delegationsMax, `${delegations} delegations`);
+    });
+  }
+});
+
+describe('the files of another client', () => {
+  it('are locked ahead of the cluster, one after the other', async () => {
+    const tree = await ColdTree.of([], 100);
+    await tree.run(tree.list(tree.top));
+    for (const ino of tree.files) {
+      for (const type of [F_RDLCK, F_UNLCK]) {
+        const value = {
+          ino,
+          owner: 1,
+          flock: true,
+          type,
+          pid: 1,
+          ticket: 0,
+          range: rangeMessage(0n, LOCK_END_MAX),
+        };
+        await tree.run(tree.reader.commit([{ body: { $case: 'setLock', value: value } }]));
+      }
+    }
+    const { locksAhead } = tree.reader.stats();
+    assert.ok(locksAhead >= 180, `${locksAhead} of 200 requests were answered ahead`);
+  });
+
+  it('are listed again with one request for each directory that it has changed', async () => {
+    const tree = await ColdTree.of([4, 4, 4], 4);
+    const walk = (): Promise<number> => tree.walk(tree.top, async () => undefined);
+    const [entries, reads] = [await tree.run(walk()), tree.reads()];
+    const directories = new Set([tree.top]);
+    for (const ino of tree.files) directories.add((await tree.run(tree.reader.getattr(ino))).parent as Ino);
+    for (const ino of directories) await tree.run(tree.writer.commit([mkfile(ino, 'new')]));
+    await tree.cluster.timers.advance(20_000);
+    const before = tree.reads();
+    const again = walk();
+    const roundTrips = await tree.roundTrips(again);
+    assert.equal(await again, entries + directories.size);
+    assert.ok(tree.reads() - before <= reads + 1, `${tree.reads() - before} requests`);
+    assert.ok(roundTrips <= 40, `${roundTrips} round trips for 85 directories`);
+  });
+});
 
 describe('two clients that make files in random directories at the same time', () => {
   it('stop recalling the directories from each other', async () => {

@@ -19,7 +19,7 @@ export const DIRECTORIES_PER_MISS = 12;
 /** Requests lead the program by at most so many directories. */
 const DIRECTORIES_AHEAD_MAX = 2 * DELEGATIONS_WANTED_MAX;
 /** A request for fewer directories waits for more, unless the program is so close to the first. */
-const DIRECTORIES_PER_REQUEST_MIN = 24;
+export const DIRECTORIES_PER_REQUEST_MIN = 24;
 /** Entries of a directory whose hard links are looked at. The others mostly have the same homes. */
 const LINKED_ENTRIES_MAX = 8;
 /** Directories that are remembered. It exceeds the delegations of a session. */

@@ -8,6 +8,7 @@ import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import { layoutGroups } from '../cache/layout-groups.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
 import type { Place } from '../replay/steps.ts';
+import { ChangedSiblings } from './changed-siblings.ts';
 import { ChangedTrees, type Delegations } from './changed-trees.ts';
 import { FileChoice } from './file-choice.ts';
 import { Runs } from './runs.ts';
@@ -57,6 +58,7 @@ export class ReadAhead {
   /** Of the directories whose files were not in the cache. */
   readonly #fileMisses: Runs;
   readonly #changed: ChangedTrees | undefined;
+  readonly #siblings: ChangedSiblings | undefined;
   readonly layouts: FileChoice;
   readonly xattrs: FileChoice;
   /** The listings under way. They never reject. */
@@ -87,6 +89,8 @@ export class ReadAhead {
           if (isMiss || this.#coldVisits-- > 0) this.#lead(from, top);
         },
       });
+    this.#siblings =
+      delegations && new ChangedSiblings({ cache, nowMs, delegations, directories: this.#directories });
     this.layouts = new FileChoice((attr) => isRegular(attr) && attr.size > 0 && !cache.chunksOf(attr, 0, 1));
     this.xattrs = new FileChoice(({ ino }) => cache.xattrs(ino) === undefined);
   }
@@ -166,6 +170,7 @@ export class ReadAhead {
    */
   committing(op: Op): void {
     this.#changed?.changing(op);
+    this.#siblings?.changing(op);
     const move = moveBy(op);
     if (move === undefined || move.from.parent === move.to.parent) return;
     const { parent, name } = move.from;

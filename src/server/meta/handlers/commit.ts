@@ -61,7 +61,7 @@ async function commitAdmitted(
   if (decoded.$case === 'commit') {
     const ino = inodeLocked(decoded.value, applied);
     if (ino !== undefined) {
-      void lead.grants.used(session.id, ino);
+      void lead.grants.locked(session.id, ino);
       lead.fileGrants.used(session.id, ino);
     }
     await untilAcknowledgeable(ctx, decoded.value, applied);

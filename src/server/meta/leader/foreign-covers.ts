@@ -1,13 +1,9 @@
-import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
-import { findAttrs, subdirectories } from '../../../core/namespace/read.ts';
+import { findAttrs } from '../../../core/namespace/read.ts';
 import type { RowSource } from '../../../core/namespace/types.ts';
 import type { DelegationTable } from './delegation-table.ts';
 
-export interface CoverSearch {
-  readonly delegations: Pick<
-    DelegationTable,
-    'heldByOthers' | 'mayBeCovered' | 'mayCover' | 'possibleCovers'
-  >;
+interface CoverSearch {
+  readonly delegations: Pick<DelegationTable, 'mayBeCovered' | 'mayCover' | 'possibleCovers'>;
   readonly rows: RowSource;
   /** Its own covers do not count. */
   readonly session: number;
@@ -34,18 +30,4 @@ export async function coversOver(
     at = attr.parent;
   }
   return covers;
-}
-
-/**
- * The first subdirectories of `parent` that no other session can change under a cover. Only these
- * may be delegated without a recall. A cover begins only with its directory, so the answer stays
- * true. Throws ESTALE.
- */
-export async function uncoveredSubdirectories(search: CoverSearch, parent: number): Promise<number[]> {
-  const { delegations, rows, session } = search;
-  const all = await subdirectories(rows, parent, READDIR_ENTRIES_MAX);
-  if (all.length === 0) return all;
-  const roots = [parent, ...(await coversOver(search, parent))];
-  if (delegations.heldByOthers(session, roots).length === 0) return all;
-  return all.filter((ino) => !delegations.mayBeCovered(session, ino));
 }

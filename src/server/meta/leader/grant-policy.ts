@@ -1,35 +1,31 @@
 import { LruMap } from '../../../base/lru-map.ts';
 import { isDirectory } from '../../../base/posix.ts';
-import { hasNewData, renamedDirectories } from '../../../core/namespace/change-set.ts';
+import { hasNewData } from '../../../core/namespace/change-set.ts';
 import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import type { ChangeSet } from '../../../core/namespace/types.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
-import { DELEGATION_MEMORY_MAX, DELEGATION_PAUSE_MS_MIN, DELEGATIONS_PER_RENAME_MAX } from '../limits.ts';
+import { DELEGATION_MEMORY_MAX, DELEGATION_PAUSE_MS_MIN } from '../limits.ts';
 import type { DelegationTable } from './delegation-table.ts';
-import type { LeaseTable } from './leases.ts';
 import { nextPause, type Pause } from './pause.ts';
 
 export interface GrantPolicyComponents {
   readonly timers: Timers;
   readonly logger: Logger;
-  readonly leases: Pick<LeaseTable, 'isReadByOthers'>;
   readonly delegations: Pick<DelegationTable, 'accepts' | 'isFree' | 'propose'>;
   /** The directory to which a session is restricted. It gets no delegation outside. */
   readonly rootOf: (session: number) => number | undefined;
   readonly isInside: (directory: Attr, root: number) => Promise<boolean>;
   /** Whether a session waits for its turn in the directory. */
   readonly isAwaited: (directory: number) => boolean;
-  /** The subdirectories that no delegation of another session covers. */
-  readonly listUncovered: (session: number, directory: number) => Promise<readonly number[]>;
   /** Whether another session may have made the directory under a delegation that it still holds. */
   readonly hasCover: (session: number, directory: number) => Promise<boolean>;
   /** The directory whose delegation would cover the inode. */
   readonly readCovering: (ino: number) => Promise<Attr | undefined>;
 }
 
-/** Uses of a file or directory by one session, with none of another in between. */
+/** Uses of a directory by one session, with none of another in between. */
 interface Run {
   readonly session: number;
   readonly uses: number;
@@ -49,8 +45,6 @@ export class GrantPolicy {
   readonly #c: GrantPolicyComponents;
   /** Directories that were recalled lately, and are not delegated again before a pause is over. */
   readonly #pauses = new LruMap<number, Pause>(DELEGATION_MEMORY_MAX);
-  /** The last session that renamed a subdirectory of each directory. */
-  readonly #renamers = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
   readonly #runs = new LruMap<number, Run>(DELEGATION_MEMORY_MAX);
 
   constructor(components: GrantPolicyComponents) {
@@ -61,13 +55,12 @@ export class GrantPolicy {
    * A commit of the session was applied. If it has changed no entries, it has only changed files or
    * attributes, as `chmod -R` does.
    */
-  committed(session: number, { inodes, edits }: ChangeSet): void {
+  committed(session: number, { inodes }: ChangeSet): void {
     const changed = inodes.filter((inode) => isDirectory(inode.attr) && !inode.removed && hasNewData(inode));
     for (const { attr } of changed) {
       if (this.#runs.peek(attr.ino)?.session !== session) this.#runs.delete(attr.ino);
       this.proposeGrant(session, attr.ino);
     }
-    for (const { ino, from } of renamedDirectories(edits)) void this.#renamed(session, ino, from);
     for (const { attr } of inodes) {
       const covering = coveringDirectory(attr);
       // A hard link also needs the home of its file.
@@ -88,21 +81,6 @@ export class GrantPolicy {
   /** Whether the directory was recalled lately, or a session waits for its turn there. */
   isContended(directory: number): boolean {
     return this.pauseLeftMs(directory) > 0 || this.#c.isAwaited(directory);
-  }
-
-  /**
-   * A rename needs the delegation of the directory that it moves. A session that has renamed two
-   * subdirectories of one parent probably renames the others too. Never rejects.
-   */
-  async #renamed(session: number, directory: number, parent: number): Promise<void> {
-    const { delegations } = this.#c;
-    const again = this.#renamers.peek(parent) === session;
-    if (again) this.#renamers.delete(parent);
-    else this.#renamers.set(parent, session);
-    if (!again || !delegations.accepts(session)) return;
-    const siblings = await this.#subdirectories(session, directory, parent).catch(() => []);
-    const inos = siblings.slice(0, DELEGATIONS_PER_RENAME_MAX);
-    if (inos.length > 0 && delegations.accepts(session)) await delegations.propose(session, inos);
   }
 
   /** The pause doubles if the directory is recalled again soon. */
@@ -130,10 +108,17 @@ export class GrantPolicy {
     void delegations.propose(session, [directory]);
   }
 
+  /** A session has locked a file. That is a use of its directory. Never rejects. */
+  async locked(session: number, file: number): Promise<void> {
+    if (!this.#c.delegations.accepts(session)) return;
+    const directory = await this.#c.readCovering(file).catch(() => undefined);
+    if (directory !== undefined) await this.used(session, directory.ino);
+  }
+
   /**
-   * A session has locked a file, or has changed something in a directory other than its entries. If
-   * it is the second time in a row, more requests are likely to follow. The session can decide
-   * about them itself once it has the directory. Never rejects.
+   * A session has changed something in a directory other than its entries. If it is the second time
+   * in a row, more requests are likely to follow. The session can decide about them itself once it
+   * has the directory. Never rejects.
    */
   async used(session: number, ino: number): Promise<void> {
     const run = this.#runs.peek(ino);
@@ -165,14 +150,5 @@ export class GrantPolicy {
     const isFirstPause = this.#pauses.peek(directory)?.lengthMs === DELEGATION_PAUSE_MS_MIN;
     if (!isFirstPause) return this.#isWorthGranting(directory);
     return !isAwaited(directory) && delegations.isFree(directory);
-  }
-
-  /** Subdirectories of `parent` that can be delegated, first those after `directory`. */
-  async #subdirectories(session: number, directory: number, parent: number): Promise<readonly number[]> {
-    const all = await this.#c.listUncovered(session, parent);
-    const next = all.indexOf(directory) + 1;
-    return [...all.slice(next), ...all.slice(0, next)].filter(
-      (ino) => this.#isWorthGranting(ino) && !this.#c.leases.isReadByOthers(ino, session),
-    );
   }
 }

@@ -31,7 +31,7 @@ import { DelegationTable } from './delegation-table.ts';
 import { DirectoryParents } from './directory-parents.ts';
 import { EntryHistory } from './entry-history.ts';
 import { FileGrants } from './file-grants.ts';
-import { type CoverSearch, coversOver, uncoveredSubdirectories } from './foreign-covers.ts';
+import { coversOver } from './foreign-covers.ts';
 import { type DeleteCopies, GarbageCollector, type GarbageCollectorOptions } from './garbage-collector.ts';
 import { GracePeriod } from './grace-period.ts';
 import { GrantPolicy } from './grant-policy.ts';
@@ -182,21 +182,15 @@ export class LeaderState {
       sessions: this.sessions,
       delegations: this.delegations,
     });
-    const coversFor = (session: number): CoverSearch => ({
-      delegations: this.delegations,
-      rows: state,
-      session,
-    });
     this.grants = new GrantPolicy({
       timers,
       logger,
-      leases: this.leases,
       delegations: this.delegations,
       rootOf: (session) => this.sessions.get(session)?.link?.root,
       isInside: (directory, root) => this.parents.isInside(directory, root),
       isAwaited: (directory) => this.turns.isAwaited(directory),
-      listUncovered: (session, ino) => uncoveredSubdirectories(coversFor(session), ino),
-      hasCover: async (session, ino) => (await coversOver(coversFor(session), ino)).length > 0,
+      hasCover: async (session, ino) =>
+        (await coversOver({ delegations: this.delegations, rows: state, session }, ino)).length > 0,
       readCovering: async (ino) => {
         const [attr] = await findAttrs(state, [ino]);
         return attr && (await findAttrs(state, [coveringDirectory(attr)]))[0];

@@ -19,8 +19,6 @@ const grant = (epoch: number): Granted => ({
   inos: undefined,
 });
 
-const USED_BY_OTHERS = 15;
-
 /**
  * The table of a leader with one session, whose messages are recorded. The leases of all others are
  * recalled when `settle` is called.
@@ -56,7 +54,6 @@ async function table(): Promise<{
     leases: {
       directoryOf: () => undefined,
       recallDirectories: () => new Promise<void>((resolve) => settled.push(resolve)),
-      isReadByOthers: (ino: number) => ino === USED_BY_OTHERS,
     },
     listGrants: () => Promise.resolve([]),
     hasCover: () => Promise.resolve(false),
@@ -109,15 +106,15 @@ test('a session does not learn of a delegation that has ended and was granted ag
   assert.deepEqual(messages, ['granted ', 'granted 6']);
 });
 
-test('a session that changes a tree gets directories in spite of readers and of a first pause', async () => {
+test('a session that changes a tree gets directories in spite of a first pause', async () => {
   const { delegations, policy, proposed } = await table();
   const [once, twice, held] = [10, 11, 1];
   for (const ino of [once, twice, twice]) policy.recalled(ino);
   delegations.granted(grant(5));
-  const directories = [once, twice, held, 12, USED_BY_OTHERS].map((ino) => ({ ino }));
+  const directories = [once, twice, held, 12].map((ino) => ({ ino }));
   policy.take(7, directories);
   policy.take(7, directories);
-  assert.deepEqual(proposed, [[once, 12, USED_BY_OTHERS]], 'a proposed one is not proposed again');
+  assert.deepEqual(proposed, [[once, 12]], 'a proposed one is not proposed again');
 });
 
 test('a session gets a directory that it uses twice in a row without changing its entries', async () => {
