@@ -78,19 +78,14 @@ export class GivenNames {
     return generation;
   }
 
-  /** Whether there are names in the directory. */
-  hasNamesIn(directory: number): boolean {
-    return this.#generations.some(({ directories }) => directories.has(directory));
+  /** Whether there are names of the inode, or in it. */
+  concerns(ino: number): boolean {
+    return this.#generations.some(({ directories, parents }) => directories.has(ino) || parents.has(ino));
   }
 
   /** The directories with a name of the inode. */
   parentsOf(ino: number): number[] {
     return this.#generations.flatMap(({ parents }) => parents.get(ino) ?? []);
-  }
-
-  /** `parentsOf(ino).every(test)`, for each change of a program. */
-  areAllParents(ino: number, test: (directory: number) => boolean): boolean {
-    return this.#generations.every(({ parents }) => parents.get(ino)?.every(test) !== false);
   }
 
   /** A rename keeps the validity of the name that it moves. */

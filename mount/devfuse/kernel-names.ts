@@ -129,18 +129,16 @@ export class KernelNames {
   /**
    * Runs a change that a program asks for, of the attributes or the entries of `inos`. If the
    * cluster decides, other mounts see the change before the kernel does. Other threads must not see
-   * the old state after that, so they wait at the gate. `isOwn` tells the other directories.
+   * the old state after that, so they wait at the gate.
    */
   changing<T>(
     inos: readonly number[],
     thread: number,
-    isOwn: (directory: number) => boolean,
+    answersAhead: (ino: number) => boolean,
     run: () => Promise<T>,
   ): Promise<T> {
-    if (this.#given.isEmpty) return run();
-    const isExposed = (ino: number): boolean =>
-      (!isOwn(ino) && this.#given.hasNamesIn(ino)) || !this.#given.areAllParents(ino, isOwn);
-    const exposed = inos.filter(isExposed);
+    if (this.#given.isEmpty || inos.every(answersAhead)) return run();
+    const exposed = inos.filter((ino) => this.#given.concerns(ino));
     for (const ino of exposed) this.#drop?.(ino);
     const result = run();
     if (exposed.length === 0) return result;

@@ -461,6 +461,12 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return this.#core.meta.mayKeepNames(this.#real(directory));
   }
 
+  answersAhead(ino: Ino): boolean {
+    const { meta } = this.#core;
+    const attr = meta.cached?.attr(this.#real(ino));
+    return attr !== undefined && meta.answersAhead(attr);
+  }
+
   isLeased({ parent, name }: Entry, attr: Attr | null): boolean {
     const leased = this.#core.meta.lastingLookup?.(this.#real(parent), name);
     return attr === null ? leased === null : leased?.ino === attr.ino && leased.version === attr.version;

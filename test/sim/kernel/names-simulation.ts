@@ -45,7 +45,11 @@ export class NamesSimulation implements ModelMount {
     this.kernel = new ModelKernel(this.#timers, this.#random, this);
     const names = new KernelNames(this.#timers, (thread) => this.kernel.progress(thread));
     names.start((ino) => this.kernel.dropAttributes(ino));
-    const fileSystem = { mayKeepNames: () => false, isLeased: () => !this.#isRenaming };
+    const fileSystem = {
+      mayKeepNames: () => false,
+      answersAhead: () => false,
+      isLeased: () => !this.#isRenaming,
+    };
     const validities = { entry: validityOf(0), attr: validityOf(1000) };
     this.#context = { names, fileSystem, validities } as unknown as HandlerContext;
   }

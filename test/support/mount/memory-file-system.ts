@@ -759,6 +759,10 @@ export class MemoryFileSystem implements FileSystem {
     this.#touch(node, 'attributes');
   }
 
+  answersAhead(): boolean {
+    return this.mayKeepNames();
+  }
+
   mayKeepNames(): boolean {
     return false;
   }

@@ -137,6 +137,24 @@ test('programs that wait together do not cost a delegated directory its names', 
   assert.ok(given.offers(THREAD, DIRECTORY, true));
 });
 
+for (const [delegated, expected] of [
+  [[DIRECTORY, OWN], []],
+  [[OWN], [OWN, DIRECTORY]],
+] as const) {
+  test(`a rename with ${delegated.length} delegated ends closes ${expected.length} gates`, async () => {
+    const timers = new VirtualTimers();
+    const given = new KernelNames(timers, () => undefined);
+    const dropped: number[] = [];
+    given.start((ino) => dropped.push(ino) > 0);
+    // Their common parent is not delegated.
+    for (const ino of [OWN, DIRECTORY]) given.give(THREAD, 1, ino);
+    const answersAhead = (ino: number): boolean => delegated.some((each) => each === ino);
+    await given.changing([OWN, DIRECTORY], THREAD, answersAhead, async () => undefined);
+    assert.deepEqual(dropped, expected);
+    assert.equal(given.passage(OWN, THREAD + 1) !== undefined, expected.length > 0);
+  });
+}
+
 test('a directory whose names have expired without a wait soon gets names again', async () => {
   const { timers, names: given } = names({});
   given.give(THREAD, DIRECTORY, FILE);
