@@ -8,6 +8,7 @@ import { after, afterEach, before, beforeEach, describe, it } from 'node:test';
 import axe from 'axe-core';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { gatewayAssets } from '../../src/daemon/gateway/gateway-assets.ts';
+import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
 import { GatewayFixture } from '../support/mount/gateway-fixture.ts';
 import { GatewayHistory } from '../support/mount/gateway-history.ts';
 import { freePorts, TestCluster } from '../support/processes/test-cluster.ts';
@@ -298,10 +299,7 @@ describe('the web page', () => {
 it('the page of a real cluster shows a dead server, is accessible, and fits wide and narrow screens', async (test) => {
   const port = await freePorts(1);
   const cluster = await TestCluster.start('--http-port', String(port));
-  const run = JSON.parse(readFileSync(path.join(cluster.data, 'run.json'), 'utf8')) as {
-    pid: number;
-    servers: { pid: number }[];
-  };
+  const run = readRun(cluster.data)!;
   test.after(() => process.kill(run.pid, 'SIGCONT'));
   test.after(() => cluster.remove());
   writeFileSync(cluster.path('a.txt'), randomBytes(MIB), { flush: true });

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { readRun } from '../../../src/daemon/local-cluster/run-state.ts';
 import { ownKeyFile } from '../../../src/io/os/own-clusters.ts';
 import { type RingfsProcess, ringfsProcesses } from '../../../src/io/os/ringfs-processes.ts';
 import { KEY_VARIABLE } from '../../../src/text/settings.ts';
@@ -250,11 +251,7 @@ export class TestCluster {
    * possible.
    */
   async killEverything(): Promise<void> {
-    const run = JSON.parse(readFileSync(path.join(this.data, 'run.json'), 'utf8')) as {
-      pid: number;
-      mountPid: number;
-      servers: { pid: number }[];
-    };
+    const run = readRun(this.data)!;
     const pids = [run.pid, ...run.servers.map((server) => server.pid), run.mountPid].filter((pid) => pid > 0);
     for (const pid of pids) process.kill(pid, 'SIGKILL');
     await until('all are dead', () => pids.every((pid) => !isAlive(pid)));
