@@ -165,7 +165,7 @@ describe('busy mounts in one directory', () => {
 
 describe('a mount that changes a shared directory now and then', () => {
   for (const busyMounts of [1, 2]) {
-    it(`waits for no turn, and costs ${busyMounts} busy ones a few commits each time`, async () => {
+    it(`waits for one turn at most, and costs ${busyMounts} busy ones a few commits each time`, async () => {
       const { cluster, clients, todo, repeat, create, names, all } = await scene(1 + busyMounts);
       const [rare, ...busy] = clients as [MetaClient, ...MetaClient[]];
       const [visits, files] = [4, 800 / busyMounts];

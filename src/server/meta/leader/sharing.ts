@@ -71,9 +71,9 @@ function hasLeft({ writers, commits }: Directory, session: number): boolean {
  * Guesses whether the writers of a directory are faster if they take turns. A writer is a session
  * that has changed the entries lately. A member is a writer that gets turns.
  *
- * Only busy writers are members. A session that makes a change now and then waits for no turn: it
- * recalls the directory at once, and the turns stop for a few commits. A wrong guess costs time,
- * and never correctness.
+ * Only busy writers are members. A session that makes a change now and then gets no turn. It
+ * recalls the directory, and the turns stop for a few commits. A wrong guess costs time, and never
+ * correctness.
  */
 export class Sharing {
   readonly #c: SharingComponents;
