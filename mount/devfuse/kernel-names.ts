@@ -134,10 +134,10 @@ export class KernelNames {
   changing<T>(
     inos: readonly number[],
     thread: number,
-    answersAhead: (ino: number) => boolean,
+    isExclusive: (ino: number) => boolean,
     run: () => Promise<T>,
   ): Promise<T> {
-    if (this.#given.isEmpty || inos.every(answersAhead)) return run();
+    if (this.#given.isEmpty || inos.every(isExclusive)) return run();
     const exposed = inos.filter((ino) => this.#given.concerns(ino));
     for (const ino of exposed) this.#drop?.(ino);
     const result = run();

@@ -332,8 +332,8 @@ export interface FileSystem {
 
   /** Whether only this client uses the directory now, so that its names will probably last. */
   mayKeepNames(directory: Ino): boolean;
-  /** Whether a change of the inode would probably be answered before the cluster has it. */
-  answersAhead(ino: Ino): boolean;
+  /** Whether another client must ask this one before it can see a change of the inode. */
+  isExclusive(ino: Ino): boolean;
   /**
    * Whether the name leads to `attr`, or with null to nothing, under a lease that lasts a while.
    * Then the listener of `onInvalidate` is called for the directory or the inode, before a change

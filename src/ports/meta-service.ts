@@ -169,6 +169,8 @@ export interface MetaService {
   lastingLookup?(parent: Ino, name: Uint8Array): Attr | null | undefined;
   /** See FileSystem. */
   mayKeepNames(directory: Ino): boolean;
+  /** See FileSystem. Absent without delegations. */
+  isExclusive?(ino: Ino): boolean;
   /**
    * Called when changes that `commit` had answered were lost, or have met a conflict in a replay.
    * The next commit that names one of the inodes fails with EIO.

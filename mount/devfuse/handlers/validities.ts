@@ -52,5 +52,5 @@ export function changing<T>(
   { names, fileSystem }: HandlerContext,
   run: () => Promise<T>,
 ): Promise<T> {
-  return names.changing(inos, caller.pid, (ino) => fileSystem.answersAhead(ino as Ino), run);
+  return names.changing(inos, caller.pid, (ino) => fileSystem.isExclusive(ino as Ino), run);
 }

@@ -259,6 +259,10 @@ export class MetaClient extends MetaReads implements MetaService {
     return this.#state.writeBehind?.mayKeepNames(directory) === true;
   }
 
+  isExclusive(ino: Ino): boolean {
+    return this.#state.writeBehind?.isExclusive(ino) === true;
+  }
+
   onLoss(listener: (inos: readonly Ino[], error: FsError) => void): void {
     this.#state.listeners.onLoss = listener;
   }

@@ -183,8 +183,9 @@ export class MetaReads {
 
   async #page(request: PageRequest, signal: AbortSignal | undefined): Promise<DirectoryPage> {
     const { ino, after, limit, withAttrs } = request;
-    if (this.#c.cache.shouldCatchUp(ino, withAttrs))
+    if (this.#c.cache.shouldCatchUp(ino, withAttrs)) {
       await this.#askAttr(ino, this.#c.deadline('readdir', signal));
+    }
     const cached = this.#count(this.#c.cache.page(ino, after, limit, withAttrs));
     if (cached !== undefined) return cached;
     const deadline = this.#c.deadline('readdir', signal);

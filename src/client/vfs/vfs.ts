@@ -461,10 +461,8 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return this.#core.meta.mayKeepNames(this.#real(directory));
   }
 
-  answersAhead(ino: Ino): boolean {
-    const { meta } = this.#core;
-    const attr = meta.cached?.attr(this.#real(ino));
-    return attr !== undefined && meta.answersAhead(attr);
+  isExclusive(ino: Ino): boolean {
+    return this.#core.meta.isExclusive?.(this.#real(ino)) === true;
   }
 
   isLeased({ parent, name }: Entry, attr: Attr | null): boolean {

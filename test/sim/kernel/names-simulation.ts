@@ -47,7 +47,7 @@ export class NamesSimulation implements ModelMount {
     names.start((ino) => this.kernel.dropAttributes(ino));
     const fileSystem = {
       mayKeepNames: () => false,
-      answersAhead: () => false,
+      isExclusive: () => false,
       isLeased: () => !this.#isRenaming,
     };
     const validities = { entry: validityOf(0), attr: validityOf(1000) };

@@ -759,7 +759,7 @@ export class MemoryFileSystem implements FileSystem {
     this.#touch(node, 'attributes');
   }
 
-  answersAhead(): boolean {
+  isExclusive(): boolean {
     return this.mayKeepNames();
   }
 

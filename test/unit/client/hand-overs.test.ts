@@ -48,7 +48,7 @@ for (const restMs of [0, 20_000]) {
   });
 }
 
-/** Runs `change` for each name of `top`, at the pace of a program. Counts the changes that waited. */
+/** Runs `change` for each name of `top`, at the pace of a program. Counts those that waited. */
 async function waitsFor(tree: ColdTree, change: (name: string) => Op): Promise<number> {
   const { reader, cluster } = tree;
   const entries = await tree.run(tree.list(tree.top));

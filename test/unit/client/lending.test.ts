@@ -82,6 +82,19 @@ test('one look serves a whole tree, and ends neither a delegation nor the names 
   assert.deepEqual([scene.looks(), scene.writer.stats().delegationsRecalled], [1, 0]);
 });
 
+test('a directory and its files are exclusive to their holder while they are not lent', async () => {
+  const scene = await Scene.start();
+  const [directory] = await scene.tree(1);
+  const file = await scene.make(mkfile(directory!, 'g'));
+  const exclusive = (client: MetaClient): boolean[] =>
+    [directory!, file].map((ino) => client.isExclusive(ino));
+  assert.deepEqual(exclusive(scene.writer), [true, true]);
+  await scene.list(directory!);
+  assert.deepEqual([...exclusive(scene.writer), ...exclusive(scene.reader)], [false, false, false, false]);
+  await scene.makeAhead(directory!, 'h');
+  assert.deepEqual(exclusive(scene.writer), [true, true]);
+});
+
 test('a directory is lent too if its writer has ended just before the look', async () => {
   const scene = await Scene.start();
   const [directory] = await scene.tree(1);

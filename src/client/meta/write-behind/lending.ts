@@ -65,7 +65,7 @@ export class Lending {
   }
 
   /** Whether other clients may have leases in the directory. */
-  #isLent(directory: number): boolean {
+  isLent(directory: number): boolean {
     return this.#lent.has(directory) || (this.#except !== undefined && !isExcepted(this.#except, directory));
   }
 
@@ -76,7 +76,7 @@ export class Lending {
    */
   admit(change: LocalCommit): number[] | 'cluster' | undefined {
     const units = this.#unitsOf(change);
-    const lent = units.find((unit) => this.#isLent(unit));
+    const lent = units.find((unit) => this.isLent(unit));
     if (lent !== undefined) {
       return this.#reclaiming === undefined && this.sparing.spares(change.changes, lent) ? 'cluster' : units;
     }
@@ -99,7 +99,7 @@ export class Lending {
     // The leader relies on the answer to an earlier look. So the exceptions can only shrink.
     let busy = [...this.#changedMs.keys()]
       .filter(changedSince(startMs - BUSY_MS))
-      .filter((ino) => !inos.includes(ino) && !this.#isLent(ino));
+      .filter((ino) => !inos.includes(ino) && !this.isLent(ino));
     const except = { busy: new Set(busy), unused: this.#unused() };
     this.#except = except;
     await log.giveBack([]);

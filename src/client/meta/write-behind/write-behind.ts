@@ -214,6 +214,12 @@ export class WriteBehind {
     return this.delegations.covers(attr);
   }
 
+  /** Whether the inode is delegated to this client, and is not lent. */
+  isExclusive(ino: number): boolean {
+    const attr = this.#tree.ownAttr(ino);
+    return attr !== undefined && !this.lending.isLent(this.delegations.unitOf(attr));
+  }
+
   /**
    * Whether the cluster's answer may lack changes of this client that are not in the cache. The
    * question is about the inode itself, or about the entries of a directory. For entries, pending

@@ -30,7 +30,7 @@ export const withPast = (present: FileSystem, past: PastFiles, listName: Uint8Ar
   close: () => present.close(),
 });
 
-type Names = 'lookup' | 'tryLookup' | 'lookupInode' | 'forget' | 'mayKeepNames' | 'answersAhead' | 'isLeased';
+type Names = 'lookup' | 'tryLookup' | 'lookupInode' | 'forget' | 'mayKeepNames' | 'isExclusive' | 'isLeased';
 
 function names(present: FileSystem, past: PastFiles, listName: Uint8Array): Pick<Whole, Names> {
   const isList = (name: Uint8Array): boolean => equalBytes(name, listName);
@@ -50,7 +50,7 @@ function names(present: FileSystem, past: PastFiles, listName: Uint8Array): Pick
     lookupInode: (ctx, ino) =>
       isPast(ino) ? Promise.reject(new FsError('ESTALE')) : present.lookupInode(ctx, ino),
     forget: (ino, count) => (isPast(ino) ? past : present).forget(ino, count),
-    answersAhead: (ino) => !isPast(ino) && present.answersAhead(ino),
+    isExclusive: (ino) => !isPast(ino) && present.isExclusive(ino),
     mayKeepNames: (directory) => !isPast(directory) && present.mayKeepNames(directory),
     // Each lookup in the past checks the rights of its caller.
     isLeased: (entry, attr) => !isPast(entry.parent) && !isList(entry.name) && present.isLeased(entry, attr),

@@ -118,8 +118,9 @@ for (const [name, change] of Object.entries(BESIDE_SHARED)) {
       if (given.offers(THREAD, OWN, true)) given.give(THREAD, OWN, 100 + file);
       await timers.resolve(change(given));
       given.recalled(DIRECTORY);
-      for (const ino of [DIRECTORY, OWN])
+      for (const ino of [DIRECTORY, OWN]) {
         await timers.resolve(given.passage(ino, THREAD) ?? Promise.resolve());
+      }
       if (timers.nowMs() > before) waits++;
     }
     assert.equal(waits, 2);
@@ -133,7 +134,7 @@ test('programs that wait together do not cost a delegated directory its names', 
   const { timers, names: given } = names({});
   given.give(THREAD, DIRECTORY, FILE);
   given.recalled(DIRECTORY);
-  await timers.resolve(Promise.all([1, 2, 3].map((other) => given.passage(DIRECTORY, THREAD + other))));
+  await timers.resolve(Promise.all([1, 2, 3].map((other) => given.passage(DIRECTORY, THREAD + other)!)));
   assert.ok(given.offers(THREAD, DIRECTORY, true));
 });
 
@@ -148,8 +149,8 @@ for (const [delegated, expected] of [
     given.start((ino) => dropped.push(ino) > 0);
     // Their common parent is not delegated.
     for (const ino of [OWN, DIRECTORY]) given.give(THREAD, 1, ino);
-    const answersAhead = (ino: number): boolean => delegated.some((each) => each === ino);
-    await given.changing([OWN, DIRECTORY], THREAD, answersAhead, async () => undefined);
+    const isExclusive = (ino: number): boolean => delegated.some((each) => each === ino);
+    await given.changing([OWN, DIRECTORY], THREAD, isExclusive, async () => undefined);
     assert.deepEqual(dropped, expected);
     assert.equal(given.passage(OWN, THREAD + 1) !== undefined, expected.length > 0);
   });
