@@ -77,14 +77,11 @@ export const isCreated = ({ previousVersion }: ChangedInode): boolean => previou
 export const hasNewData = (inode: ChangedInode): boolean =>
   inode.attr.dataVersion !== inode.previousDataVersion;
 
-/** The directories that were renamed, each with the parent that it had before. */
-export function renamedDirectories({ entries }: Edits): { readonly ino: number; readonly from: number }[] {
-  const left = new Map<number, number>();
-  for (const { parent, before } of entries) if (before?.type === S_IFDIR) left.set(before.ino, parent);
-  if (left.size === 0) return [];
-  return entries.flatMap(({ after }) =>
-    after !== undefined && left.has(after.ino) ? [{ ino: after.ino, from: left.get(after.ino)! }] : [],
-  );
+/** Whether a directory has lost a name, and has got one. */
+export function renamesDirectory({ entries }: Edits): boolean {
+  const left = new Set<number>();
+  for (const { before } of entries) if (before?.type === S_IFDIR) left.add(before.ino);
+  return left.size > 0 && entries.some(({ after }) => after !== undefined && left.has(after.ino));
 }
 
 /** The notice for those that have the inode in a cache. */

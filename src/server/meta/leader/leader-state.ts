@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import { GC_GRACE_MS_DEFAULT } from '../../../base/limits.ts';
-import { isCreated, renamedDirectories } from '../../../core/namespace/change-set.ts';
+import { isCreated, renamesDirectory } from '../../../core/namespace/change-set.ts';
 import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import { levelOf } from '../../../core/namespace/level.ts';
 import {
@@ -363,8 +363,8 @@ export class LeaderState {
       if (outcome.granted !== undefined) this.delegations.granted(outcome.granted);
       const made = isBatch(outcome) ? outcome.changes?.inodes.findLast(isCreated) : undefined;
       if (made !== undefined) this.delegations.made(outcome.session, made.attr.ino);
-      const moved = outcome.changes && renamedDirectories(outcome.changes.edits);
-      if (moved !== undefined && moved.length > 0) this.delegations.movedDirectory(outcome.session);
+      const hasMoved = outcome.changes !== undefined && renamesDirectory(outcome.changes.edits);
+      if (hasMoved) this.delegations.movedDirectory(outcome.session);
     }
     for (const { outcome } of batch) {
       if (outcome.changes === undefined || isBatch(outcome)) continue;
