@@ -24,6 +24,11 @@ class Generation {
   constructor(validityMs: number) {
     this.validityMs = validityMs;
   }
+
+  /** The directories whose gates close with that of `directory`, including itself. */
+  joinedWith(directory: number): number[] {
+    return this.joined.has(directory) ? [...this.joined] : [directory];
+  }
 }
 
 /**
@@ -108,10 +113,10 @@ export class GivenNames {
   /** Marks the directory until its names have expired. Returns all that have some of them. */
   close(directory: number): Set<number> {
     const all = new Set<number>();
-    for (const { directories, joined, closed } of this.#generations) {
-      if (!directories.has(directory)) continue;
-      for (const other of joined.has(directory) ? joined : [directory]) {
-        closed.add(other);
+    for (const generation of this.#generations) {
+      if (!generation.directories.has(directory)) continue;
+      for (const other of generation.joinedWith(directory)) {
+        generation.closed.add(other);
         all.add(other);
       }
     }
@@ -137,10 +142,9 @@ export class GivenNames {
 
   /** A closed directory, and those whose names may have moved into it. */
   closedWith(directory: number): number[] {
-    return this.#generations.flatMap(({ closed, joined }) => {
-      if (!closed.has(directory)) return [];
-      return joined.has(directory) ? [...joined] : [directory];
-    });
+    return this.#generations.flatMap((each) =>
+      each.closed.has(directory) ? each.joinedWith(directory) : [],
+    );
   }
 
   #hasRun(thread: number): void {
