@@ -107,3 +107,24 @@ export class ColdTree {
     });
   }
 }
+
+export const subdirectories = async (tree: ColdTree, directory = tree.top): Promise<Ino[]> =>
+  (await tree.run(tree.list(directory)))
+    .filter(({ attr }) => isDirectory(attr))
+    .map(({ attr }) => attr.ino as Ino);
+
+/** Runs `change` for each entry, at the pace of a program. Counts the changes that waited. */
+export async function waitsOf(
+  tree: ColdTree,
+  top: Ino,
+  change: (entry: ListedEntry, parent: Ino) => Promise<unknown>,
+): Promise<number> {
+  const before = tree.reader.stats().changesAhead;
+  const changes = await tree.run(
+    tree.walk(top, async (entry, parent) => {
+      await change(entry, parent);
+      await tree.cluster.timers.sleep(1);
+    }),
+  );
+  return changes - (tree.reader.stats().changesAhead - before);
+}

@@ -10,7 +10,7 @@ import type { ListedEntry } from '../../../src/client/vfs/listing.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
 import { Loans } from '../../../src/server/meta/leader/loans.ts';
-import { ColdTree } from '../../support/meta/cold-tree.ts';
+import { ColdTree, subdirectories, waitsOf } from '../../support/meta/cold-tree.ts';
 import {
   bytes,
   link,
@@ -25,27 +25,6 @@ import {
 
 /** 24 branches like `a/b/c/d`, whose directories have few siblings. It has 169 directories. */
 const DEEP = [24, 1, 1, 2, 1];
-
-const subdirectories = async (tree: ColdTree, directory = tree.top): Promise<Ino[]> =>
-  (await tree.run(tree.list(directory)))
-    .filter(({ attr }) => isDirectory(attr))
-    .map(({ attr }) => attr.ino as Ino);
-
-/** Runs `change` for each entry, at the pace of a program. Counts the changes that waited. */
-async function waitsOf(
-  tree: ColdTree,
-  top: Ino,
-  change: (entry: ListedEntry, parent: Ino) => Promise<unknown>,
-): Promise<number> {
-  const before = tree.reader.stats().changesAhead;
-  const changes = await tree.run(
-    tree.walk(top, async (entry, parent) => {
-      await change(entry, parent);
-      await tree.cluster.timers.sleep(1);
-    }),
-  );
-  return changes - (tree.reader.stats().changesAhead - before);
-}
 
 /** The writer makes a copy of the tree by hard links, and keeps its delegations. */
 async function linkCopy(tree: ColdTree): Promise<Ino> {

@@ -2,13 +2,14 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { EMPTY_BYTES } from '../../../src/base/bytes.ts';
 import type { Ino } from '../../../src/base/ids.ts';
-import { F_RDLCK, F_UNLCK, isDirectory } from '../../../src/base/posix.ts';
+import { F_RDLCK, F_UNLCK } from '../../../src/base/posix.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { DIRECTORIES_PER_MISS, RUN_PAUSE_MS } from '../../../src/client/meta/read-ahead/changed-trees.ts';
+import type { ListedEntry } from '../../../src/client/vfs/listing.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { ColdTree } from '../../support/meta/cold-tree.ts';
+import { ColdTree, subdirectories, waitsOf } from '../../support/meta/cold-tree.ts';
 import { mkfile, rename, rmdir, setAttr, text } from '../../support/namespace/namespace-ops.ts';
 
 const ROUNDS = 6;
@@ -18,16 +19,11 @@ async function waitsByRound(tree: ColdTree, restMs: number): Promise<number[]> {
   const { timers } = tree.cluster;
   const waits: number[] = [];
   for (let uid = 1; uid <= ROUNDS; uid++) {
-    const { reader } = tree;
-    const before = reader.stats().changesAhead;
-    const changes = await tree.run(
-      tree.walk(tree.top, async ({ attr }) => {
-        assert.equal(attr.uid, uid - 1);
-        await reader.commit([setAttr(attr.ino, { uid })]);
-        await timers.sleep(1);
-      }),
-    );
-    waits.push(changes - (reader.stats().changesAhead - before));
+    const chown = ({ attr }: ListedEntry): Promise<unknown> => {
+      assert.equal(attr.uid, uid - 1);
+      return tree.reader.commit([setAttr(attr.ino, { uid })]);
+    };
+    waits.push(await waitsOf(tree, tree.top, chown));
     await timers.advance(restMs);
     [tree.reader, tree.writer] = [tree.writer, tree.reader];
   }
@@ -107,7 +103,7 @@ describe('the files of another client', () => {
           ticket: 0,
           range: rangeMessage(0n, LOCK_END_MAX),
         };
-        await tree.run(tree.reader.commit([{ body: { $case: 'setLock', value: value } }]));
+        await tree.run(tree.reader.commit([{ body: { $case: 'setLock', value } }]));
       }
     }
     const { locksAhead } = tree.reader.stats();
@@ -135,8 +131,7 @@ describe('two clients that make files in random directories at the same time', (
   it('stop recalling the directories from each other', async () => {
     const tree = await ColdTree.of([32], 0);
     const { timers } = tree.cluster;
-    const entries = await tree.run(tree.list(tree.top));
-    const directories = entries.flatMap(({ attr }) => (isDirectory(attr) ? [attr.ino as Ino] : []));
+    const directories = await subdirectories(tree);
     const work = async (client: MetaClient, seed: number): Promise<void> => {
       const random = seededRandom(seed);
       for (let i = 0; i < 1_000; i++) {
