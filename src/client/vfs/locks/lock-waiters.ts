@@ -1,3 +1,4 @@
+import { type Deferred, deferred } from '../../../base/async.ts';
 import type { Ino } from '../../../base/ids.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
@@ -13,6 +14,8 @@ interface Waiter {
   readonly end: (how: WaitEnd) => void;
   /** The servers have queued the request. If they do not have it any more, the lock was granted. */
   queued: boolean;
+  /** Resolves when the request is queued, or the wait has ended. */
+  readonly answered: Deferred<void>;
   pollTimer: TimerHandle | undefined;
 }
 
@@ -50,12 +53,13 @@ export class LockWaiters {
     const ended = new Promise<WaitEnd>((resolve) => {
       end = resolve;
     });
-    const waiter: Waiter = { ino, ticket, end, queued: false, pollTimer: undefined };
+    const waiter: Waiter = { ino, ticket, end, queued: false, answered: deferred(), pollTimer: undefined };
     this.#waiters.set(ticket, waiter);
     const since = this.#reconnections;
     const queued = (): void => {
       if (this.#waiters.get(ticket) !== waiter) return;
       waiter.queued = true;
+      waiter.answered.resolve();
       // After a reconnection, the message about the grant may have been lost with the old stream.
       if (this.#reconnections !== since) this.#poll(waiter);
       else this.#arm(waiter);
@@ -68,7 +72,14 @@ export class LockWaiters {
     if (waiter === undefined) return;
     this.#waiters.delete(ticket);
     waiter.pollTimer?.cancel();
+    waiter.answered.resolve();
     waiter.end(how);
+  }
+
+  /** Waits for the answer to the request, and tells whether it has to wait then. Never rejects. */
+  async isQueued(ticket: number): Promise<boolean> {
+    await this.#waiters.get(ticket)?.answered.promise;
+    return this.#waiters.has(ticket);
   }
 
   onEvent(event: LockEvent): void {

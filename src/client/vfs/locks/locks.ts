@@ -274,7 +274,9 @@ export class Locks {
     const ended = granting.catch((error: unknown) =>
       isOutcomeUnknown(error) ? ('unknown' as const) : ('cancelled' as const),
     );
-    if (lock.ticket === 0) return ended;
+    // Commits can overtake each other, for example while one waits for a recall. A cancellation
+    // that came first would find no request, and take that for a grant.
+    if (!(await this.#waiters.isQueued(lock.ticket))) return ended;
     const outcome = await this.#sendUntilAnswered(op.cancelLock({ ino: owner.ino, ticket: lock.ticket }));
     if (outcome === undefined || outcome === LockOutcome.CANCELLED) {
       this.#waiters.end(lock.ticket, 'cancelled');

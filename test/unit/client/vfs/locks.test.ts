@@ -130,6 +130,29 @@ describe('locks of a mount', () => {
     await set(a, request('write'));
   });
 
+  for (const [isTaken, code] of [
+    [true, 'EINTR'],
+    [false, undefined],
+  ] as const) {
+    it(`whose request is delayed at a signal end with ${code ?? 'the lock'}, as the servers decide`, async () => {
+      const { cluster, a, b } = await twoMounts();
+      if (isTaken) await set(a, request('write'));
+      const recalled = gate();
+      cluster.meta.hooks.beforeCommit = (_, [op]) =>
+        op?.body?.$case === 'setLock' && op.body.value.ticket !== 0 ? recalled.wait() : undefined;
+      const signal = new AbortController();
+      const waiting = set(b, request('write'), true, signal.signal);
+      await turn();
+      signal.abort();
+      await turn();
+      recalled.open();
+      assert.equal(await waiting.catch((error: { code: string }) => error.code), code);
+      if (isTaken) await set(a, request('unlock'));
+      const held = await a.mount.vfs.getlk(ROOT, a.ino, a.handle, request('write'));
+      assert.equal(held?.type, isTaken ? undefined : 'write');
+    });
+  }
+
   it('that were granted before the signal are kept and reported', async () => {
     const { a, b } = await twoMounts();
     await set(a, request('write'));
