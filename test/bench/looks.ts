@@ -13,6 +13,7 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { type Case, SIDE_BY_SIDE } from './side-by-side.ts';
 import { median, printRow, systemsOf } from './systems.ts';
 
 const { values, positionals } = parseArgs({
@@ -29,9 +30,6 @@ const LOOKS = 5;
 const REST_MS = 150;
 const TREE_DIRECTORIES = 100;
 const CONTENT = randomBytes(1024);
-
-/** One new directory, through the mount of the writer and through that of the reader. */
-type Case = (a: string, b: string) => Promise<number> | number;
 
 function elapsedMs(work: () => void): number {
   const start = performance.now();
@@ -231,6 +229,7 @@ const CASES: Readonly<Record<string, Case>> = {
         fs.readFileSync(`${b}/${i}`);
       }
     }),
+  ...SIDE_BY_SIDE,
 };
 
 const systems = systemsOf(

@@ -1,0 +1,62 @@
+/** Cases of `looks.ts` in which both mounts run the same program at the same time. */
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+
+/** One new directory, through two mounts. */
+export type Case = (a: string, b: string) => Promise<number> | number;
+
+/** `script` runs on both mounts, with 0 and 1 as $1. `after` checks the result. */
+const onBoth =
+  (before: string, script: string, after = 'true'): Case =>
+  async (a, b) => {
+    execFileSync('sh', ['-ec', before], { cwd: a });
+    const startMs = performance.now();
+    const run = async (cwd: string, mount: number): Promise<void> => {
+      const child = spawn('sh', ['-ec', script, 'sh', String(mount)], {
+        cwd,
+        stdio: ['ignore', 'ignore', 'inherit'],
+      });
+      const [status] = await once(child, 'exit');
+      if (status !== 0) throw new Error(`${script} has ended with ${status}`);
+    };
+    await Promise.all([a, b].map(run));
+    const tookMs = performance.now() - startMs;
+    execFileSync('sh', ['-ec', after], { cwd: b });
+    return tookMs;
+  };
+
+const TABLE = 'sqlite3 db "create table t(a); insert into t values(1)"';
+const sqlite = (statement: string, times: number): string =>
+  `yes "${statement};" | head -${times} | sqlite3 -bail -cmd ".timeout 60000" db`;
+
+const COUNTER = `
+import fcntl
+for i in range(300):
+  with open("count", "r+") as f:
+    fcntl.flock(f, fcntl.LOCK_EX)
+    n = int(f.read())
+    f.seek(0)
+    f.write(str(n + 1))`;
+
+export const SIDE_BY_SIDE: Readonly<Record<string, Case>> = {
+  'both overwrite 300 files of one directory (ms)': onBoth(
+    'for i in $(seq 0 599); do echo old > $i; done',
+    'for i in $(seq $1 2 599); do echo new > $i; done',
+    '! grep -qr old .',
+  ),
+  'both open one log and append, 300 times (ms)': onBoth(
+    ': > log',
+    'for i in $(seq 300); do echo $i >> log; done',
+  ),
+  'both count to 300 under flock (ms)': onBoth(
+    'echo 0 > count',
+    `python3 -Sc '${COUNTER}'`,
+    '[ $(cat count) = 600 ]',
+  ),
+  'both query one SQLite database 500 times (ms)': onBoth(TABLE, sqlite('select * from t', 500)),
+  'both insert into one SQLite database 150 times (ms)': onBoth(
+    TABLE,
+    sqlite('insert into t values(1)', 150),
+    '[ $(sqlite3 db "select count(*) from t") = 301 ]',
+  ),
+};
