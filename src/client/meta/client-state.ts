@@ -144,6 +144,7 @@ export class ClientState {
     return {
       now: () => this.time.now(),
       cacheToken: () => this.cache.token(),
+      takeLocksAhead: () => this.writeBehind?.turns.takeLocks(),
       sawIndex: (index) => this.session.sawIndex(index),
       // The cluster applies a queued commit before all changes that are answered from now on.
       onQueue: ({ ops }) => {

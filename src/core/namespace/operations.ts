@@ -1,3 +1,4 @@
+import { F_UNLCK } from '../../base/posix.ts';
 import type { Extent, MakeNode, Op, SetLock } from '../../gen/ringfs/v1/namespace.ts';
 import { type NamedEntry, NONE, type Operation } from './operation.ts';
 import { copyRange } from './ops/copy-range.ts';
@@ -87,4 +88,12 @@ export function nodeMadeBy({ body }: Op): MakeNode | undefined {
 export function lockRequestedBy({ body }: Op): SetLock | undefined {
   const operation = body && operationOf(body);
   return operation?.subject === 'locks' ? operation.request(body!.value) : undefined;
+}
+
+/** The inode whose content or attributes an operation changes, or in which it asks for a lock. */
+export function inodeUsedBy(op: Op): number | undefined {
+  const lock = lockRequestedBy(op);
+  if (lock !== undefined) return lock.type === F_UNLCK ? undefined : lock.ino;
+  const operation = op.body && operationOf(op.body);
+  return operation?.subject === 'inode' ? operation.changes(op.body!.value)[0] : undefined;
 }

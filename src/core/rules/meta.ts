@@ -148,7 +148,12 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     ),
     resting: free,
   }),
-  commit: message({ command: bytesUpTo(COMMAND_BYTES_MAX), answered: free, credited: free }),
+  commit: message({
+    command: bytesUpTo(COMMAND_BYTES_MAX),
+    answered: free,
+    credited: free,
+    locksAhead: free,
+  }),
   ...reads,
   readAt: message({ name: snapshotName, moment: logIndex, read: required(oneOf<Read>(reads)) }),
   listSnapshots: message({ after: snapshotName, name: optional(snapshotName), ino: judgedLater }),

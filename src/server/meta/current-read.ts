@@ -46,9 +46,10 @@ export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T
       const outcome = await tryRead(ctx, request, reach);
       if (!Array.isArray(outcome)) return outcome;
       if (outcome.length === 0) continue;
-      const isEnough = request.needsRecall !== true && looks++ < LOOKS_PER_READ_MAX;
+      const isPatient = looks++ < LOOKS_PER_READ_MAX;
+      const isEnough = isPatient && request.needsRecall !== true;
       const roots = outcome.map(({ root }) => root);
-      const turn = isEnough ? lead.turns.takeForRead(ctx.session.id, roots) : undefined;
+      const turn = isPatient ? lead.turns.takeForRead(ctx.session.id, roots) : undefined;
       if (turn !== undefined) await turn;
       else if (isEnough && (await mayLook(ctx))) await lead.loans.borrow(outcome, releases);
       else await lead.delegations.recall(roots);

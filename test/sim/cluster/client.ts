@@ -252,6 +252,7 @@ export class SimClient {
 
   #lockFile(group: number): Ino {
     const { lockFiles } = this.#playground;
+    if (this.#c.world.options.trading > 0) return Number(this.#ownFile(group)) as Ino;
     return lockFiles[this.#keepsToOwn() ? this.home % lockFiles.length : group]!;
   }
 

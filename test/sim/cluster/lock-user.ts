@@ -29,7 +29,6 @@ interface Owner {
 }
 
 const WAIT_MS_MAX = 1_500;
-const HOLD_MS_MAX = 300;
 const UNLOCK_PAUSE_MS = 200;
 
 /**
@@ -93,7 +92,7 @@ export class LockUser {
     this.#owners.add(owner);
     const held = await this.#acquire(ino, owner, exclusive, operation);
     if (held) {
-      await process.sleep(random.below(HOLD_MS_MAX));
+      await process.sleep(random.below(this.#c.world.options.lockHoldMs));
       // A lost session has released the lock, and the history has it as `lose`.
       while (session === this.#sessionsLost && !(await this.#unlock(ino, owner, who))) {
         await process.sleep(UNLOCK_PAUSE_MS);

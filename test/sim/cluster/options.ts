@@ -32,6 +32,8 @@ export const DEFAULTS = {
   names: 3,
   /** Share of operations that lock or unlock. */
   locking: 0.12,
+  /** A lock is held for up to so long. */
+  lockHoldMs: 300,
   /** Share of operations in nested directories, which are made, moved and removed. */
   nesting: 0,
   /** Share of those that walk through the whole tree. */
@@ -404,6 +406,19 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     slowReads: 0.003,
     seconds: 1.5,
     thinkMs: 0.4,
+    delayMs: 0.5,
+    transfers: 0.3,
+  },
+  /** All clients are busy with the content and the locks of the same files, and take turns. */
+  contended: {
+    ...TURNS,
+    naming: 0,
+    owning: 1,
+    trading: 0.5,
+    locking: 0.35,
+    lockHoldMs: 3,
+    slowReads: 0.01,
+    seconds: 1.5,
     delayMs: 0.5,
     transfers: 0.3,
   },

@@ -192,6 +192,10 @@ class Simulation implements Breakable {
       const made = await client.commit([mkdir(ROOT_INO, `locks${group}`)]);
       const { results } = await client.commit([mkfile(made.results[0]!.ino, 'lock')]);
       lockFiles.push(results[0]!.ino as Ino);
+      // No name changes later then, so the two common files stay.
+      for (const name of this.world.options.owning === 1 ? ['n0', 'n1'] : []) {
+        await client.perform(group, { kind: 'create', path: `g${group}a/${name}`, id: name }, client.name);
+      }
       if (this.world.options.nesting > 0) await this.#prepareTree(client, group);
     }
   }

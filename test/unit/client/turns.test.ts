@@ -1,49 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { MetaCache } from '../../../src/client/meta/cache/meta-cache.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { Credit, type CreditHooks } from '../../../src/client/meta/quota/credit.ts';
 import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
 import { BUSY_CHANGES_MIN, WRITER_COMMITS, WRITER_MS } from '../../../src/server/meta/leader/sharing.ts';
 import { ROUND_MS, TURN_STRETCH_MAX } from '../../../src/server/meta/leader/turns.ts';
+import { scene } from '../../support/meta/busy-mounts.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
-import { bytes, inline, mkdir, mkfile, rename, text, write } from '../../support/namespace/namespace-ops.ts';
-
-/** Virtual time between two steps of a busy program. A message takes as long. */
-const STEP_MS = 1;
-
-/** Mounts, and the directories `todo` and `done` that none of them has. */
-async function scene(mounts: number, latencyMs = STEP_MS) {
-  const cluster = new MetaCluster({ latencyMs: () => latencyMs });
-  const { timers } = cluster;
-  const plain = await cluster.leased('plain');
-  const made = await timers.resolve(plain.commit([mkdir(ROOT_INO, 'todo'), mkdir(ROOT_INO, 'done')]));
-  const [todo, done] = made.results.map(({ ino }) => ino) as [Ino, Ino];
-  const clients: MetaClient[] = [];
-  for (let i = 0; i < mounts; i++) clients.push(await cluster.leased(`m${i}`, { worksAhead: true }));
-  /** Resolves with the longest time that a step has taken. */
-  const repeat = async (steps: number, step: (i: number) => Promise<unknown>, pauseMs = STEP_MS) => {
-    let longestMs = 0;
-    for (let i = 0; i < steps; i++) {
-      const startMs = timers.nowMs();
-      await step(i);
-      longestMs = Math.max(longestMs, timers.nowMs() - startMs);
-      await timers.sleep(pauseMs);
-    }
-    return longestMs;
-  };
-  /** With the lookup that the kernel makes first. */
-  const create = async (client: MetaClient, name: string): Promise<void> => {
-    assert.equal(await client.lookup(todo, bytes(name)), undefined);
-    const { results } = await client.commit([mkfile(todo, name)]);
-    await client.commit([write(results[0]!.ino, [inline(0, name)])]);
-  };
-  const names = async (directory: Ino): Promise<string[]> =>
-    (await timers.resolve(plain.readdir(directory, bytes(''), 1024, false))).entries.map((e) => text(e.name));
-  const all = <T>(work: readonly Promise<T>[]): Promise<T[]> => timers.resolve(Promise.all(work));
-  return { cluster, timers, plain, clients, todo, done, repeat, create, names, all };
-}
+import { bytes, mkfile, rename } from '../../support/namespace/namespace-ops.ts';
 
 const ahead = (client: MetaClient): number => client.stats().changesAhead;
 

@@ -16,6 +16,8 @@ import type { CommitWindow } from './commit-window.ts';
 export interface CommitSenderHooks {
   /** The state of the cache when a commit is sent. */
   cacheToken(): CacheToken;
+  /** As in CommitRequest. Each call starts a new count. */
+  takeLocksAhead(): number | undefined;
   /** Called with the log index of every answer of the state machine. */
   sawIndex(index: number): void;
   /**
@@ -112,7 +114,8 @@ export class CommitSender {
     entry.token = entry.sends === 1 ? this.#hooks.cacheToken() : undefined;
     const answered = entry.body.replayedAt !== undefined || undefined;
     const { credited } = entry.body;
-    const body = { $case: 'commit' as const, value: { command: entry.command, answered, credited } };
+    const value = { command: entry.command, answered, credited, locksAhead: this.#hooks.takeLocksAhead() };
+    const body = { $case: 'commit' as const, value };
     // The call reports no progress for its last bytes, which may wait in the buffers of a slow
     // link. So a large commit gets more time.
     const silenceMs = CLIENT_CALL_SILENCE_MS + (entry.command.length * 1_000) / SLOW_LINK_BYTES_PER_SECOND;

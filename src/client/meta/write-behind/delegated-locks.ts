@@ -86,8 +86,10 @@ export class DelegatedLocks {
   readonly #reads = new Map<number, Promise<void>>();
   /** Number of requests by inode that the cluster has to decide, and has not answered. */
   readonly #asked = new Map<number, number>();
-  /** Inodes in which other clients had locks, and when this client looks again. */
-  readonly #shared = new LruMap<number, number>(DELEGATED_LOCK_FILES_MAX);
+  /** Inodes in which other clients had locks. They are read again later, or after a new grant. */
+  readonly #shared = new LruMap<number, { readonly untilMs: number; readonly epoch: number }>(
+    DELEGATED_LOCK_FILES_MAX,
+  );
   /** Inodes whose locks are among the pending changes. */
   readonly #reporting = new Set<number>();
   #timer: TimerHandle | undefined;
@@ -187,6 +189,19 @@ export class DelegatedLocks {
     return lock === undefined ? null : requestOf(wanted.ino, lock);
   }
 
+  /** The delegation under which this client decides about the locks of a file. */
+  rootOf(ino: number): number | undefined {
+    const file = this.#files.get(ino);
+    return file && this.#c.delegations.delegationOf(file.unit)?.ino;
+  }
+
+  /** Whether a program has a lock under one of these delegations. */
+  holdsAny(roots: readonly number[]): boolean {
+    return [...this.#files].some(
+      ([ino, { held }]) => held.length > 0 && roots.includes(this.rootOf(ino) ?? 0),
+    );
+  }
+
   /** Number of files about whose locks the cluster does not have the latest yet. */
   get unreported(): number {
     return [...this.#files.values()].filter(isUnreported).length;
@@ -218,8 +233,10 @@ export class DelegatedLocks {
     const { ino } = wanted;
     const { timers, logger } = this.#c;
     const before = this.#delegationOf(ino);
-    const mayAsk = !this.#asked.has(ino) && (this.#shared.peek(ino) ?? 0) <= timers.nowMs();
-    if (before === undefined || !mayAsk) return undefined;
+    const shared = this.#shared.peek(ino);
+    const isShared =
+      shared !== undefined && shared.epoch === before?.epoch && timers.nowMs() < shared.untilMs;
+    if (before === undefined || isShared || this.#asked.has(ino)) return undefined;
     const read = async (): Promise<void> => {
       try {
         if (this.isReporting(ino)) await this.#c.log.flush();
@@ -227,7 +244,7 @@ export class DelegatedLocks {
         const attr = this.#c.ownAttr(ino);
         const after = this.#delegationOf(ino);
         if (locks === undefined || locks.length >= DELEGATED_LOCKS_MAX) {
-          this.#shared.set(ino, timers.nowMs() + LOCKS_SHARED_MS);
+          this.#shared.set(ino, { untilMs: timers.nowMs() + LOCKS_SHARED_MS, epoch: before.epoch });
         } else if (attr !== undefined && after?.ino === before.ino && after.epoch === before.epoch) {
           this.#add(
             attr,

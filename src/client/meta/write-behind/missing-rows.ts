@@ -1,6 +1,6 @@
 import type { Ino } from '../../../base/ids.ts';
 import { chunkOf } from '../../../core/namespace/extents.ts';
-import { nodeMadeBy, operationOf } from '../../../core/namespace/operations.ts';
+import { inodeUsedBy, nodeMadeBy, operationOf } from '../../../core/namespace/operations.ts';
 import type { Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { DelegatedTree } from './local-commit.ts';
 
@@ -10,6 +10,12 @@ interface MissingRows {
   /** The index of a chunk, which may be in the cache. Absent if perhaps several are needed. */
   readonly chunk?: number | undefined;
   readonly xattrs: boolean;
+}
+
+/** The held file that `op` uses, if its attributes are not cached. A turn begins that way. */
+export function missingFile({ cache, delegations }: DelegatedTree, op: Op): Ino | undefined {
+  const ino = inodeUsedBy(op) as Ino | undefined;
+  return ino !== undefined && delegations.files.has(ino) && cache.attr(ino) === undefined ? ino : undefined;
 }
 
 /**

@@ -1,3 +1,4 @@
+import { deferred } from '../../../base/async.ts';
 import type { Timers } from '../../../ports/clock.ts';
 
 /** Between two checks whether a turn is in use. */
@@ -12,6 +13,14 @@ export interface TurnKeeperHooks {
   isWaiting(): boolean;
 }
 
+interface Hold {
+  readonly holdMs: number;
+  /** How long a commit takes. */
+  readonly commitMs: number;
+  /** Whether a program has a lock in the turns. */
+  isLocked(): boolean;
+}
+
 interface Turn {
   readonly grantedMs: number;
   readonly sharedUntilMs: number;
@@ -19,33 +28,51 @@ interface Turn {
 }
 
 /**
- * Decides when a turn ends. A turn is the delegation of a directory that other clients change too.
- * After its recall it is kept while this client is busy there, for as long as the leader allows.
+ * Decides when a turn ends. A turn is the delegation of a directory or file that other clients use
+ * too. After its recall it is kept while this client is busy there, as long as the leader allows.
  */
 export class TurnKeeper {
   readonly #timers: Timers;
   readonly #hooks: TurnKeeperHooks;
-  /** By directory. */
+  /** By inode. */
   readonly #turns = new Map<number, Turn>();
+  /** One for each call of `hold` that waits. */
+  readonly #onLock = new Set<() => void>();
+  #locks = 0;
 
   constructor(timers: Timers, hooks: TurnKeeperHooks) {
     this.#timers = timers;
     this.#hooks = hooks;
   }
 
-  granted(directory: number, sharedMs: number): void {
+  granted(ino: number, sharedMs: number): void {
     const now = this.#timers.nowMs();
-    this.#turns.set(directory, { grantedMs: now, sharedUntilMs: now + sharedMs, uses: 0 });
+    this.#turns.set(ino, { grantedMs: now, sharedUntilMs: now + sharedMs, uses: 0 });
   }
 
-  ended(directories: Iterable<number>): void {
-    for (const directory of directories) this.#turns.delete(directory);
+  ended(inos: Iterable<number>): void {
+    for (const ino of inos) this.#turns.delete(ino);
   }
 
   /** A program has used the delegation of `root`. */
   used(root: number): void {
     const turn = this.#turns.get(root);
     if (turn !== undefined) turn.uses++;
+  }
+
+  /** A lock request was decided under the delegation of `root`. */
+  locked(root: number | undefined): void {
+    if (root === undefined || !this.#turns.has(root)) return;
+    this.used(root);
+    this.#locks++;
+    for (const onLock of this.#onLock) onLock();
+  }
+
+  /** The number of lock requests in turns since the last call. Undefined: there were none. */
+  takeLocks(): number | undefined {
+    const locks = this.#locks;
+    this.#locks = 0;
+    return locks || undefined;
   }
 
   /** Whether the recall of this delegation is likely. */
@@ -55,21 +82,32 @@ export class TurnKeeper {
   }
 
   /**
-   * Resolves when the turns among `directories` are idle, or one of them is `holdMs` old. A pause
-   * that is shorter than a commit costs less than a hand-over, and so does not count as idle.
+   * Resolves when the turns among `inos` are idle, or one of them is `holdMs` old. A pause that is
+   * shorter than a commit costs less than a hand-over, and so does not count as idle.
+   *
+   * The next holder cannot decide about locks beside those of this client. So an old turn goes on
+   * until its locks are released, for `holdMs` more at most.
    */
-  async hold(directories: readonly number[], holdMs: number, commitMs: number): Promise<void> {
-    const turns = directories.flatMap((directory) => this.#turns.get(directory) ?? []);
+  async hold(inos: readonly number[], { holdMs, commitMs, isLocked }: Hold): Promise<void> {
+    const turns = inos.flatMap((ino) => this.#turns.get(ino) ?? []);
+    if (turns.length === 0) return;
     const endMs = Math.min(...turns.map(({ grantedMs }) => grantedMs)) + holdMs;
+    const lockedEndMs = Math.max(endMs, this.#timers.nowMs()) + holdMs;
+    const leftMs = (): number => (isLocked() ? lockedEndMs : endMs) - this.#timers.nowMs();
     const uses = (): number => turns.reduce((sum, turn) => sum + turn.uses, 0);
     // Polls are counted, and not their time. A process that stood still could serve no program.
     const idlePollsMax = Math.max(IDLE_POLLS_MIN, Math.min(commitMs, IDLE_SHARE_MAX * holdMs) / POLL_MS);
-    let idlePolls = 0;
-    while (turns.length > 0 && idlePolls < idlePollsMax && this.#timers.nowMs() < endMs) {
+    const over = deferred();
+    const onLock = (): void => {
+      if (leftMs() <= 0) over.resolve();
+    };
+    this.#onLock.add(onLock);
+    for (let idlePolls = 0; idlePolls < idlePollsMax && leftMs() > 0; ) {
       const [before, wasWaiting] = [uses(), this.#hooks.isWaiting()];
-      await this.#timers.sleep(Math.min(POLL_MS, Math.ceil(endMs - this.#timers.nowMs())));
+      await Promise.race([over.promise, this.#timers.sleep(Math.min(POLL_MS, Math.ceil(leftMs())))]);
       const isIdle = uses() === before && !wasWaiting && !this.#hooks.isWaiting();
       idlePolls = isIdle ? idlePolls + 1 : 0;
     }
+    this.#onLock.delete(onLock);
   }
 }

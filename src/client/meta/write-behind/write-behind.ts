@@ -18,7 +18,7 @@ import { DelegatedLocks, type DelegatedLocksHooks } from './delegated-locks.ts';
 import { HeldDelegations } from './held-delegations.ts';
 import { Lending, type LendingHooks, RECLAIMS_PER_CHANGE_MAX } from './lending.ts';
 import { commitLocally, type DelegatedTree, editedDirectories } from './local-commit.ts';
-import { missingRows } from './missing-rows.ts';
+import { missingFile, missingRows } from './missing-rows.ts';
 import { Moves, type MovesHooks } from './moves.ts';
 import { TurnKeeper, type TurnKeeperHooks } from './turn-keeper.ts';
 
@@ -40,7 +40,7 @@ type Preparation = () => Promise<boolean>;
 
 /** How one commit reaches the cluster. */
 export interface CommitRoute {
-  readonly reads: Pick<MetaService, 'getChunks' | 'listxattr'>;
+  readonly reads: Pick<MetaService, 'getattr' | 'getChunks' | 'listxattr'>;
   /** A new deadline, for one wait. */
   deadline(): Deadline;
   /** Queues the commit before it returns. */
@@ -63,7 +63,7 @@ export class WriteBehind {
   readonly log: ChangeLog;
   readonly locks: DelegatedLocks;
   readonly lending: Lending;
-  readonly #turns: TurnKeeper;
+  readonly turns: TurnKeeper;
   readonly #cache: MetaCache;
   readonly #credit: Credit;
   readonly #tree: DelegatedTree;
@@ -96,7 +96,7 @@ export class WriteBehind {
     this.#credit = components.credit;
     this.#timers = components.timers;
     this.#hooks = hooks;
-    this.#turns = new TurnKeeper(components.timers, hooks);
+    this.turns = new TurnKeeper(components.timers, hooks);
     this.log = new ChangeLog(components, hooks);
     const { delegations, log } = this;
     const ownAttr = (ino: number): Attr | undefined => {
@@ -119,7 +119,10 @@ export class WriteBehind {
     const race = (work: Promise<void>): Promise<void> => route.deadline().race(work);
     const [first] = ops;
     const isLocal = first !== undefined && (options.preconditions ?? []).length === 0;
-    const missing = isLocal && !lacksBlocks(options) ? missingRows(this.#tree, first) : undefined;
+    const mayAnswer = isLocal && !lacksBlocks(options);
+    const file = mayAnswer ? missingFile(this.#tree, first) : undefined;
+    if (file !== undefined) await reads.getattr(file, options.signal);
+    const missing = mayAnswer ? missingRows(this.#tree, first) : undefined;
     if (missing?.chunk !== undefined) await reads.getChunks(missing.ino, missing.chunk, 1, options.signal);
     if (missing?.xattrs === true) await reads.listxattr(missing.ino, options.signal);
     const wanting = isLocal ? this.#moves.want(first) : undefined;
@@ -135,6 +138,7 @@ export class WriteBehind {
       ok =
         tries < RECLAIMS_PER_CHANGE_MAX && (await route.deadline().race(ok())) && this.#answer(ops, options);
     }
+    if (ok && lock !== undefined) this.turns.locked(locks.rootOf(lock.ino));
     if (ok) return { index: this.#hooks.seenIndex(), body: { $case: 'ok', value: ok } };
     const unstored = options.blocks?.unstored;
     if (unstored !== undefined) await unstored.store().finally(() => unstored.release());
@@ -174,7 +178,7 @@ export class WriteBehind {
     if (lent !== undefined) return () => this.lending.reclaim(lent).then(() => true);
     const { changes, reliesOn, footprint } = local;
     this.#moves.answered(changes, footprint.attrs);
-    for (const { ino } of reliesOn) this.#turns.used(ino);
+    for (const { ino } of reliesOn) this.turns.used(ino);
     this.#cache.apply(changes, 'delegated');
     this.locks.moving(changes);
     delegations.files.named(changes.edits.entries);
@@ -259,7 +263,9 @@ export class WriteBehind {
       .filter((ino) => this.delegations.files.isReturning(ino));
     const usable = this.#givingAllBack > 0 ? [] : delegations.filter(({ ino }) => !doubtful.includes(ino));
     this.delegations.granted(usable, lastInos ?? inos);
-    if (sharedMs !== undefined) for (const { ino } of usable) this.#turns.granted(ino, sharedMs);
+    if (sharedMs !== undefined) {
+      for (const { ino } of [...usable, ...files]) if (this.holds(ino)) this.turns.granted(ino, sharedMs);
+    }
     void this.#giveBack(doubtful);
     if (this.delegations.size >= DELEGATIONS_HELD_MAX) {
       void this.#giveBack(this.delegations.leastUsed(DELEGATIONS_GIVEN_BACK));
@@ -278,14 +284,15 @@ export class WriteBehind {
   /** Whether the directory is delegated, and no other client is likely to need it. */
   mayKeepNames(directory: number): boolean {
     const root = this.delegations.delegationOf(directory)?.ino;
-    if (root !== undefined) this.#turns.used(root);
-    return root !== undefined && !this.#turns.isShared(root);
+    if (root !== undefined) this.turns.used(root);
+    return root !== undefined && !this.turns.isShared(root);
   }
 
   /** Never rejects. */
   async recalled({ inos, holdMs }: RecallDelegations): Promise<void> {
     this.recalls++;
-    if (holdMs !== undefined) await this.#turns.hold(inos, holdMs, this.log.answerMs);
+    const isLocked = (): boolean => this.locks.holdsAny(inos);
+    if (holdMs !== undefined) await this.turns.hold(inos, { holdMs, commitMs: this.log.answerMs, isLocked });
     await this.#giveBack(inos);
   }
 
@@ -332,7 +339,7 @@ export class WriteBehind {
     this.keepNames();
     this.log.seal();
     this.locks.sessionLost();
-    this.#turns.ended(this.delegations.directories);
+    this.turns.ended([...this.delegations.directories, ...this.delegations.files.inos]);
     this.delegations.clear();
     this.#dropOutlived();
     this.#wasConnected = false;
@@ -350,7 +357,7 @@ export class WriteBehind {
   #end(inos: readonly number[]): void {
     this.locks.giveBack(this.delegations.withJoined(inos));
     this.delegations.giveBack(inos);
-    this.#turns.ended(inos);
+    this.turns.ended(inos);
     this.#dropOutlived();
   }
 

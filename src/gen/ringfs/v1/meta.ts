@@ -339,7 +339,11 @@ export interface CommitRequest {
     | boolean
     | undefined;
   /** the client has spent credit for all that the commit adds */
-  credited?: boolean | undefined;
+  credited?:
+    | boolean
+    | undefined;
+  /** Lock requests that the client has decided itself since its last commit. They tell what a turn has saved. */
+  locksAhead?: number | undefined;
 }
 
 export interface LookupRequest {
@@ -690,7 +694,7 @@ export interface Granted {
     | undefined;
   /** regular files, each by itself; only after Hello.takes_files */
   files: Delegation[];
-  /** For so long, a recall of these directories is likely. The client shall be able to answer it at once. */
+  /** For so long, a recall of these directories and files is likely. The client shall be able to answer it at once. */
   sharedMs?: number | undefined;
 }
 
@@ -2939,7 +2943,7 @@ export const GoodbyeReply: MessageFns<GoodbyeReply> = {
 };
 
 function createBaseCommitRequest(): CommitRequest {
-  return { command: BinaryReader.NO_BYTES, answered: undefined, credited: undefined };
+  return { command: BinaryReader.NO_BYTES, answered: undefined, credited: undefined, locksAhead: undefined };
 }
 
 export const CommitRequest: MessageFns<CommitRequest> = {
@@ -2952,6 +2956,9 @@ export const CommitRequest: MessageFns<CommitRequest> = {
     }
     if (message.credited !== undefined) {
       writer.uint32(960).bool(message.credited);
+    }
+    if (message.locksAhead !== undefined) {
+      writer.uint32(240).uint32(message.locksAhead);
     }
     return writer;
   },
@@ -2991,6 +2998,14 @@ export const CommitRequest: MessageFns<CommitRequest> = {
             }
 
             message.credited = reader.bool();
+            continue;
+          }
+          case 30: {
+            if (tag !== 240) {
+              break;
+            }
+
+            message.locksAhead = reader.uint32();
             continue;
           }
         }

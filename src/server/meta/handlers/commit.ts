@@ -2,6 +2,7 @@ import { FsError } from '../../../base/errno.ts';
 import { F_UNLCK } from '../../../base/posix.ts';
 import { editsForAnswer } from '../../../core/namespace/change-set.ts';
 import { entriesNamedBy, hasSubject, lockRequestedBy } from '../../../core/namespace/operations.ts';
+import { findAttrs, readLocks } from '../../../core/namespace/read.ts';
 import { batch as batchRule, commit as commitRule } from '../../../core/rules/commit.ts';
 import { check } from '../../../core/rules/rule.ts';
 import { inodesOf } from '../../../core/rules/subtree.ts';
@@ -13,8 +14,10 @@ import {
   type Commit,
   type CommitResult,
   LockOutcome,
+  type Op,
 } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
+import { directoriesUsedBy, soleInodeOf, unitsOfFile } from '../leader/turn-units.ts';
 import { type Changes, type PermittedCommand, permitted, withRefusals } from '../permission.ts';
 import { Reach } from '../reach.ts';
 import type { Applied } from '../replica.ts';
@@ -27,7 +30,10 @@ import { proposeWithinQuotas } from '../usage/commit-gate.ts';
  */
 export async function commit(ctx: SessionContext, request: CommitRequest): Promise<CommitResult> {
   const decoded = checkCommand(request.command, ctx.session.id);
-  return await ctx.lead.space.admit(request, decoded.value, () => commitAdmitted(ctx, request, decoded));
+  const { space, turns } = ctx.lead;
+  const answer = space.admit(request, decoded.value, () => commitAdmitted(ctx, request, decoded));
+  if (decoded.$case === 'batch') turns.returning(ctx.session.id, decoded.value.giveBack, answer);
+  return await answer;
 }
 
 async function commitAdmitted(
@@ -38,15 +44,19 @@ async function commitAdmitted(
   const { lead, session } = ctx;
   const command = withFileGrants(ctx, request, decoded);
   let first = await permitted(ctx, decoded, command);
-  const entries = decoded.$case === 'commit' ? decoded.value.ops.flatMap(entriesNamedBy) : [];
-  const directories = [...new Set(entries.map(({ parent }) => parent))];
+  if (request.locksAhead !== undefined) lead.sharing.locked(session.id, request.locksAhead);
+  const units = decoded.$case === 'commit' ? await unitsOf(ctx, decoded.value) : [];
   if (decoded.$case === 'commit') {
     const { ops, preconditions } = decoded.value;
     const { delegations } = lead;
     if (delegations.ready() !== undefined || delegations.mayAffect(session.id, delegations.ends)) {
       await new Reach(ctx).recallCovers([...inodesOf(ops, preconditions)]);
     }
-    const turn = lead.turns.beforeCommit(session.id, directories) ?? new Reach(ctx).recallEntries(entries);
+    await lead.turns.returned(session.id);
+    const lockers = await lockersOf(ctx, ops);
+    const turn =
+      lead.turns.beforeCommit(session.id, units, lockers) ??
+      new Reach(ctx).recallEntries(ops.flatMap(entriesNamedBy));
     if (turn !== undefined) {
       await turn;
       lead.check();
@@ -65,13 +75,29 @@ async function commitAdmitted(
       lead.fileGrants.used(session.id, ino);
     }
     await untilAcknowledgeable(ctx, decoded.value, applied);
-    lead.turns.afterCommit(session.id, directories);
+    for (const unit of units) lead.sharing.answered(session.id, unit);
   }
   // If leadership has ended, the recalls may be unconfirmed. Then only the new leader may answer.
   lead.check();
   const { result, changes } = applied.outcome;
   if (changes === undefined || decoded.$case === 'batch') return withRefusals(result, refused);
   return { ...result, edits: editsForAnswer(changes.edits) };
+}
+
+/** The directories and files in which a turn would have saved this commit. */
+async function unitsOf({ lead, session, replica }: SessionContext, { ops }: Commit): Promise<number[]> {
+  const ino = soleInodeOf(ops);
+  if (ino === undefined || !lead.fileGrants.accepts(session.id)) return directoriesUsedBy(ops);
+  return (await findAttrs(replica.state, [ino])).flatMap((attr) =>
+    unitsOfFile(attr, ops, !lead.sharing.isWriter(session.id, ino)),
+  );
+}
+
+/** The sessions with locks in the file that a commit locks, if sessions take turns there. */
+async function lockersOf({ lead, replica }: SessionContext, [op]: readonly Op[]): Promise<number[]> {
+  const ino = op && lockRequestedBy(op)?.ino;
+  if (ino === undefined || !lead.sharing.hasTurns(ino)) return [];
+  return [...new Set((await readLocks(replica.state, ino)).held.map(({ session }) => session))];
 }
 
 /** The command for the log. It may also delegate the files that it makes, except in a replay. */

@@ -324,6 +324,7 @@ export class DelegationTable {
       this.#directories.delete(ino);
     }
     const mark = this.#ends;
+    const inodes = [...delegations, ...files].map(({ ino }) => ino);
     const announce = (): void => {
       if (this.#closed) return;
       // A recall may have begun meanwhile. The session then gives back a delegation that it never
@@ -331,13 +332,13 @@ export class DelegationTable {
       const held = (all: readonly Delegation[]): Delegation[] =>
         all.filter(({ ino }) => !this.#recalls.has(ino) && !this.endedSince(mark, [ino]));
       const lastInos = this.#reserved.peek(session)?.at(-1);
-      const sharedMs = Math.max(0, ...delegations.map(({ ino }) => this.#c.sharedMs(ino))) || undefined;
+      const sharedMs = Math.max(0, ...inodes.map((ino) => this.#c.sharedMs(ino))) || undefined;
       this.#c.sessions
         .get(session)
         ?.link?.granted({ delegations: held(delegations), files: held(files), inos, lastInos, sharedMs });
     };
     const settled = this.#c.leases.recallDirectories(
-      [...delegations, ...files].map(({ ino }) => ino),
+      inodes,
       session,
       // The holder of a file has its pending changes in its cache.
       (file) => this.holderOf(file),

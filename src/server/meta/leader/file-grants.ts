@@ -68,7 +68,7 @@ export class FileGrants {
   /** Whether the commit makes files that shall be delegated by its own log entry. */
   delegatesWith({ session, ops }: Commit): boolean {
     const makesFile = ops.map(nodeMadeBy).some((made) => made && isRegular(made) && !made.unnamed);
-    return makesFile && this.#accepts(session);
+    return makesFile && this.accepts(session);
   }
 
   /** A commit of the session was applied. A change of names tells nothing about its files. */
@@ -87,7 +87,7 @@ export class FileGrants {
     this.#runs.set(ino, { session, uses, lastMs });
     if (uses < (this.#recalled.has(ino) ? USES_AFTER_RECALL_MIN : USES_MIN)) return;
     this.#runs.delete(ino);
-    if (delegations.isFree(ino) && this.#accepts(session)) void delegations.propose(session, [ino]);
+    if (delegations.isFree(ino) && this.accepts(session)) void delegations.propose(session, [ino]);
   }
 
   recalled(ino: number): void {
@@ -95,7 +95,8 @@ export class FileGrants {
     this.#recalled.set(ino, true);
   }
 
-  #accepts(session: number): boolean {
+  /** Whether the session may get the delegation of a file now. */
+  accepts(session: number): boolean {
     const { sessions, delegations } = this.#c;
     this.checkLevel();
     return this.#hasLevel && sessions.get(session)?.takesFiles === true && delegations.accepts(session);

@@ -19,6 +19,8 @@ export interface GrantPolicyComponents {
   readonly isInside: (directory: Attr, root: number) => Promise<boolean>;
   /** Whether a session waits for its turn in the directory. */
   readonly isAwaited: (directory: number) => boolean;
+  /** Whether sessions take turns in the file. They do not need its directory for that. */
+  readonly hasTurns: (file: number) => boolean;
   /** Whether another session may have made the directory under a delegation that it still holds. */
   readonly hasCover: (session: number, directory: number) => Promise<boolean>;
   /** The directory whose delegation would cover the inode. */
@@ -62,7 +64,7 @@ export class GrantPolicy {
       this.proposeGrant(session, attr.ino);
     }
     for (const { attr } of inodes) {
-      const covering = coveringDirectory(attr);
+      const covering = !isDirectory(attr) && this.#c.hasTurns(attr.ino) ? 0 : coveringDirectory(attr);
       // A hard link also needs the home of its file.
       const isHome = !isDirectory(attr) && !changed.some((each) => each.attr.ino === covering);
       if (covering !== 0 && (changed.length === 0 || isHome)) void this.used(session, covering);
@@ -110,7 +112,7 @@ export class GrantPolicy {
 
   /** A session has locked a file. That is a use of its directory. Never rejects. */
   async locked(session: number, file: number): Promise<void> {
-    if (!this.#c.delegations.accepts(session)) return;
+    if (!this.#c.delegations.accepts(session) || this.#c.hasTurns(file)) return;
     const directory = await this.#c.readCovering(file).catch(() => undefined);
     if (directory !== undefined) await this.used(session, directory.ino);
   }

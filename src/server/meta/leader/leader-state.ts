@@ -87,6 +87,7 @@ export class LeaderState {
   readonly loans: Loans;
   readonly grants: GrantPolicy;
   readonly fileGrants: FileGrants;
+  readonly sharing: Sharing;
   readonly turns: Turns;
   readonly gracePeriod: GracePeriod;
   readonly parents: DirectoryParents;
@@ -102,7 +103,6 @@ export class LeaderState {
   readonly usage: UsageCounter;
   readonly quotas: Quotas;
   readonly #c: LeaderStateComponents;
-  readonly #sharing: Sharing;
   /** Measures the silence of block nodes. Their reports wait while this process is stalled. */
   readonly #runningTime: RunningTime;
   readonly #abort = new AbortController();
@@ -167,14 +167,19 @@ export class LeaderState {
       sessions: this.sessions,
       listGrants: () => replica.waitApplied(this.#noticed).then(() => listGrants(state)),
       onRecall: (ino, isFile) => this.#recalled(ino, isFile),
-      sharedMs: (directory) => this.#sharing.sharedMs(directory),
+      sharedMs: (directory) => this.sharing.sharedMs(directory),
     });
-    this.#sharing = new Sharing({
+    this.sharing = new Sharing({
       timers,
       takesTurns: (session) => this.sessions.get(session)?.takesTurns === true,
       pauseLeftMs: (directory) => this.grants.pauseLeftMs(directory),
     });
-    this.turns = new Turns({ timers, sharing: this.#sharing, delegations: this.delegations });
+    this.turns = new Turns({
+      timers,
+      sharing: this.sharing,
+      delegations: this.delegations,
+      directoryOf: (file) => this.leases.directoryOf(file),
+    });
     this.fileGrants = this.#fileGrants();
     this.loans = new Loans({
       timers,
@@ -189,6 +194,7 @@ export class LeaderState {
       rootOf: (session) => this.sessions.get(session)?.link?.root,
       isInside: (directory, root) => this.parents.isInside(directory, root),
       isAwaited: (directory) => this.turns.isAwaited(directory),
+      hasTurns: (file) => this.sharing.hasTurns(file),
       hasCover: async (session, ino) =>
         (await coversOver({ delegations: this.delegations, rows: state, session }, ino)).length > 0,
       readCovering: async (ino) => {
@@ -242,7 +248,7 @@ export class LeaderState {
 
   #recalled(ino: number, isFile: boolean): void {
     (isFile ? this.fileGrants : this.grants).recalled(ino);
-    this.#sharing.recalled(ino);
+    this.sharing.recalled(ino);
   }
 
   #garbageCollector(options: GarbageOptions): GarbageCollector {
@@ -335,7 +341,7 @@ export class LeaderState {
       }
       if (outcome.changes !== undefined) {
         this.entries.applied(outcome.changes);
-        this.#sharing.applied(outcome.session, outcome.changes.edits.entries, isBatch(outcome));
+        this.sharing.applied(outcome.session, outcome.changes, isBatch(outcome));
       }
       const inodes = outcome.changes?.inodes ?? [];
       if (inodes.length === 0) continue;

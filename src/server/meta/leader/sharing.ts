@@ -1,9 +1,9 @@
-import { count } from '../../../base/counts.ts';
 import { LruMap } from '../../../base/lru-map.ts';
-import type { EntryEdit } from '../../../gen/ringfs/v1/namespace.ts';
+import type { ChangeSet } from '../../../core/namespace/types.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import { DELEGATION_MEMORY_MAX } from '../limits.ts';
 import { nextPause, type Pause } from './pause.ts';
+import { usesIn } from './turn-units.ts';
 
 /** A writer is busy after so many changes in a row. An atomic save has fewer. */
 export const BUSY_CHANGES_MIN = 6;
@@ -15,7 +15,7 @@ const ROW_GAP_COMMITS_MAX = 4;
 const COMMIT_MS_DECAY = 0.75;
 /** A busy writer stays busy for so long without a change. It may be waiting for its turn. */
 const BUSY_MS = 250;
-/** A session counts as a writer of a directory for so long after its last change there. */
+/** A session counts as a writer of a unit for so long after its last change there. */
 export const WRITER_MS = 1_000;
 /**
  * A writer that is not busy prevents turns until others have waited for so many commits there. That
@@ -24,12 +24,12 @@ export const WRITER_MS = 1_000;
 export const WRITER_COMMITS = 8;
 /** More writers would wait too long for their turns. Their commits share the log's writes. */
 const MEMBERS_MAX = 8;
-/** The directories that one turn brings. */
-const DIRECTORIES_PER_TURN_MAX = 8;
+/** The units that one turn brings. */
+const UNITS_PER_TURN_MAX = 8;
 /** So many turns are judged together. */
 export const TURNS_JUDGED = 8;
-/** Turns go on if each log entry has brought so many edits. A commit without turns brings one. */
-const EDITS_PER_ENTRY_MIN = 2;
+/** Turns go on if each log entry has brought so many uses. A commit without turns brings one. */
+const USES_PER_ENTRY_MIN = 2;
 
 export interface SharingComponents {
   readonly timers: Timers;
@@ -43,7 +43,7 @@ interface Writer {
   changes: number;
   lastMs: number;
   askedMs: number;
-  /** The value of `commits` of the directory at its last change. */
+  /** The value of `commits` of the unit at its last change. */
   lastCommit: number;
   /** When its last turn began. The wait for that was no pause of the program. */
   turnMs: number;
@@ -51,160 +51,190 @@ interface Writer {
   commitMs: number;
 }
 
-interface Directory {
+interface Unit {
   readonly writers: Map<number, Writer>;
   /** The number of calls of `asked`. */
   commits: number;
+  /** The session that has got the last turn. */
+  lastTurn: number | undefined;
   /** Since the last judgement. */
-  yield: { turns: number; entries: number; edits: number };
+  yield: { turns: number; entries: number; uses: number };
   /** A time without turns between several writers. */
   pause: Pause | undefined;
 }
 
 /** Whether a writer has probably made its last change for a while. */
-function hasLeft({ writers, commits }: Directory, session: number): boolean {
+function hasLeft({ writers, commits }: Unit, session: number): boolean {
   const { changes, lastCommit } = writers.get(session)!;
   return changes < BUSY_CHANGES_MIN && commits - lastCommit >= WRITER_COMMITS;
 }
 
 /**
- * Guesses whether the writers of a directory are faster if they take turns. A writer is a session
- * that has changed the entries lately. A member is a writer that gets turns.
+ * Guesses whether the writers of a unit are faster if they take turns. A writer is a session that
+ * has used the unit lately, as `turn-units.ts` defines it. A member is a writer that gets turns.
  *
  * Only busy writers are members. A session that makes a change now and then gets no turn. It
- * recalls the directory, and the turns stop for a few commits. A wrong guess costs time, and never
+ * recalls the unit, and the turns stop for a few commits. A wrong guess costs time, and never
  * correctness.
  */
 export class Sharing {
   readonly #c: SharingComponents;
-  readonly #directories = new LruMap<number, Directory>(DELEGATION_MEMORY_MAX);
-  /** The last directories in which each session was busy. */
+  readonly #units = new LruMap<number, Unit>(DELEGATION_MEMORY_MAX);
+  /** The last units in which each session was busy. */
   readonly #recent = new LruMap<number, LruMap<number, true>>(DELEGATION_MEMORY_MAX);
 
   constructor(components: SharingComponents) {
     this.#c = components;
   }
 
-  /** A commit of the session is about to change the entries. The commit may still fail. */
+  /** A commit of the session is about to use the unit. The commit may still fail. */
   asked(session: number, ino: number): void {
-    const directory = this.#directories.get(ino) ?? this.#add(ino);
-    const writer = this.#writer(directory, session);
+    const unit = this.#units.get(ino) ?? this.#add(ino);
+    const writer = this.#writer(unit, session);
     const rowGapMs = Math.min(Math.max(ROW_GAP_MS_MAX, ROW_GAP_COMMITS_MAX * writer.commitMs), BUSY_MS);
     const gapMs = writer.changes < BUSY_CHANGES_MIN ? rowGapMs : BUSY_MS;
     const now = this.#c.timers.nowMs();
     writer.changes = now - Math.max(writer.lastMs, writer.turnMs) <= gapMs ? writer.changes + 1 : 1;
     writer.lastMs = now;
     writer.askedMs = now;
-    writer.lastCommit = ++directory.commits;
+    writer.lastCommit = ++unit.commits;
     if (writer.changes >= BUSY_CHANGES_MIN) this.#recentOf(session).set(ino, true);
   }
 
   /** The commit that the session has `asked` for is answered. Its wait was no pause. */
   answered(session: number, ino: number): void {
-    const writer = this.#directories.peek(ino)?.writers.get(session);
+    const writer = this.#units.peek(ino)?.writers.get(session);
     if (writer === undefined) return;
     writer.lastMs = this.#c.timers.nowMs();
     writer.commitMs = Math.max(writer.lastMs - writer.askedMs, COMMIT_MS_DECAY * writer.commitMs);
   }
 
-  /** A log entry of the session has made these edits. `isBatch`: it has not `asked` for them. */
-  applied(session: number, edits: readonly EntryEdit[], isBatch: boolean): void {
-    const byDirectory = new Map<number, number>();
-    for (const { parent } of edits) count(byDirectory, parent, 1);
-    for (const [ino, made] of byDirectory) {
-      const directory = this.#directories.peek(ino);
-      if (directory === undefined) continue;
-      if (directory.yield.turns > 0) {
-        directory.yield.entries++;
-        directory.yield.edits += made;
-      }
-      const writer = this.#writer(directory, session);
+  /** A log entry of the session has made these changes. `isBatch`: it has not `asked` for them. */
+  applied(session: number, changes: ChangeSet, isBatch: boolean): void {
+    const isVisit = (file: number, directory: number): boolean => {
+      if (this.#units.peek(directory)?.lastTurn !== session || this.isWriter(session, file)) return false;
+      // The session becomes a writer of the file, so its next change there is no visit.
+      if (!this.#units.has(file)) this.#add(file);
+      return true;
+    };
+    for (const [ino, made] of usesIn(changes, isVisit)) {
+      const unit = this.#units.peek(ino);
+      if (unit === undefined) continue;
+      if (unit.yield.turns > 0) unit.yield.entries++;
+      const writer = this.#used(unit, session, made);
       if (isBatch) writer.changes += made;
-      writer.lastCommit = directory.commits;
-      writer.lastMs = this.#c.timers.nowMs();
     }
   }
 
-  /** A recall outside of the turns. They stop, so that its cause can use the directory. */
+  /** The session has decided so many lock requests itself, in its turns. */
+  locked(session: number, requests: number): void {
+    for (const ino of this.#recent.peek(session)?.keys() ?? []) {
+      const unit = this.#units.peek(ino);
+      if (unit?.lastTurn === session) this.#used(unit, session, requests).changes += requests;
+    }
+  }
+
+  #used(unit: Unit, session: number, uses: number): Writer {
+    if (unit.yield.turns > 0) unit.yield.uses += uses;
+    const writer = this.#writer(unit, session);
+    writer.lastCommit = unit.commits;
+    writer.lastMs = this.#c.timers.nowMs();
+    return writer;
+  }
+
+  /** A recall outside of the turns. They stop, so that its cause can use the unit. */
   recalled(ino: number): void {
-    for (const writer of this.#directories.peek(ino)?.writers.values() ?? []) {
+    for (const writer of this.#units.peek(ino)?.writers.values() ?? []) {
       writer.changes = Math.min(writer.changes, 1);
     }
   }
 
   /** A turn of the session begins. Its grant is a log entry. */
   turned(session: number, ino: number): void {
-    const directory = this.#directories.peek(ino);
-    if (directory === undefined) return;
-    this.#writer(directory, session).turnMs = this.#c.timers.nowMs();
-    const { turns, entries, edits } = directory.yield;
+    const unit = this.#units.peek(ino);
+    if (unit === undefined) return;
+    this.#writer(unit, session).turnMs = this.#c.timers.nowMs();
+    unit.lastTurn = session;
+    const { turns, entries, uses } = unit.yield;
     const isJudged = turns >= TURNS_JUDGED;
-    if (isJudged && edits < entries * EDITS_PER_ENTRY_MIN) {
-      directory.pause = nextPause(directory.pause, this.#c.timers.nowMs());
-      directory.yield = { turns: 0, entries: 0, edits: 0 };
-    } else if (isJudged) directory.yield = { turns: 1, entries: 1, edits: 0 };
-    else directory.yield = { turns: turns + 1, entries: entries + 1, edits };
+    if (isJudged && uses < entries * USES_PER_ENTRY_MIN) {
+      unit.pause = nextPause(unit.pause, this.#c.timers.nowMs());
+      unit.yield = { turns: 0, entries: 0, uses: 0 };
+    } else if (isJudged) unit.yield = { turns: 1, entries: 1, uses: 0 };
+    else unit.yield = { turns: turns + 1, entries: entries + 1, uses };
   }
 
-  /** Whether the session is a member, and has changed the entries a moment ago. */
+  /** Whether the session has used the unit within WRITER_MS. */
+  isWriter(session: number, ino: number): boolean {
+    const unit = this.#units.peek(ino);
+    return unit !== undefined && this.#writersOf(unit).includes(session);
+  }
+
+  /** Whether the session is a member, and has used the unit a moment ago. */
   wantsTurn(session: number, ino: number): boolean {
-    const lastMs = this.#directories.peek(ino)?.writers.get(session)?.lastMs;
+    const lastMs = this.#units.peek(ino)?.writers.get(session)?.lastMs;
     const isRecent = lastMs !== undefined && this.#c.timers.nowMs() - lastMs <= BUSY_MS;
     return isRecent && this.members(ino).includes(session);
   }
 
+  /** Whether several sessions take turns there. */
+  hasTurns(ino: number): boolean {
+    return this.members(ino).length > 1;
+  }
+
   /** One busy writer is a member only while GrantPolicy would not delegate the directory to it. */
   members(ino: number): number[] {
-    const directory = this.#directories.peek(ino);
-    if (directory === undefined) return [];
-    const sessions = this.#writersOf(directory).filter((session) => !hasLeft(directory, session));
-    const isPaused = this.#c.timers.nowMs() < (directory.pause?.untilMs ?? 0);
+    const unit = this.#units.peek(ino);
+    if (unit === undefined) return [];
+    const sessions = this.#writersOf(unit).filter((session) => !hasLeft(unit, session));
+    const isPaused = this.#c.timers.nowMs() < (unit.pause?.untilMs ?? 0);
     const needsNone = sessions.length === 1 ? this.#c.pauseLeftMs(ino) === 0 : isPaused;
     if (needsNone || sessions.length > MEMBERS_MAX) return [];
     const isMember = (session: number): boolean =>
-      directory.writers.get(session)!.changes >= BUSY_CHANGES_MIN && this.#c.takesTurns(session);
+      unit.writers.get(session)!.changes >= BUSY_CHANGES_MIN && this.#c.takesTurns(session);
     return sessions.every(isMember) ? sessions : [];
   }
 
   /**
-   * `needed`, and the other directories in which the session wants a turn. A queue of jobs has
+   * `needed`, and the other units in which the session wants a turn. A queue of jobs has
    * several, and two members that hold one each would both stand still.
    */
-  directoriesOfTurn(session: number, needed: readonly number[]): number[] {
+  unitsOfTurn(session: number, needed: readonly number[]): number[] {
     const recent = this.#recentOf(session);
     for (const ino of needed) recent.set(ino, true);
     const others = [...recent.keys()].filter((ino) => this.wantsTurn(session, ino));
     return [...new Set([...needed, ...others])];
   }
 
-  /** For how long a recall of the directory is likely. 0: it is not. */
+  /** For how long a recall of the unit is likely. 0: it is not. */
   sharedMs(ino: number): number {
-    const directory = this.#directories.peek(ino);
-    const isShared = directory !== undefined && this.#writersOf(directory).length > 1;
+    const unit = this.#units.peek(ino);
+    const isShared = unit !== undefined && this.#writersOf(unit).length > 1;
     return Math.ceil(Math.max(isShared ? WRITER_MS : 0, this.#c.pauseLeftMs(ino)));
   }
 
   #recentOf(session: number): LruMap<number, true> {
-    const recent = this.#recent.get(session) ?? new LruMap<number, true>(DIRECTORIES_PER_TURN_MAX);
+    const recent = this.#recent.get(session) ?? new LruMap<number, true>(UNITS_PER_TURN_MAX);
     this.#recent.set(session, recent);
     return recent;
   }
 
-  #add(ino: number): Directory {
-    const directory = {
+  #add(ino: number): Unit {
+    const unit = {
       writers: new Map(),
       commits: 0,
-      yield: { turns: 0, entries: 0, edits: 0 },
+      lastTurn: undefined,
+      yield: { turns: 0, entries: 0, uses: 0 },
       pause: undefined,
     };
-    this.#directories.set(ino, directory);
-    return directory;
+    this.#units.set(ino, unit);
+    return unit;
   }
 
-  #writer(directory: Directory, session: number): Writer {
-    const known = directory.writers.get(session);
+  #writer(unit: Unit, session: number): Writer {
+    const known = unit.writers.get(session);
     if (known !== undefined) return known;
-    this.#writersOf(directory);
+    this.#writersOf(unit);
     const now = this.#c.timers.nowMs();
     const writer = {
       changes: 0,
@@ -212,14 +242,14 @@ export class Sharing {
       askedMs: now,
       turnMs: now,
       commitMs: 0,
-      lastCommit: directory.commits,
+      lastCommit: unit.commits,
     };
-    directory.writers.set(session, writer);
+    unit.writers.set(session, writer);
     return writer;
   }
 
   /** Forgets the sessions that are no writers any more, and returns the others. */
-  #writersOf({ writers }: Directory): number[] {
+  #writersOf({ writers }: Unit): number[] {
     const now = this.#c.timers.nowMs();
     for (const [session, { lastMs }] of writers) if (now - lastMs > WRITER_MS) writers.delete(session);
     return [...writers.keys()];

@@ -17,17 +17,22 @@ export const TURN_STRETCH_MAX = 3;
 export interface TurnsComponents {
   readonly timers: Timers;
   readonly sharing: Sharing;
-  readonly delegations: Pick<DelegationTable, 'accepts' | 'heldByOthers' | 'isFree' | 'propose' | 'recall'>;
+  /** The directory whose delegation covers a file, if that is known. */
+  readonly directoryOf: (file: number) => number | undefined;
+  readonly delegations: Pick<
+    DelegationTable,
+    'accepts' | 'heldByOthers' | 'holderOf' | 'isFree' | 'propose' | 'recall'
+  >;
 }
 
 /** A session waits for its turn, or is about to be told of it. */
 interface Request {
   readonly session: number;
-  readonly directories: readonly number[];
+  readonly units: readonly number[];
   /** Resolves when the grant is proposed. A commit that is proposed next falls into the turn. */
   readonly begun: Promise<void>;
   hasBegun: boolean;
-  /** Resolves when the session was told. The next request may recall the directories. */
+  /** Resolves when the session was told. The next request may recall the units. */
   readonly told: Promise<void>;
 }
 
@@ -38,8 +43,8 @@ interface LastTurn {
 }
 
 /**
- * Hands the delegation of a directory from one member to the next, in the order of their requests.
- * Sharing chooses the members.
+ * Hands the delegation of a unit from one member to the next, in the order of their requests. A
+ * unit is a directory or a file. Sharing chooses the members.
  *
  * A turn is an ordinary delegation, so DelegationTable keeps it safe. But its recall starts no
  * pause, and lets a busy holder go on for a few milliseconds. A request waits only for earlier
@@ -47,42 +52,74 @@ interface LastTurn {
  */
 export class Turns {
   readonly #c: TurnsComponents;
-  /** By directory, oldest first. A session has one request for a directory at most. */
+  /** By unit, in the order of service. A session has one request for a unit at most. */
   readonly #queues = new Map<number, Request[]>();
+  /** By session. */
+  readonly #returning = new Map<number, Promise<void>>();
   readonly #lastTurns = new LruMap<number, LastTurn>(DELEGATION_MEMORY_MAX);
 
   constructor(components: TurnsComponents) {
     this.#c = components;
   }
 
-  /** Whether a session waits for its turn in the directory. No other session should get it then. */
-  isAwaited(directory: number): boolean {
-    return this.#queues.has(directory);
+  /** Whether a session waits for its turn in the unit. No other session should get it then. */
+  isAwaited(unit: number): boolean {
+    return this.#queues.has(unit);
+  }
+
+  /** A batch of the session gives these units back, and has done so when `applied` settles. */
+  returning(session: number, units: readonly number[], applied: Promise<unknown>): void {
+    if (!units.some((unit) => this.isAwaited(unit))) return;
+    const forget = (): void => {
+      if (this.#returning.get(session) === returned) this.#returning.delete(session);
+    };
+    const returned = applied.then(forget, forget);
+    this.#returning.set(session, returned);
   }
 
   /**
-   * A commit of the session will change the entries of `directories`. Resolves when it should be
-   * proposed. Undefined: now.
+   * Resolves when the session has ended the turn that it is giving back. A commit that it has sent
+   * after that batch belongs to its next turn. Never rejects.
    */
-  beforeCommit(session: number, directories: readonly number[]): Promise<void> | undefined {
-    const { sharing, delegations } = this.#c;
-    for (const directory of directories) sharing.asked(session, directory);
-    const foreign = delegations.heldByOthers(session, directories);
-    const lacking = directories.filter((ino) => foreign.includes(ino) || delegations.isFree(ino));
-    return this.#requestFor(session, lacking)?.begun;
+  returned(session: number): Promise<void> | undefined {
+    return this.#returning.get(session);
   }
 
-  /** That commit is about to be answered. */
-  afterCommit(session: number, directories: readonly number[]): void {
-    for (const directory of directories) this.#c.sharing.answered(session, directory);
+  /**
+   * A commit of the session will use these units. Resolves when it should be proposed. Undefined:
+   * now.
+   *
+   * `lockers` have locks in the file that the commit will lock. A client decides about locks only
+   * where no other client has any. So the lockers go first, and end their turns without locks.
+   */
+  beforeCommit(
+    session: number,
+    units: readonly number[],
+    lockers: readonly number[],
+  ): Promise<void> | undefined {
+    const { sharing, delegations } = this.#c;
+    for (const unit of units) sharing.asked(session, unit);
+    if (lockers.includes(session)) return undefined;
+    const first = lockers.find((locker) => units.some((unit) => sharing.wantsTurn(locker, unit)));
+    if (first === undefined) return this.#requestFor(session, this.#lacking(session, units))?.begun;
+    void delegations.recall(
+      units.filter((unit) => delegations.holderOf(unit) === session),
+      0,
+    );
+    this.#requestFor(first, this.#lacking(first, units), false);
+    return this.#requestFor(session, units, false)?.begun;
+  }
+
+  #lacking(session: number, units: readonly number[]): number[] {
+    return units.filter((unit) => this.#c.delegations.holderOf(unit) !== session);
   }
 
   /**
    * Delegations of others are in the way of a commit of the session. Resolves when the commit
    * should be tried again. Undefined: the session gets no turn there. Never rejects.
    */
-  take(session: number, directories: readonly number[]): Promise<void> | undefined {
-    const request = this.#requestFor(session, directories);
+  take(session: number, units: readonly number[]): Promise<void> | undefined {
+    const request = this.#requestFor(session, units);
     return request?.hasBegun === true ? request.told : request?.begun;
   }
 
@@ -90,67 +127,90 @@ export class Turns {
    * `take` for a read. Its answer comes after the grant. So the change that follows the read is
    * answered ahead, and no late commit of the last holder recalls the answer.
    */
-  takeForRead(session: number, directories: readonly number[]): Promise<void> | undefined {
-    return this.#requestFor(session, directories)?.told;
+  takeForRead(session: number, units: readonly number[]): Promise<void> | undefined {
+    return this.#requestFor(session, units)?.told;
   }
 
-  #requestFor(session: number, directories: readonly number[]): Request | undefined {
+  #requestFor(session: number, units: readonly number[], mayGoFirst = true): Request | undefined {
     const { sharing, delegations } = this.#c;
-    const wanted = directories.filter((directory) => sharing.wantsTurn(session, directory));
+    const wanted = units.filter((unit) => sharing.wantsTurn(session, unit));
     if (wanted.length === 0 || !delegations.accepts(session)) return undefined;
-    const queued = (directory: number): Request | undefined =>
-      this.#queues.get(directory)?.find((request) => request.session === session);
+    const queued = (unit: number): Request | undefined =>
+      this.#queues.get(unit)?.find((request) => request.session === session);
     if (wanted.every(queued)) return queued(wanted[0]!);
+    const goesFirst = mayGoFirst && this.#isInTurn(session);
+    const all = goesFirst ? wanted : sharing.unitsOfTurn(session, wanted);
     return this.#enqueue(
       session,
-      sharing.directoriesOfTurn(session, wanted).filter((directory) => queued(directory) === undefined),
+      all.filter((unit) => queued(unit) === undefined),
+      goesFirst,
     );
   }
 
-  #enqueue(session: number, directories: readonly number[]): Request {
+  /** Whether others wait for a unit of the session. It must not wait for them then. */
+  #isInTurn(session: number): boolean {
+    const isWaiting = (request: Request): boolean => request.session !== session && !request.hasBegun;
+    return [...this.#queues].some(
+      ([unit, requests]) => this.#c.delegations.holderOf(unit) === session && requests.some(isWaiting),
+    );
+  }
+
+  #enqueue(session: number, units: readonly number[], goesFirst: boolean): Request {
     const [begun, told] = [deferred(), deferred()];
-    const request = { session, directories, begun: begun.promise, hasBegun: false, told: told.promise };
-    const earlier = directories.flatMap((directory) => this.#queues.get(directory)?.at(-1)?.told ?? []);
-    for (const ino of directories) this.#queues.set(ino, [...(this.#queues.get(ino) ?? []), request]);
+    const request = { session, units, begun: begun.promise, hasBegun: false, told: told.promise };
+    const earlier = goesFirst ? [] : units.flatMap((unit) => this.#queues.get(unit)?.at(-1)?.told ?? []);
+    for (const unit of units) {
+      const others = this.#queues.get(unit) ?? [];
+      this.#queues.set(unit, goesFirst ? [request, ...others] : [...others, request]);
+    }
     void Promise.all(earlier).then(async () => {
-      const endMs = await this.#recallFor(request);
+      const endMs = goesFirst ? undefined : await this.#waitForTurns(request);
+      await this.#recall(request, 0);
       const granting = this.#grant(request);
       request.hasBegun = true;
       begun.resolve();
       await granting;
-      const toldMs = this.#c.timers.nowMs();
-      for (const ino of directories) {
-        this.#lastTurns.set(ino, { toldMs, handOverMs: toldMs - endMs });
-        this.#queues.get(ino)!.shift();
-        if (this.#queues.get(ino)!.length === 0) this.#queues.delete(ino);
-      }
+      this.#dequeue(request, endMs);
       told.resolve();
     });
     return request;
   }
 
+  #dequeue(request: Request, endMs: number | undefined): void {
+    const toldMs = this.#c.timers.nowMs();
+    for (const unit of request.units) {
+      if (endMs !== undefined) this.#lastTurns.set(unit, { toldMs, handOverMs: toldMs - endMs });
+      const others = this.#queues.get(unit)!.filter((each) => each !== request);
+      if (others.length === 0) this.#queues.delete(unit);
+      else this.#queues.set(unit, others);
+    }
+  }
+
   /** Resolves with the time at which the last turn has probably ended. */
-  async #recallFor({ session, directories }: Request): Promise<number> {
-    const { sharing, delegations, timers } = this.#c;
-    const others = Math.max(1, ...directories.map((ino) => sharing.members(ino).length - 1));
+  async #waitForTurns(request: Request): Promise<number> {
+    const { sharing, timers } = this.#c;
+    const { units } = request;
+    const others = Math.max(1, ...units.map((unit) => sharing.members(unit).length - 1));
     const shareMs = Math.max(TURN_MS_MIN, ROUND_MS / others);
     const askedMs = timers.nowMs();
-    const { toldMs, handOverMs } = this.#lastTurns.peek(directories[0]!) ?? {
-      toldMs: askedMs,
-      handOverMs: 0,
-    };
+    const { toldMs, handOverMs } = this.#lastTurns.peek(units[0]!) ?? { toldMs: askedMs, handOverMs: 0 };
     const wantedMs = Math.max(shareMs, TURN_HAND_OVERS * handOverMs);
     const holdMs = Math.floor(Math.min(wantedMs, TURN_STRETCH_MAX * shareMs));
-    await delegations.recall(delegations.heldByOthers(session, directories), holdMs);
+    await this.#recall(request, holdMs);
     return Math.min(Math.max(askedMs, toldMs + holdMs), timers.nowMs());
   }
 
+  /** A file is not delegated while another session has its directory. So that is recalled too. */
+  #recall({ session, units }: Request, holdMs: number): Promise<void> {
+    const { delegations, directoryOf } = this.#c;
+    const needed = new Set([...units, ...units.flatMap((unit) => directoryOf(unit) ?? [])]);
+    return delegations.recall(delegations.heldByOthers(session, [...needed]), holdMs);
+  }
+
   /** The turns may have ended during the wait. Never rejects. */
-  async #grant({ session, directories }: Request): Promise<void> {
+  async #grant({ session, units }: Request): Promise<void> {
     const { sharing, delegations } = this.#c;
-    const inos = directories.filter(
-      (ino) => delegations.isFree(ino) && sharing.members(ino).includes(session),
-    );
+    const inos = units.filter((ino) => delegations.isFree(ino) && sharing.members(ino).includes(session));
     if (inos.length === 0 || !delegations.accepts(session)) return;
     for (const ino of inos) sharing.turned(session, ino);
     await delegations.propose(session, inos);

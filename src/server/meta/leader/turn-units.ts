@@ -1,0 +1,57 @@
+import { count } from '../../../base/counts.ts';
+import { isRegular } from '../../../base/posix.ts';
+import { coveringDirectory } from '../../../core/namespace/delegations.ts';
+import { entriesNamedBy, hasSubject, inodeUsedBy } from '../../../core/namespace/operations.ts';
+import type { ChangeSet } from '../../../core/namespace/types.ts';
+import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
+
+/**
+ * A unit is a directory or a regular file in which sessions may take turns.
+ *
+ * - A change of an entry uses its directory.
+ * - A change or a lock of a file uses the file.
+ * - A visit is a session's first change of a file for a while. It also uses the directory. A
+ *   program that stays with a few files is faster if it gets only these.
+ */
+
+/** The directories whose entries the operations change. */
+export function directoriesUsedBy(ops: readonly Op[]): number[] {
+  return [...new Set(ops.flatMap(entriesNamedBy).map(({ parent }) => parent))];
+}
+
+/** The inode that all operations change or lock. */
+export function soleInodeOf(ops: readonly Op[]): number | undefined {
+  const inos = ops.map(inodeUsedBy);
+  return inos.every((ino) => ino === inos[0]) ? inos[0] : undefined;
+}
+
+/** The units that operations use. `attr` is that of `soleInodeOf`. */
+export function unitsOfFile(attr: Attr, [op]: readonly Op[], isNew: boolean): number[] {
+  if (!isRegular(attr) || attr.nlink === 0) return [];
+  const directory = isNew && hasSubject(op?.body, 'inode') ? coveringDirectory(attr) : 0;
+  return directory === 0 ? [attr.ino] : [attr.ino, directory];
+}
+
+/**
+ * How many commits the changes would have taken in each unit. `isVisit`: the changes of this file
+ * also count for its directory.
+ */
+export function usesIn(
+  { inodes, before, edits }: ChangeSet,
+  isVisit: (file: number, directory: number) => boolean,
+): Map<number, number> {
+  const uses = new Map<number, number>();
+  const named = new Set<number | undefined>();
+  for (const { parent, before, after } of edits.entries) {
+    count(uses, parent, 1);
+    named.add(before?.ino).add(after?.ino);
+  }
+  for (const [i, { attr }] of inodes.entries()) {
+    const was = before[i];
+    if (was === undefined || !isRegular(attr) || named.has(attr.ino)) continue;
+    const [changes, directory] = [attr.version - was.version, coveringDirectory(attr)];
+    count(uses, attr.ino, changes);
+    if (isVisit(attr.ino, directory)) count(uses, directory, changes);
+  }
+  return uses;
+}
