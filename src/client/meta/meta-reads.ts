@@ -308,7 +308,9 @@ export class MetaReads {
 
   async statfs(signal?: AbortSignal, place?: QuotaPlace): Promise<StatFsReply> {
     const deadline = this.#c.deadline('statfs', signal);
-    if (this.#c.writeBehind !== undefined) await deadline.race(this.#c.writeBehind.log.flush());
+    const log = this.#c.writeBehind?.log;
+    // Each `rm -r` calls statfs(2). Removals show only later, when the leader deletes their inodes.
+    if (log !== undefined && (place !== undefined || !log.onlyRemoves)) await deadline.race(log.flush());
     return (await this.#c.requests.ask('statFs', { place }, deadline)).value;
   }
 

@@ -70,6 +70,19 @@ describe('many subdirectories of one directory', () => {
     assert.deepEqual((await tree.run(tree.writer.readdir(tree.top, EMPTY_BYTES, 1, false))).entries, []);
   });
 
+  it('are removed in few batches, although each `rm -r` calls statfs', async () => {
+    const tree = await ColdTree.of([100], 0);
+    const { writer, top } = tree;
+    const [{ batches }, { inodes }] = [writer.stats(), await tree.run(writer.statfs())];
+    await tree.run(writer.commit([mkfile(top, 'new')]));
+    assert.equal((await tree.run(writer.statfs())).inodes, inodes + 1);
+    for (let i = 0; i < 100; i++) {
+      await tree.run(writer.statfs());
+      await tree.run(writer.commit([rmdir(top, `d${i}`)]));
+    }
+    assert.ok(writer.stats().batches - batches <= 5, `${writer.stats().batches - batches} batches`);
+  });
+
   for (const [pauseMs, delegationsMax] of [
     [RUN_PAUSE_MS, 1],
     [10, 1 + DIRECTORIES_PER_MISS],

@@ -4,7 +4,7 @@ import { count } from '../../../base/counts.ts';
 import { asFsError, errnoName, FsError } from '../../../base/errno.ts';
 import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import { isCostly } from '../../../core/rules/commit.ts';
-import type { CommitResult, Delegation } from '../../../gen/ringfs/v1/namespace.ts';
+import type { CommitResult, Delegation, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import {
@@ -130,6 +130,13 @@ export class ChangeLog {
   /** Too many changes are pending. Wait for `progress` before the next change. */
   get full(): boolean {
     return this.#keptBytes >= KEPT_BLOCK_BYTES_MAX || this.#groupsInFlight >= BATCHES_IN_FLIGHT_MAX;
+  }
+
+  /** Whether all pending changes remove names. */
+  get onlyRemoves(): boolean {
+    const removes = ({ body }: Op): boolean => body?.$case === 'unlink' || body?.$case === 'removeDir';
+    const batches = [...this.#inFlight.values(), ...this.#group];
+    return batches.every(({ changes }) => changes.every(({ ops }) => ops.every(removes)));
   }
 
   /** The inodes of the pending changes. */
