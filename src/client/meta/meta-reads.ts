@@ -183,6 +183,7 @@ export class MetaReads {
 
   async #page(request: PageRequest, signal: AbortSignal | undefined): Promise<DirectoryPage> {
     const { ino, after, limit, withAttrs } = request;
+    this.#c.cache.listIfEmpty(ino);
     if (this.#c.cache.shouldCatchUp(ino, withAttrs)) {
       await this.#askAttr(ino, this.#c.deadline('readdir', signal));
     }

@@ -5,7 +5,7 @@ import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../src/base/limits.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { ListedEntry } from '../../../src/client/vfs/listing.ts';
-import { ColdTree } from '../../support/meta/cold-tree.ts';
+import { ColdTree, subdirectories } from '../../support/meta/cold-tree.ts';
 import { bytes, link, mkdir, mkfile, rename, setAttr, text } from '../../support/namespace/namespace-ops.ts';
 
 const nothing = async (): Promise<void> => undefined;
@@ -91,6 +91,36 @@ describe('a tree that a client has not seen', () => {
     assert.deepEqual(waits, [true, true, false, false]);
     assert.deepEqual([names.size, tree.reads()], [count, 4]);
   });
+
+  it('needs no request for an empty directory, and shows its first entry', async () => {
+    const tree = await ColdTree.of([50], 0);
+    const directories = await subdirectories(tree);
+    const before = tree.reads();
+    for (const ino of directories.slice(1)) assert.deepEqual(await tree.run(tree.list(ino)), []);
+    assert.equal(await tree.run(tree.reader.lookup(directories[0]!, bytes('f'))), undefined);
+    assert.equal(tree.reads(), before);
+    for (const ino of directories.slice(0, 2)) {
+      await tree.run(tree.writer.commit([mkfile(ino, 'f')]));
+      assert.equal((await tree.run(tree.list(ino))).length, 1);
+    }
+  });
+
+  for (const change of ['files', 'entries']) {
+    it(`is listed as quickly again just after a change of its ${change}`, async () => {
+      const tree = await ColdTree.of([4, 4, 4], 2);
+      const walk = (): Promise<number> => tree.roundTrips(tree.walk(tree.top, async () => undefined));
+      const first = await walk();
+      for (const ino of tree.files) {
+        const { parent } = await tree.run(tree.writer.getattr(ino));
+        await tree.run(
+          tree.writer.commit([change === 'files' ? setAttr(ino, { uid: 7 }) : mkfile(parent, `n${ino}`)]),
+        );
+      }
+      await tree.cluster.timers.advance(500);
+      const again = await walk();
+      assert.ok(again <= first + 10, `${again} round trips after ${first}, for 85 directories`);
+    });
+  }
 
   it('shows the change of a file that was fetched ahead', async () => {
     const tree = await ColdTree.of([4, 4], 2);

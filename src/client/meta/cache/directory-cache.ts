@@ -25,6 +25,8 @@ class Directory {
   complete: boolean;
   /** The existing names, sorted. Built when it is needed. */
   sorted: string[] | undefined;
+  /** The attributes of an entry were recalled since the last page. Only a hint. */
+  lacksAttrs = false;
 
   constructor(dataVersion: number, complete = false) {
     this.dataVersion = dataVersion;
@@ -99,10 +101,16 @@ export class DirectoryCache {
     return { entries, end: complete && start + page.length >= names.length };
   }
 
-  /** Whether the first page of the directory is known. */
+  /** Whether the first page of the directory is known, and probably its attributes. */
   isListed(ino: number): boolean {
     const directory = this.#directories.peek(ino);
-    return directory !== undefined && isListed(directory);
+    return directory !== undefined && isListed(directory) && !directory.lacksAttrs;
+  }
+
+  /** The attributes of one of its entries were dropped. */
+  lostAttr(ino: number): void {
+    const directory = this.#directories.peek(ino);
+    if (directory !== undefined) directory.lacksAttrs = true;
   }
 
   /** The entries of a directory by name, as far as they were listed. */
@@ -145,7 +153,9 @@ export class DirectoryCache {
     end: boolean,
   ): void {
     const directory = this.#at(ino, dataVersion);
-    if (directory === undefined || directory.complete) return;
+    if (directory === undefined) return;
+    directory.lacksAttrs = false;
+    if (directory.complete) return;
     for (const { name, ino, type, since } of entries) {
       directory.entries.set(toBinary(name), { ino, type, since });
     }

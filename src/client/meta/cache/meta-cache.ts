@@ -153,6 +153,7 @@ export class MetaCache {
 
   #drop(ino: number): void {
     this.#inFlight.distrust((directory) => directory === ino);
+    this.#directories.lostAttr(this.#attrs.peek(ino)?.parent ?? 0);
     this.#attrs.delete(ino);
     this.#directories.setAside(ino);
     this.#chunks.drop(ino);
@@ -347,6 +348,13 @@ export class MetaCache {
     this.#putNewer(reply.attr);
     this.#directories.putPage(ino, reply.attr.dataVersion, after, reply.entries, reply.end);
     for (const entry of reply.entries) if (entry.attr !== undefined) this.#putAttr(token, entry.attr);
+  }
+
+  /** The attributes of an empty directory tell its listing: its size is the number of entries. */
+  listIfEmpty(ino: number): void {
+    const attr = this.attr(ino);
+    if (attr === undefined || !isDirectory(attr) || attr.size > 0 || attr.nlink === 0) return;
+    this.#directories.putPage(ino, attr.dataVersion, EMPTY_BYTES, [], true);
   }
 
   putLayout(token: CacheToken, first: number, count: number, reply: GetChunksReply): void {

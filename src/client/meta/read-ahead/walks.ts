@@ -35,7 +35,10 @@ export class Walks {
     this.#nowMs = nowMs;
   }
 
-  /** Returns false if the directory was visited a short time ago. */
+  /**
+   * Returns false if the directory was visited a short time ago, unless the program comes straight
+   * from another one. It then goes through the tree again.
+   */
   visit({ ino, parent }: Attr): boolean {
     const nowMs = this.#nowMs();
     const isNew = this.#recent(ino, nowMs) === undefined;
@@ -46,7 +49,7 @@ export class Walks {
     const last = this.#last;
     if (isNew && parent !== last.ino && nowMs - last.atMs < BRANCH_PAUSE_MS) this.#branchedMs = nowMs;
     this.#last = { ino, atMs: nowMs };
-    return isNew;
+    return isNew || (ino !== last.ino && nowMs - last.atMs < BRANCH_PAUSE_MS);
   }
 
   /** Whether visits have lately followed each other quickly, other than down one path. */
