@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { EMPTY_BYTES } from '../../../src/base/bytes.ts';
+import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import type {
   AppendExtents,
   CopyRange,
@@ -150,3 +151,11 @@ export const packed = (...place: Parameters<typeof block>): Extent => ({
 export function blockId(label: string | number): Uint8Array {
   return new Uint8Array(createHash('sha256').update(String(label)).digest());
 }
+
+/** A lock of the whole file by one owner, which does not wait. */
+export const lockAll = (ino: number, type: number, flock = false): Op => ({
+  body: {
+    $case: 'setLock',
+    value: { ino, flock, owner: 1, range: rangeMessage(0n, LOCK_END_MAX), type, pid: 1, ticket: 0 },
+  },
+});

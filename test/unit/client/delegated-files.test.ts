@@ -3,7 +3,6 @@ import { describe, it, type TestContext } from 'node:test';
 import type { Ino } from '../../../src/base/ids.ts';
 import { F_UNLCK, F_WRLCK } from '../../../src/base/posix.ts';
 import { FILES_HELD_MAX, HeldFiles } from '../../../src/client/meta/write-behind/held-files.ts';
-import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import { listGrants } from '../../../src/core/namespace/read.ts';
 import type { Hello } from '../../../src/gen/ringfs/v1/meta.ts';
 import { LockOutcome } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -12,7 +11,7 @@ import { proposeCommand } from '../../../src/server/meta/propose.ts';
 import type { ClusterMount } from '../../support/mount/cluster-mount.ts';
 import { append, mv, put, rm, Scene, type Tree, type Work } from '../../support/mount/replay-scene.ts';
 import { ROOT } from '../../support/mount/vfs-fixture.ts';
-import { bytes } from '../../support/namespace/namespace-ops.ts';
+import { bytes, lockAll } from '../../support/namespace/namespace-ops.ts';
 
 /** Mount `a` works ahead, in a directory `d` that is never delegated. */
 class Shared extends Scene {
@@ -50,16 +49,7 @@ class Shared extends Scene {
   }
 
   async lock({ meta }: ClusterMount, ino: number, type: number): Promise<LockOutcome | undefined> {
-    const value = {
-      ino,
-      flock: false,
-      owner: 1,
-      range: rangeMessage(0n, LOCK_END_MAX),
-      type,
-      pid: 1,
-      ticket: 0,
-    };
-    const ok = await this.run(meta.commit([{ body: { $case: 'setLock', value } }], { sameSession: true }));
+    const ok = await this.run(meta.commit([lockAll(ino, type)], { sameSession: true }));
     return ok.results[0]?.lock;
   }
 }

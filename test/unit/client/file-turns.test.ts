@@ -1,14 +1,22 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, mock } from 'node:test';
 import type { Ino } from '../../../src/base/ids.ts';
 import { F_RDLCK, F_UNLCK, F_WRLCK } from '../../../src/base/posix.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import { LockOutcome } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { WRITER_MS } from '../../../src/server/meta/leader/sharing.ts';
+import { Sharing, WRITER_MS } from '../../../src/server/meta/leader/sharing.ts';
 import { ROUND_MS, TURN_STRETCH_MAX } from '../../../src/server/meta/leader/turns.ts';
 import { scene } from '../../support/meta/busy-mounts.ts';
-import { append, bytes, inline, mkfile, setAttr, unlink } from '../../support/namespace/namespace-ops.ts';
+import {
+  append,
+  bytes,
+  inline,
+  link,
+  lockAll,
+  mkfile,
+  setAttr,
+  unlink,
+} from '../../support/namespace/namespace-ops.ts';
 
 const WAIT_MS_MAX = 2 * TURN_STRETCH_MAX * ROUND_MS;
 
@@ -26,16 +34,7 @@ async function withFiles(mounts: number, count: number) {
 }
 
 async function lock(client: MetaClient, ino: Ino, type: number): Promise<boolean> {
-  const value = {
-    ino,
-    flock: false,
-    owner: 1,
-    range: rangeMessage(0n, LOCK_END_MAX),
-    type,
-    pid: 1,
-    ticket: 0,
-  };
-  const { results } = await client.commit([{ body: { $case: 'setLock', value } }], { sameSession: true });
+  const { results } = await client.commit([lockAll(ino, type)], { sameSession: true });
   return results[0]!.lock === LockOutcome.GRANTED;
 }
 
@@ -120,6 +119,16 @@ describe('busy mounts in different files of one directory', () => {
     };
     await all(clients.map((client, m) => repeat(200, (i) => visit(client, 2 * i + m))));
     assert.ok(commits() < 100, `${commits()} commits for 400 files`);
+  });
+
+  it('get no turn in the home of their hard links, which may be outside of their path', async () => {
+    const { timers, plain, clients, todo, done, files, repeat, all } = await withFiles(2, 100);
+    await timers.resolve(plain.commit(files.map((ino) => link(ino, done, `${ino}`))));
+    const turned = mock.method(Sharing.prototype, 'turned');
+    const visit = (client: MetaClient, at: number) => client.commit([setAttr(files[at]!, { uid: 7 })]);
+    await all(clients.map((client, m) => repeat(50, (i) => visit(client, 2 * i + m))));
+    turned.mock.restore();
+    assert.ok(!turned.mock.calls.some(({ arguments: [, unit] }) => unit === todo));
   });
 
   it('end up side by side if each stays with a few', async () => {

@@ -7,10 +7,9 @@ import { seededRandom } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { DIRECTORIES_PER_MISS, RUN_PAUSE_MS } from '../../../src/client/meta/read-ahead/changed-trees.ts';
 import type { ListedEntry } from '../../../src/client/vfs/listing.ts';
-import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { ColdTree, subdirectories, waitsOf } from '../../support/meta/cold-tree.ts';
-import { mkfile, rename, rmdir, setAttr, text } from '../../support/namespace/namespace-ops.ts';
+import { lockAll, mkfile, rename, rmdir, setAttr, text } from '../../support/namespace/namespace-ops.ts';
 
 const ROUNDS = 6;
 
@@ -107,16 +106,7 @@ describe('the files of another client', () => {
     await tree.run(tree.list(tree.top));
     for (const ino of tree.files) {
       for (const type of [F_RDLCK, F_UNLCK]) {
-        const value = {
-          ino,
-          owner: 1,
-          flock: true,
-          type,
-          pid: 1,
-          ticket: 0,
-          range: rangeMessage(0n, LOCK_END_MAX),
-        };
-        await tree.run(tree.reader.commit([{ body: { $case: 'setLock', value } }]));
+        await tree.run(tree.reader.commit([lockAll(ino, type, true)]));
       }
     }
     const { locksAhead } = tree.reader.stats();

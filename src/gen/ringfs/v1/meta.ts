@@ -694,7 +694,7 @@ export interface Granted {
     | undefined;
   /** regular files, each by itself; only after Hello.takes_files */
   files: Delegation[];
-  /** For so long, a recall of these directories and files is likely. The client shall be able to answer it at once. */
+  /** For so long, a recall of these inodes is likely. The client shall be able to answer it at once. */
   sharedMs?: number | undefined;
 }
 

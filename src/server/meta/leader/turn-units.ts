@@ -1,6 +1,5 @@
 import { count } from '../../../base/counts.ts';
 import { isRegular } from '../../../base/posix.ts';
-import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import { entriesNamedBy, hasSubject, inodeUsedBy } from '../../../core/namespace/operations.ts';
 import type { ChangeSet } from '../../../core/namespace/types.ts';
 import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
@@ -25,10 +24,11 @@ export function soleInodeOf(ops: readonly Op[]): number | undefined {
   return inos.every((ino) => ino === inos[0]) ? inos[0] : undefined;
 }
 
-/** The units that operations use. `attr` is that of `soleInodeOf`. */
+/** The units that operations use. `attr` is that of `soleInodeOf`. `isNew`: it is a visit. */
 export function unitsOfFile(attr: Attr, [op]: readonly Op[], isNew: boolean): number[] {
   if (!isRegular(attr) || attr.nlink === 0) return [];
-  const directory = isNew && hasSubject(op?.body, 'inode') ? coveringDirectory(attr) : 0;
+  // Not the home of a file with names in several directories. It may be outside the client's path.
+  const directory = isNew && hasSubject(op?.body, 'inode') ? attr.parent : 0;
   return directory === 0 ? [attr.ino] : [attr.ino, directory];
 }
 
@@ -49,7 +49,7 @@ export function usesIn(
   for (const [i, { attr }] of inodes.entries()) {
     const was = before[i];
     if (was === undefined || !isRegular(attr) || named.has(attr.ino)) continue;
-    const [changes, directory] = [attr.version - was.version, coveringDirectory(attr)];
+    const [changes, directory] = [attr.version - was.version, attr.parent];
     count(uses, attr.ino, changes);
     if (isVisit(attr.ino, directory)) count(uses, directory, changes);
   }
