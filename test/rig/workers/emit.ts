@@ -13,10 +13,10 @@ export async function told<T>(what: string, operation: () => Promise<T>): Promis
     emit({ kind: 'done', what, ms: Math.round(performance.now() - start) });
     return value;
   } catch (error) {
-    // A failed program has its exit status as `code`, and its output in `message` says more.
+    // A failed program has its exit status as `code`, and the end of `message` is its output.
     const { code, message } = error as NodeJS.ErrnoException;
     const text = typeof code === 'string' ? code : message;
-    emit({ kind: 'failed', what, ms: Math.round(performance.now() - start), error: text.slice(0, 300) });
+    emit({ kind: 'failed', what, ms: Math.round(performance.now() - start), error: text.slice(-300) });
     return undefined;
   }
 }
