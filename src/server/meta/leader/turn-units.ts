@@ -1,5 +1,6 @@
 import { count } from '../../../base/counts.ts';
 import { isRegular } from '../../../base/posix.ts';
+import { isCreated } from '../../../core/namespace/change-set.ts';
 import { entriesNamedBy, hasSubject, inodeUsedBy } from '../../../core/namespace/operations.ts';
 import type { ChangeSet } from '../../../core/namespace/types.ts';
 import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
@@ -37,7 +38,7 @@ export function unitsOfFile(attr: Attr, [op]: readonly Op[], isNew: boolean): nu
  * also count for its directory.
  */
 export function usesIn(
-  { inodes, before, edits }: ChangeSet,
+  { inodes, edits }: ChangeSet,
   isVisit: (file: number, directory: number) => boolean,
 ): Map<number, number> {
   const uses = new Map<number, number>();
@@ -46,12 +47,12 @@ export function usesIn(
     count(uses, parent, 1);
     named.add(before?.ino).add(after?.ino);
   }
-  for (const [i, { attr }] of inodes.entries()) {
-    const was = before[i];
-    if (was === undefined || !isRegular(attr) || named.has(attr.ino)) continue;
-    const [changes, directory] = [attr.version - was.version, attr.parent];
+  for (const inode of inodes) {
+    const { attr, previousVersion } = inode;
+    if (isCreated(inode) || !isRegular(attr) || named.has(attr.ino)) continue;
+    const changes = attr.version - previousVersion;
     count(uses, attr.ino, changes);
-    if (isVisit(attr.ino, directory)) count(uses, directory, changes);
+    if (isVisit(attr.ino, attr.parent)) count(uses, attr.parent, changes);
   }
   return uses;
 }
