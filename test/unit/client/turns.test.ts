@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { MetaCache } from '../../../src/client/meta/cache/meta-cache.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { Credit, type CreditHooks } from '../../../src/client/meta/quota/credit.ts';
+import { TurnKeeper } from '../../../src/client/meta/write-behind/turn-keeper.ts';
 import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
 import { BUSY_CHANGES_MIN, WRITER_COMMITS, WRITER_MS } from '../../../src/server/meta/leader/sharing.ts';
 import { ROUND_MS, TURN_STRETCH_MAX } from '../../../src/server/meta/leader/turns.ts';
@@ -173,6 +174,18 @@ describe('a mount that changes a shared directory now and then', () => {
 });
 
 describe('a turn', () => {
+  it('goes on waiting for its timer if a lock follows the last release at once', async () => {
+    const { timers } = new MetaCluster();
+    let [polls, isLocked] = [0, true];
+    const turns = new TurnKeeper(timers, { isWaiting: () => ++polls < 1_000 });
+    turns.granted(2, 1_000);
+    await timers.advance(ROUND_MS);
+    const held = turns.hold([2], { holdMs: ROUND_MS, commitMs: 1, isLocked: () => isLocked });
+    for (isLocked of [false, true]) turns.locked(2);
+    await timers.resolve(held);
+    assert.ok(polls <= ROUND_MS, `${polls} polls`);
+  });
+
   it('is forgotten with its session', () => {
     const { timers, logger } = new MetaCluster();
     const writeBehind = new WriteBehind(

@@ -97,12 +97,14 @@ export class TurnKeeper {
     const uses = (): number => turns.reduce((sum, turn) => sum + turn.uses, 0);
     // Polls are counted, and not their time. A process that stood still could serve no program.
     const idlePollsMax = Math.max(IDLE_POLLS_MIN, Math.min(commitMs, IDLE_SHARE_MAX * holdMs) / POLL_MS);
-    const over = deferred();
+    let over = deferred();
     const onLock = (): void => {
       if (leftMs() <= 0) over.resolve();
     };
     this.#onLock.add(onLock);
     for (let idlePolls = 0; idlePolls < idlePollsMax && leftMs() > 0; ) {
+      // A new lock can come between the last release and this check.
+      over = deferred();
       const [before, wasWaiting] = [uses(), this.#hooks.isWaiting()];
       await Promise.race([over.promise, this.#timers.sleep(Math.min(POLL_MS, Math.ceil(leftMs())))]);
       const isIdle = uses() === before && !wasWaiting && !this.#hooks.isWaiting();
