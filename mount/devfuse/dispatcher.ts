@@ -21,9 +21,12 @@ import {
   type Negotiated,
   negotiate,
 } from './protocol/init.ts';
+import { mayWait } from './protocol/locks.ts';
 import { encodeStore } from './protocol/notices.ts';
 import { MalformedRequest, type RequestReader } from './protocol/wire.ts';
 import { RequestProfile } from './request-profile.ts';
+
+type OpenRequest = PendingRequest & { readonly header: RequestHeader };
 
 export interface DispatcherOptions {
   readonly init: InitOptions;
@@ -65,7 +68,7 @@ export class Dispatcher {
   readonly #interrupts: InterruptPolicy;
   readonly #options: DispatcherOptions;
   readonly #validities: Validities;
-  readonly #pending = new Map<number, PendingRequest & { readonly header: RequestHeader }>();
+  readonly #pending = new Map<number, OpenRequest>();
   readonly #profile: RequestProfile | undefined;
   readonly #idleWaiters: (() => void)[] = [];
   /** Controllers of requests that were not interrupted. A new one costs as much as a lookup. */
@@ -207,13 +210,14 @@ export class Dispatcher {
     const controller = this.#controllers.pop() ?? newController();
     this.#profile?.begin(header);
     try {
+      const waitsForLock = header.opcode === OPCODE.SETLKW && mayWait(body);
       const answer = this.#handle(header, body, controller.signal);
       if (answer instanceof Promise) {
         // A lock waiter must not count towards the channel's limit: the unlock that ends its wait
         // has to be read. Its handler has decoded the request.
-        const waitsForLock = header.opcode === OPCODE.SETLKW;
         if (waitsForLock) done();
-        void this.#answerLater(header, answer, controller, waitsForLock ? () => {} : done);
+        const request = { header, pid: header.pid, controller, untilSignal: waitsForLock };
+        void this.#answerLater(request, answer, waitsForLock ? () => {} : done);
         return;
       }
       this.#deliver(header.unique, answer);
@@ -225,14 +229,10 @@ export class Dispatcher {
   }
 
   /** Never rejects. */
-  async #answerLater(
-    header: RequestHeader,
-    answer: Promise<Answer>,
-    controller: AbortController,
-    done: () => void,
-  ): Promise<void> {
-    const { opcode, unique } = header;
-    this.#pending.set(unique, { header, pid: header.pid, controller, untilSignal: opcode === OPCODE.SETLKW });
+  async #answerLater(request: OpenRequest, answer: Promise<Answer>, done: () => void): Promise<void> {
+    const { header, controller } = request;
+    const { unique } = header;
+    this.#pending.set(unique, request);
     try {
       this.#deliver(unique, await answer);
       if (!controller.signal.aborted) this.#controllers.push(controller);

@@ -7,7 +7,7 @@ export interface PendingRequest {
   /** Id of the waiting thread; 0 if it is in another process namespace. */
   readonly pid: number;
   readonly controller: AbortController;
-  /** The request may wait forever, and its caller expects EINTR: fcntl(2) F_SETLKW, flock(2). */
+  /** The request may wait forever, and its caller expects EINTR: it waits for a lock. */
   readonly untilSignal: boolean;
 }
 

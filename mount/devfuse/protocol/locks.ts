@@ -22,6 +22,9 @@ export function decodeLock(body: RequestReader): LockMessage {
   return { handle, request: { owner, flock, type: typeOf(type), first, last, pid } };
 }
 
+/** Whether a SETLKW can wait for a lock. The kernel also sends that opcode for LOCK_UN. */
+export const mayWait = (body: RequestReader): boolean => decodeLock(body.fork()).request.type !== 'unlock';
+
 function typeOf(type: number): LockRequest['type'] {
   if (type === F_RDLCK) return 'read';
   if (type === F_WRLCK) return 'write';

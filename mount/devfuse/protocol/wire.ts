@@ -24,6 +24,11 @@ export class RequestReader {
     return this.#bytes.length - this.#at;
   }
 
+  /** A second reader at the same position. */
+  fork(): RequestReader {
+    return new RequestReader(this.#bytes, this.#at);
+  }
+
   #take(count: number): number {
     const at = this.#at;
     if (at + count > this.#bytes.length) {

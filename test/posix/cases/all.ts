@@ -16,6 +16,7 @@ import { rangeCases } from './ranges.ts';
 import { refusalCases } from './refusals.ts';
 import { renameCases } from './renames.ts';
 import { setIdCases } from './set-id.ts';
+import { signalCases } from './signals.ts';
 import { specialCases } from './special.ts';
 import { timeCases } from './times.ts';
 import { transferCases } from './transfer.ts';
@@ -46,6 +47,7 @@ export const POSIX_AREAS: readonly PosixArea[] = [
   { area: 'extended attributes', cases: xattrCases },
   { area: 'special files', cases: specialCases },
   { area: 'locks', cases: lockCases },
+  { area: 'signals', cases: signalCases },
   { area: 'inode numbers and modes', cases: nodeCases },
   { area: 'file handles', cases: handleCases },
   { area: 'descriptors', cases: descriptorCases },
