@@ -98,7 +98,8 @@ export class MetaClient extends MetaReads implements MetaService {
     const deadline = this.#state.deadline('getlk', signal);
     const own = writeBehind?.locks.conflicting(wanted);
     if (own !== undefined) return own === null ? undefined : { held: own, ownSession: true };
-    if (writeBehind?.locks.isReporting(wanted.ino) === true) await deadline.race(writeBehind.log.flush());
+    const reporting = writeBehind?.locks.reports.done(wanted.ino);
+    if (reporting !== undefined) await deadline.race(reporting);
     const { value } = await requests.ask('getLock', { wanted }, deadline);
     return value.held === undefined ? undefined : { held: value.held, ownSession: value.ownSession };
   }

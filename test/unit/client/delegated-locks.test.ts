@@ -7,6 +7,7 @@ import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import { LockOutcome, type Op, type SetLock } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { LockEvent } from '../../../src/ports/meta-service.ts';
+import { WRITER_MS } from '../../../src/server/meta/leader/sharing.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import {
   bytes,
@@ -47,6 +48,7 @@ class Fixture {
     f.file = await f.make(f.b, mkfile(f.home, 'f'));
     f.a = await f.cluster.leased('a', { worksAhead: true });
     f.a.onLocks((event) => f.events.push(event));
+    await f.cluster.timers.advance(2 * WRITER_MS);
     await f.delegate();
     return f;
   }

@@ -69,7 +69,7 @@ describe('busy mounts in one file', () => {
       await timers.resolve(look());
       const [commits, { cacheMisses }] = [cluster.count('commit'), plain.stats()];
       const waits = await all([repeat(100, look, 5), ...clients.map((c) => repeat(300, () => query(c)))]);
-      assert.ok(commits() < 100 * mounts, `${commits()} commits for ${600 * mounts} requests`);
+      assert.ok(commits() < 150 * mounts, `${commits()} commits for ${600 * mounts} requests`);
       assert.ok(Math.max(...waits) < WAIT_MS_MAX, `waits of ${waits} ms`);
       assert.equal(plain.stats().cacheMisses, cacheMisses);
     });

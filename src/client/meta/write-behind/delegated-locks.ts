@@ -1,5 +1,4 @@
 import { assert } from '../../../base/assert.ts';
-import { FsError } from '../../../base/errno.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { F_UNLCK, F_WRLCK } from '../../../base/posix.ts';
 import { executeOps } from '../../../core/namespace/commit.ts';
@@ -8,9 +7,8 @@ import { lockKey } from '../../../core/namespace/keys.ts';
 import { entryOf, lockOf } from '../../../core/namespace/locks/inode-locks.ts';
 import {
   conflicts,
-  LOCK_END_MAX,
   type Lock,
-  rangeMessage,
+  rangeOf,
   withLock,
   withoutRange,
 } from '../../../core/namespace/locks/ranges.ts';
@@ -39,21 +37,16 @@ import {
 import { CachedRows } from './cached-rows.ts';
 import type { ChangeLog } from './change-log.ts';
 import type { HeldDelegations } from './held-delegations.ts';
-
-/** A file in which no other client has locks. */
-interface LockedFile {
-  /** The directory with all names of the file, or the file if it is delegated by itself. */
-  readonly unit: number;
-  held: readonly Lock[];
-  /** The locks that the cluster has, or gets with the pending changes. */
-  reported: readonly Lock[];
-}
+import { coverFor, isCovered } from './lock-covers.ts';
+import { isUnreported, type LockedFile, LockReports } from './lock-reports.ts';
+import type { TurnKeeper } from './turn-keeper.ts';
 
 export interface DelegatedLocksComponents {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly delegations: HeldDelegations;
   readonly log: ChangeLog;
+  readonly turns: Pick<TurnKeeper, 'isShared'>;
   /** The current attributes of an inode that a delegation covers. Undefined: not known. */
   readonly ownAttr: (ino: number) => Attr | undefined;
 }
@@ -73,12 +66,14 @@ const isLeaving = (op: Op): boolean =>
 /**
  * Decides about locks in files that are delegated to this client, with the rules of the cluster. No
  * other client can lock such a file before the delegation is recalled. The cluster gets the locks
- * with the last changes before that, and every LOCK_REPORT_MS.
+ * with the last changes before that, and every LOCK_REPORT_MS. In a turn, another client would take
+ * a lock as soon as the delegation is revoked. So a lock needs a cover there (`lock-covers.ts`).
  *
  * The cluster decides about a request that has to wait. So it sees all waits of all clients, and
  * finds deadlocks.
  */
 export class DelegatedLocks {
+  readonly reports: LockReports;
   readonly #c: DelegatedLocksComponents;
   readonly #hooks: DelegatedLocksHooks;
   readonly #files = new Map<number, LockedFile>();
@@ -90,16 +85,23 @@ export class DelegatedLocks {
   readonly #shared = new LruMap<number, { readonly untilMs: number; readonly epoch: number }>(
     DELEGATED_LOCK_FILES_MAX,
   );
-  /** Inodes whose locks are among the pending changes. */
-  readonly #reporting = new Set<number>();
+  /** Covers under way, by inode. */
+  readonly #covering = new Map<number, Promise<void>>();
   #timer: TimerHandle | undefined;
-  #losses = 0;
   /** Requests that were decided here. */
   decided = 0;
 
   constructor(components: DelegatedLocksComponents, hooks: DelegatedLocksHooks) {
     this.#c = components;
     this.#hooks = hooks;
+    this.reports = new LockReports(components, {
+      now: () => hooks.now(),
+      decides: (file) => this.#files.get(file.ino) === file,
+      onLost: (ino) => {
+        this.#files.delete(ino);
+        hooks.onLocksLost(ino);
+      },
+    });
   }
 
   // Requests --------------------------------------------------------------------------------------
@@ -111,11 +113,43 @@ export class DelegatedLocks {
   prepare(wanted: SetLock): Promise<void> | undefined {
     const { ino, type } = wanted;
     const file = this.#files.get(ino);
-    if (file !== undefined) {
-      const { log } = this.#c;
-      return log.touches(ino) && weakens(file, wanted) ? log.flush() : undefined;
+    if (file === undefined) {
+      // In a turn, a lock from the cluster is kept as the cover of the next ones.
+      const isWorthReading = type !== F_UNLCK || this.#isTurn(this.#delegationOf(ino)?.ino);
+      const reading = this.#reads.get(ino) ?? (isWorthReading ? this.#read(wanted) : undefined);
+      return reading?.then(() => (this.#files.has(ino) ? this.prepare(wanted) : undefined));
     }
-    return this.#reads.get(ino) ?? (type === F_UNLCK ? undefined : this.#read(wanted));
+    const { log } = this.#c;
+    return this.#cover(file, wanted) ?? (log.touches(ino) && weakens(file, wanted) ? log.flush() : undefined);
+  }
+
+  /** Takes a cover for the request, if it needs one. That flushes the log. Never rejects. */
+  #cover(file: LockedFile, wanted: SetLock): Promise<void> | undefined {
+    const { ino } = file;
+    const lock = this.#uncovered(file, wanted);
+    if (lock === undefined) return undefined;
+    const earlier = this.#covering.get(ino);
+    if (earlier !== undefined) return earlier.then(() => this.prepare(wanted));
+    const cover = coverFor(file.held, lock);
+    if (cover === undefined) return undefined;
+    const covering = this.reports.cover(file, cover).finally(() => this.#covering.delete(ino));
+    this.#covering.set(ino, covering);
+    this.#arm();
+    return covering;
+  }
+
+  /** The lock that the request would get in a turn, if it has no cover. Never throws. */
+  #uncovered(file: LockedFile, wanted: SetLock): Lock | undefined {
+    if (wanted.type >= F_UNLCK || !this.#isTurn(this.rootOf(file.ino))) return undefined;
+    if (rangeOf(wanted.range) === undefined) return undefined;
+    const lock = lockWanted(wanted, 0);
+    return isCovered(file.secured, lock) || file.held.some((other) => conflicts(other, lock))
+      ? undefined
+      : lock;
+  }
+
+  #isTurn(root: number | undefined): boolean {
+    return root !== undefined && this.#c.turns.isShared(root);
   }
 
   /** Undefined: the cluster has to decide. `answered` must be called then. Throws FsError. */
@@ -129,7 +163,7 @@ export class DelegatedLocks {
 
   #decide(wanted: SetLock): CommitOk | undefined {
     const file = this.#files.get(wanted.ino);
-    if (file === undefined) return undefined;
+    if (file === undefined || this.#uncovered(file, wanted) !== undefined) return undefined;
     if (file.held.length >= DELEGATED_LOCKS_MAX && wanted.type !== F_UNLCK) return undefined;
     const ok = this.#grantPlain(file, wanted) ?? this.#runStateMachine(file, wanted);
     if (isUnreported(file)) this.#arm();
@@ -197,33 +231,15 @@ export class DelegatedLocks {
 
   /** Whether a program has a lock under one of these delegations. */
   holdsAny(roots: readonly number[]): boolean {
-    return [...this.#files].some(
-      ([ino, { held }]) => held.length > 0 && roots.includes(this.rootOf(ino) ?? 0),
-    );
+    for (const { ino, held } of this.#files.values()) {
+      if (held.length > 0 && roots.includes(this.rootOf(ino) ?? 0)) return true;
+    }
+    return false;
   }
 
   /** Number of files about whose locks the cluster does not have the latest yet. */
   get unreported(): number {
     return [...this.#files.values()].filter(isUnreported).length;
-  }
-
-  /** Whether the cluster may lack locks of this client in the inode. */
-  isReporting(ino: number): boolean {
-    if (this.#c.log.pending === 0) this.#reporting.clear();
-    return this.#reporting.has(ino);
-  }
-
-  /**
-   * Waits until the cluster has the locks on which a commit may rely. Throws EIO if it has refused
-   * them.
-   */
-  async confirmed(ops: readonly Op[]): Promise<void> {
-    if (![...inodesOf(ops)].some((ino) => this.isReporting(ino))) return;
-    const losses = this.#losses;
-    await this.#c.log.flush();
-    if (this.#losses !== losses) {
-      throw new FsError('EIO', 'a lock was lost before the data that it protected was stored');
-    }
   }
 
   // What the cluster knows ------------------------------------------------------------------------
@@ -239,7 +255,7 @@ export class DelegatedLocks {
     if (before === undefined || isShared || this.#asked.has(ino)) return undefined;
     const read = async (): Promise<void> => {
       try {
-        if (this.isReporting(ino)) await this.#c.log.flush();
+        await this.reports.done(ino);
         const locks = await this.#hooks.readLocks(wanted);
         const attr = this.#c.ownAttr(ino);
         const after = this.#delegationOf(ino);
@@ -268,7 +284,14 @@ export class DelegatedLocks {
   }
 
   #add(attr: Attr, held: readonly Lock[]): void {
-    this.#files.set(attr.ino, { unit: this.#c.delegations.unitOf(attr), held, reported: held });
+    const { ino } = attr;
+    this.#files.set(ino, {
+      ino,
+      unit: this.#c.delegations.unitOf(attr),
+      held,
+      reported: held,
+      secured: held,
+    });
     if (this.#files.size <= DELEGATED_LOCK_FILES_MAX) return;
     const [oldest] = this.#files.keys();
     this.#leave(oldest!);
@@ -308,67 +331,23 @@ export class DelegatedLocks {
   sessionLost(): void {
     this.#files.clear();
     this.#asked.clear();
-    this.#reporting.clear();
+    this.reports.sessionLost();
   }
 
   /** From now on, the cluster decides about the locks of this file. */
   #leave(ino: number): void {
     const file = this.#files.get(ino);
     if (file === undefined) return;
-    this.#report(ino, file);
+    this.reports.report(file);
     this.#files.delete(ino);
   }
 
   #arm(): void {
     this.#timer ??= this.#c.timers.after(LOCK_REPORT_MS, () => {
       this.#timer = undefined;
-      for (const [ino, file] of this.#files) this.#report(ino, file);
+      for (const file of this.#files.values()) this.reports.report(file);
     });
   }
-
-  /** Brings the locks of this file into the change log. */
-  #report(ino: number, file: LockedFile): void {
-    if (!isUnreported(file)) return;
-    const owners = new Map(
-      [...file.reported, ...file.held].map((lock) => [`${lock.flock}/${lock.owner}`, lock]),
-    );
-    const releases = [...owners.values()].map((lock) =>
-      opOf({ ...requestOf(ino, entryOf(lock)), ...RELEASE }),
-    );
-    const delegation = this.#c.delegations.delegationOf(file.unit);
-    file.reported = file.held;
-    this.#reporting.add(ino);
-    this.#append(
-      ino,
-      [...releases, ...file.held.map((lock) => opOf(requestOf(ino, entryOf(lock))))],
-      delegation === undefined ? [] : [delegation],
-      () => this.#lost(ino, releases),
-    );
-  }
-
-  /**
-   * The delegation had ended before the cluster got the locks, so other clients may have them. The
-   * cluster may still have earlier locks of the same owners, which are released.
-   */
-  #lost(ino: number, releases: readonly Op[]): void {
-    this.#losses++;
-    this.#files.delete(ino);
-    this.#append(ino, releases, []);
-    this.#hooks.onLocksLost(ino);
-  }
-
-  #append(ino: number, ops: readonly Op[], reliesOn: readonly Delegation[], onLost?: () => void): void {
-    this.#c.log.append({ time: this.#hooks.now(), ops, inos: [ino], directories: [], onLost }, reliesOn);
-  }
-}
-
-const RELEASE = { range: rangeMessage(0n, LOCK_END_MAX), type: F_UNLCK, pid: 0 };
-
-const opOf = (value: SetLock): Op => ({ body: { $case: 'setLock', value } });
-
-/** An unchanged lock stays the same object. */
-function isUnreported({ held, reported }: LockedFile): boolean {
-  return held.length !== reported.length || held.some((lock) => !reported.includes(lock));
 }
 
 /** Whether the owner may give up an exclusive lock. flock(2) always gives up the old lock first. */

@@ -98,7 +98,7 @@ export class WriteBehind {
     this.#hooks = hooks;
     this.turns = new TurnKeeper(components.timers, hooks);
     this.log = new ChangeLog(components, hooks);
-    const { delegations, log } = this;
+    const { delegations, log, turns } = this;
     const ownAttr = (ino: number): Attr | undefined => {
       const attr = components.cache.attr(ino);
       return attr !== undefined && delegations.covers(attr) ? attr : undefined;
@@ -106,7 +106,7 @@ export class WriteBehind {
     this.#tree = { cache: components.cache, delegations, ownAttr, level: () => hooks.level() };
     this.#moves = new Moves({ tree: this.#tree, timers: components.timers }, hooks);
     this.lending = new Lending({ ...components, delegations, log }, hooks);
-    this.locks = new DelegatedLocks({ ...components, delegations, log, ownAttr }, hooks);
+    this.locks = new DelegatedLocks({ ...components, delegations, log, turns, ownAttr }, hooks);
   }
 
   /**
@@ -143,7 +143,9 @@ export class WriteBehind {
     const unstored = options.blocks?.unstored;
     if (unstored !== undefined) await unstored.store().finally(() => unstored.release());
     await race(this.#prepare(ops));
-    if (lock === undefined && options.sameSession === true) await race(locks.confirmed(ops));
+    if (lock === undefined && options.sameSession === true) await race(locks.reports.confirmed(ops));
+    const reporting = lock && locks.reports.done(lock.ino);
+    if (reporting !== undefined) await race(reporting);
     void this.#giveBack([...new Set(this.#moves.queuing(ops))]);
     // A batch is sent now anyway, so giving files back costs no further one.
     void this.#giveBack(this.delegations.files.surplus());

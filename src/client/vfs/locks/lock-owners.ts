@@ -69,6 +69,13 @@ export class LockOwners {
   readonly #inodes = new Map<Ino, Map<string, LockOwner>>();
   /** Numbers within the session, with the number of inodes in which each is used. */
   readonly #ids = new Map<string, { readonly id: number; inodes: number }>();
+  /**
+   * Numbers that no owner has. The last one is used first, so the cover of a released lock serves
+   * the next one (`lock-covers.ts`).
+   */
+  #freeIds: number[] = [];
+  /** Numbers up to this one are not used again. */
+  #lastRetiredId = 0;
   #lastId = 0;
   #count = 0;
 
@@ -82,7 +89,7 @@ export class LockOwners {
     if (known !== undefined) return known;
     if (this.#count >= LOCK_OWNERS_MAX) throw new FsError('ENOLCK', 'too many lock owners');
     const key = keyOf(flock, owner);
-    const name = this.#ids.get(key) ?? { id: ++this.#lastId, inodes: 0 };
+    const name = this.#ids.get(key) ?? { id: this.#freeIds.pop() ?? ++this.#lastId, inodes: 0 };
     this.#ids.set(key, name);
     name.inodes++;
     this.#count++;
@@ -104,7 +111,15 @@ export class LockOwners {
     if (ofInode.size === 0) this.#inodes.delete(owner.ino);
     this.#count--;
     const name = this.#ids.get(owner.key);
-    if (name !== undefined && --name.inodes === 0) this.#ids.delete(owner.key);
+    if (name === undefined || --name.inodes > 0) return;
+    this.#ids.delete(owner.key);
+    if (name.id > this.#lastRetiredId) this.#freeIds.push(name.id);
+  }
+
+  /** A request may still take effect without an answer. No later owner must get its number. */
+  retireIds(): void {
+    this.#lastRetiredId = this.#lastId;
+    this.#freeIds = [];
   }
 
   ofInode(ino: Ino): LockOwner[] {

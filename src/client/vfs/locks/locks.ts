@@ -371,11 +371,16 @@ export class Locks {
   // Requests and events ---------------------------------------------------------------------------
 
   async #send(request: Op, signal?: AbortSignal): Promise<LockOutcome> {
-    const { results } = await this.#core.meta.commit([request], {
-      sameSession: true,
-      ...(signal === undefined ? {} : { signal }),
-    });
-    return results[0]?.lock ?? LockOutcome.UNSPECIFIED;
+    try {
+      const { results } = await this.#core.meta.commit([request], {
+        sameSession: true,
+        ...(signal === undefined ? {} : { signal }),
+      });
+      return results[0]?.lock ?? LockOutcome.UNSPECIFIED;
+    } catch (error) {
+      this.#owners.retireIds();
+      throw error;
+    }
   }
 
   /**
@@ -409,6 +414,7 @@ export class Locks {
    * stored, and the programs must get an error.
    */
   #lose(owners: readonly LockOwner[]): void {
+    this.#owners.retireIds();
     const inos = new Set<Ino>();
     for (const owner of owners) {
       if (owner.idle) continue;

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { FsError } from '../../../../src/base/errno.ts';
 import type { Ino } from '../../../../src/base/ids.ts';
 import { O_RDWR } from '../../../../src/base/posix.ts';
 import { LOCK_POLL_MS } from '../../../../src/client/vfs/limits.ts';
+import { lockRequestedBy } from '../../../../src/core/namespace/operations.ts';
 import type { FileHandle, LockRequest } from '../../../../src/ports/file-system.ts';
 import { turn } from '../../../support/meta/meta-server-fixture.ts';
 import { bytes, Cluster, gate, type Mount, ROOT } from '../../../support/mount/vfs-fixture.ts';
@@ -206,5 +208,21 @@ describe('locks of a mount', () => {
     await set(a, request('unlock'));
     await waiting;
     await assert.rejects(set(a, request('write')), { code: 'EAGAIN' });
+  });
+
+  it('pass the number of an owner on, unless a request of that owner got no answer', async () => {
+    const { a } = await twoMounts();
+    const numberOf = async (owner: bigint): Promise<number | undefined> => {
+      await set(a, request('write', { owner }));
+      await a.mount.vfs.flush(ROOT, a.ino, a.handle, owner);
+      return lockRequestedBy(a.mount.meta.commits.at(-1)![0]!)?.owner;
+    };
+    const first = await numberOf(1n);
+    assert.equal(await numberOf(2n), first);
+    await set(a, request('write', { owner: 3n }));
+    a.mount.meta.failNextCommit(new FsError('ETIMEDOUT'));
+    await assert.rejects(set(a, request('unlock', { owner: 3n })));
+    await a.mount.vfs.flush(ROOT, a.ino, a.handle, 3n);
+    assert.notEqual(await numberOf(4n), first);
   });
 });

@@ -1,0 +1,178 @@
+import { FsError } from '../../../base/errno.ts';
+import { F_UNLCK } from '../../../base/posix.ts';
+import { entryOf } from '../../../core/namespace/locks/inode-locks.ts';
+import { LOCK_END_MAX, type Lock, withLock, withoutRange } from '../../../core/namespace/locks/ranges.ts';
+import { requestOf } from '../../../core/namespace/ops/lock.ts';
+import { inodesOf } from '../../../core/rules/subtree.ts';
+import type { Delegation, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
+import { DELEGATED_LOCKS_MAX } from '../../limits.ts';
+import type { ChangeLog } from './change-log.ts';
+import type { HeldDelegations } from './held-delegations.ts';
+import { isCovered } from './lock-covers.ts';
+
+/** A file in which no other client has locks. */
+export interface LockedFile {
+  readonly ino: number;
+  /** The directory with all names of the file, or the file if it is delegated by itself. */
+  readonly unit: number;
+  held: readonly Lock[];
+  /** The locks that the cluster has, or gets with the pending changes. */
+  reported: readonly Lock[];
+  /** The locks that the cluster has at least, even if it refuses the pending changes. */
+  secured: readonly Lock[];
+}
+
+export interface LockReportsHooks {
+  now(): Time;
+  /** Whether this client still decides about the locks of the file. */
+  decides(file: LockedFile): boolean;
+  /** Programs may have had locks in this inode, which are lost. */
+  onLost(ino: number): void;
+}
+
+/** An unchanged lock stays the same object. */
+export function isUnreported({ held, reported }: LockedFile): boolean {
+  return held.length !== reported.length || held.some((lock) => !reported.includes(lock));
+}
+
+const isSecured = ({ held, secured }: LockedFile): boolean => held.every((lock) => isCovered(secured, lock));
+
+/**
+ * Brings the locks that this client has decided into its log of changes. The cluster refuses those
+ * changes if the delegation has ended. The locks are lost then, unless they have covers.
+ */
+export class LockReports {
+  readonly #log: ChangeLog;
+  readonly #delegations: HeldDelegations;
+  readonly #hooks: LockReportsHooks;
+  /** Inodes whose locks are among the pending changes. With the number of the last report. */
+  readonly #reporting = new Map<number, number>();
+  #losses = 0;
+  #reports = 0;
+  #sessionsLost = 0;
+
+  constructor(
+    components: { readonly log: ChangeLog; readonly delegations: HeldDelegations },
+    hooks: LockReportsHooks,
+  ) {
+    this.#log = components.log;
+    this.#delegations = components.delegations;
+    this.#hooks = hooks;
+  }
+
+  /** Whether the cluster may have other locks of this client in the inode than programs have. */
+  #isReporting(ino: number): boolean {
+    if (this.#log.pending === 0) this.#reporting.clear();
+    return this.#reporting.has(ino);
+  }
+
+  /**
+   * Resolves when the reports about the inode are done. A refused report is followed by another
+   * one, which would undo a request that did not wait for it. Undefined: now. Never rejects.
+   */
+  done(ino: number): Promise<void> | undefined {
+    if (!this.#isReporting(ino)) return undefined;
+    const last = this.#reporting.get(ino);
+    return this.#log.flush().then(() => {
+      if (this.#reporting.get(ino) === last) this.#reporting.delete(ino);
+      return this.done(ino);
+    });
+  }
+
+  /**
+   * Waits until the cluster has the locks on which a commit may rely. Throws EIO if it has refused
+   * them.
+   */
+  async confirmed(ops: readonly Op[]): Promise<void> {
+    if (![...inodesOf(ops)].some((ino) => this.#isReporting(ino))) return;
+    const losses = this.#losses;
+    await this.#log.flush();
+    if (this.#losses !== losses) {
+      throw new FsError('EIO', 'a lock was lost before the data that it protected was stored');
+    }
+  }
+
+  /** The session has ended, and with it all its locks. */
+  sessionLost(): void {
+    this.#sessionsLost++;
+    this.#reporting.clear();
+  }
+
+  report(file: LockedFile): void {
+    if (!isUnreported(file)) return;
+    const { ino, held, reported } = file;
+    const releases = releasesOf(ino, [...reported, ...held]);
+    const lost = (): void => this.#lost(ino, releases);
+    const hasCovers = isSecured(file);
+    file.reported = held;
+    file.secured = hasCovers ? held : [];
+    if (hasCovers) this.#narrow(file, reported, lost);
+    else this.#append(ino, [...releases, ...held.map((lock) => lockOp(ino, lock))], this.#over(file), lost);
+  }
+
+  /** Takes a cover. It is among the `secured` locks afterwards, if all went well. Never rejects. */
+  async cover(file: LockedFile, cover: Lock): Promise<void> {
+    const areShared = [...file.reported, cover].every((lock) => !lock.exclusive);
+    if (!areShared || !isSecured(file) || file.reported.length >= DELEGATED_LOCKS_MAX) this.report(file);
+    const reported = withLock(file.reported, cover);
+    file.reported = reported;
+    let isRefused = false;
+    this.#append(file.ino, [lockOp(file.ino, cover)], this.#over(file), () => {
+      isRefused = true;
+    });
+    await this.#log.flush();
+    if (!isRefused && file.reported === reported) file.secured = reported;
+  }
+
+  /**
+   * Cuts covers down to the held locks. It frees no held byte in between, because a waiter would
+   * get it. It needs no delegation. If its batch is refused all the same, it is sent once more.
+   */
+  #narrow(file: LockedFile, covers: readonly Lock[], lost: () => void): void {
+    const sessionsLost = this.#sessionsLost;
+    const send = (onLost: () => void): void => {
+      const { ino, held } = file;
+      const unused = held.reduce(withoutRange, covers).map((lock) => unlockOp(ino, lock));
+      this.#append(ino, [...unused, ...held.map((lock) => lockOp(ino, lock))], [], onLost);
+    };
+    send(() => {
+      const isSameSession = sessionsLost === this.#sessionsLost;
+      if (isSameSession && !this.#hooks.decides(file) && isSecured(file)) send(lost);
+      else lost();
+    });
+  }
+
+  /**
+   * The delegation had ended before the cluster got the locks, so other clients may have them. The
+   * cluster may still have earlier locks of the same owners, which are released.
+   */
+  #lost(ino: number, releases: readonly Op[]): void {
+    this.#losses++;
+    this.#append(ino, releases, []);
+    this.#hooks.onLost(ino);
+  }
+
+  #over({ unit }: LockedFile): Delegation[] {
+    const delegation = this.#delegations.delegationOf(unit);
+    return delegation === undefined ? [] : [delegation];
+  }
+
+  #append(ino: number, ops: readonly Op[], reliesOn: readonly Delegation[], onLost?: () => void): void {
+    this.#reporting.set(ino, ++this.#reports);
+    this.#log.append({ time: this.#hooks.now(), ops, inos: [ino], directories: [], onLost }, reliesOn);
+  }
+}
+
+const lockOp = (ino: number, lock: Lock): Op => ({
+  body: { $case: 'setLock', value: requestOf(ino, entryOf(lock)) },
+});
+
+const unlockOp = (ino: number, lock: Lock): Op => ({
+  body: { $case: 'setLock', value: { ...requestOf(ino, entryOf(lock)), type: F_UNLCK, pid: 0 } },
+});
+
+/** Releases everything that the owners of `locks` have in the inode. */
+function releasesOf(ino: number, locks: readonly Lock[]): Op[] {
+  const owners = new Map(locks.map((lock) => [`${lock.flock}/${lock.owner}`, lock]));
+  return [...owners.values()].map((lock) => unlockOp(ino, { ...lock, first: 0n, last: LOCK_END_MAX }));
+}
