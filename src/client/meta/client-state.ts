@@ -201,7 +201,7 @@ export class ClientState {
         },
         readLocks: async (wanted) => {
           const { value } = await this.requests.ask('getLock', { wanted }, this.deadline('setlk', undefined));
-          return value.alone?.locks;
+          return value;
         },
         onLocksLost: (ino) => this.listeners.lock({ type: 'revoked', ino }),
         onForgotten: (inos) => this.listeners.forgotten(inos),

@@ -17,6 +17,7 @@ import { conflictingLock, lockWanted, requestOf } from '../../../core/namespace/
 import { LOCK } from '../../../core/namespace/rows.ts';
 import { type ChangeSet, RowNotLoaded } from '../../../core/namespace/types.ts';
 import { inodesOf } from '../../../core/rules/subtree.ts';
+import type { GetLockReply } from '../../../gen/ringfs/v1/meta.ts';
 import {
   type Attr,
   type CommitOk,
@@ -53,8 +54,7 @@ export interface DelegatedLocksComponents {
 
 export interface DelegatedLocksHooks {
   now(): Time;
-  /** Reads the locks in an inode. Undefined if this client is not alone there. */
-  readLocks(wanted: SetLock): Promise<readonly SetLock[] | undefined>;
+  readLocks(wanted: SetLock): Promise<GetLockReply>;
   /** Programs had locks in this inode, which are lost. */
   onLocksLost(ino: number): void;
 }
@@ -66,8 +66,8 @@ const isLeaving = (op: Op): boolean =>
 /**
  * Decides about locks in files that are delegated to this client, with the rules of the cluster. No
  * other client can lock such a file before the delegation is recalled. The cluster gets the locks
- * with the last changes before that, and every LOCK_REPORT_MS. In a turn, another client would take
- * a lock as soon as the delegation is revoked. So a lock needs a cover there (`lock-covers.ts`).
+ * with the last changes before that, and every LOCK_REPORT_MS. A rival would take a lock as soon as
+ * the delegation is revoked. So where one is likely, a lock needs a cover (`lock-covers.ts`).
  *
  * The cluster decides about a request that has to wait. So it sees all waits of all clients, and
  * finds deadlocks.
@@ -138,10 +138,11 @@ export class DelegatedLocks {
     return covering;
   }
 
-  /** The lock that the request would get in a turn, if it has no cover. Never throws. */
+  /** The lock that the request would get, if it needs a cover and has none. Never throws. */
   #uncovered(file: LockedFile, wanted: SetLock): Lock | undefined {
-    if (wanted.type >= F_UNLCK || !this.#isTurn(this.rootOf(file.ino))) return undefined;
-    if (rangeOf(wanted.range) === undefined) return undefined;
+    if (wanted.type >= F_UNLCK) return undefined;
+    const hasRival = this.#c.timers.nowMs() < file.rivalUntilMs || this.#isTurn(this.rootOf(file.ino));
+    if (!hasRival || rangeOf(wanted.range) === undefined) return undefined;
     const lock = lockWanted(wanted, 0);
     return isCovered(file.secured, lock) || file.held.some((other) => conflicts(other, lock))
       ? undefined
@@ -256,16 +257,15 @@ export class DelegatedLocks {
     const read = async (): Promise<void> => {
       try {
         await this.reports.done(ino);
-        const locks = await this.#hooks.readLocks(wanted);
+        const { alone, rivalMs = 0 } = await this.#hooks.readLocks(wanted);
+        const locks = alone?.locks;
         const attr = this.#c.ownAttr(ino);
         const after = this.#delegationOf(ino);
         if (locks === undefined || locks.length >= DELEGATED_LOCKS_MAX) {
           this.#shared.set(ino, { untilMs: timers.nowMs() + LOCKS_SHARED_MS, epoch: before.epoch });
         } else if (attr !== undefined && after?.ino === before.ino && after.epoch === before.epoch) {
-          this.#add(
-            attr,
-            locks.map((lock) => ({ ...lockWanted(lock, 0), ticket: 0 })),
-          );
+          const held = locks.map((lock) => ({ ...lockWanted(lock, 0), ticket: 0 }));
+          this.#add(attr, held, timers.nowMs() + rivalMs);
         }
       } catch (error) {
         logger.debug({ err: error, ino }, 'the locks of a file could not be read');
@@ -283,15 +283,10 @@ export class DelegatedLocks {
     return attr && this.#c.delegations.delegationOf(this.#c.delegations.unitOf(attr));
   }
 
-  #add(attr: Attr, held: readonly Lock[]): void {
+  #add(attr: Attr, held: readonly Lock[], rivalUntilMs: number): void {
     const { ino } = attr;
-    this.#files.set(ino, {
-      ino,
-      unit: this.#c.delegations.unitOf(attr),
-      held,
-      reported: held,
-      secured: held,
-    });
+    const unit = this.#c.delegations.unitOf(attr);
+    this.#files.set(ino, { ino, unit, rivalUntilMs, held, reported: held, secured: held });
     if (this.#files.size <= DELEGATED_LOCK_FILES_MAX) return;
     const [oldest] = this.#files.keys();
     this.#leave(oldest!);

@@ -15,6 +15,8 @@ export interface LockedFile {
   readonly ino: number;
   /** The directory with all names of the file, or the file if it is delegated by itself. */
   readonly unit: number;
+  /** Until then, another client is likely to ask for a lock. */
+  readonly rivalUntilMs: number;
   held: readonly Lock[];
   /** The locks that the cluster has, or gets with the pending changes. */
   reported: readonly Lock[];

@@ -783,7 +783,11 @@ export interface GetLockReply {
   /** the lock belongs to the asking session */
   ownSession: boolean;
   /** Absent if another session has locks in the inode, or if requests wait. */
-  alone?: SessionLocks | undefined;
+  alone?:
+    | SessionLocks
+    | undefined;
+  /** With `alone`: for so long, another session is likely to ask for a lock in the inode. */
+  rivalMs?: number | undefined;
 }
 
 /** All locks of a session in one inode. */
@@ -6445,7 +6449,7 @@ export const GetLockRequest: MessageFns<GetLockRequest> = {
 };
 
 function createBaseGetLockReply(): GetLockReply {
-  return { held: undefined, ownSession: false, alone: undefined };
+  return { held: undefined, ownSession: false, alone: undefined, rivalMs: undefined };
 }
 
 export const GetLockReply: MessageFns<GetLockReply> = {
@@ -6458,6 +6462,9 @@ export const GetLockReply: MessageFns<GetLockReply> = {
     }
     if (message.alone !== undefined) {
       SessionLocks.encode(message.alone, writer.uint32(26).fork()).join();
+    }
+    if (message.rivalMs !== undefined) {
+      writer.uint32(32).uint32(message.rivalMs);
     }
     return writer;
   },
@@ -6497,6 +6504,14 @@ export const GetLockReply: MessageFns<GetLockReply> = {
             }
 
             message.alone = SessionLocks.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.rivalMs = reader.uint32();
             continue;
           }
         }

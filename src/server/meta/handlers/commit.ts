@@ -69,6 +69,9 @@ async function commitAdmitted(
   });
   // A batch changes only delegated directories, which no other client has in its cache.
   if (decoded.$case === 'commit') {
+    for (const { ino } of decoded.value.ops.flatMap((op) => lockRequestedBy(op) ?? [])) {
+      lead.lockRivals.asked(session.id, ino);
+    }
     const ino = inodeLocked(decoded.value, applied);
     if (ino !== undefined) {
       void lead.grants.locked(session.id, ino);

@@ -18,9 +18,11 @@ export async function getLock(ctx: SessionContext, { wanted }: GetLockRequest): 
   });
   const lock = conflictingLock(held, id, wanted);
   const shared = waiting.length > 0 || held.some(({ session }) => session !== id);
+  const rivalMs = ctx.lead.lockRivals.asked(id, ino);
   return {
     held: lock && { ...requestOf(ino, lock), owner: 0 },
     ownSession: lock?.session === id,
     alone: shared ? undefined : { locks: held.map((entry) => requestOf(ino, entry)) },
+    ...(!shared && rivalMs > 0 && { rivalMs }),
   };
 }

@@ -37,6 +37,7 @@ import { GracePeriod } from './grace-period.ts';
 import { GrantPolicy } from './grant-policy.ts';
 import { LeaseTable, type SessionChange } from './leases.ts';
 import { Loans } from './loans.ts';
+import { LockRivals } from './lock-rivals.ts';
 import { OrphanReaper } from './orphan-reaper.ts';
 import { RegistryFeed } from './registry-feed.ts';
 import { Repacker } from './repacker.ts';
@@ -88,6 +89,7 @@ export class LeaderState {
   readonly grants: GrantPolicy;
   readonly fileGrants: FileGrants;
   readonly sharing: Sharing;
+  readonly lockRivals: LockRivals;
   readonly turns: Turns;
   readonly gracePeriod: GracePeriod;
   readonly parents: DirectoryParents;
@@ -174,6 +176,7 @@ export class LeaderState {
       takesTurns: (session) => this.sessions.get(session)?.takesTurns === true,
       pauseLeftMs: (directory) => this.grants.pauseLeftMs(directory),
     });
+    this.lockRivals = new LockRivals(timers);
     this.turns = new Turns({
       timers,
       sharing: this.sharing,

@@ -18,6 +18,7 @@ import {
 import { requestOf } from '../../../src/core/namespace/ops/lock.ts';
 import { readLocks } from '../../../src/core/namespace/read.ts';
 import { LockOutcome, type Op, type SetLock } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { RIVAL_MS } from '../../../src/server/meta/leader/lock-rivals.ts';
 import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
 import { scene } from '../../support/meta/busy-mounts.ts';
 import { append, inline, mkfile, unlink } from '../../support/namespace/namespace-ops.ts';
@@ -137,14 +138,19 @@ for (const withJournal of [false, true]) {
   });
 }
 
-describe('a mount whose turns are long past', () => {
-  it('loses its delegations as soon as any other', async () => {
-    const { timers, cutOff, rivalWaits } = await rivals(false);
-    await timers.advance(MARGIN_MS);
-    await timers.resolve(cutOff());
-    const waitMs = await timers.resolve(rivalWaits());
-    assert.ok(Math.abs(waitMs - DELEGATION_PATIENCE_MS) < MARGIN_MS, `${waitMs} ms`);
-  });
+describe('a lock that a mount takes ahead after the turns', () => {
+  for (const [when, pauseMs, lastsMs] of [
+    ['lately', RIVAL_MS / 2, SESSION_TTL_MS],
+    ['long ago', RIVAL_MS + MARGIN_MS, DELEGATION_PATIENCE_MS],
+  ] as const) {
+    it(`lasts ${lastsMs} ms in a stall, if another mount has locked the file ${when}`, async () => {
+      const { timers, cutOff, rivalWaits } = await rivals(false);
+      await timers.advance(pauseMs);
+      await timers.resolve(cutOff());
+      const waitMs = await timers.resolve(rivalWaits());
+      assert.ok(Math.abs(waitMs - lastsMs) < MARGIN_MS, `${waitMs} ms`);
+    });
+  }
 });
 
 /** Two processes on each of two mounts lock ranges of one file. Each mount is cut off once. */
