@@ -6,6 +6,7 @@ import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { LockWaiters } from '../../../src/client/vfs/locks/lock-waiters.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import { LockOutcome, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
 import { SimLogger, type SimProcess } from '../harness/world.ts';
 import type { ClusterChecks } from './checks.ts';
 import type { Histories, OpenOperation } from './histories.ts';
@@ -26,6 +27,8 @@ interface Owner {
   readonly part: string;
   /** The earliest time at which it may have the lock. */
   readonly since: number;
+  /** Puts the grant of its lock in doubt. */
+  takeBack?: () => void;
 }
 
 const WAIT_MS_MAX = 1_500;
@@ -45,7 +48,12 @@ export class LockUser {
    * goes on with the locks from then.
    */
   #doubtful: (() => void)[] = [];
+  /** The locks that were released meanwhile. Locks that are still held stay out of doubt. */
+  #releases: { readonly atMs: number; readonly takeBacks: readonly Owner['takeBack'][] }[] = [];
   #lastOwner = 0;
+  /** As in a mount, an owner passes its number on, unless a request or a lock was lost. */
+  #freeNumbers: number[] = [];
+  #lastRetired = 0;
   #sessionsLost = 0;
 
   constructor(components: LockUserComponents, name: string) {
@@ -56,6 +64,7 @@ export class LockUser {
     client.onLocks((event) => {
       this.#waiters.onEvent(event);
       if (event.type === 'revoked') this.#lose(`lock ${event.ino}`);
+      if (event.type === 'reconnected') this.#cameBack();
       if (event.type !== 'lost') return;
       this.#sessionsLost += 1;
       components.world.counts.sessionsLost += 1;
@@ -68,8 +77,22 @@ export class LockUser {
     this.#lose();
   }
 
+  /** After a revocation, other clients have met the locks that the cluster knew. */
+  #cameBack(): void {
+    const longAgoMs = this.#c.world.nowMs - DELEGATION_PATIENCE_MS / 2;
+    const old = this.#releases.filter(({ atMs }) => atMs < longAgoMs);
+    for (const takeBack of old.flatMap(({ takeBacks }) => takeBacks)) takeBack?.();
+    this.#releases = this.#releases.filter(({ atMs }) => atMs >= longAgoMs);
+  }
+
+  #retireNumbers(): void {
+    this.#lastRetired = this.#lastOwner;
+    this.#freeNumbers = [];
+  }
+
   /** The locks of one file, or all of them, are lost. */
   #lose(only?: string): void {
+    this.#retireNumbers();
     for (const owner of this.#owners) {
       const { part, name, since } = owner;
       if (only !== undefined && part !== only) continue;
@@ -82,10 +105,11 @@ export class LockUser {
   /** Locks `ino` if possible, holds the lock for a while and releases it. */
   async use(ino: Ino, who: string): Promise<void> {
     const { histories, random, process } = this.#c;
-    const number = ++this.#lastOwner;
+    const serial = ++this.#lastOwner;
+    const number = this.#freeNumbers.pop() ?? serial;
     const exclusive = random.below(3) > 0;
     const part = `lock ${ino}`;
-    const name = `${this.#name}#${number}`;
+    const name = `${this.#name}#${serial}`;
     const operation = histories.begin(part, who, { kind: 'lock', owner: name, exclusive });
     const owner: Owner = { name, number, part, since: operation.call };
     const session = this.#sessionsLost;
@@ -99,6 +123,7 @@ export class LockUser {
       }
     }
     this.#owners.delete(owner);
+    if (number > this.#lastRetired) this.#freeNumbers.push(number);
   }
 
   /** Returns whether the owner has the lock, or may have it. */
@@ -110,7 +135,8 @@ export class LockUser {
       const type = exclusive ? F_WRLCK : F_RDLCK;
       const { outcome, index } = await this.#commit(setLock(ino, owner.number, type, ticket));
       if (outcome === LockOutcome.GRANTED) {
-        this.#answered(operation.end('granted', index));
+        owner.takeBack = operation.end('granted', index);
+        this.#answered(owner.takeBack);
         return true;
       }
       if (outcome === LockOutcome.REFUSED) {
@@ -120,6 +146,7 @@ export class LockUser {
       wait?.queued();
       return await this.#await(ino, ticket, wait!.ended, operation);
     } catch (error) {
+      this.#retireNumbers();
       if (asFsError(error).code === 'ESTALE') throw error;
       operation.unknown();
       return true;
@@ -156,7 +183,7 @@ export class LockUser {
 
   #answered(takeBack: () => void): void {
     const { locksUnreported, changesPending } = this.#c.client.stats();
-    if (locksUnreported + changesPending === 0) this.#doubtful = [];
+    if (locksUnreported + changesPending === 0) [this.#doubtful, this.#releases] = [[], []];
     else this.#doubtful.push(takeBack);
   }
 
@@ -164,9 +191,12 @@ export class LockUser {
     const operation = this.#c.histories.begin(owner.part, who, { kind: 'unlock', owner: owner.name });
     try {
       const { index } = await this.#commit(setLock(ino, owner.number, F_UNLCK, 0));
-      this.#answered(operation.end('done', index));
+      const takeBack = operation.end('done', index);
+      this.#releases.push({ atMs: this.#c.world.nowMs, takeBacks: [owner.takeBack, takeBack] });
+      this.#answered(takeBack);
       return true;
     } catch {
+      this.#retireNumbers();
       operation.unknown();
       return false;
     }
