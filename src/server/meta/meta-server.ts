@@ -59,6 +59,7 @@ export interface MetaServerStats extends Readonly<RequestCounters> {
   readonly recallsSent: number;
   readonly recallsPending: number;
   readonly recallsExpired: number;
+  readonly delegationRecallsPending: number;
   readonly orphansQueued: number;
   readonly orphansReaped: number;
 }
@@ -184,6 +185,7 @@ export class MetaServer {
       recallsSent: leases?.recallsSent ?? 0,
       recallsPending: leases?.recallsPending ?? 0,
       recallsExpired: leases?.recallsExpired ?? 0,
+      delegationRecallsPending: lead?.delegations.recallsPending ?? 0,
       orphansQueued: lead?.reaper.queued ?? 0,
       orphansReaped: lead?.reaper.reaped ?? 0,
     };

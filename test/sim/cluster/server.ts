@@ -50,6 +50,7 @@ export class SimServer {
   #lives = 0;
   #process: SimProcess | undefined;
   #replica: RaftReplica | undefined;
+  #server: MetaServer | undefined;
   /** Number of failpoints that the process still passes before it dies. */
   #failpointsLeft: number | undefined;
   /** An injected fault may have stopped the replica. Otherwise a failure is a violation. */
@@ -79,6 +80,10 @@ export class SimServer {
   /** The replica; undefined unless its process lives and has recovered. */
   get replica(): RaftReplica | undefined {
     return this.#replica;
+  }
+
+  get isRecalling(): boolean {
+    return (this.#server?.stats().delegationRecallsPending ?? 0) > 0;
   }
 
   start(): void {
@@ -120,6 +125,7 @@ export class SimServer {
     });
     network.listen(this.address, server.accept);
     server.start();
+    this.#server = server;
     replica.start().then(
       () => {
         if (!process.alive) return;

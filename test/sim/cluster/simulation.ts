@@ -211,8 +211,8 @@ class Simulation implements Breakable {
   }
 
   /**
-   * Repairs everything. All operations must then end, clients must have sent or replayed their
-   * changes, and all members must agree.
+   * Repairs everything. All operations and recalls must then end, clients must have sent or
+   * replayed their changes, and all members must agree.
    */
   async #heal(): Promise<void> {
     this.world.trace('all faults are repaired');
@@ -224,7 +224,7 @@ class Simulation implements Breakable {
       for (const { running, client } of this.#clients.values()) {
         if (running > 0 || client.stats().changesPending > 0) return false;
       }
-      return this.#agree();
+      return this.#agree() && this.leader()?.isRecalling === false;
     };
     await this.#passage.until(
       quiet,

@@ -1,7 +1,13 @@
 import { defined } from '../../../src/base/assert.ts';
 import { ERRNO } from '../../../src/base/errno.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
-import { type Attr, Command, type Commit, type CommitResult } from '../../../src/gen/ringfs/v1/namespace.ts';
+import {
+  type Attr,
+  Command,
+  type Commit,
+  type CommitResult,
+  LockOutcome,
+} from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { BodyOf, RpcPeer, RpcStreamHandler } from '../../../src/ports/rpc.ts';
 import type { VirtualTimers } from '../clock/virtual-timers.ts';
 import { MemoryNetwork } from '../net/memory-rpc.ts';
@@ -66,10 +72,10 @@ export class FakeMeta {
   leaseValid = true;
   leased = true;
   script: Script | undefined;
-  /** The result of an applied commit. Default: ok without results. */
-  result: (commit: Commit, index: number) => CommitResult['body'] = () => ({
+  /** The result of an applied commit. Default: ok, with an empty result for each operation. */
+  result: (commit: Commit, index: number) => CommitResult['body'] = ({ ops }) => ({
     $case: 'ok',
-    value: { results: [], touched: [] },
+    value: { results: ops.map(() => ({ ino: 0, offset: 0, lock: LockOutcome.UNSPECIFIED })), touched: [] },
   });
   #index = 100;
 

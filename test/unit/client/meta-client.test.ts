@@ -363,19 +363,19 @@ describe('commits', () => {
 
   it('stay within the session window', async () => {
     const { client, meta, timers } = await rig();
-    let first: ((reply: Reply) => void) | undefined;
+    const first: ((reply: Reply) => void)[] = [];
     meta.script = (body) => {
-      if (body.$case !== 'commit' || first !== undefined) return undefined;
-      return new Promise<Reply>((resolve) => (first = resolve));
+      if (body.$case !== 'commit' || meta.commits().at(-1)?.sequence !== 1) return undefined;
+      return new Promise<Reply>((resolve) => first.push(resolve));
     };
     const all = Promise.all(
       Array.from({ length: SESSION_WINDOW_MAX + 10 }, (_, i) => client.commit([unlink(`${i}`)])),
     );
     await timers.advance(100);
-    assert.equal(meta.commits().length, SESSION_WINDOW_MAX);
-    assert.ok(meta.commits().every((c) => c.sequence < c.ackedBelow + SESSION_WINDOW_MAX));
-    first?.({ $case: 'commit', value: meta.apply(meta.commits()[0]!) });
+    assert.equal(Math.max(...meta.commits().map(({ sequence }) => sequence)), SESSION_WINDOW_MAX);
+    for (const answer of first) answer({ $case: 'commit', value: meta.apply(meta.commits()[0]!) });
     await timers.resolve(all);
+    assert.ok(meta.commits().every((c) => c.sequence < c.ackedBelow + SESSION_WINDOW_MAX));
     assert.equal(meta.applied.length, SESSION_WINDOW_MAX + 10);
     await close(client);
   });
@@ -578,12 +578,11 @@ describe('abandoned commits', () => {
 
   it('take effect, if at all, before all later commits', async () => {
     const { client, meta, timers } = await rig({ timeoutMs: 2_000 });
-    const isFirst = (command: Uint8Array): boolean => Buffer.from(command).includes('first');
     let refuse = true;
     meta.script = (body, address) => {
       if (body.$case !== 'commit') return undefined;
       if (address === A) return hang; // this server may have the commit in its log
-      return refuse && isFirst(body.value.command) ? error(ERRNO.EAGAIN) : undefined;
+      return refuse && meta.commits().at(-1)?.sequence === 1 ? error(ERRNO.EAGAIN) : undefined;
     };
     const first = client.commit([unlink('first')]);
     await timers.until(() => meta.commits().length === 1, 100, 'sent');
@@ -593,6 +592,7 @@ describe('abandoned commits', () => {
     const second = client.commit([unlink('second')]);
     await timers.advance(1_000);
     assert.deepEqual(appliedNames(meta), []);
+    meta.apply(meta.commits()[0]!);
     refuse = false;
     await timers.resolve(second);
     assert.deepEqual(appliedNames(meta), ['first', 'second']);

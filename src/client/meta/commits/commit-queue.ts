@@ -55,6 +55,10 @@ const BACKOFF = { minMs: CLIENT_BACKOFF_MS_MIN, maxMs: CLIENT_BACKOFF_MS_MAX };
  * outcome is known. So everything that the caller commits afterwards takes effect after it. An
  * example is a retry with the precondition that the inode is unchanged.
  *
+ * A commit can wait at the leader for seconds, if the holder of a delegation has stalled. It is
+ * withdrawn before it holds up others: an empty commit competes for its number. If that one wins,
+ * the commit gets a new number, unless its caller has given up.
+ *
  * A batch is stranded if its delegations or its session have ended. Ordinary commits then wait
  * until it is replayed, because they may rely on its changes. After a lost connection they also
  * wait for the answers to earlier batches, which may turn out to be stranded.
@@ -276,6 +280,9 @@ export class CommitQueue {
   }
 
   #pump(): void {
+    if (this.#sender.isConnected && this.#waiting.length > 0) {
+      this.#withdraw([...this.#abandoned, ...this.#window.overtaken()]);
+    }
     if (this.#abandoned.size > 0) return;
     while (this.#sender.isConnected && this.#waiting.length > 0 && this.#hooks.isConfirmed()) {
       const holdsBack = this.#stranded > 0 || this.#sender.hasSuspects;
@@ -289,9 +296,9 @@ export class CommitQueue {
     }
   }
 
-  /** The ordinary commits in flight must wait for the replay, unless they were applied already. */
-  #withdrawOrdinary(): void {
-    for (const entry of this.#window.entries()) {
+  /** Sends an empty commit under the number of each ordinary one. */
+  #withdraw(entries: readonly Entry[]): void {
+    for (const entry of entries) {
       if (!entry.isOrdinary || entry.withdrawn) continue;
       entry.withdrawn = true;
       entry.command = this.#window.encode(entry, undefined);
@@ -321,7 +328,8 @@ export class CommitQueue {
     if (entry.isOrdinary) this.#hooks.onAnswer(entry.body, result, entry.token, entry.abandoned);
     if (body?.$case === 'batch' && body.value.lost) {
       this.#stranded++;
-      this.#withdrawOrdinary();
+      // The commits in flight must wait for the replay, unless they were applied already.
+      this.#withdraw(this.#window.entries());
     }
     this.#settle(entry, () => entry.resolve(result));
   }

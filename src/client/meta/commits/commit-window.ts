@@ -39,6 +39,16 @@ export class CommitWindow {
     return this.#nextSequence - this.#lowestUnanswered() >= SESSION_WINDOW_MAX;
   }
 
+  /**
+   * The entries that many later ones have overtaken. They probably wait for a recall, and would
+   * soon keep the window from moving.
+   */
+  overtaken(): Entry[] {
+    const last = this.#nextSequence - SESSION_WINDOW_MAX / 2;
+    if (this.#lowestUnanswered() > last || this.size > SESSION_WINDOW_MAX / 4) return [];
+    return this.entries().filter(({ sequence }) => sequence <= last);
+  }
+
   /** A copy, in the order of the sequence numbers. */
   entries(): Entry[] {
     return [...this.#entries.values()];
