@@ -161,7 +161,11 @@ export const DELEGATED_LOCKS_MAX = 16;
  * client loses because it is cut off.
  */
 export const LOCK_REPORT_MS = 1_000;
-/** A client looks again so long after it has found locks of other clients in a file. */
+/**
+ * A client looks again so long after it has found waiters, or locks of other clients, in a file.
+ * The time doubles with each such look.
+ */
+export const LOCKS_SHARED_MS_MIN = 8;
 export const LOCKS_SHARED_MS = 1_000;
 
 // Raft --------------------------------------------------------------------------------------------

@@ -147,6 +147,8 @@ export interface MetaService {
    * went wrong if some of it was lost.
    */
   durable(signal?: AbortSignal): Promise<void>;
+  /** False: the cluster decides each change. */
+  readonly worksAhead?: boolean;
   /** Whether a change of this inode would probably be answered now without a round trip. */
   answersAhead(attr: Attr): boolean;
   /**

@@ -38,6 +38,12 @@ for i in range(300):
     f.seek(0)
     f.write(str(n + 1))`;
 
+const LOCKER = `
+import fcntl
+for i in range(300):
+  with open("lock") as f:
+    fcntl.flock(f, fcntl.LOCK_EX)`;
+
 export const SIDE_BY_SIDE: Readonly<Record<string, Case>> = {
   'both overwrite 300 files of one directory (ms)': onBoth(
     'for i in $(seq 0 599); do echo old > $i; done',
@@ -52,6 +58,10 @@ export const SIDE_BY_SIDE: Readonly<Record<string, Case>> = {
     'echo 0 > count',
     `python3 -Sc '${COUNTER}'`,
     '[ $(cat count) = 600 ]',
+  ),
+  'both take one lock 300 times in each of two processes (ms)': onBoth(
+    ': > lock',
+    `python3 -Sc '${LOCKER}' & python3 -Sc '${LOCKER}'; wait $!`,
   ),
   'both query one SQLite database 500 times (ms)': onBoth(TABLE, sqlite('select * from t', 500)),
   'both insert into one SQLite database 150 times (ms)': onBoth(

@@ -225,6 +225,10 @@ export class MetaClient extends MetaReads implements MetaService {
     return this.#state.deadline('replay', signal).race(this.#state.writeBehind.log.adopt(unsent, adoption));
   }
 
+  get worksAhead(): boolean {
+    return this.#state.writeBehind !== undefined;
+  }
+
   answersAhead(attr: Attr): boolean {
     return this.#state.lease.held && this.#state.writeBehind?.owns(attr) === true;
   }

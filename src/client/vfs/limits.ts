@@ -7,6 +7,8 @@ export const COMMIT_MISSING_TRIES_MAX = 4;
 // Locks -------------------------------------------------------------------------------------------
 /** Poll interval of a lock waiter, in case the LockGranted push was lost. */
 export const LOCK_POLL_MS = 5_000;
+/** A request waits so long behind other processes of its mount before the cluster queues it. */
+export const LOCK_LINE_MS = 200;
 /** After a signal, a lock waiter waits this long for the servers to cancel its request. */
 export const LOCK_CANCEL_WAIT_MS = 1_000;
 /** Pause between attempts to release the locks of a closed descriptor while no server answers. */

@@ -34,6 +34,7 @@ import {
   DELEGATED_LOCKS_MAX,
   LOCK_REPORT_MS,
   LOCKS_SHARED_MS,
+  LOCKS_SHARED_MS_MIN,
 } from '../../limits.ts';
 import { CachedRows } from './cached-rows.ts';
 import type { ChangeLog } from './change-log.ts';
@@ -41,6 +42,12 @@ import type { HeldDelegations } from './held-delegations.ts';
 import { coverFor, isCovered } from './lock-covers.ts';
 import { isUnreported, type LockedFile, LockReports } from './lock-reports.ts';
 import type { TurnKeeper } from './turn-keeper.ts';
+
+interface SharedFile {
+  readonly untilMs: number;
+  readonly pauseMs: number;
+  readonly epoch: number;
+}
 
 export interface DelegatedLocksComponents {
   readonly timers: Timers;
@@ -82,9 +89,7 @@ export class DelegatedLocks {
   /** Number of requests by inode that the cluster has to decide, and has not answered. */
   readonly #asked = new Map<number, number>();
   /** Inodes in which other clients had locks. They are read again later, or after a new grant. */
-  readonly #shared = new LruMap<number, { readonly untilMs: number; readonly epoch: number }>(
-    DELEGATED_LOCK_FILES_MAX,
-  );
+  readonly #shared = new LruMap<number, SharedFile>(DELEGATED_LOCK_FILES_MAX);
   /** Covers under way, by inode. */
   readonly #covering = new Map<number, Promise<void>>();
   #timer: TimerHandle | undefined;
@@ -262,9 +267,12 @@ export class DelegatedLocks {
         const attr = this.#c.ownAttr(ino);
         const after = this.#delegationOf(ino);
         if (locks === undefined || locks.length >= DELEGATED_LOCKS_MAX) {
-          this.#shared.set(ino, { untilMs: timers.nowMs() + LOCKS_SHARED_MS, epoch: before.epoch });
+          const lastMs = shared?.epoch === before.epoch ? shared.pauseMs : 0;
+          const pauseMs = Math.min(Math.max(LOCKS_SHARED_MS_MIN, 2 * lastMs), LOCKS_SHARED_MS);
+          this.#shared.set(ino, { untilMs: timers.nowMs() + pauseMs, pauseMs, epoch: before.epoch });
         } else if (attr !== undefined && after?.ino === before.ino && after.epoch === before.epoch) {
           const held = locks.map((lock) => ({ ...lockWanted(lock, 0), ticket: 0 }));
+          this.#shared.delete(ino);
           this.#add(attr, held, timers.nowMs() + rivalMs);
         }
       } catch (error) {

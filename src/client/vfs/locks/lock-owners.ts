@@ -131,6 +131,11 @@ export class LockOwners {
   }
 }
 
+/** The lock that a request asks for. `id` is the number of its owner within the session. */
+export function lockOf({ flock, type, first, last, pid }: LockRequest, id: number, ticket = 0): Lock {
+  return { session: 0, owner: id, flock, exclusive: type === 'write', first, last, pid, ticket };
+}
+
 function keyOf(flock: boolean, owner: bigint): string {
   return `${flock ? 'f' : 'p'}${owner}`;
 }

@@ -19,7 +19,8 @@ import { LOCK_CANCEL_WAIT_MS, LOCK_OWNERS_MAX, LOCK_RELEASE_RETRY_MS } from '../
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
 import type { WriteBack } from '../write-back.ts';
-import { type LockOwner, LockOwners } from './lock-owners.ts';
+import { LockLine } from './lock-line.ts';
+import { type LockOwner, LockOwners, lockOf } from './lock-owners.ts';
 import { LockWaiters } from './lock-waiters.ts';
 
 const WHOLE_FILE = { first: 0n, last: LOCK_END_MAX };
@@ -38,6 +39,7 @@ export class Locks {
   readonly #writeBack: WriteBack;
   readonly #owners = new LockOwners();
   readonly #waiters: LockWaiters;
+  readonly #line: LockLine;
   /** Inodes that were locked on this mount, the most recent last. */
   readonly #locked = new Set<Ino>();
   /** Number of sessions that were lost. A lock belongs to the session in which it was granted. */
@@ -48,6 +50,7 @@ export class Locks {
     this.#core = core;
     this.#writeBack = writeBack;
     this.#waiters = new LockWaiters(core);
+    this.#line = new LockLine({ timers: core.timers, owners: this.#owners });
     core.meta.onLocks((event) => this.#onEvent(event));
   }
 
@@ -70,6 +73,19 @@ export class Locks {
   }
 
   async set(handle: FileHandle, request: LockRequest, wait: boolean, signal?: AbortSignal): Promise<void> {
+    const { ino } = this.#usable(handle).state;
+    // The owner gets its number after the line. So it gets that of the last holder, and its cover.
+    const place = wait && this.#core.meta.worksAhead !== false ? this.#line.enter(ino, request) : undefined;
+    try {
+      if (place?.passed !== undefined) await interruptible(place.passed, signal);
+      await this.#set(handle, request, wait, signal);
+    } finally {
+      place?.leave();
+      this.#line.changed(ino);
+    }
+  }
+
+  async #set(handle: FileHandle, request: LockRequest, wait: boolean, signal?: AbortSignal): Promise<void> {
     const file = this.#usable(handle);
     const owner = this.#owners.ensure(file.state, request);
     owner.handles.add(handle);
@@ -153,16 +169,7 @@ export class Locks {
     wait: boolean,
     signal: AbortSignal | undefined,
   ): Promise<void> {
-    const lock: Lock = {
-      session: 0,
-      owner: owner.id,
-      flock: owner.flock,
-      exclusive: request.type === 'write',
-      first: request.first,
-      last: request.last,
-      pid: request.pid,
-      ticket: wait ? this.#waiters.newTicket() : 0,
-    };
+    const lock = lockOf(request, owner.id, wait ? this.#waiters.newTicket() : 0);
     // An exclusive lock that becomes shared lets other readers in. flock(2) even releases the old
     // lock first. So the data written under it is committed before.
     if (owner.exclusive && (!lock.exclusive || lock.flock)) await this.#flushData(owner.state, signal);
@@ -366,6 +373,7 @@ export class Locks {
   #backgroundDone(owner: LockOwner, work: Promise<void>): void {
     if (owner.releasing === work) owner.releasing = undefined;
     this.#owners.collect(owner);
+    this.#line.changed(owner.ino);
   }
 
   // Requests and events ---------------------------------------------------------------------------

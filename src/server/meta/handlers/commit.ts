@@ -151,12 +151,12 @@ async function decideUndelegated(
   }
 }
 
-/** The inode in which a commit has taken a lock. */
+/** The inode in which a commit has taken a lock, or waits for one. */
 function inodeLocked({ ops: [op] }: Commit, { outcome: { result } }: Applied): number | undefined {
   const lock = op && lockRequestedBy(op);
   if (lock === undefined || lock.type === F_UNLCK) return undefined;
   const outcome = result.body?.$case === 'ok' ? result.body.value.results[0]?.lock : undefined;
-  return outcome === LockOutcome.GRANTED ? lock.ino : undefined;
+  return outcome === LockOutcome.GRANTED || outcome === LockOutcome.WAITING ? lock.ino : undefined;
 }
 
 /** Resolves when the answer to a commit reveals nothing that another client may not see yet. */
