@@ -38,7 +38,6 @@ export class LockLine {
   readonly #c: LockLineComponents;
   /** The requests in progress, in the order of their arrival. */
   readonly #places = new Map<Ino, Set<Place>>();
-
   /** The requests that have ended in a row. */
   readonly #runs = new LruMap<Ino, { readonly requests: number; readonly lastMs: number }>(LOCK_OWNERS_MAX);
   #entries = 0;
@@ -81,7 +80,7 @@ export class LockLine {
   /** Locks of the inode may have been released. */
   changed(ino: Ino): void {
     const places = this.#places.get(ino);
-    if (places === undefined) return;
+    if (places === undefined || ![...places].some(({ pass }) => pass !== undefined)) return;
     const blocked = this.#blocked(ino, places);
     for (const place of places) if (!blocked.has(place)) place.pass?.();
   }
