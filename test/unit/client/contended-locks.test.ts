@@ -83,7 +83,7 @@ async function rivals(withJournal: boolean) {
     while (!(await lock(rival, F_WRLCK))) await timers.sleep(100);
     return timers.nowMs() - startMs;
   };
-  return { cluster, timers, holder, rival, file, lock, losses, cutOff, strand, rivalWaits };
+  return { cluster, timers, holder, rival, todo, file, lock, losses, cutOff, strand, rivalWaits };
 }
 
 for (const withJournal of [false, true]) {
@@ -128,6 +128,24 @@ for (const withJournal of [false, true]) {
       await timers.advance(MARGIN_MS);
       assert.equal(await timers.resolve(lock(rival, F_WRLCK)), true);
     });
+
+    for (const hasChange of [false, true]) {
+      it(`outlives a grant of its directory to the rival${hasChange ? ', with a change' : ''}`, async () => {
+        const scene = await rivals(withJournal);
+        const { cluster, timers, holder, rival, todo, lock, losses } = scene;
+        await timers.resolve(hasChange ? scene.strand() : scene.cutOff());
+        assert.equal(await timers.resolve(lock(rival, F_WRLCK)), false);
+        for (let i = 0; i < 20; i++) await timers.resolve(rival.commit([mkfile(todo, `new ${i}`)]));
+        assert.ok(rival.stats().delegations > 0);
+        cluster.network.heal();
+        await timers.advance(MARGIN_MS);
+        assert.deepEqual(losses, []);
+        assert.equal(await timers.resolve(lock(rival, F_WRLCK)), false);
+        await timers.resolve(lock(holder, F_UNLCK));
+        await timers.until(() => holder.stats().changesPending === 0, MARGIN_MS, 'the release');
+        assert.equal(await timers.resolve(lock(rival, F_WRLCK)), true);
+      });
+    }
 
     it('ends with the session', async () => {
       const { timers, cutOff, rivalWaits } = await rivals(withJournal);
@@ -204,6 +222,9 @@ async function stalls(seed: number): Promise<number> {
       isCut = true;
       cluster.network.partition([name], servers);
       await timers.sleep(DELEGATION_PATIENCE_MS + MARGIN_MS);
+      // The other mount gets the directory.
+      const other = clients[name === 'm0' ? 1 : 0]!;
+      for (let i = 0; i < 20 * (seed % 2); i++) await other.commit([mkfile(todo, `${name} ${i}`)]);
       cluster.network.heal();
       await timers.sleep(MARGIN_MS);
       isCut = false;

@@ -128,19 +128,19 @@ export class LockReports {
 
   /**
    * Cuts covers down to the held locks. It frees no held byte in between, because a waiter would
-   * get it. It needs no delegation. If its batch is refused all the same, it is sent once more.
+   * get it.
+   *
+   * If the delegation has ended, only the releases are sent again. The cluster takes those even in
+   * another client's delegation. A shared lock within an exclusive cover then stays exclusive.
    */
   #narrow(file: LockedFile, covers: readonly Lock[], lost: () => void): void {
+    const { ino } = file;
     const sessionsLost = this.#sessionsLost;
-    const send = (onLost: () => void): void => {
-      const { ino, held } = file;
-      const unused = held.reduce(withoutRange, covers).map((lock) => unlockOp(ino, lock));
-      this.#append(ino, [...unused, ...held.map((lock) => lockOp(ino, lock))], [], onLost);
-    };
-    send(() => {
-      const isSameSession = sessionsLost === this.#sessionsLost;
-      if (isSameSession && !this.#hooks.decides(file) && isSecured(file)) send(lost);
-      else lost();
+    const unused = (): Op[] => file.held.reduce(withoutRange, covers).map((lock) => unlockOp(ino, lock));
+    this.#append(ino, [...unused(), ...file.held.map((lock) => lockOp(ino, lock))], this.#over(file), () => {
+      const releases = unused();
+      if (sessionsLost !== this.#sessionsLost || this.#hooks.decides(file) || !isSecured(file)) lost();
+      else if (releases.length > 0) this.#append(ino, releases, [], lost);
     });
   }
 
