@@ -38,10 +38,18 @@ export async function requirePrograms(programs: readonly string[]): Promise<void
   }
 }
 
-async function inDirectory(path: string, run: (dir: string) => Promise<void>): Promise<void> {
+/**
+ * The kernel reports the last close of a file after its process has ended. Without `unlinked-open`,
+ * a removed file has a hidden name until then, and its directory is not empty.
+ */
+async function inDirectory(
+  path: string,
+  lacks: ReadonlySet<Capability>,
+  run: (dir: string) => Promise<void>,
+): Promise<void> {
   await mkdir(path, { mode: 0o755 });
   await run(path);
-  await rm(path, { recursive: true, force: true });
+  await rm(path, { recursive: true, force: true, maxRetries: lacks.has('unlinked-open') ? 10 : 0 });
 }
 
 /** Defines one test for each case, with its own directory. */
@@ -51,7 +59,7 @@ export function definePosixSuite({ label, directory, lacks = new Set() }: PosixT
       const skip = reasonToSkip(posixCase, lacks) ?? false;
       it(posixCase.name, { skip }, async () => {
         await requirePrograms(posixCase.commands ?? []);
-        await inDirectory(join(directory(), `case-${index}`), (dir) => posixCase.run(dir));
+        await inDirectory(join(directory(), `case-${index}`), lacks, (dir) => posixCase.run(dir));
       });
     });
   });
@@ -67,7 +75,7 @@ export function defineToolSuite(
       const skip = reasonToSkip(toolCase, lacks) ?? false;
       it(toolCase.name, { skip }, async () => {
         await requirePrograms(toolCase.requires);
-        await inDirectory(join(directory(), `tool-${index}`), (dir) => toolCase.run(dir));
+        await inDirectory(join(directory(), `tool-${index}`), lacks, (dir) => toolCase.run(dir));
       });
     });
   });
