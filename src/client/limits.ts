@@ -166,7 +166,7 @@ export const LOCK_REPORT_MS = 1_000;
  * The time doubles with each such look.
  */
 export const LOCKS_SHARED_MS_MIN = 8;
-export const LOCKS_SHARED_MS = 1_000;
+export const LOCKS_SHARED_MS_MAX = 1_000;
 
 // Raft --------------------------------------------------------------------------------------------
 /**

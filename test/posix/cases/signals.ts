@@ -1,31 +1,21 @@
-import { type PosixCase, python } from '../posix-case.ts';
+import type { PosixCase } from '../posix-case.ts';
+import { pythonCase } from '../python-case.ts';
 
 /** Python repeats a call after EINTR, so these go through ctypes. */
 const PROGRAM = `
-import ctypes, errno, fcntl, os, signal
-libc = ctypes.CDLL(None, use_errno=True)
 L = ctypes.c_long
-def call(name, *args):
-    result = getattr(libc, name)(*args)
-    assert result >= 0, (name, errno.errorcode[ctypes.get_errno()])
-    return result
 def under_signals(name, *args):
     signal.setitimer(signal.ITIMER_REAL, 0.00005, 0.0002)
     try:
-        return call(name, *args)
+        return getattr(libc, name)(*args)
     finally:
         signal.setitimer(signal.ITIMER_REAL, 0)
 signal.signal(signal.SIGALRM, lambda *ignored: None)
 buffer = ctypes.create_string_buffer(100000)
 `;
 
-const signals = (name: string, program: string): PosixCase => ({
-  name: `signals: ${name}`,
-  commands: ['python3'],
-  run: async (dir) => {
-    await python(PROGRAM + program, dir);
-  },
-});
+const signals = (name: string, program: string): PosixCase =>
+  pythonCase(`signals: ${name}`, PROGRAM + program);
 
 export const signalCases: readonly PosixCase[] = [
   signals(
@@ -53,19 +43,19 @@ for _ in range(5):
 import struct
 def record(kind):
     return struct.pack("hhqqi4x", kind, os.SEEK_SET, 0, 0, 0)
-fd = call("open", b"f", os.O_RDWR | os.O_CREAT, 0o644)
-other = call("open", b"f", os.O_RDWR)
+fd = libc.open(b"f", os.O_RDWR | os.O_CREAT, 0o644)
+other = libc.open(b"f", os.O_RDWR)
 for _ in range(10):
     under_signals("flock", fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    call("write", fd, b"x", L(1))
+    libc.write(fd, b"x", L(1))
     under_signals("flock", fd, fcntl.LOCK_UN)
-    call("flock", other, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    call("flock", other, fcntl.LOCK_UN)
+    libc.flock(other, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    libc.flock(other, fcntl.LOCK_UN)
     under_signals("fcntl", fd, fcntl.F_SETLK, record(fcntl.F_WRLCK))
-    call("write", fd, b"x", L(1))
+    libc.write(fd, b"x", L(1))
     under_signals("fcntl", fd, fcntl.F_SETLKW, record(fcntl.F_UNLCK))
-    call("fcntl", other, fcntl.F_OFD_SETLK, record(fcntl.F_WRLCK))
-    call("fcntl", other, fcntl.F_OFD_SETLK, record(fcntl.F_UNLCK))
+    libc.fcntl(other, fcntl.F_OFD_SETLK, record(fcntl.F_WRLCK))
+    libc.fcntl(other, fcntl.F_OFD_SETLK, record(fcntl.F_UNLCK))
 `,
   ),
 ];

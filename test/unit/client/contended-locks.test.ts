@@ -57,7 +57,7 @@ async function rivals(withJournal: boolean) {
   const losses: unknown[] = [];
   holder.onLocks((event) => event.type === 'revoked' && losses.push(event));
 
-  /** The holder gets a lock of which the cluster knows nothing, and is cut off. */
+  /** The holder gets a lock without a message to the cluster, and is cut off. */
   const cutOff = async (): Promise<void> => {
     for (const startMs = timers.nowMs(); ; ) {
       assert.ok(timers.nowMs() - startMs < 1_000, 'the holder decides about a lock');

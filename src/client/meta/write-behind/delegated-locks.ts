@@ -33,7 +33,7 @@ import {
   DELEGATED_LOCK_FILES_MAX,
   DELEGATED_LOCKS_MAX,
   LOCK_REPORT_MS,
-  LOCKS_SHARED_MS,
+  LOCKS_SHARED_MS_MAX,
   LOCKS_SHARED_MS_MIN,
 } from '../../limits.ts';
 import { CachedRows } from './cached-rows.ts';
@@ -268,7 +268,7 @@ export class DelegatedLocks {
         const after = this.#delegationOf(ino);
         if (locks === undefined || locks.length >= DELEGATED_LOCKS_MAX) {
           const lastMs = shared?.epoch === before.epoch ? shared.pauseMs : 0;
-          const pauseMs = Math.min(Math.max(LOCKS_SHARED_MS_MIN, 2 * lastMs), LOCKS_SHARED_MS);
+          const pauseMs = Math.min(Math.max(LOCKS_SHARED_MS_MIN, 2 * lastMs), LOCKS_SHARED_MS_MAX);
           this.#shared.set(ino, { untilMs: timers.nowMs() + pauseMs, pauseMs, epoch: before.epoch });
         } else if (attr !== undefined && after?.ino === before.ino && after.epoch === before.epoch) {
           const held = locks.map((lock) => ({ ...lockWanted(lock, 0), ticket: 0 }));
