@@ -20,6 +20,7 @@ import { FILE_HANDLES } from './cases/handles.ts';
 import { MOVED_DIRECTORIES } from './moved-directories.ts';
 import { type Capability, pattern, python, sameBytes } from './posix-case.ts';
 import { withPrelude } from './python-case.ts';
+import { RANDOM_CALLS } from './random-calls.ts';
 
 /** A property of several mounts of one file system. */
 export interface CrossMountCase {
@@ -525,6 +526,18 @@ export function crossMountCases(
       needs: ['rename-flags'],
       root: true,
       run: (dirs) => pythonOn(dirs, MOVED_DIRECTORIES, String(300 * scale)),
+    },
+    {
+      name: 'random calls that go from one mount to another have the results of a local disk',
+      needs: ['rename-flags', 'cluster-locks', 'unlinked-open', 'nanoseconds'],
+      root: true,
+      run: async (dirs) => {
+        for (let seed = 0; seed < scale; seed++) {
+          const below = dirs.map((dir) => join(dir, String(seed)));
+          await mkdir(at(below, 0));
+          await pythonOn(below, RANDOM_CALLS, String(seed), '20');
+        }
+      },
     },
     {
       name: 'a map that is created after a close on another mount shows the stores of that mount',
