@@ -4,6 +4,7 @@ import { F_RDLCK, F_UNLCK, F_WRLCK } from '../../../src/base/posix.ts';
 import type { Random } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { LockWaiters } from '../../../src/client/vfs/locks/lock-waiters.ts';
+import { OwnerNumbers } from '../../../src/client/vfs/locks/owner-numbers.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import { LockOutcome, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
@@ -51,9 +52,7 @@ export class LockUser {
   /** The locks that were released meanwhile. Locks that are still held stay out of doubt. */
   #releases: { readonly atMs: number; readonly takeBacks: readonly Owner['takeBack'][] }[] = [];
   #lastOwner = 0;
-  /** As in a mount, an owner passes its number on, unless a request or a lock was lost. */
-  #freeNumbers: number[] = [];
-  #lastRetired = 0;
+  readonly #numbers = new OwnerNumbers();
   #sessionsLost = 0;
 
   constructor(components: LockUserComponents, name: string) {
@@ -85,14 +84,9 @@ export class LockUser {
     this.#releases = this.#releases.filter(({ atMs }) => atMs >= longAgoMs);
   }
 
-  #retireNumbers(): void {
-    this.#lastRetired = this.#lastOwner;
-    this.#freeNumbers = [];
-  }
-
   /** The locks of one file, or all of them, are lost. */
   #lose(only?: string): void {
-    this.#retireNumbers();
+    this.#numbers.retire();
     for (const owner of this.#owners) {
       const { part, name, since } = owner;
       if (only !== undefined && part !== only) continue;
@@ -105,11 +99,10 @@ export class LockUser {
   /** Locks `ino` if possible, holds the lock for a while and releases it. */
   async use(ino: Ino, who: string): Promise<void> {
     const { histories, random, process } = this.#c;
-    const serial = ++this.#lastOwner;
-    const number = this.#freeNumbers.pop() ?? serial;
+    const number = this.#numbers.take();
     const exclusive = random.below(3) > 0;
     const part = `lock ${ino}`;
-    const name = `${this.#name}#${serial}`;
+    const name = `${this.#name}#${++this.#lastOwner}`;
     const operation = histories.begin(part, who, { kind: 'lock', owner: name, exclusive });
     const owner: Owner = { name, number, part, since: operation.call };
     const session = this.#sessionsLost;
@@ -123,7 +116,7 @@ export class LockUser {
       }
     }
     this.#owners.delete(owner);
-    if (number > this.#lastRetired) this.#freeNumbers.push(number);
+    this.#numbers.giveBack(number);
   }
 
   /** Returns whether the owner has the lock, or may have it. */
@@ -146,7 +139,7 @@ export class LockUser {
       wait?.queued();
       return await this.#await(ino, ticket, wait!.ended, operation);
     } catch (error) {
-      this.#retireNumbers();
+      this.#numbers.retire();
       if (asFsError(error).code === 'ESTALE') throw error;
       operation.unknown();
       return true;
@@ -196,7 +189,7 @@ export class LockUser {
       this.#answered(takeBack);
       return true;
     } catch {
-      this.#retireNumbers();
+      this.#numbers.retire();
       operation.unknown();
       return false;
     }

@@ -4,6 +4,7 @@ import type { Lock } from '../../../core/namespace/locks/ranges.ts';
 import type { FileHandle, LockRequest } from '../../../ports/file-system.ts';
 import type { InodeState } from '../inode-state.ts';
 import { LOCK_OWNERS_MAX } from '../limits.ts';
+import { OwnerNumbers } from './owner-numbers.ts';
 
 /** The locks of one owner in one inode. They are of one kind, either fcntl(2) or flock(2). */
 export class LockOwner {
@@ -69,14 +70,7 @@ export class LockOwners {
   readonly #inodes = new Map<Ino, Map<string, LockOwner>>();
   /** Numbers within the session, with the number of inodes in which each is used. */
   readonly #ids = new Map<string, { readonly id: number; inodes: number }>();
-  /**
-   * Numbers that no owner has. The last one is used first, so the cover of a released lock serves
-   * the next one (`lock-covers.ts`).
-   */
-  #freeIds: number[] = [];
-  /** Numbers up to this one are not used again. */
-  #lastRetiredId = 0;
-  #lastId = 0;
+  readonly numbers = new OwnerNumbers();
   #count = 0;
 
   get(ino: Ino, flock: boolean, owner: bigint): LockOwner | undefined {
@@ -89,7 +83,7 @@ export class LockOwners {
     if (known !== undefined) return known;
     if (this.#count >= LOCK_OWNERS_MAX) throw new FsError('ENOLCK', 'too many lock owners');
     const key = keyOf(flock, owner);
-    const name = this.#ids.get(key) ?? { id: this.#freeIds.pop() ?? ++this.#lastId, inodes: 0 };
+    const name = this.#ids.get(key) ?? { id: this.numbers.take(), inodes: 0 };
     this.#ids.set(key, name);
     name.inodes++;
     this.#count++;
@@ -113,13 +107,7 @@ export class LockOwners {
     const name = this.#ids.get(owner.key);
     if (name === undefined || --name.inodes > 0) return;
     this.#ids.delete(owner.key);
-    if (name.id > this.#lastRetiredId) this.#freeIds.push(name.id);
-  }
-
-  /** A request may still take effect without an answer. No later owner must get its number. */
-  retireIds(): void {
-    this.#lastRetiredId = this.#lastId;
-    this.#freeIds = [];
+    this.numbers.giveBack(name.id);
   }
 
   ofInode(ino: Ino): LockOwner[] {

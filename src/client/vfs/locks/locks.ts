@@ -386,7 +386,7 @@ export class Locks {
       });
       return results[0]?.lock ?? LockOutcome.UNSPECIFIED;
     } catch (error) {
-      this.#owners.retireIds();
+      this.#owners.numbers.retire();
       throw error;
     }
   }
@@ -422,7 +422,7 @@ export class Locks {
    * stored, and the programs must get an error.
    */
   #lose(owners: readonly LockOwner[]): void {
-    this.#owners.retireIds();
+    this.#owners.numbers.retire();
     const inos = new Set<Ino>();
     for (const owner of owners) {
       if (owner.idle) continue;

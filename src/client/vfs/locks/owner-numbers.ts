@@ -1,0 +1,25 @@
+/**
+ * Numbers for the lock owners of one session. The last one that was given back is used first, so
+ * the cover of a released lock serves the next one (`lock-covers.ts`).
+ */
+export class OwnerNumbers {
+  #free: number[] = [];
+  /** Numbers up to this one are not used again. */
+  #lastRetired = 0;
+  #last = 0;
+
+  take(): number {
+    return this.#free.pop() ?? ++this.#last;
+  }
+
+  /** The owner has no locks, and no requests in progress. */
+  giveBack(number: number): void {
+    if (number > this.#lastRetired) this.#free.push(number);
+  }
+
+  /** A request may still take effect without an answer. No later owner must get its number. */
+  retire(): void {
+    this.#lastRetired = this.#last;
+    this.#free = [];
+  }
+}
