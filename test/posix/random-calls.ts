@@ -155,13 +155,20 @@ def flock():
         fcntl.flock(descriptor, kind | fcntl.LOCK_NB)
         return kind != fcntl.LOCK_UN and content(descriptor)
     on_handle("flock %d and read" % kind, call)
+def write_locked():
+    some, at = data(), offset()
+    def call(descriptor):
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        os.pwrite(descriptor, some, at)
+        fcntl.flock(descriptor, fcntl.LOCK_UN)
+    on_handle("pwrite %d at %d under flock" % (len(some), at), call)
 def lock_range():
     kind = luck.choice([fcntl.F_RDLCK, fcntl.F_WRLCK, fcntl.F_UNLCK, fcntl.F_UNLCK])
     lock = (kind, luck.randrange(6), luck.randrange(4))
     on_handle("lock %r" % (lock,), lambda d: range_lock(d, *lock))
 def switch_to(number):
     global mount
-    # Another mount need not see data before it is synced or closed.
+    # Another mount need not see data before it is synced, closed or unlocked.
     while unsynced: os.fsync(unsynced.pop().descriptors[0])
     mount = number
 def watch(is_reading):
@@ -172,9 +179,9 @@ def watch(is_reading):
     switch_to(1 - mount)
 
 CALLS = [mkdir, rmdir, unlink, lstat, getxattr, read, write, truncate, chmod, chown, utime, setxattr,
-         rename, link, ls, hold, close, pwrite, flock, lock_range]
+         rename, link, ls, hold, close, pwrite, flock, write_locked, lock_range]
 RARE = [walk, remove_tree, rest, rest]
-ADDED = [[write, mkdir], [write, lstat, read], [hold, pwrite, flock, lock_range]]
+ADDED = [[write, mkdir], [write, lstat, read], [hold, pwrite, flock, write_locked, lock_range]]
 with tempfile.TemporaryDirectory() as local:
     for _ in range(phases):
         kinds = [luck.sample(CALLS, luck.choice([2, 4, 8])) + luck.choice(ADDED) for _ in mounts]

@@ -363,6 +363,8 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return this.#stats.measure('release', ino, async () => {
       const { state } = this.#core.handles.removeFile(handle);
       const unlocked = this.#locks.releaseHandle(ino, handle);
+      // `letGo` drops the data of a deleted file. The next holder of the lock needs it.
+      if (state.unnamed && state.dirty) await unlocked;
       await letGo({ core: this.#core, writeBack: this.#writeBack }, state);
       await unlocked;
     });

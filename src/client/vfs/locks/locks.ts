@@ -329,10 +329,10 @@ export class Locks {
 
   /**
    * Flushes the data of the inode, as far as possible. The next write, fsync or close reports an
-   * error.
+   * error. A deleted file is flushed too, because another mount may have it open.
    */
   async #flushData(state: InodeState, signal?: AbortSignal): Promise<void> {
-    if (!state.dirty || state.unnamed) return;
+    if (!state.dirty) return;
     try {
       await interruptible(this.#writeBack.flush(state), signal);
     } catch (error) {

@@ -50,6 +50,14 @@ const read = async (on: Opened): Promise<string> =>
   Buffer.concat(await on.mount.vfs.read(ROOT, on.ino, on.handle, 0, 100)).toString();
 const commits = (on: Opened): number => on.mount.meta.commits.length;
 
+/** All ways to give up an exclusive lock. */
+const RELEASES = {
+  'an unlock': (on: Opened) => set(on, request('unlock')),
+  'a change to a shared lock': (on: Opened) => set(on, request('read')),
+  'a close': (on: Opened) => on.mount.vfs.flush(ROOT, on.ino, on.handle, request('write').owner),
+  'the last close': (on: Opened) => on.mount.vfs.release(on.ino, on.handle),
+};
+
 describe('locks of a mount', () => {
   it('exclude another mount, and are reported to it without a pid', async () => {
     const { a, b } = await twoMounts();
@@ -66,16 +74,25 @@ describe('locks of a mount', () => {
     await set(b, request('write'));
   });
 
-  it('pass on together with the data written under them', async () => {
-    const { a, b } = await twoMounts();
-    await set(a, request('write'));
-    const waiting = set(b, request('write'), true);
-    await turn();
-    await write(a, 'under the lock');
-    await set(a, request('unlock'));
-    await waiting;
-    assert.equal(await read(b), 'under the lock');
-  });
+  for (const [how, release] of Object.entries(RELEASES)) {
+    for (const remover of [undefined, 'a', 'b'] as const) {
+      const file = remover === undefined ? 'a file with a name' : `a file that ${remover} has deleted`;
+      it(`pass on together with the data written under them: ${how}, ${file}`, async () => {
+        const mounts = await twoMounts();
+        const { a, b } = mounts;
+        const flock = how === 'the last close';
+        if (remover !== undefined) await mounts[remover].mount.vfs.unlink(ROOT, 1 as Ino, bytes('f'));
+        await a.mount.vfs.getattr(ROOT, a.ino);
+        await set(a, request('write', { flock }));
+        const waiting = set(b, request('read', { flock }), true);
+        await turn();
+        await write(a, 'under the lock');
+        await release(a);
+        await waiting;
+        assert.equal(await read(b), 'under the lock');
+      });
+    }
+  }
 
   it('are released by close, and cost nothing without locks', async () => {
     const { a, b } = await twoMounts();
