@@ -1,5 +1,6 @@
 import { shareListener } from '../../src/base/abort.ts';
 import { asFsError, ERRNO, type ErrnoName, FsError } from '../../src/base/errno.ts';
+import type { Ino } from '../../src/base/ids.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { Profiler } from '../profile/profiler.ts';
@@ -22,8 +23,9 @@ import {
   negotiate,
 } from './protocol/init.ts';
 import { mayWait } from './protocol/locks.ts';
-import { encodeStore } from './protocol/notices.ts';
+import { encodeInvalInode, encodeStore } from './protocol/notices.ts';
 import { MalformedRequest, type RequestReader } from './protocol/wire.ts';
+import { ProvisionalAttributes } from './provisional-attributes.ts';
 import { RequestProfile } from './request-profile.ts';
 
 type OpenRequest = PendingRequest & { readonly header: RequestHeader };
@@ -158,6 +160,9 @@ export class Dispatcher {
           validities: this.#validities,
           names: this.#names,
           moved: this.#moved,
+          provisional: new ProvisionalAttributes((ino) =>
+            this.#channel.reply([encodeInvalInode({ ino: ino as Ino, data: false })]),
+          ),
           clearsSuidSgid: (negotiated.flags & INIT_FLAG.HANDLE_KILLPRIV_V2) !== 0,
           accessLists: hasAccessLists(negotiated),
           hasCoherentDirectIo: (negotiated.flags2 & INIT_FLAG2.DIRECT_IO_ALLOW_MMAP) !== 0,

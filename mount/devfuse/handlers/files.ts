@@ -83,9 +83,10 @@ export const read: Handler = async ({ ctx, ino, body }, { fileSystem }) => {
 
 export const write: Handler = (request, context) => {
   const { ctx, ino, body } = request;
-  const { fileSystem, directHandles } = context;
+  const { fileSystem, directHandles, provisional } = context;
   const { handle, offset, data, openFlags, killSuidSgid, fromPageCache } = decodeWrite(body);
   if (offset + data.length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
+  provisional.written(ino, handle);
   const options = { fromPageCache, append: (openFlags & O_APPEND) !== 0, unlessSuidSgid: killSuidSgid };
   const mayHaveCapability = directHandles.has(handle) && !fromPageCache && !lacksCapability(request, context);
   if (!mayHaveCapability && fileSystem.tryWrite?.(handle, offset, data, options) === true) {
@@ -98,21 +99,24 @@ export const write: Handler = (request, context) => {
   })();
 };
 
-export const flush: Handler = async ({ ctx, ino, body }, { fileSystem }) => {
+export const flush: Handler = async ({ ctx, ino, body }, { fileSystem, provisional }) => {
   const { handle, lockOwner } = decodeFlush(body);
   await fileSystem.flush(ctx, ino, handle, lockOwner);
+  provisional.flushed(ino, handle);
   return { message: encodeEmpty() };
 };
 
-export const fsync: Handler = async ({ ctx, ino, body }, { fileSystem }) => {
+export const fsync: Handler = async ({ ctx, ino, body }, { fileSystem, provisional }) => {
   const { handle, dataOnly } = decodeFsync(body);
   await fileSystem.fsync(ctx, ino, handle, dataOnly);
+  provisional.flushed(ino, handle);
   return { message: encodeEmpty() };
 };
 
-export const release: Handler = async ({ ino, body }, { fileSystem, directHandles }) => {
+export const release: Handler = async ({ ino, body }, { fileSystem, directHandles, provisional }) => {
   const handle = decodeHandle(body);
   directHandles.delete(handle);
   await fileSystem.release(ino, handle);
+  provisional.flushed(ino, handle);
   return { message: encodeEmpty() };
 };

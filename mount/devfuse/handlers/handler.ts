@@ -6,6 +6,7 @@ import type { KernelNames } from '../kernel-names.ts';
 import type { MovedDirectories } from '../moved-directories.ts';
 import type { Validities } from '../protocol/attributes.ts';
 import type { RequestReader } from '../protocol/wire.ts';
+import type { ProvisionalAttributes } from '../provisional-attributes.ts';
 
 /** One request to a handler. */
 export interface Request {
@@ -38,6 +39,7 @@ export interface HandlerContext {
   readonly validities: Validities;
   readonly names: KernelNames;
   readonly moved: MovedDirectories;
+  readonly provisional: ProvisionalAttributes;
   /** HANDLE_KILLPRIV_V2 is on: this process has to clear setuid and setgid bits. */
   readonly clearsSuidSgid: boolean;
   /** The kernel enforces access lists, and this process applies the umask. */

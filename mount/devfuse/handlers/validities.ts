@@ -9,7 +9,8 @@ import type { HandlerContext } from './handler.ts';
 export const NOT_KEPT: Validities = { entry: validityOf(0), attr: validityOf(0) };
 
 /** For attributes to which no name has led. */
-export function attrValidities(ino: number, { names, validities }: HandlerContext): Validities {
+export function attrValidities(ino: number, { names, provisional, validities }: HandlerContext): Validities {
+  provisional.told(ino);
   return names.keepsAttributes(ino) ? validities : NOT_KEPT;
 }
 
@@ -28,13 +29,14 @@ export function listingValidities(
   parent: Ino,
   entries: number,
   { caller }: OpContext,
-  { fileSystem, validities, names }: HandlerContext,
+  { fileSystem, validities, names, provisional }: HandlerContext,
 ): (name: Uint8Array, attr: Attr | null) => Validities {
   const isOwn = fileSystem.mayKeepNames(parent);
   const validityMs = names.validityMs(caller.pid, entries);
   const kept = { entry: validityOf(validityMs), attr: validities.attr };
   return (name, attr) => {
     if (attr !== null && !names.keepsAttributes(attr.ino)) return NOT_KEPT;
+    if (attr !== null) provisional.told(attr.ino);
     // An absent name is mostly about to be made, here or by another mount.
     if (attr === null && !isOwn) return validities;
     if (!names.offers(caller.pid, parent, isOwn) || !fileSystem.isLeased({ parent, name }, attr)) {

@@ -177,6 +177,28 @@ for size in (10, 100_000, 5_000_000):
     { needs: ['nanoseconds'] },
   ),
   pythonCase(
+    'times: the ctime after close or fsync is final, whatever has looked at the file before',
+    `
+looks = [lambda name, fd: os.fstat(fd), lambda name, fd: os.stat(name),
+         lambda name, fd: (read_file(name), os.fstat(fd))]
+ctimes, kept_open = {}, []
+for number, look in enumerate(looks * 4):
+    name = "f%d" % number
+    fd = os.open(name, os.O_CREAT | os.O_WRONLY)
+    os.write(fd, b"x")
+    look(name, fd)
+    if number % 2 == 0: os.close(fd)
+    else:
+        os.fsync(fd)
+        kept_open.append(fd)
+    ctimes[name] = os.stat(name).st_ctime_ns
+# By then, the kernel has no attributes from before.
+time.sleep(1.1)
+assert ctimes == {name: os.stat(name).st_ctime_ns for name in ctimes}
+`,
+    { needs: ['nanoseconds'] },
+  ),
+  pythonCase(
     'times: a read never changes mtime or ctime, and a write keeps atime',
     `
 write_file("f", b"x" * 100)

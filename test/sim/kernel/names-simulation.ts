@@ -7,6 +7,7 @@ import {
 } from '../../../mount/devfuse/handlers/validities.ts';
 import { KernelNames } from '../../../mount/devfuse/kernel-names.ts';
 import { validityOf } from '../../../mount/devfuse/protocol/attributes.ts';
+import { ProvisionalAttributes } from '../../../mount/devfuse/provisional-attributes.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -51,7 +52,8 @@ export class NamesSimulation implements ModelMount {
       isLeased: () => !this.#isRenaming,
     };
     const validities = { entry: validityOf(0), attr: validityOf(1000) };
-    this.#context = { names, fileSystem, validities } as unknown as HandlerContext;
+    const provisional = new ProvisionalAttributes((ino) => this.kernel.dropAttributes(ino));
+    this.#context = { names, fileSystem, provisional, validities } as unknown as HandlerContext;
   }
 
   async run(): Promise<void> {
