@@ -65,6 +65,7 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [2033512205, 'files', 'a relay forwarded a grant after the answer to the batch that gave it back'],
   [1331869477, 'trees', 'two changes of one client had the same time'],
   [974764740, 'trees', 'a rename was overtaken, and then moved a covered directory in place of a file'],
+  [960212720, 'paused', 'a replay gave up when another client changed its unfinished conflict copy'],
 ];
 
 async function run(seed: number, profile: string): Promise<SimCounts> {

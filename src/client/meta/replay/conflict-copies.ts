@@ -4,14 +4,21 @@ import { S_IFREG } from '../../../base/posix.ts';
 import { chunkOf, extentsIn } from '../../../core/namespace/extents.ts';
 import type { Attr, Chunk, Extent, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import { BlocksMissing } from '../../../ports/meta-service.ts';
-import { BATCH_BYTES_MAX, REPLAY_EXTENTS_PER_COMMIT_MAX } from '../../limits.ts';
+import { BATCH_BYTES_MAX, REPLAY_EXTENTS_PER_COMMIT_MAX, REPLAY_TRIES_MAX } from '../../limits.ts';
 import { hasVersion } from './cluster-access.ts';
 import { newNode, type ReplayTree, unknownName, untilDone } from './replay-tree.ts';
 import type { Base, InodeStep, OpBody, Place } from './steps.ts';
 
+/** Another client has written or removed the file while it was being filled, or may have. */
+export class CopyDisturbed extends Error {
+  override readonly name = 'CopyDisturbed';
+}
+
 /** Makes the files that keep the content of this client beside that of another one. */
 export class ConflictCopies {
   readonly #tree: ReplayTree;
+  /** They are read before the first copy, which takes over the number of the original. */
+  readonly #chunks = new WeakMap<Base, readonly Chunk[]>();
 
   constructor(tree: ReplayTree) {
     this.#tree = tree;
@@ -20,14 +27,15 @@ export class ConflictCopies {
   /**
    * Makes a file with the content of `base`. It takes over the local number of the original, so a
    * program that has the file open goes on writing to the copy. Returns false if it has holes in
-   * place of bytes that the cluster does not have any more.
+   * place of bytes that the cluster does not have any more. Throws CopyDisturbed.
    */
   async make(base: Base, name: Place | undefined): Promise<boolean> {
     const tree = this.#tree;
     const { attr } = base;
     const { ino, size } = attr;
     const wanted = name ?? tree.places.get(ino) ?? (await this.#listedName(attr));
-    const chunks = base.complete ? base.chunks : await this.#withUncached(base);
+    const chunks = base.complete ? base.chunks : (this.#chunks.get(base) ?? (await this.#withUncached(base)));
+    this.#chunks.set(base, chunks);
     // With an access list, the bits of the group are its mask, and may allow more than the list.
     const mode = S_IFREG | (attr.mode & (attr.hasAccessAcl ? 0o700 : 0o777));
     const time = tree.cluster.port.now();
@@ -74,7 +82,7 @@ export class ConflictCopies {
 
 /**
  * Replays a step with copy_file_range(2) whose source has changed, from the extents that the copy
- * had. Returns false if some of their blocks were deleted.
+ * had. Returns false if some of their blocks were deleted. Throws CopyDisturbed.
  */
 export async function copyByExtents(tree: ReplayTree, { change, ino, ops }: InodeStep): Promise<boolean> {
   const { time, footprint } = change;
@@ -120,21 +128,19 @@ async function writeExtents(
   return (await writeExtents(tree, ino, all.slice(half), time)) && first;
 }
 
-/**
- * Commits an operation that may take effect twice. Throws EBUSY if another client writes to the
- * file.
- */
+/** Commits an operation that may take effect twice. Throws CopyDisturbed. */
 async function commitRepeatable(tree: ReplayTree, ino: number, op: OpBody, time: Time): Promise<void> {
   let beforeDoubt: Attr | undefined;
-  await untilDone(async () => {
+  for (let tries = 0; tries < REPLAY_TRIES_MAX; tries++) {
     const now = await tree.find(ino);
-    if (now === undefined) return false;
+    if (now === undefined) break;
     if (now.version - 1 === beforeDoubt?.version && now.ctimeNsec === time.nsec) {
       tree.versions.changed(beforeDoubt, now);
     }
-    if (!tree.versions.hasOwnContent(now)) return false;
+    if (!tree.versions.hasOwnContent(now)) break;
     const outcome = await tree.commit({ ops: [op], time, preconditions: [hasVersion(now)] });
+    if (typeof outcome !== 'string') return;
     beforeDoubt = outcome === 'doubt' ? now : undefined;
-    return typeof outcome !== 'string';
-  });
+  }
+  throw new CopyDisturbed();
 }

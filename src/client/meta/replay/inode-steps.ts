@@ -7,7 +7,7 @@ import { contentChangedBy } from '../../../core/namespace/operations.ts';
 import type { Attr, SetAttr, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import { REPLAY_TRIES_MAX } from '../../limits.ts';
 import { hasVersion } from './cluster-access.ts';
-import { ConflictCopies, copyByExtents } from './conflict-copies.ts';
+import { ConflictCopies, CopyDisturbed, copyByExtents } from './conflict-copies.ts';
 import { hasSameContent, hasSameCtime } from './doubt.ts';
 import { type ReplayTree, untilDone } from './replay-tree.ts';
 import {
@@ -57,12 +57,22 @@ export class InodeSteps {
     if (await this.#apply(step, mayBeApplied)) return;
     const { base, steps } = history!;
     await untilDone(async () => {
-      if (!(await this.#copies.make(base, this.#hooks.upcomingName(step.ino)))) {
-        this.#hooks.onIncomplete(step);
-      }
+      const name = this.#hooks.upcomingName(step.ino);
+      if (!(await this.#fill(step, this.#copies.make(base, name)))) return false;
       for (const earlier of steps) if (!(await this.#apply(earlier, true))) return false;
       return true;
     });
+  }
+
+  /** False: another client has got in between, so the content needs a new conflict copy. */
+  async #fill(step: InodeStep, isWhole: Promise<boolean>): Promise<boolean> {
+    try {
+      if (!(await isWhole)) this.#hooks.onIncomplete(step);
+      return true;
+    } catch (error) {
+      if (error instanceof CopyDisturbed) return false;
+      throw error;
+    }
   }
 
   #remember(step: InodeStep): History | undefined {
@@ -76,7 +86,7 @@ export class InodeSteps {
     return history;
   }
 
-  /** Returns false if the content conflicts. Nothing was applied then, or it is in doubt. */
+  /** Returns false if the content conflicts. The file may then have nothing or a part of the step. */
   async #apply(step: InodeStep, mayBeApplied: boolean): Promise<boolean> {
     const tree = this.#tree;
     const { change, ino } = step;
@@ -89,10 +99,7 @@ export class InodeSteps {
       if (now === undefined) return !hasContent;
       if (hasContent && !(await this.#mayWrite(step, now, mayBeApplied))) return false;
       const sources = await this.#sources(step);
-      if (sources === undefined) {
-        if (!(await copyByExtents(tree, step))) this.#hooks.onIncomplete(step);
-        return true;
-      }
+      if (sources === undefined) return await this.#fill(step, copyByExtents(tree, step));
       const ops = tree.versions.isUnchanged(now) ? step.ops : await this.#withoutConflicts(step, now);
       if (ops.length === 0) return true;
       const preconditions = [now, ...sources].map(hasVersion);

@@ -1,0 +1,134 @@
+/** A replay has many commits. Its mount can stall between any two, and other mounts go on. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { concatBytes } from '../../../src/base/bytes.ts';
+import { CHUNK_SIZE_BYTES } from '../../../src/base/limits.ts';
+import type { ClusterMount } from '../../support/mount/cluster-mount.ts';
+import {
+  all,
+  append,
+  CASES,
+  mv,
+  patch,
+  put,
+  rm,
+  Scene,
+  type Tree,
+  type Work,
+} from '../../support/mount/replay-scene.ts';
+import { ROOT, text } from '../../support/mount/vfs-fixture.ts';
+
+const filesOf = (tree: Tree): string[] => Object.keys(tree).filter((path) => tree[path] !== '/');
+
+/** What the other mount does to each file. */
+const INTERFERENCES: Record<string, (path: string) => Work> = {
+  'appends to': (path) => append(path, '<B>'),
+  rewrites: (path) => put(path, `<${path}>`),
+  removes: rm,
+  'removes the directories with': removeWithParents,
+  moves: (path) => mv(path, `moved ${path.replaceAll('/', ' ')}`),
+  'changes the mode of': (path) => (mount) => mount.chmod(path, 0o640),
+};
+
+function removeWithParents(path: string): Work {
+  return async (mount) => {
+    await mount.rm(path);
+    const parent = path.split('/').slice(0, -1).join('/');
+    if ((await mount.tree())[parent] === '/') await removeWithParents(parent)(mount);
+  };
+}
+
+/** An append goes to the end of what the other mount has left, or to a copy of the old content. */
+function formsOf(content: string, seen: Tree, written: readonly string[]): string[] {
+  const before = seen['d/f'];
+  if (!before?.startsWith('old') || !content.startsWith(before)) return [content];
+  return [before, 'old', ...written].map((start) => start + content.slice(before.length));
+}
+
+/** Stalls the replay at its commit number `count`. False: it has ended before. */
+async function stall(scene: Scene, count: number, isApplied: boolean): Promise<boolean> {
+  const isLost = scene.loseAnswer(count, isApplied);
+  scene.cluster.network.heal();
+  const isOver = (): boolean => isLost() || scene.a.meta.stats().changesPending === 0;
+  await scene.cluster.timers.until(isOver, 60_000, 'the replay');
+  return isLost();
+}
+
+/** Calls `check` with a new scene for each point at which the replay can stall, and for its end. */
+async function atEachStall(
+  own: Work,
+  others: Work,
+  check: (scene: Scene) => Promise<void>,
+  begin = Scene.begin,
+): Promise<void> {
+  for (const isApplied of [true, false]) {
+    for (let count = 1, isStalled = true; isStalled; count++) {
+      const scene = await begin();
+      await scene.cutOff(own);
+      await scene.expire();
+      await scene.run(others(scene.b));
+      isStalled = await stall(scene, count, isApplied);
+      if (isStalled && isApplied) await scene.expire();
+      await check(scene);
+    }
+  }
+}
+
+describe('a replay that stalls loses nothing', () => {
+  for (const [what, own, others, expected] of CASES) {
+    for (const [how, interfere] of Object.entries(INTERFERENCES)) {
+      it(`if ${what}, and another mount then ${how} each file`, () =>
+        atEachStall(own, others, async (scene) => {
+          const { a, b } = scene;
+          const seen = await scene.run(b.tree());
+          await scene.run(all(...filesOf(seen).map(interfere))(b));
+          const written = Object.values(await scene.run(b.tree())).filter((each) => each.includes('<'));
+          await scene.heal();
+          const kept = Object.values(await scene.run(b.tree()));
+          assert.equal(a.meta.stats().changesLost, 0);
+          const overwritten = written.filter((content) => !kept.some((each) => each.includes(content)));
+          assert.deepEqual(overwritten, []);
+          // The other mount may remove what it has seen.
+          const known = [...kept, ...Object.values(seen)].map((each) => each.replaceAll('<B>', ''));
+          const isKnown = (path: string): boolean =>
+            formsOf(expected[path]!, seen, written).some((form) => known.includes(form));
+          assert.deepEqual(filesOf(expected).filter(isKnown), filesOf(expected));
+        }));
+    }
+  }
+
+  it('if the original of a conflict copy has a chunk that was not in the cache', async () => {
+    const begin = async (): Promise<Scene> => {
+      const scene = await Scene.begin();
+      await scene.run(all(put('d/big', 'head'), patch('d/big', CHUNK_SIZE_BYTES, 'tail'))(scene.b));
+      // The last chunk comes into the cache, and the directory is delegated again.
+      await scene.cluster.timers.advance(5_000);
+      await scene.run(all(put('d/1', ''), put('d/2', ''), append('d/big', '+'))(scene.a));
+      await scene.run(scene.a.meta.durable());
+      return scene;
+    };
+    const [own, others] = ['A', 'B'].map((mark) => patch('d/big', CHUNK_SIZE_BYTES, mark));
+    const check = async (scene: Scene): Promise<void> => {
+      const seen = await scene.run(endsOfCopies(scene.b));
+      for (const path of Object.keys(seen)) await scene.run(scene.b.put(path, 'B'));
+      await scene.heal();
+      const known = [seen, await scene.run(endsOfCopies(scene.b))].flatMap(Object.values);
+      assert.ok(known.includes('head Aail'), `${known}`);
+      assert.equal(scene.a.meta.stats().changesLost, 0);
+    };
+    await atEachStall(own!, others!, check, begin);
+  });
+});
+
+/** The first four bytes of both chunks, for each conflict copy. */
+async function endsOfCopies(mount: ClusterMount): Promise<Tree> {
+  const ends: Tree = {};
+  for (const path of Object.keys(await mount.tree()).filter((each) => each.includes('conflict'))) {
+    const { ino, handle } = await mount.open(path);
+    const read = (at: number) =>
+      mount.vfs.read(ROOT, ino, handle, at, 4).then((parts) => text(concatBytes(parts)));
+    ends[path] = `${await read(0)} ${await read(CHUNK_SIZE_BYTES)}`;
+    await mount.vfs.release(ino, handle);
+  }
+  return ends;
+}
