@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { concatBytes } from '../../../src/base/bytes.ts';
 import { CHUNK_SIZE_BYTES } from '../../../src/base/limits.ts';
+import { INLINE_BYTES_PER_CHUNK_MAX } from '../../../src/core/namespace/limits.ts';
+import { orLong } from '../../support/long.ts';
 import type { ClusterMount } from '../../support/mount/cluster-mount.ts';
 import {
   all,
@@ -13,10 +15,12 @@ import {
   put,
   rm,
   Scene,
+  START,
   type Tree,
   type Work,
 } from '../../support/mount/replay-scene.ts';
 import { ROOT, text } from '../../support/mount/vfs-fixture.ts';
+import * as op from '../../support/namespace/namespace-ops.ts';
 
 const filesOf = (tree: Tree): string[] => Object.keys(tree).filter((path) => tree[path] !== '/');
 
@@ -65,7 +69,8 @@ async function atEachStall(
     for (let count = 1, isStalled = true; isStalled; count++) {
       const scene = await begin();
       await scene.cutOff(own);
-      await scene.expire();
+      // Only a commit that was applied can be in doubt. Otherwise the session lives on.
+      if (isApplied) await scene.expire();
       await scene.run(others(scene.b));
       isStalled = await stall(scene, count, isApplied);
       if (isStalled && isApplied) await scene.expire();
@@ -75,7 +80,8 @@ async function atEachStall(
 }
 
 describe('a replay that stalls loses nothing', () => {
-  for (const [what, own, others, expected] of CASES) {
+  // The first case is long, and nearly the same as the second.
+  for (const [what, own, others, expected] of CASES.slice(orLong(1, 0))) {
     for (const [how, interfere] of Object.entries(INTERFERENCES)) {
       it(`if ${what}, and another mount then ${how} each file`, () =>
         atEachStall(own, others, async (scene) => {
@@ -118,6 +124,19 @@ describe('a replay that stalls loses nothing', () => {
     };
     await atEachStall(own!, others!, check, begin);
   });
+});
+
+it('a replayed append goes into a conflict copy if other clients have filled the chunk', async () => {
+  const scene = await Scene.begin();
+  const { b } = scene;
+  await scene.cutOff(append('d/f', 'A'));
+  const ino = await scene.run(b.ino('d/f'));
+  const filling = 'B'.repeat(INLINE_BYTES_PER_CHUNK_MAX - 'old'.length);
+  for (const part of filling.match(/.{1,8192}/g)!) {
+    await scene.run(b.meta.commit([op.append(ino, [op.inline(0, part)])]));
+  }
+  await scene.heal();
+  await scene.check({ ...START, 'd/f': `old${filling}`, 'd/f!': 'oldA' }, 1);
 });
 
 /** The first four bytes of both chunks, for each conflict copy. */

@@ -1,6 +1,6 @@
 import { unreachable } from '../../../base/assert.ts';
 import { equalBytes } from '../../../base/bytes.ts';
-import { FsError } from '../../../base/errno.ts';
+import { asFsError, FsError } from '../../../base/errno.ts';
 import { F_WRLCK, S_IFMT, withoutSuidSgid } from '../../../base/posix.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../core/namespace/locks/ranges.ts';
 import { contentChangedBy } from '../../../core/namespace/operations.ts';
@@ -103,10 +103,13 @@ export class InodeSteps {
       const ops = tree.versions.isUnchanged(now) ? step.ops : await this.#withoutConflicts(step, now);
       if (ops.length === 0) return true;
       const preconditions = [now, ...sources].map(hasVersion);
-      const outcome = await tree.commit(
-        { ops, time: change.time, uid: change.uid, preconditions, uploadedAt },
-        change.blocks,
-      );
+      const outcome = await tree
+        .commit({ ops, time: change.time, uid: change.uid, preconditions, uploadedAt }, change.blocks)
+        .catch((error: unknown) => {
+          if (!hasContent || !hasNoRoom(error)) throw error;
+          return 'full' as const;
+        });
+      if (outcome === 'full') return false;
       if (typeof outcome !== 'string') return true;
       if (outcome === 'changed') continue;
       const sent = { ...step, ops };
@@ -220,6 +223,9 @@ export class InodeSteps {
     }
   }
 }
+
+/** The bytes of other clients have filled the row of the chunk, or the file. */
+const hasNoRoom = (error: unknown): boolean => ['E2BIG', 'EFBIG'].includes(asFsError(error).code);
 
 const isSame = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
   a === null || b === null ? a === b : equalBytes(a, b);
