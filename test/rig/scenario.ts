@@ -116,6 +116,19 @@ export class Stage {
     });
   }
 
+  /**
+   * Runs a fault in which `mount` loses its locks, and its programs live on. Their calls by path
+   * still work. So the counter is unprotected until the program that was under way has ended.
+   */
+  async losingLocks(mount: string, fault: () => Promise<void>): Promise<void> {
+    const { workload } = this;
+    workload.mayLoseLocks = true;
+    await fault();
+    const before = workload.incrementsOn(mount);
+    await until(`${mount} counts again`, WAIT_MS, async () => workload.incrementsOn(mount) > before + 1);
+    workload.mayLoseLocks = false;
+  }
+
   /** Waits until every server is healthy and up to date, and every block has all its copies. */
   async whole(): Promise<void> {
     let missing = '';

@@ -70,6 +70,7 @@ export class Workload {
   readonly #workers: Worker[] = [];
   readonly #tallies: Record<string, WorkTally> = {};
   readonly #changes = new Map<string, number>();
+  readonly #increments = new Map<string, number>();
   readonly #wrong: string[] = [];
   readonly #errors: string[] = [];
   readonly #history: NameOperation[] = [];
@@ -79,6 +80,8 @@ export class Workload {
   readonly #transfers: string[] = [];
   readonly seconds: Second[] = [];
   readonly #startMs = performance.now();
+  /** Meanwhile, a program without its lock may set the counter back. */
+  mayLoseLocks = false;
   #counted = 0;
   #maybeCounted = 0;
   #written = 0;
@@ -94,6 +97,11 @@ export class Workload {
     await workload.#runToEnd(rig.mounts[0]!, 'prepare', '');
     for (const mount of rig.mounts) for (const kind of KINDS) workload.#begin(mount, kind);
     return workload;
+  }
+
+  /** How often the programs of `mount` have incremented the counter. */
+  incrementsOn(mount: string): number {
+    return this.#increments.get(mount) ?? 0;
   }
 
   /** Number of completed operations. Scenarios use it to wait for progress. */
@@ -240,6 +248,12 @@ export class Workload {
     } else if (kind === 'appender') this.#records.push(key);
     else if (kind === 'committer') this.#commits.push([key, value]);
     else if (kind === 'banker') this.#transfers.push(key);
+    else this.#onCounted(mount);
+  }
+
+  #onCounted(mount: string): void {
+    this.#increments.set(mount, this.incrementsOn(mount) + 1);
+    if (this.mayLoseLocks) this.#maybeCounted++;
     else this.#counted++;
   }
 

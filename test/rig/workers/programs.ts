@@ -80,14 +80,14 @@ export async function openBank(directory: string): Promise<void> {
   );
 }
 
-/** Reads a number, adds one and writes it back. */
-const COUNT = `n=$(cat counter) && echo $((n + 1)) > counter.new && sync counter.new && mv counter.new counter`;
+/** Reads a number, adds one and writes it back, through the temporary file `$0`. */
+const COUNT = `n=$(cat counter) && echo $((n + 1)) > $0 && sync $0 && mv $0 counter`;
 
 /** Increments a shared counter. All counters exclude each other with flock(2). */
-export async function counter(directory: string, _name: string, inbox: Inbox): Promise<void> {
+export async function counter(directory: string, name: string, inbox: Inbox): Promise<void> {
   while (!inbox.ended) {
     const counted = await told('lock', async () => {
-      await run('flock', ['-w', '120', 'counter.lock', 'sh', '-c', COUNT], { cwd: directory });
+      await run('flock', ['-w', '120', 'counter.lock', 'sh', '-c', COUNT, `${name}.new`], { cwd: directory });
       return true;
     });
     if (counted === true) emit({ kind: 'acknowledged', key: 'count', value: '' });
