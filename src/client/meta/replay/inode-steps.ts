@@ -86,7 +86,7 @@ export class InodeSteps {
     return history;
   }
 
-  /** Returns false if the content conflicts. The file may then have nothing or a part of the step. */
+  /** Returns false if the content conflicts. A part of the step may have been applied. */
   async #apply(step: InodeStep, mayBeApplied: boolean): Promise<boolean> {
     const tree = this.#tree;
     const { change, ino } = step;

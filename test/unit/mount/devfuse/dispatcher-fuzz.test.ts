@@ -60,7 +60,9 @@ class Harness {
   constructor() {
     const channel = {
       reply: (pieces: readonly Uint8Array[]): ReplyOutcome => {
-        this.replies.push(decodeReply(Buffer.concat(pieces)));
+        const bytes = Buffer.concat(pieces);
+        // A notice has its code in place of the negative errno, and answers no request.
+        if (bytes.readInt32LE(4) <= 0) this.replies.push(decodeReply(bytes));
         return 'delivered';
       },
     };
