@@ -1,6 +1,5 @@
 import { shareListener } from '../../src/base/abort.ts';
 import { asFsError, ERRNO, type ErrnoName, FsError } from '../../src/base/errno.ts';
-import type { Ino } from '../../src/base/ids.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { Profiler } from '../profile/profiler.ts';
@@ -8,6 +7,7 @@ import type { Channel, ReplyOutcome } from './channel.ts';
 import type { Answer, HandlerContext } from './handlers/handler.ts';
 import { HANDLERS } from './handlers/table.ts';
 import { type InterruptPolicy, immediateInterrupts, type PendingRequest } from './interrupts.ts';
+import { dropAttributes } from './invalidation-queue.ts';
 import type { KernelNames } from './kernel-names.ts';
 import { MovedDirectories } from './moved-directories.ts';
 import { type Validities, validityOf } from './protocol/attributes.ts';
@@ -23,7 +23,7 @@ import {
   negotiate,
 } from './protocol/init.ts';
 import { mayWait } from './protocol/locks.ts';
-import { encodeInvalInode, encodeStore } from './protocol/notices.ts';
+import { encodeStore } from './protocol/notices.ts';
 import { MalformedRequest, type RequestReader } from './protocol/wire.ts';
 import { ProvisionalAttributes } from './provisional-attributes.ts';
 import { RequestProfile } from './request-profile.ts';
@@ -160,9 +160,7 @@ export class Dispatcher {
           validities: this.#validities,
           names: this.#names,
           moved: this.#moved,
-          provisional: new ProvisionalAttributes((ino) =>
-            this.#channel.reply([encodeInvalInode({ ino: ino as Ino, data: false })]),
-          ),
+          provisional: new ProvisionalAttributes((ino) => dropAttributes(this.#channel, ino)),
           clearsSuidSgid: (negotiated.flags & INIT_FLAG.HANDLE_KILLPRIV_V2) !== 0,
           accessLists: hasAccessLists(negotiated),
           hasCoherentDirectIo: (negotiated.flags2 & INIT_FLAG2.DIRECT_IO_ALLOW_MMAP) !== 0,

@@ -1,6 +1,5 @@
 import { endianness } from 'node:os';
 import { assert, defined } from '../../src/base/assert.ts';
-import type { Ino } from '../../src/base/ids.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
@@ -23,7 +22,7 @@ import { Channel } from './channel.ts';
 import { KernelDevice } from './device.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { GracefulInterrupts } from './interrupts.ts';
-import { InvalidationQueue } from './invalidation-queue.ts';
+import { dropAttributes, InvalidationQueue } from './invalidation-queue.ts';
 import { mountKernel, raiseReadahead } from './kernel-mount.ts';
 import { KernelNames } from './kernel-names.ts';
 import {
@@ -38,7 +37,6 @@ import {
 import { lookupPurpose } from './lookup-purpose.ts';
 import { MovedDirectories } from './moved-directories.ts';
 import { REQUEST_OVERHEAD_BYTES } from './protocol/constants.ts';
-import { encodeInvalInode } from './protocol/notices.ts';
 import { mountAsUser } from './user-mount.ts';
 
 export interface DevfuseComponents {
@@ -204,10 +202,7 @@ export class DevfuseFrontEnd implements FrontEnd {
       if (init.status === 'rejected' || init.value.minor < NAMES_FUSE_MINOR_MIN) return;
       // In older kernels, /proc would wait for a thread that looks a name up for execve(2).
       moved.start((thread) => lookupPurpose(thread, timers));
-      // Unlike other notices, this one takes no lock. So it is written at once, like a reply.
-      names.start(
-        (ino) => channel.reply([encodeInvalInode({ ino: ino as Ino, data: false })]) === 'delivered',
-      );
+      names.start((ino) => dropAttributes(channel, ino));
     });
     void this.#run(device, channel, dispatcher, invalidations);
     return { dispatcher, invalidations };

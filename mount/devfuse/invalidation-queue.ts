@@ -5,6 +5,13 @@ import { INVALIDATIONS_PENDING_MAX } from './limits.ts';
 import { encodeInvalInode } from './protocol/notices.ts';
 
 /**
+ * Makes the kernel drop the attributes of an inode. Unlike other notices, this one takes no lock.
+ * So it is written at once, like a reply. False: the kernel does not have the inode.
+ */
+export const dropAttributes = (channel: Pick<Channel, 'reply'>, ino: number): boolean =>
+  channel.reply([encodeInvalInode({ ino: ino as Ino, data: false })]) === 'delivered';
+
+/**
  * Sends invalidations one after another, so that at most one pool thread waits in the kernel for a
  * locked page. Merges waiting invalidations of the same inode.
  */
