@@ -84,7 +84,8 @@ describe('locks of a mount', () => {
         if (remover !== undefined) await mounts[remover].mount.vfs.unlink(ROOT, 1 as Ino, bytes('f'));
         await a.mount.vfs.getattr(ROOT, a.ino);
         await set(a, request('write', { flock }));
-        const waiting = set(b, request('read', { flock }), true);
+        const wanted = how === 'a change to a shared lock' ? 'read' : 'write';
+        const waiting = set(b, request(wanted, { flock }), true);
         await turn();
         await write(a, 'under the lock');
         await release(a);
