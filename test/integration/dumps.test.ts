@@ -138,12 +138,8 @@ describe('backup and recovery of the metadata', () => {
   });
 
   it('continues with one server after the loss of the others, and accepts new ones', async () => {
-    await cluster.healthy();
-    // A sync waits only for a majority, and s2 need not be a part of it.
-    const applied = async (): Promise<number[]> =>
-      (await cluster.status()).servers.map(({ raft }) => raft?.appliedIndex ?? 0);
-    const last = Math.max(...(await applied()));
-    await until('all servers have the last change', async () => Math.min(...(await applied())) >= last);
+    // A sync waits only for a majority, and s2 need not be a part of it. So no server may lag.
+    await cluster.healthy(0);
     await cluster.killEverything();
     sh(`umount -l ${cluster.mount}`);
     refused(/nothing was changed/, 'meta', 'recover', '--data', dataOf('s2'));

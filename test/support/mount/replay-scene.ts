@@ -89,6 +89,15 @@ export class Scene {
     return () => left <= 0;
   }
 
+  /** Lets the replay run until its commit number `count`. False: it has ended before. */
+  async stallReplay(count: number, isApplied: boolean): Promise<boolean> {
+    const isLost = this.loseAnswer(count, isApplied);
+    this.cluster.network.heal();
+    const isOver = (): boolean => isLost() || this.a.meta.stats().changesPending === 0;
+    await this.cluster.timers.until(isOver, 60_000, 'the replay');
+    return isLost();
+  }
+
   async heal(): Promise<void> {
     this.cluster.network.heal();
     await this.settled();

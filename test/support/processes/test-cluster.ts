@@ -221,7 +221,7 @@ export class TestCluster {
   }
 
   /** Waits until all servers are up, in the ring, and report the same applied index. */
-  healthy(): Promise<StatusJson> {
+  healthy(lagEntriesMax = 50): Promise<StatusJson> {
     return until('all servers are healthy', async () => {
       const status = await this.status();
       const leader = status.servers.find((server) => server.raft?.role === 'leader');
@@ -229,7 +229,8 @@ export class TestCluster {
         (server) =>
           server.health === 'ok' &&
           server.ring?.joined === true &&
-          (server.raft?.appliedIndex ?? 0) >= (leader?.raft?.commitIndex ?? Number.POSITIVE_INFINITY) - 50,
+          (server.raft?.appliedIndex ?? 0) >=
+            (leader?.raft?.commitIndex ?? Number.POSITIVE_INFINITY) - lagEntriesMax,
       );
       return caughtUp ? status : undefined;
     });

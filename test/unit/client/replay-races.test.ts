@@ -49,15 +49,6 @@ function formsOf(content: string, seen: Tree, written: readonly string[]): strin
   return [before, 'old', ...written].map((start) => start + content.slice(before.length));
 }
 
-/** Stalls the replay at its commit number `count`. False: it has ended before. */
-async function stall(scene: Scene, count: number, isApplied: boolean): Promise<boolean> {
-  const isLost = scene.loseAnswer(count, isApplied);
-  scene.cluster.network.heal();
-  const isOver = (): boolean => isLost() || scene.a.meta.stats().changesPending === 0;
-  await scene.cluster.timers.until(isOver, 60_000, 'the replay');
-  return isLost();
-}
-
 /** Calls `check` with a new scene for each point at which the replay can stall, and for its end. */
 async function atEachStall(
   own: Work,
@@ -72,7 +63,7 @@ async function atEachStall(
       // Only a commit that was applied can be in doubt. Otherwise the session lives on.
       if (isApplied) await scene.expire();
       await scene.run(others(scene.b));
-      isStalled = await stall(scene, count, isApplied);
+      isStalled = await scene.stallReplay(count, isApplied);
       if (isStalled && isApplied) await scene.expire();
       await check(scene);
     }

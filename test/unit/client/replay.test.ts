@@ -149,11 +149,7 @@ for (const ending of ['delegation', 'session']) {
           const scene = await Scene.begin();
           await scene.cutOff(all((mount) => mount.ln('d/f', 'd/l'), own));
           await end(scene, patch('d/g', 1, 'B'));
-          const isLost = scene.loseAnswer(count, isApplied);
-          scene.cluster.network.heal();
-          const isOver = (): boolean => isLost() || scene.a.meta.stats().changesPending === 0;
-          await scene.cluster.timers.until(isOver, 60_000, 'the replay');
-          if (!isLost()) return assert.ok(count > 8);
+          if (!(await scene.stallReplay(count, isApplied))) return assert.ok(count > 8);
           await scene.expire();
           await scene.heal();
           await scene.check({ 'd/m': 'A', 'd/l': 'old+', 'd/g': 'oBher', 'd/g!': 'Ather' }, 1);
