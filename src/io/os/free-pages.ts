@@ -4,8 +4,8 @@ import { ownFunction } from './own-functions.ts';
 
 /** A trim stops the process for some milliseconds, and is worth that for so many bytes. */
 const FREE_BYTES_MIN = 16 * MIB;
-/** They must be unused in so many looks in a row, or 12 s. New pages slow a stream down. */
-export const UNUSED_LOOKS = 48;
+/** They must be unused in so many looks in a row, or 2 s. New pages slow a stream down. */
+export const UNUSED_LOOKS = 8;
 
 export interface Allocator {
   /** Resident bytes that are neither the heap of V8 nor buffers. They include the free pages. */

@@ -37,7 +37,7 @@ export type RocksStore = KvStore &
 
 // These settings apply to all databases of the process.
 RocksDatabase.config({
-  blockCacheSize: 32 * MIB,
+  blockCacheSize: 16 * MIB,
   // RocksWriter writes one transaction at a time.
   commitThreads: 1,
   occValidation: 'serial',

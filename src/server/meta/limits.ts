@@ -138,7 +138,7 @@ export const RAFT_INFLIGHT_MAX = 64;
 /** Bytes of uncommitted proposals at the leader. More are refused with EAGAIN. */
 export const RAFT_UNCOMMITTED_BYTES_MAX = 64 * MIB;
 /** The log is compacted when it is larger than this. All of it is in memory. */
-export const RAFT_LOG_BYTES_MAX = 32 * MIB;
+export const RAFT_LOG_BYTES_MAX = 16 * MIB;
 /** Applied entries that stay in the log, so that a short absence needs no snapshot. */
 export const RAFT_LOG_ENTRIES_KEPT = 10_000;
 /** The log is compacted when it has more entries than this. A restart reads all of them. */
