@@ -29,6 +29,7 @@ const LOOKS = 5;
 /** Between two looks. Each shall be a first one, and not part of a longer visit. */
 const REST_MS = 150;
 const TREE_DIRECTORIES = 100;
+const BURST = 'for j in $(seq 20); do echo $i > "$1/$i-$j"; done; sleep 0.03';
 const CONTENT = randomBytes(1024);
 
 function elapsedMs(work: () => void): number {
@@ -187,6 +188,7 @@ const CASES: Readonly<Record<string, Case>> = {
   'read 200 files beside a log (ms)': readBeside('echo $i >> "$1/log"; sleep 0.005'),
   'read 200 files beside 20 new ones a second (ms)': readBeside('echo $i > "$1/$i"; sleep 0.05'),
   'read 200 files beside a flood of new ones (ms)': readBeside('echo $i > "$1/$i"'),
+  'read 200 files beside bursts of 20 new ones (ms)': readBeside(BURST),
   'read 200 files below such a directory (ms)': readBeside('echo $i > "$1/$i"', 'below'),
   'chmod -R of 500 files (ms)': changeTree('chmod -R g+w tree'),
   'find -delete of 500 files (ms)': changeTree('find tree -type f -delete'),

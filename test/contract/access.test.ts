@@ -52,6 +52,7 @@ const META: Readonly<Record<MetaCase, string>> = {
   knownBlocks: 'sca',
   looked: 'sca',
   reclaim: 'sca',
+  paused: 'sca',
   recallAck: 'sca',
   openInodesReply: 'sca',
   getLock: 'sca',

@@ -191,6 +191,7 @@ export class ClientState {
         undecided: () => this.commits.undecided,
         send: (batch, uploadAgain) => this.commits.submitBatch(batch, uploadAgain),
         reclaim: (inos) => this.#tell(this.leader.link?.connection, { $case: 'reclaim', value: { inos } }),
+        paused: () => void this.#tell(this.leader.link?.connection, { $case: 'paused', value: {} }),
         level: () => this.session.known?.level ?? LEVEL.base,
         want: async (request) => {
           try {

@@ -75,6 +75,7 @@ export const META_ACCESS: Table<MetaCase> = {
   knownBlocks: ALL,
   looked: ALL,
   reclaim: ALL,
+  paused: ALL,
   recallAck: ALL,
   openInodesReply: ALL,
   getLock: ALL,

@@ -218,6 +218,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     unused: optional(message({ next: free, end: free })),
   }),
   reclaim: message({ inos: listOf(free, BUSY_DIRECTORIES_MAX) }),
+  paused: nothing,
   recallAck: message({ recallId: free }),
   openInodesReply: message({ queryId: free, open: listOf(free, ORPHAN_BATCH_MAX) }),
   knownBlocks: message({ blockIds: listOf(blockId, KNOWN_BLOCKS_PER_REQUEST_MAX) }),

@@ -63,6 +63,7 @@ const READ: Table<RequestBody, readonly number[]> = {
   // These two concern only what the client has lent.
   looked: none,
   reclaim: none,
+  paused: none,
   recallAck: none,
   openInodesReply: none,
   // Their handlers judge the place of an inode at the moment of the snapshot.

@@ -210,6 +210,56 @@ test('a reader that only uses its cache of a busy directory gets its share of th
   assert.ok(written > 2000 / 2 && read > 2000 / 6, `${written} changes, ${read} reads`);
 });
 
+test('a reader does not wait for the turn of a writer that has ended', async () => {
+  for (let writesMs = 200; writesMs < 400; writesMs += 20) {
+    const scene = await Scene.start();
+    const { timers, writer, reader } = scene;
+    const [directory] = (await scene.tree(1)) as [Ino];
+    scene.latencyMs = 1;
+    const reads: number[] = [];
+    const [endMs] = await timers.resolve(
+      Promise.all([
+        repeat(timers, writesMs, (at) => writer.commit([mkfile(directory, `n${at}`)])).then(() =>
+          timers.nowMs(),
+        ),
+        repeat(timers, 600, () => reader.getattr(directory).then(() => reads.push(timers.nowMs()))),
+      ]),
+    );
+    const waitMs = reads.find((ms) => ms > endMs)! - endMs;
+    assert.ok(waitMs < 20, `the reader has waited for ${waitMs} ms after a writer of ${writesMs} ms`);
+  }
+});
+
+test('a reader gets the pauses between the bursts of a writer', async () => {
+  const scene = await Scene.start();
+  const { timers, writer, reader } = scene;
+  const [directory] = (await scene.tree(1)) as [Ino];
+  scene.latencyMs = 1;
+  const burst = async (at: number) => {
+    for (let i = 0; i < 30; i++) {
+      await writer.commit([mkfile(directory, `n${at}-${i}`)]);
+      await timers.sleep(0.3);
+    }
+    await timers.sleep(30);
+  };
+  const [bursts, read] = await timers.resolve(
+    Promise.all([repeat(timers, 2000, burst), repeat(timers, 2000, () => reader.getattr(directory))]),
+  );
+  // The writer alone would make 50 bursts.
+  assert.ok(bursts > (50 * 2) / 3 && read > 2000 * 0.4, `${bursts} bursts, ${read} reads`);
+});
+
+test('one look lends both ends of a move that waits for one of them', async () => {
+  const scene = await Scene.start();
+  const { timers, reader, writer } = scene;
+  const [from, to] = (await scene.tree(2)) as [Ino, Ino];
+  await scene.makeAhead(to, 'busy');
+  const reading = reader.getattr(from).then(() => reader.getattr(to));
+  await timers.until(() => !writer.isExclusive(from), 10, 'the look');
+  await timers.resolve(Promise.all([reading, writer.commit([rename(from, 'f', to, 'g')])]));
+  assert.deepEqual([scene.looks(), scene.reclaims()], [1, 1]);
+});
+
 test('a reader that changes many files gets their directory at once', async () => {
   const scene = await Scene.start();
   const { timers, reader } = scene;

@@ -7,6 +7,7 @@ import type { Timers } from '../../../ports/clock.ts';
 import type { ChangeLog } from './change-log.ts';
 import type { HeldDelegations } from './held-delegations.ts';
 import type { LocalCommit } from './local-commit.ts';
+import { pausesIn } from './pause-watch.ts';
 import { Sparing } from './sparing.ts';
 
 /** A directory is busy for this long after a change. A pause between two files is shorter. */
@@ -14,6 +15,9 @@ export const BUSY_MS = 4;
 
 /** A change that finds its directories lent again this often goes to the cluster. */
 export const RECLAIMS_PER_CHANGE_MAX = 3;
+
+/** A look and the reclaim after it take as long as so many commits. */
+const HAND_OVER_COMMITS = 4;
 
 export interface LendingComponents {
   readonly timers: Timers;
@@ -24,6 +28,10 @@ export interface LendingComponents {
 export interface LendingHooks {
   /** Asks the leader for these directories. Resolves with false if the request has failed. */
   reclaim(inos: number[]): Promise<boolean>;
+  /** Tells the leader that this client does not need the rest of its turn. */
+  paused(): void;
+  /** Whether a request or a commit of this client is under way. */
+  isWaiting(): boolean;
 }
 
 /**
@@ -42,7 +50,11 @@ export class Lending {
   #except: Exceptions | undefined;
   /** Directories that were still lent at the last reclaim. */
   #lent: ReadonlySet<number> = new Set();
-  #reclaiming: Deferred<void> | undefined;
+  #reclaiming: (Deferred<void> & { readonly directories: readonly number[] }) | undefined;
+  /** Counts the admitted changes. */
+  #admitted = 0;
+  /** Replaced by each answer to a reclaim. */
+  #turn: { readonly endMs: number } | undefined;
 
   constructor(components: LendingComponents, hooks: LendingHooks) {
     this.#c = components;
@@ -80,6 +92,7 @@ export class Lending {
     if (lent !== undefined) {
       return this.#reclaiming === undefined && this.sparing.spares(change.changes, lent) ? 'cluster' : units;
     }
+    this.#admitted++;
     const now = this.#c.timers.nowMs();
     for (const unit of units) {
       this.#changedMs.set(unit, now);
@@ -106,6 +119,8 @@ export class Lending {
     if (this.#except === except) {
       // The writer may have ended just before the look. A second look would cost the reader more.
       busy = busy.filter(changedSince(Math.min(startMs, timers.nowMs() - BUSY_MS)));
+      // So may a writer that waits for a reclaim. It gets all directories of its change back.
+      busy = busy.filter((ino) => !this.#reclaiming?.directories.includes(ino) || changedSince(startMs)(ino));
       except.busy = new Set(busy);
     }
     return { id, inos: busy, unused: except.unused };
@@ -123,7 +138,7 @@ export class Lending {
    */
   reclaim(directories: readonly number[]): Promise<void> {
     if (this.#reclaiming !== undefined) return this.#reclaiming.promise;
-    const reclaiming = deferred();
+    const reclaiming = { ...deferred(), directories };
     this.#reclaiming = reclaiming;
     const startMs = this.#c.timers.nowMs();
     void reclaiming.promise.then(() => this.sparing.waited(startMs));
@@ -134,10 +149,28 @@ export class Lending {
   }
 
   /** No other client has leases in the directories of this one, except in `inos`. */
-  reclaimed({ inos }: Reclaimed): void {
+  reclaimed({ inos, turnMs }: Reclaimed): void {
     this.#except = undefined;
     this.#lent = new Set(inos);
     this.#endReclaim();
+    this.#turn = undefined;
+    if (turnMs !== undefined) void this.#reportPause(turnMs);
+  }
+
+  /** Readers wait for the end of the turn, unless they learn of a pause. Never rejects. */
+  async #reportPause(lengthMs: number): Promise<void> {
+    const { timers, log } = this.#c;
+    const turn = { endMs: timers.nowMs() + lengthMs };
+    this.#turn = turn;
+    const pauses = await pausesIn({
+      lengthMs,
+      handOverMs: HAND_OVER_COMMITS * log.answerMs,
+      leftMs: () => (this.#turn === turn ? turn.endMs - timers.nowMs() : 0),
+      uses: () => this.#admitted,
+      isWaiting: () => this.#reclaiming !== undefined || this.#hooks.isWaiting(),
+      sleep: (ms) => timers.sleep(ms),
+    });
+    if (pauses && this.#turn === turn) this.#hooks.paused();
   }
 
   /** This client uses none of its delegations any more. A new grant recalls the leases. */

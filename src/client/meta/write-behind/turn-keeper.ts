@@ -1,12 +1,6 @@
 import { deferred } from '../../../base/async.ts';
 import type { Timers } from '../../../ports/clock.ts';
-
-/** Between two checks whether a turn is in use. */
-const POLL_MS = 2;
-/** A timer can fire before a request of the kernel is read. So one idle poll proves nothing. */
-const IDLE_POLLS_MIN = 2;
-/** The part of a turn that may pass in one pause. */
-const IDLE_SHARE_MAX = 1 / 4;
+import { pausesIn } from './pause-watch.ts';
 
 export interface TurnKeeperHooks {
   /** Whether a request or a commit of this client is under way. */
@@ -82,8 +76,7 @@ export class TurnKeeper {
   }
 
   /**
-   * Resolves when the turns among `inos` are idle, or one of them is `holdMs` old. A pause that is
-   * shorter than a commit costs less than a hand-over, and so does not count as idle.
+   * Resolves when the turns among `inos` are idle, or one of them is `holdMs` old.
    *
    * The next holder cannot decide about locks beside those of this client. So an old turn goes on
    * until its locks are released, for `holdMs` more at most.
@@ -94,22 +87,23 @@ export class TurnKeeper {
     const endMs = Math.min(...turns.map(({ grantedMs }) => grantedMs)) + holdMs;
     const lockedEndMs = Math.max(endMs, this.#timers.nowMs()) + holdMs;
     const leftMs = (): number => (isLocked() ? lockedEndMs : endMs) - this.#timers.nowMs();
-    const uses = (): number => turns.reduce((sum, turn) => sum + turn.uses, 0);
-    // Polls are counted, and not their time. A process that stood still could serve no program.
-    const idlePollsMax = Math.max(IDLE_POLLS_MIN, Math.min(commitMs, IDLE_SHARE_MAX * holdMs) / POLL_MS);
     let over = deferred();
     const onLock = (): void => {
       if (leftMs() <= 0) over.resolve();
     };
     this.#onLock.add(onLock);
-    for (let idlePolls = 0; idlePolls < idlePollsMax && leftMs() > 0; ) {
-      // A new lock can come between the last release and this check.
-      over = deferred();
-      const [before, wasWaiting] = [uses(), this.#hooks.isWaiting()];
-      await Promise.race([over.promise, this.#timers.sleep(Math.min(POLL_MS, Math.ceil(leftMs())))]);
-      const isIdle = uses() === before && !wasWaiting && !this.#hooks.isWaiting();
-      idlePolls = isIdle ? idlePolls + 1 : 0;
-    }
+    await pausesIn({
+      lengthMs: holdMs,
+      handOverMs: commitMs,
+      leftMs,
+      uses: () => turns.reduce((sum, turn) => sum + turn.uses, 0),
+      isWaiting: () => this.#hooks.isWaiting(),
+      sleep: (ms) => {
+        // A new lock can come between the last release and this check.
+        over = deferred();
+        return Promise.race([over.promise, this.#timers.sleep(ms)]);
+      },
+    });
     this.#onLock.delete(onLock);
   }
 }

@@ -79,6 +79,7 @@ export interface MetaRequest {
     | { $case: "wantDelegation"; value: WantDelegation }
     | { $case: "looked"; value: Looked }
     | { $case: "reclaim"; value: Reclaim }
+    | { $case: "paused"; value: Paused }
     | { $case: "readAt"; value: ReadAt }
     | { $case: "listSnapshots"; value: ListSnapshots }
     | { $case: "changeSnapshots"; value: ChangeSnapshots }
@@ -150,6 +151,7 @@ export interface MetaReply {
     | //
     /** push */
     { $case: "reclaimed"; value: Reclaimed }
+    | { $case: "paused"; value: LendingReply }
     | { $case: "readAt"; value: ReadAtReply }
     | { $case: "listSnapshots"; value: SnapshotList }
     | { $case: "changeSnapshots"; value: ChangeSnapshotsReply }
@@ -731,6 +733,12 @@ export interface Reclaim {
 /** No other client has leases in what is delegated to the session, except in these. */
 export interface Reclaimed {
   inos: number[];
+  /** looks are held back for so long, or until Paused */
+  turnMs?: number | undefined;
+}
+
+/** The client has stopped making changes within the `turn_ms` of the last Reclaimed. */
+export interface Paused {
 }
 
 export interface LendingReply {
@@ -1074,6 +1082,9 @@ export const MetaRequest: MessageFns<MetaRequest> = {
       case "reclaim":
         Reclaim.encode(message.body.value, writer.uint32(490).fork()).join();
         break;
+      case "paused":
+        Paused.encode(message.body.value, writer.uint32(514).fork()).join();
+        break;
       case "readAt":
         ReadAt.encode(message.body.value, writer.uint32(642).fork()).join();
         break;
@@ -1336,6 +1347,14 @@ export const MetaRequest: MessageFns<MetaRequest> = {
             message.body = { $case: "reclaim", value: Reclaim.decode(reader, reader.uint32()) };
             continue;
           }
+          case 64: {
+            if (tag !== 514) {
+              break;
+            }
+
+            message.body = { $case: "paused", value: Paused.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 80: {
             if (tag !== 642) {
               break;
@@ -1574,6 +1593,9 @@ export const MetaReply: MessageFns<MetaReply> = {
         break;
       case "reclaimed":
         Reclaimed.encode(message.body.value, writer.uint32(506).fork()).join();
+        break;
+      case "paused":
+        LendingReply.encode(message.body.value, writer.uint32(514).fork()).join();
         break;
       case "readAt":
         ReadAtReply.encode(message.body.value, writer.uint32(642).fork()).join();
@@ -1902,6 +1924,14 @@ export const MetaReply: MessageFns<MetaReply> = {
             }
 
             message.body = { $case: "reclaimed", value: Reclaimed.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 64: {
+            if (tag !== 514) {
+              break;
+            }
+
+            message.body = { $case: "paused", value: LendingReply.decode(reader, reader.uint32()) };
             continue;
           }
           case 80: {
@@ -5922,7 +5952,7 @@ export const Reclaim: MessageFns<Reclaim> = {
 };
 
 function createBaseReclaimed(): Reclaimed {
-  return { inos: [] };
+  return { inos: [], turnMs: undefined };
 }
 
 export const Reclaimed: MessageFns<Reclaimed> = {
@@ -5933,6 +5963,9 @@ export const Reclaimed: MessageFns<Reclaimed> = {
         writer.uint64(v);
       }
       writer.join();
+    }
+    if (message.turnMs !== undefined) {
+      writer.uint32(16).uint32(message.turnMs);
     }
     return writer;
   },
@@ -5968,6 +6001,49 @@ export const Reclaimed: MessageFns<Reclaimed> = {
 
             break;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.turnMs = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePaused(): Paused {
+  return {};
+}
+
+export const Paused: MessageFns<Paused> = {
+  encode(_: Paused, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Paused {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePaused();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;

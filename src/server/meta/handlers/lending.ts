@@ -8,6 +8,12 @@ export function looked({ lead, session }: SessionContext, request: Looked): Prom
   return Promise.resolve({});
 }
 
+/** The holder does not need the rest of its turn. */
+export function paused({ lead, session }: SessionContext): Promise<LendingReply> {
+  lead.loans.paused(session.id);
+  return Promise.resolve({});
+}
+
 /** The outcome is a push, which keeps its place among the looks. Throws FsError EINVAL. */
 export async function reclaim({ lead, session }: SessionContext, { inos }: Reclaim): Promise<LendingReply> {
   if (!(await lead.loans.reclaim(session.id, inos))) throw new FsError('EINVAL', 'this client does not lend');

@@ -18,7 +18,7 @@ import { getXattrs } from './get-xattrs.ts';
 import { goodbye } from './goodbye.ts';
 import { holdTree } from './hold-tree.ts';
 import { knownBlocks } from './known-blocks.ts';
-import { looked, reclaim } from './lending.ts';
+import { looked, paused, reclaim } from './lending.ts';
 import { listQuotas } from './list-quotas.ts';
 import { listSnapshots } from './list-snapshots.ts';
 import { listXattr } from './list-xattr.ts';
@@ -83,6 +83,7 @@ const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: 
   lockWait: { needs: 'session', run: lockWait },
   looked: { needs: 'session', run: looked },
   reclaim: { needs: 'session', run: reclaim },
+  paused: { needs: 'session', run: paused },
   wantDelegation: { needs: 'session', run: wantDelegation },
   readAt: { needs: 'session', run: readAt },
   listSnapshots: { needs: 'session', run: listSnapshots },

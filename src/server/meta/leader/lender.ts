@@ -136,6 +136,11 @@ export class Lender {
     look.answered.resolve(true);
   }
 
+  /** The holder does not need the rest of its turn. */
+  paused(): void {
+    this.#pace.holderPaused();
+  }
+
   /** The holder has a change for these directories. Resolves when it was sent the answer. */
   async reclaim(inos: readonly number[]): Promise<void> {
     const startMs = this.#c.timers.nowMs();
@@ -176,9 +181,9 @@ export class Lender {
     // The holder may name any inode, also one outside its path, or one that another session holds.
     const lent = directories.filter((directory) => this.#loans.delete(directory));
     await this.#c.recallLeases(lent);
+    const turnMs = askedMs === undefined ? undefined : this.#pace.holderWaited(askedMs);
     // The wait also ends with the leadership, without a confirmation. The stream is closed then.
-    if (!this.#closed) link.reclaimed({ inos: [...this.#loans.keys()] });
-    if (askedMs !== undefined) this.#pace.holderWaited(askedMs);
+    if (!this.#closed) link.reclaimed({ inos: [...this.#loans.keys()], turnMs });
     this.#returning = undefined;
     returning.resolve();
   }

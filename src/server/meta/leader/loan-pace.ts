@@ -1,3 +1,4 @@
+import { deferred } from '../../../base/async.ts';
 import type { Timers } from '../../../ports/clock.ts';
 
 /**
@@ -39,6 +40,8 @@ const HOLDERS_FREE_WAIT_MS = 40;
 const HOLDERS_TURN_MS_MIN = 1;
 /** It is longer by the time that the readers have had, up to READERS_TURN_MS_MAX. */
 const HOLDERS_TURN_MS_MAX = 100;
+/** A shorter turn ends before the holder could report a pause. */
+const WATCHED_TURN_MS_MIN = 8;
 const POLL_MS = 1;
 
 /** How readers use a lent directory. */
@@ -65,6 +68,9 @@ export class LoanPace {
   /** Prompt returns of readers, less the late ones. */
   #returns = 0;
   #hasReturned = true;
+  /** Resolved when the holder pauses in its turn. */
+  #pause = deferred();
+  #hasPaused = false;
 
   constructor(timers: Timers) {
     this.#timers = timers;
@@ -95,6 +101,8 @@ export class LoanPace {
     const now = this.#timers.nowMs();
     if (now - startMs >= BEGUN_READS_MS) return false;
     if (readers > 0) return true;
+    // The readers have only had a pause of the holder, whose turn goes on.
+    if (this.#hasPaused && startMs < this.#owedUntilMs) return false;
     // A reader that has asked for long has got much, and works from its cache for longer.
     const pauseMs = Math.max(this.#pauseMs, Math.min(usedMs - this.#lookedMs, STEADY_READER_PAUSE_MS_MAX));
     // A holder that asks only after the last read may be what the reader waits for.
@@ -102,8 +110,11 @@ export class LoanPace {
     return now - usedMs < pauseMs * 2 ** doublings && now - Math.max(startMs, this.#lookedMs) < this.#turnMs;
   }
 
-  /** The holder has waited for a reclaim since `startMs`. */
-  holderWaited(startMs: number): void {
+  /**
+   * The holder has waited for a reclaim since `startMs`. Returns the length of its turn, if it
+   * shall report a pause in it.
+   */
+  holderWaited(startMs: number): number | undefined {
     const now = this.#timers.nowMs();
     const owedMs = Math.max(this.#evenAtMs - startMs, 0) + (now - startMs) * HOLDERS_SHARE;
     this.#reclaimedMs = now;
@@ -111,14 +122,29 @@ export class LoanPace {
     const readersMs = Math.min(now - Math.max(startMs, this.#lookedMs), READERS_TURN_MS_MAX);
     this.#evenAtMs =
       now + Math.min(owedMs, HOLDERS_FREE_WAIT_MS * HOLDERS_SHARE + HOLDERS_TURN_MS_MAX + readersMs);
+    this.#pause = deferred();
+    this.#hasPaused = false;
+    const turnMs = Math.floor(this.#owedUntilMs - now);
+    return turnMs >= WATCHED_TURN_MS_MIN ? turnMs : undefined;
+  }
+
+  /** Readers may use the rest of the holder's turn, until it reclaims. */
+  holderPaused(): void {
+    this.#hasPaused = true;
+    this.#pause.resolve();
+  }
+
+  get #owedUntilMs(): number {
+    return this.#evenAtMs - HOLDERS_FREE_WAIT_MS * HOLDERS_SHARE;
   }
 
   /** Resolves when the holder may be sent a look. Undefined: now. */
   holdersTurn(): Promise<void> | undefined {
     if (!this.#hasReturned) this.#returned(this.#timers.nowMs() - this.#reclaimedMs);
-    const owedUntilMs = this.#evenAtMs - HOLDERS_FREE_WAIT_MS * HOLDERS_SHARE;
-    const leftMs = Math.max(owedUntilMs, this.#reclaimedMs + HOLDERS_TURN_MS_MIN) - this.#timers.nowMs();
-    return leftMs > 0 ? this.#timers.sleep(leftMs) : undefined;
+    const endMs = Math.max(this.#owedUntilMs, this.#reclaimedMs + HOLDERS_TURN_MS_MIN);
+    const leftMs = endMs - this.#timers.nowMs();
+    if (leftMs <= 0 || this.#hasPaused) return undefined;
+    return Promise.race([this.#timers.sleep(leftMs), this.#pause.promise]);
   }
 
   #returned(afterMs: number): void {

@@ -113,6 +113,10 @@ export class Loans {
     this.#lenders.get(holder)?.looked(looked);
   }
 
+  paused(holder: number): void {
+    this.#lenders.get(holder)?.paused();
+  }
+
   /** Resolves with false if the session cannot lend. */
   async reclaim(holder: number, directories: readonly number[]): Promise<boolean> {
     const lender = this.#lenderOf(holder);
