@@ -325,15 +325,25 @@ export class MetaReads {
     value: ValuesOf<MetaRequest>[Q],
     deadline: Deadline,
   ): Promise<MetaAnswer<Q>> {
-    const log = this.#c.writeBehind?.log;
+    const { cache, requests, writeBehind } = this.#c;
+    if (writeBehind === undefined) return await requests.ask(question, value, deadline);
+    const { log } = writeBehind;
     const about = question === 'lookup' || question === 'readDir' ? 'entries' : 'inode';
-    if (this.#c.writeBehind?.isAheadOf(ino, about) === true) await deadline.race(log!.flush());
-    const relies = log !== undefined && log.pending > 0;
-    const answer = await this.#c.requests.ask(question, value, deadline);
-    if (!relies || this.#c.cache.isCurrent(answer.token)) return answer;
-    // The answer may lack changes that the cache had when the question was sent, and has dropped.
-    await deadline.race(log.flush());
-    return await this.#c.requests.ask(question, value, deadline);
+    const others = 'nextFiles' in value ? value.nextFiles : [];
+    const isDropped = (other: number): boolean => log.touches(other) && !cache.has(other);
+    // Each further round needs another drop, and the deadline ends its wait.
+    for (let isAgain = false; ; isAgain = true) {
+      const before = cache.token();
+      if (isAgain || writeBehind.isAheadOf(ino, about) || others.some(isDropped)) {
+        await deadline.race(log.flush());
+      }
+      const [wasPending, changes] = [log.pending > 0, log.changes];
+      const answer = await requests.ask(question, value, deadline);
+      if (!wasPending && log.changes === changes) return answer;
+      // The answer may lack pending changes, also those made during the two waits. The cache has
+      // them, unless it has dropped them since the check.
+      if (cache.hasKept(log.inos, before)) return { value: answer.value, token: before };
+    }
   }
 
   /** The cluster's answer may lack pending changes of this client, which are in the cache. */

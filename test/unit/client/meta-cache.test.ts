@@ -48,6 +48,16 @@ const names = (cache: MetaCache): string[] | undefined =>
   cache.page(DIR, EMPTY, 100, false)?.entries.map((e) => Buffer.from(e.name).toString());
 
 describe('the cache of leased metadata', () => {
+  it('tells whether it has dropped an inode since a token, also if it has the inode again', () => {
+    const cache = known();
+    const token = cache.token();
+    cache.recall([{ ino: FILE, version: 0, dataChanged: false, removed: false }]);
+    cache.putAttr(cache.token(), { attr: file(5), leased: true });
+    assert.deepEqual([cache.hasKept([DIR], token), cache.hasKept([DIR, FILE], token)], [true, false]);
+    cache.reset();
+    assert.equal(cache.hasKept([], token), false);
+  });
+
   it('drops a reply that was requested under an earlier lease', () => {
     const cache = known();
     const token = cache.token();

@@ -104,6 +104,14 @@ export class MetaCache {
     return epoch === this.#epoch;
   }
 
+  /** Whether the cache has not dropped any of these inodes since the token was taken. */
+  hasKept(inos: Iterable<number>, token: CacheToken): boolean {
+    if (!this.isCurrent(token)) return false;
+    if (token.recalls === this.#recalls) return true;
+    for (const ino of inos) if (this.#isRecalledSince(token, ino)) return false;
+    return true;
+  }
+
   /** Moves all rows into another cache, which answers without a lease. */
   moveRows(): MetaCache {
     const moved = new MetaCache(() => true, this.#options);
@@ -397,9 +405,11 @@ export class MetaCache {
    * recalled since the request was sent.
    */
   #accepts(token: CacheToken, ino: number): boolean {
-    if (token.epoch !== this.#epoch || !this.#leaseHeld()) return false;
-    if (token.recalls < this.#recallsForgotten) return false;
-    return (this.#recalledAt.peek(ino) ?? 0) <= token.recalls;
+    return this.isCurrent(token) && this.#leaseHeld() && !this.#isRecalledSince(token, ino);
+  }
+
+  #isRecalledSince({ recalls }: CacheToken, ino: number): boolean {
+    return recalls < this.#recallsForgotten || (this.#recalledAt.peek(ino) ?? 0) > recalls;
   }
 
   // Own changes -----------------------------------------------------------------------------------
