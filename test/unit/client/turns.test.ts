@@ -79,6 +79,40 @@ describe('busy mounts in one directory', () => {
     assert.deepEqual([await names(todo), await names(done)], [[], jobs]);
   });
 
+  it('take turns as soon as they race for a name, although the loser is not busy yet', async () => {
+    const { timers, clients, todo, create, all } = await scene(2);
+    const outcomes = await timers.resolve(Promise.allSettled(clients.map((c) => create(c, 'job'))));
+    assert.deepEqual(outcomes.map(({ status }) => status).sort(), ['fulfilled', 'rejected']);
+    for (const [m, client] of [...clients, ...clients].entries()) {
+      await all([create(client, `${m}`).then(() => timers.sleep(10))]);
+      assert.ok(client.isExclusive(todo), `no turn for file ${m}`);
+    }
+  });
+
+  it('read the attributes of the next jobs once in each turn', async () => {
+    const { cluster, timers, plain, clients, todo, done, all } = await scene(2);
+    const jobs = Array.from({ length: 1000 }, (_, i) => `job${1000 + i}`);
+    for (let at = 0; at < jobs.length; at += 100) {
+      await timers.resolve(plain.commit(jobs.slice(at, at + 100).map((job) => mkfile(todo, job))));
+    }
+    await timers.advance(2 * WRITER_MS);
+    const pages = cluster.count('readDir');
+    const work = async (client: MetaClient): Promise<void> => {
+      await client.readdir(todo, bytes(''), 1024, false);
+      for (const job of jobs) {
+        if ((await client.lookup(todo, bytes(job))) === undefined) continue;
+        await client.lookup(done, bytes(job));
+        await client
+          .commit([rename(todo, job, done, job)])
+          .catch((error) => assert.equal(error.code, 'ENOENT'));
+        await timers.sleep(0.3);
+      }
+    };
+    await all(clients.map(work));
+    const turns = clients.reduce((sum, client) => sum + client.stats().delegationsRecalled, 0);
+    assert.ok(turns >= 8 && pages() <= turns + 6, `${pages()} pages in ${turns} turns`);
+  });
+
   it('give the kernel no names there, until one of them is alone', async () => {
     const { timers, clients, todo, repeat, create, all } = await scene(2);
     const [a, b] = clients as [MetaClient, MetaClient];

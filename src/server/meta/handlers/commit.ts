@@ -1,4 +1,4 @@
-import { FsError } from '../../../base/errno.ts';
+import { errnoName, FsError } from '../../../base/errno.ts';
 import { F_UNLCK } from '../../../base/posix.ts';
 import { editsForAnswer } from '../../../core/namespace/change-set.ts';
 import { entriesNamedBy, hasSubject, lockRequestedBy } from '../../../core/namespace/operations.ts';
@@ -79,6 +79,7 @@ async function commitAdmitted(
     }
     await untilAcknowledgeable(ctx, decoded.value, applied);
     for (const unit of units) lead.sharing.answered(session.id, unit);
+    if (hasLostRace(applied)) for (const unit of units) lead.sharing.raced(session.id, unit);
   }
   // If leadership has ended, the recalls may be unconfirmed. Then only the new leader may answer.
   lead.check();
@@ -149,6 +150,13 @@ async function decideUndelegated(
     // A recall can take seconds, in which an inode may have left the subtree of the client.
     next = await steps.checkAgain();
   }
+}
+
+/** A mount looks a name up before it changes it. So these errors mean that another was faster. */
+function hasLostRace({ outcome: { result } }: Applied): boolean {
+  return (
+    result.body?.$case === 'rejected' && ['ENOENT', 'EEXIST'].includes(errnoName(result.body.value.errno))
+  );
 }
 
 /** The inode in which a commit has taken a lock, or waits for one. */

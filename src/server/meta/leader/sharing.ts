@@ -109,6 +109,22 @@ export class Sharing {
     writer.commitMs = Math.max(writer.lastMs - writer.askedMs, COMMIT_MS_DECAY * writer.commitMs);
   }
 
+  /**
+   * Another commit has taken or removed a name just before that of the session. The two writers
+   * compete, so both are busy. The loser would hardly ever have enough changes in a row.
+   */
+  raced(session: number, ino: number): void {
+    const writers = this.#units.peek(ino)?.writers;
+    const loser = writers?.get(session);
+    if (writers === undefined || loser === undefined) return;
+    const rivals = [...writers].filter(([, { lastMs }]) => loser.askedMs - lastMs <= ROW_GAP_MS_MAX);
+    if (rivals.length < 2) return;
+    for (const [rival, writer] of rivals) {
+      writer.changes = Math.max(writer.changes, BUSY_CHANGES_MIN);
+      this.#recentOf(rival).set(ino, true);
+    }
+  }
+
   /** A log entry of the session has made these changes. `isBatch`: it has not `asked` for them. */
   applied(session: number, changes: ChangeSet, isBatch: boolean): void {
     const isVisit = (file: number, directory: number): boolean => {
