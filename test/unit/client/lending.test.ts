@@ -351,6 +351,21 @@ test('a change by the reader recalls the delegation, also in a new directory', a
   assert.equal(await scene.timers.resolve(scene.writer.lookup(directory!, bytes('f'))), undefined);
 });
 
+test('a change that waits for readers goes to the cluster as soon as its directory is recalled', async () => {
+  const scene = await Scene.start();
+  const { timers, writer, reader } = scene;
+  const [directory] = (await scene.tree(1)) as [Ino];
+  const file = await scene.make(mkfile(directory, 'e'));
+  // A reader that has been asking for long may pause for long.
+  await timers.resolve(repeat(timers, 20, (at) => reader.getChunks(file, at, 1)));
+  const startMs = timers.nowMs();
+  const waited = writer.commit([mkfile(directory, 'g')]).then(() => timers.nowMs() - startMs);
+  await timers.resolve(reader.commit([mkfile(directory, 'h')]));
+  const waitMs = await timers.resolve(waited);
+  assert.ok(waitMs < 5, `${waitMs} ms`);
+  assert.equal(await scene.list(directory), 'e,f,g,h');
+});
+
 test('a listing does not stop a writer in a subdirectory', async () => {
   const scene = await Scene.start();
   const [directory] = await scene.tree(1);

@@ -1,4 +1,4 @@
-import { type Deferred, deferred } from '../../../base/async.ts';
+import { deferred } from '../../../base/async.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { BUSY_DIRECTORIES_MAX, type Exceptions, isExcepted } from '../../../core/namespace/lending.ts';
 import type { Look, Looked, Reclaimed } from '../../../gen/ringfs/v1/meta.ts';
@@ -50,7 +50,10 @@ export class Lending {
   #except: Exceptions | undefined;
   /** Directories that were still lent at the last reclaim. */
   #lent: ReadonlySet<number> = new Set();
-  #reclaiming: (Deferred<void> & { readonly directories: readonly number[] }) | undefined;
+  /** The directories of the reclaim that is under way. */
+  #reclaiming: readonly number[] | undefined;
+  /** Resolved when the changes that wait for it shall try again. */
+  #retry = deferred();
   /** Counts the admitted changes. */
   #admitted = 0;
   /** Replaced by each answer to a reclaim. */
@@ -120,7 +123,7 @@ export class Lending {
       // The writer may have ended just before the look. A second look would cost the reader more.
       busy = busy.filter(changedSince(Math.min(startMs, timers.nowMs() - BUSY_MS)));
       // So may a writer that waits for a reclaim. It gets all directories of its change back.
-      busy = busy.filter((ino) => !this.#reclaiming?.directories.includes(ino) || changedSince(startMs)(ino));
+      busy = busy.filter((ino) => !this.#reclaiming?.includes(ino) || changedSince(startMs)(ino));
       except.busy = new Set(busy);
     }
     return { id, inos: busy, unused: except.unused };
@@ -134,18 +137,25 @@ export class Lending {
 
   /**
    * Asks for lent directories. Resolves with the next answer, which may be that to an earlier
-   * request. Never rejects.
+   * request, or with a recall. Never rejects.
    */
   reclaim(directories: readonly number[]): Promise<void> {
-    if (this.#reclaiming !== undefined) return this.#reclaiming.promise;
-    const reclaiming = { ...deferred(), directories };
-    this.#reclaiming = reclaiming;
+    const { promise } = this.#retry;
+    if (this.#reclaiming !== undefined) return promise;
+    const asked = directories.slice(0, BUSY_DIRECTORIES_MAX);
+    this.#reclaiming = asked;
     const startMs = this.#c.timers.nowMs();
-    void reclaiming.promise.then(() => this.sparing.waited(startMs));
-    void this.#hooks.reclaim(directories.slice(0, BUSY_DIRECTORIES_MAX)).then((isAccepted) => {
-      if (!isAccepted && this.#reclaiming === reclaiming) this.#endReclaim();
+    void promise.then(() => this.sparing.waited(startMs));
+    void this.#hooks.reclaim(asked).then((isAccepted) => {
+      if (!isAccepted && this.#reclaiming === asked) this.#endReclaim();
     });
-    return reclaiming.promise;
+    return promise;
+  }
+
+  /** Delegations have ended. A change there goes to the cluster, and need not wait for readers. */
+  retry(): void {
+    this.#retry.resolve();
+    this.#retry = deferred();
   }
 
   /** No other client has leases in the directories of this one, except in `inos`. */
@@ -179,7 +189,7 @@ export class Lending {
   }
 
   #endReclaim(): void {
-    this.#reclaiming?.resolve();
     this.#reclaiming = undefined;
+    this.retry();
   }
 }

@@ -295,7 +295,9 @@ export class WriteBehind {
     this.recalls++;
     const isLocked = (): boolean => this.locks.holdsAny(inos);
     if (holdMs !== undefined) await this.turns.hold(inos, { holdMs, commitMs: this.log.answerMs, isLocked });
-    await this.#giveBack(inos);
+    const returned = this.#giveBack(inos);
+    this.lending.retry();
+    await returned;
   }
 
   #watchIdleFiles(): void {
