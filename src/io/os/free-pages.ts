@@ -4,8 +4,6 @@ import { ownFunction } from './own-functions.ts';
 
 /** A trim stops the process for some milliseconds, and is worth that for so many bytes. */
 const FREE_BYTES_MIN = 16 * MIB;
-/** They must be unused in so many looks in a row, or 2 s. New pages slow a stream down. */
-export const UNUSED_LOOKS = 8;
 
 export interface Allocator {
   /** Resident bytes that are neither the heap of V8 nor buffers. They include the free pages. */
@@ -28,11 +26,12 @@ export class FreePages {
     this.#allocator = allocator;
   }
 
-  look(): void {
+  /** `unusedLooksMin`: the pages must be unused in so many looks in a row. */
+  look(unusedLooksMin: number): void {
     const otherBytes = this.#allocator.otherBytes();
     this.#usedBytes = Math.min(this.#usedBytes, otherBytes);
     this.#unusedLooks = otherBytes - this.#usedBytes >= FREE_BYTES_MIN ? this.#unusedLooks + 1 : 0;
-    if (this.#unusedLooks < UNUSED_LOOKS) return;
+    if (this.#unusedLooks < unusedLooksMin) return;
     this.#allocator.trim();
     this.#usedBytes = this.#allocator.otherBytes();
     this.#unusedLooks = 0;

@@ -9,6 +9,11 @@ import { FreePages, MALLOC } from './free-pages.ts';
  */
 const GARBAGE_BYTES_MAX = { client: 128 * MIB, server: 64 * MIB } as const;
 export type HeapUser = keyof typeof GARBAGE_BYTES_MAX;
+/**
+ * Free pages go back to the system after so many looks: 12 s and 2 s. New pages slow a stream down,
+ * and the stream of a client needs many more of them.
+ */
+const FREE_PAGES_LOOKS: Record<HeapUser, number> = { client: 48, server: 8 };
 /** A collection takes time for each living object. So a large heap must grow in proportion. */
 const GROWTH_PERCENT_MIN = 25;
 const GROWTH_PERCENT_MAX = 300;
@@ -161,7 +166,7 @@ function startLooking(flagAtStart: string): HeapGrowth {
     before = now;
     const { used_heap_size: heapBytes, external_memory: bufferBytes } = getHeapStatistics();
     growth.look({ heapBytes, bufferBytes, utilization });
-    freePages.look();
+    freePages.look(FREE_PAGES_LOOKS[growth.user]);
   }, LOOK_INTERVAL_MS).unref();
   return growth;
 }

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { MIB } from '../../../../src/base/limits.ts';
-import { FreePages, UNUSED_LOOKS } from '../../../../src/io/os/free-pages.ts';
+import { FreePages } from '../../../../src/io/os/free-pages.ts';
+
+const UNUSED_LOOKS = 8;
 
 function rig() {
   const memory = { usedMib: 80, freeMib: 0, trims: 0 };
@@ -10,7 +12,7 @@ function rig() {
     trim: () => void Object.assign(memory, { freeMib: 0, trims: memory.trims + 1 }),
   });
   const look = (times = 1): void => {
-    for (let i = 0; i < times; i++) pages.look();
+    for (let i = 0; i < times; i++) pages.look(UNUSED_LOOKS);
   };
   look();
   return { memory, look };
