@@ -67,6 +67,7 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [974764740, 'trees', 'a rename was overtaken, and then moved a covered directory in place of a file'],
   [960212720, 'paused', 'a replay gave up when another client changed its unfinished conflict copy'],
   [1693295051, 'failover', 'a listing was cached without a write that was made while it waited'],
+  [2970810700, 'failover', 'an old listing hid the file of an unlink, which was then changed ahead'],
 ];
 
 async function run(seed: number, profile: string): Promise<SimCounts> {

@@ -48,6 +48,25 @@ const names = (cache: MetaCache): string[] | undefined =>
   cache.page(DIR, EMPTY, 100, false)?.entries.map((e) => Buffer.from(e.name).toString());
 
 describe('the cache of leased metadata', () => {
+  it('does not take the file of a commit from a listing that is older than its directory', () => {
+    const cache = new MetaCache(() => true, {});
+    const token = cache.token();
+    cache.apply(
+      changed(
+        [
+          [dir(11), 10],
+          [file(1), 0],
+        ],
+        { entries: [entry('f', FILE)] },
+      ),
+      token,
+    );
+    cache.putPage(token, DIR, EMPTY, { entries: [], end: true, attr: dir(10), leased: true });
+    assert.ok(cache.attr(FILE));
+    cache.changing([unlink(DIR, 'f')]);
+    assert.equal(cache.attr(FILE), undefined);
+  });
+
   it('tells whether it has dropped an inode since a token, also if it has the inode again', () => {
     const cache = known();
     const token = cache.token();

@@ -187,7 +187,7 @@ export class MetaCache {
    * the returned function is called. That is when the outcome is known.
    */
   changing(ops: readonly Op[]): () => void {
-    return this.#inFlight.add(ops, (parent, name) => this.#directories.entry(parent, name));
+    return this.#inFlight.add(ops, (parent, name) => this.#currentEntry(parent, name));
   }
 
   /** Whether the lease holds and no commit in flight may change `ino`. */
@@ -260,11 +260,15 @@ export class MetaCache {
   /** `lookup` for a caller that has just checked the lease. */
   leasedLookup(parent: number, name: Uint8Array): Attr | null | undefined {
     if (this.#inFlight.mayChange(parent)) return undefined;
-    // The attributes may be newer than the entries while the answer to a commit is on its way.
+    const entry = this.#currentEntry(parent, name);
+    return entry ? this.#leasedAttr(entry.ino) : entry;
+  }
+
+  /** The attributes may be newer than the entries, if a reply and the answer to a commit cross. */
+  #currentEntry(parent: number, name: Uint8Array): CachedEntry | null | undefined {
     const attr = this.#attrs.peek(parent);
     if (attr !== undefined && this.#directories.version(parent) !== attr.dataVersion) return undefined;
-    const entry = this.#directories.entry(parent, name);
-    return entry ? this.#leasedAttr(entry.ino) : entry;
+    return this.#directories.entry(parent, name);
   }
 
   page(ino: number, after: Uint8Array, limit: number, withAttrs: boolean): DirectoryPage | undefined {
