@@ -329,7 +329,8 @@ export class ClientState {
     } else if (body.$case === 'lockGranted') {
       this.listeners.lock({ type: 'granted', ...body.value });
     } else if (body.$case === 'granted') {
-      this.writeBehind?.granted(body.value);
+      // A grant can overtake the answer to the hello. It ends with all others when that arrives.
+      if (this.leader.link?.connection === connection) this.writeBehind?.granted(body.value);
     } else if (body.$case === 'recallDelegations') {
       void this.writeBehind?.recalled(body.value);
     } else if (body.$case === 'look') {

@@ -5,6 +5,7 @@ import { listGrants } from '../../../src/core/namespace/read.ts';
 import type { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
 import { GrantPolicy } from '../../../src/server/meta/leader/grant-policy.ts';
+import { SessionTable } from '../../../src/server/meta/leader/sessions.ts';
 import { proposeCommand } from '../../../src/server/meta/propose.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { Scene } from '../../support/mount/replay-scene.ts';
@@ -35,11 +36,7 @@ async function setUp(t: TestContext, path: string) {
   assert.equal(s.a.meta.stats().changesPending, 1);
   await s.run(s.a.meta.durable());
 
-  /** The delegation ends and begins again while the batch that gives it back is on its way. */
-  const cross = async (): Promise<void> => {
-    await propose({ $case: 'revokeDelegations', value: { session } });
-    await grant();
-    network.heal();
+  const checkUnused = async (): Promise<void> => {
     await timers.advance(MOMENT_MS);
     assert.deepEqual(
       (await listGrants(replica.state)).flatMap(({ delegated }) => delegated),
@@ -50,7 +47,16 @@ async function setUp(t: TestContext, path: string) {
     assert.equal((await s.run(s.b.stat('d/f'))).mode & 0o777, 0o600);
     assert.equal(s.a.meta.stats().changesAhead, 1);
   };
-  return { timers, network, ino, cross, delegations: granted.mock.calls[0]!.this as DelegationTable };
+  /** The delegation ends and begins again while the batch that gives it back is on its way. */
+  const cross = async (): Promise<void> => {
+    await propose({ $case: 'revokeDelegations', value: { session } });
+    await grant();
+    network.heal();
+    await checkUnused();
+  };
+  const first = granted.mock.calls[0]!;
+  const [delegations, firstGrant] = [first.this as DelegationTable, first.arguments[0]];
+  return { timers, network, ino, cross, checkUnused, delegations, firstGrant };
 }
 
 for (const [kind, path] of [
@@ -78,6 +84,23 @@ for (const [kind, path] of [
       network.breakStreams('a');
       await timers.until(() => isConnected, 5_000, 'the next hello');
       await cross();
+    });
+
+    it('that overtakes the answer to its hello', async (t) => {
+      const { timers, network, checkUnused, firstGrant } = await setUp(t, path);
+      const { attach } = SessionTable.prototype;
+      const attached = t.mock.method(
+        SessionTable.prototype,
+        'attach',
+        function (this: SessionTable, ...args: Parameters<SessionTable['attach']>) {
+          const { delegations, files } = firstGrant;
+          args[1].granted({ delegations: [...delegations], files: [...files] });
+          return attach.apply(this, args);
+        },
+      );
+      network.breakStreams('a');
+      await timers.until(() => attached.mock.callCount() > 0, 5_000, 'the next hello');
+      await checkUnused();
     });
   });
 }
