@@ -113,6 +113,23 @@ describe('busy mounts in one directory', () => {
     assert.ok(turns >= 8 && pages() <= turns + 6, `${pages()} pages in ${turns} turns`);
   });
 
+  it('read no pages for a program that goes on in large steps', async () => {
+    const { cluster, timers, plain, clients, todo } = await scene(1);
+    const jobs = Array.from({ length: 4000 }, (_, i) => `job${1000 + i}`);
+    for (let at = 0; at < jobs.length; at += 100) {
+      await timers.resolve(plain.commit(jobs.slice(at, at + 100).map((job) => mkfile(todo, job))));
+    }
+    const client = clients[0]!;
+    for (let at = 0; at < jobs.length; at += 1000) {
+      await timers.resolve(client.readdir(todo, bytes(jobs[at - 1] ?? ''), 1024, false));
+    }
+    const pages = cluster.count('readDir');
+    for (const job of jobs.filter((_, i) => i < 2 || i % 800 === 0)) {
+      assert.ok(await timers.resolve(client.lookup(todo, bytes(job))));
+    }
+    assert.equal(pages(), 1);
+  });
+
   it('give the kernel no names there, until one of them is alone', async () => {
     const { timers, clients, todo, repeat, create, all } = await scene(2);
     const [a, b] = clients as [MetaClient, MetaClient];

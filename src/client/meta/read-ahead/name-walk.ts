@@ -1,4 +1,4 @@
-import { compareBytes, equalBytes } from '../../../base/bytes.ts';
+import { equalBytes } from '../../../base/bytes.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { OrderDetector, STEP_ENTRIES_MAX } from '../../../base/order-detector.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
@@ -44,7 +44,8 @@ export class NameWalk {
     }
     const next = this.#begin(directory, name);
     // Another client has had its turn. A page now need not wait for changes of this client.
-    const goesOn = walk !== undefined && walk.limit > 0 && compareBytes(name, walk.first) > 0;
+    if (walk === undefined || walk.limit === 0) return undefined;
+    const goesOn = this.#distance(directory, walk.first, name, TURN_PAGE_ENTRIES) < Infinity;
     return goesOn ? this.#page(next, next.first, TURN_PAGE_ENTRIES) : undefined;
   }
 
@@ -57,12 +58,16 @@ export class NameWalk {
     return { after, limit };
   }
 
+  /** In entries of the present listing. Infinity: `to` is not among the next `most`. */
+  #distance(directory: number, from: Uint8Array, to: Uint8Array, most: number): number {
+    const near = this.#cache.page(directory, from, most, false)?.entries ?? [];
+    const at = near.findIndex((entry) => equalBytes(entry.name, to));
+    return at < 0 ? Infinity : at + 1;
+  }
+
   #begin(directory: number, name: Uint8Array): Walk {
-    const distance = (from: Uint8Array, to: Uint8Array): number => {
-      const near = this.#cache.page(directory, from, STEP_ENTRIES_MAX, false)?.entries ?? [];
-      const at = near.findIndex((entry) => equalBytes(entry.name, to));
-      return at < 0 ? Infinity : at + 1;
-    };
+    const distance = (from: Uint8Array, to: Uint8Array): number =>
+      this.#distance(directory, from, to, STEP_ENTRIES_MAX);
     const first = new Uint8Array(name);
     this.#walk = { directory, order: new OrderDetector<Uint8Array>(first, distance), first, limit: 0 };
     return this.#walk;
