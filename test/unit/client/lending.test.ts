@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { F_WRLCK } from '../../../src/base/posix.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import { BUSY_MS } from '../../../src/client/meta/write-behind/lending.ts';
+import { BUSY_MS, RECLAIMS_PER_CHANGE_MAX } from '../../../src/client/meta/write-behind/lending.ts';
 import { SPARING_MS } from '../../../src/client/meta/write-behind/sparing.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import type { Hello } from '../../../src/gen/ringfs/v1/meta.ts';
@@ -364,6 +364,26 @@ test('a change that waits for readers goes to the cluster as soon as its directo
   const waitMs = await timers.resolve(waited);
   assert.ok(waitMs < 5, `${waitMs} ms`);
   assert.equal(await scene.list(directory), 'e,f,g,h');
+});
+
+test('a change goes on waiting for readers while other directories are recalled', async () => {
+  const scene = await Scene.start();
+  const { cluster, timers, writer, reader } = scene;
+  const plain = await cluster.leased('plain');
+  const names = ['lent', ...Array.from({ length: RECLAIMS_PER_CHANGE_MAX }, (_, i) => `other${i}`)];
+  const made = await timers.resolve(plain.commit(names.map((name) => mkdir(ROOT_INO, name))));
+  const [directory, ...others] = made.results.map(({ ino }) => ino) as [Ino, ...Ino[]];
+  for (const ino of [directory, ...others]) await scene.make(mkfile(ino, 'f'));
+  await timers.until(() => others.every((ino) => writer.mayKeepNames(ino)), 1000, 'the delegations');
+  await timers.resolve(writer.readdir(directory, bytes(''), 100, true));
+  const file = await scene.make(mkfile(directory, 'e'));
+  await timers.resolve(repeat(timers, 20, (at) => reader.getChunks(file, at, 1)));
+  const { changesAhead } = writer.stats();
+  const reading = repeat(timers, 20, (at) => reader.getChunks(file, 20 + at, 1));
+  const waiting = writer.commit([mkfile(directory, 'g')]);
+  for (const ino of others) await timers.resolve(plain.commit([mkfile(ino, 'h')]));
+  await timers.resolve(Promise.all([reading, waiting]));
+  assert.equal(writer.stats().changesAhead, changesAhead + 1);
 });
 
 test('a listing does not stop a writer in a subdirectory', async () => {

@@ -22,7 +22,7 @@ const HAND_OVER_COMMITS = 4;
 export interface LendingComponents {
   readonly timers: Timers;
   readonly log: Pick<ChangeLog, 'giveBack' | 'answerMs'>;
-  readonly delegations: Pick<HeldDelegations, 'grants' | 'unitOf' | 'directories'>;
+  readonly delegations: Pick<HeldDelegations, 'grants' | 'unitOf' | 'directories' | 'delegationOf'>;
 }
 
 export interface LendingHooks {
@@ -137,19 +137,26 @@ export class Lending {
 
   /**
    * Asks for lent directories. Resolves with the next answer, which may be that to an earlier
-   * request, or with a recall. Never rejects.
+   * request, or with the recall of one of them. Never rejects.
    */
-  reclaim(directories: readonly number[]): Promise<void> {
-    const { promise } = this.#retry;
-    if (this.#reclaiming !== undefined) return promise;
+  async reclaim(directories: readonly number[]): Promise<void> {
+    const { timers, delegations } = this.#c;
+    const startMs = timers.nowMs();
+    const isFirst = this.#reclaiming === undefined;
+    const asked = this.#reclaiming ?? this.#ask(directories);
+    const isHeld = (ino: number): boolean => delegations.delegationOf(ino) !== undefined;
+    do await this.#retry.promise;
+    while (this.#reclaiming === asked && directories.every(isHeld));
+    if (isFirst) this.sparing.waited(startMs);
+  }
+
+  #ask(directories: readonly number[]): readonly number[] {
     const asked = directories.slice(0, BUSY_DIRECTORIES_MAX);
     this.#reclaiming = asked;
-    const startMs = this.#c.timers.nowMs();
-    void promise.then(() => this.sparing.waited(startMs));
     void this.#hooks.reclaim(asked).then((isAccepted) => {
       if (!isAccepted && this.#reclaiming === asked) this.#endReclaim();
     });
-    return promise;
+    return asked;
   }
 
   /** Delegations have ended. A change there goes to the cluster, and need not wait for readers. */
