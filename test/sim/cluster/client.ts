@@ -1,30 +1,19 @@
-import { asFsError } from '../../../src/base/errno.ts';
+import { asFsError, FsError } from '../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
-import type { Chunk, CommitOk, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { CommitOk, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { RpcConnector } from '../../../src/ports/rpc.ts';
-import {
-  append,
-  bytes,
-  inline,
-  link,
-  mkfile,
-  RENAME_FLAGS,
-  rename,
-  text,
-  truncate,
-  unlink,
-  write,
-} from '../../support/namespace/namespace-ops.ts';
 import type { FileCall, FileOutput } from '../../support/oracles/file-model.ts';
 import type { TreeInput, TreeOutput } from '../../support/oracles/tree-model.ts';
+import { pick } from '../harness/pick.ts';
 import { SimLogger, SimProcess } from '../harness/world.ts';
 import type { ClusterChecks } from './checks.ts';
+import { FileUser, type Playground } from './file-user.ts';
 import { type Histories, type Input, isRead, type Output } from './histories.ts';
 import { LockUser } from './lock-user.ts';
-import { type SharedTree, TreeUser } from './tree-user.ts';
+import { TreeUser, type TreeUserComponents } from './tree-user.ts';
 import { walkTree } from './tree-walker.ts';
 import type { SimWorld } from './world.ts';
 
@@ -59,20 +48,6 @@ export interface SimClientOptions {
   readonly home: number;
 }
 
-/** The directories and files that the operations of all clients use. */
-export interface Playground {
-  /** Inode numbers of the directories by name. */
-  readonly directories: Map<string, Ino>;
-  /** The files last seen by any client, by group. */
-  readonly files: string[][];
-  /** One in each group. */
-  readonly lockFiles: Ino[];
-  /** One in each group, if there are nested directories. */
-  readonly trees: SharedTree[];
-  /** The homes of the clients that `holderPauses` has stopped. */
-  readonly deserted: () => readonly number[];
-}
-
 const FILES_KNOWN = 6;
 const GLANCE_MS = 10;
 
@@ -86,9 +61,9 @@ export class SimClient {
   readonly #playground: Playground;
   readonly home: number;
   readonly #random: Random;
+  readonly #userComponents: TreeUserComponents;
+  readonly #fileUser: FileUser;
   readonly #treeUsers: TreeUser[] = [];
-  /** The file that this client has made last, by group. */
-  readonly #newest: string[] = [];
   #running = 0;
   /** Answers since the cluster last had all changes of this client. */
   #doubtful: (() => void)[] = [];
@@ -100,7 +75,6 @@ export class SimClient {
   #replay: { readonly conflicts: number; isPlain: boolean } | undefined;
   /** Some inodes may have other numbers here than in other clients. */
   #hasOwnNumbers = false;
-  #operations = 0;
 
   constructor(components: SimClientComponents, options: SimClientOptions, playground: Playground) {
     const { world, processes } = components;
@@ -139,6 +113,17 @@ export class SimClient {
     this.client.onChange((changes) => {
       if (changes?.[0]?.replayed === true) this.#replayBeginsOrEnds();
     });
+    this.#userComponents = {
+      client: this.client,
+      random: this.#random,
+      commit: (ops) => this.commit(ops),
+      signal: () => this.#signal(),
+    };
+    const { home } = options;
+    this.#fileUser = new FileUser(
+      { ...this.#userComponents, options: world.options, name, home },
+      playground,
+    );
     this.locks = new LockUser(
       { ...components, client: this.client, process: this.process, random: world.random(`locks ${name}`) },
       name,
@@ -182,22 +167,23 @@ export class SimClient {
       const group = this.#group();
       const dice = this.#random.next();
       const onlyReads = this.#onlyReads(group);
-      const pick = <I extends Input>(choose: () => I): I => {
+      const allowed = <I extends Input>(choose: () => I): I => {
         const input = choose();
-        return onlyReads && !isRead(input) ? pick(choose) : input;
+        return onlyReads && !isRead(input) ? allowed(choose) : input;
       };
       if (dice < nesting * walking) await this.#walk(group, !onlyReads && this.#random.below(4) === 0, who);
       else if (dice < nesting) {
         await this.performInTree(
           group,
-          pick(() => this.#treeUser(group).choose()),
+          allowed(() => this.#treeUser(group).choose()),
           who,
         );
-      } else if (dice < nesting + locking && !onlyReads) await this.locks.use(this.#lockFile(group), who);
+      } else if (dice < nesting + locking && !onlyReads)
+        await this.locks.use(this.#fileUser.lockFile(group), who);
       else {
         await this.#performWithLookups(
           group,
-          pick(() => this.#choose(group)),
+          allowed(() => this.#fileUser.choose(group)),
           who,
         );
       }
@@ -233,58 +219,9 @@ export class SimClient {
     const { groups, straying } = this.#c.world.options;
     // Other clients are drawn to the directories of one that stands still.
     const deserted = this.#playground.deserted();
-    if (deserted.length > 0 && this.#random.below(8) === 0) return this.#pick(deserted) % groups;
+    if (deserted.length > 0 && this.#random.below(8) === 0) return pick(this.#random, deserted) % groups;
     const strays = straying === 1 || this.#random.next() < straying;
     return strays ? this.#random.below(groups) : this.home % groups;
-  }
-
-  #keepsToOwn(): boolean {
-    const { owning } = this.#c.world.options;
-    return owning > 0 && this.#random.next() < owning;
-  }
-
-  #ownFile(group: number): string | undefined {
-    const { trading } = this.#c.world.options;
-    if (trading === 0) return this.#newest[group];
-    const place = this.home + (this.#random.next() < trading ? 1 : 0);
-    return this.#playground.files[group]![place % 2];
-  }
-
-  #lockFile(group: number): Ino {
-    const { lockFiles } = this.#playground;
-    if (this.#c.world.options.trading > 0) return Number(this.#ownFile(group)) as Ino;
-    return lockFiles[this.#keepsToOwn() ? this.home % lockFiles.length : group]!;
-  }
-
-  #pick<T>(from: readonly T[]): T {
-    return from[this.#random.below(from.length)]!;
-  }
-
-  #choose(group: number): FileCall {
-    const random = this.#random;
-    const { naming, directories } = this.#c.world.options;
-    const directory = (): string => `g${group}${random.below(directories) === 0 ? 'a' : 'b'}`;
-    const path = (): string => `${directory()}/n${random.below(this.#c.world.options.names)}`;
-    const files = this.#playground.files[group]!;
-    const own = this.#keepsToOwn() ? this.#ownFile(group) : undefined;
-    const kinds = naming > 0 && random.next() < naming ? 60 : 100;
-    const dice = own === undefined ? random.below(files.length === 0 ? 30 : kinds) : 66 + random.below(34);
-    const operation = `${this.name}.${++this.#operations}`;
-    if (dice < 16) return { kind: 'create', path: path(), id: operation };
-    if (dice < 24) return { kind: 'lookup', path: path() };
-    if (dice < 30) return { kind: 'list', directory: directory() };
-    if (dice < 40) return { kind: 'lookup', path: path() };
-    if (dice < 50) return { kind: 'unlink', path: path() };
-    if (dice < 60) {
-      const mode = this.#pick(['replace', 'replace', 'noreplace', 'exchange'] as const);
-      return { kind: 'rename', from: path(), to: path(), mode };
-    }
-    const file = own ?? this.#pick(files);
-    if (dice < 66) return { kind: 'link', file, path: path() };
-    if (dice < 72) return { kind: 'write', file, text: `<${operation}>` };
-    if (dice < 82) return { kind: 'append', file, text: `(${operation})` };
-    if (dice < 90) return { kind: 'stat', file };
-    return { kind: 'read', file };
   }
 
   /** With `naming`, the names are looked up first. As in the kernel, a lookup may end the call. */
@@ -301,13 +238,8 @@ export class SimClient {
 
   /** Performs one operation and records it. Undefined: the outcome is unknown. */
   perform(group: number, input: FileCall, who: string): Promise<FileOutput | undefined> {
-    const learn = (output: FileOutput): void => {
-      if (input.kind === 'create' && output.ok && output.file !== undefined) {
-        this.#newest[group] = output.file;
-      }
-      this.#learn(group, output);
-    };
-    return this.#record(`files ${group}`, who, input, () => this.#execute(input), learn);
+    const learn = (output: FileOutput): void => this.#learn(group, output);
+    return this.#record(`files ${group}`, who, input, () => this.#fileUser.execute(group, input), learn);
   }
 
   /** Like `perform`, in the nested directories. */
@@ -316,9 +248,8 @@ export class SimClient {
   }
 
   #treeUser(group: number): TreeUser {
-    const components = { client: this.client, random: this.#random, commit: this.commit.bind(this) };
     const isVisitor = group !== this.home % this.#c.world.options.groups;
-    this.#treeUsers[group] ??= new TreeUser(components, this.#playground.trees[group]!, isVisitor);
+    this.#treeUsers[group] ??= new TreeUser(this.#userComponents, this.#playground.trees[group]!, isVisitor);
     return this.#treeUsers[group];
   }
 
@@ -335,7 +266,7 @@ export class SimClient {
     // A new leader shows changes that are not answered yet, and that a cache under an old lease
     // lacks (docs/internals/leases.md). No order explains that, so `#glance` checks the caches.
     const end = (output: Output, hint?: number): void => {
-      if (world.options.lateEnds > 0 && isRead(input) && world.nowMs === startMs) open.forget();
+      if (world.options.lateEnds > 0 && isRead(input) && world.nowMs === startMs) open.forget(output);
       else this.#answered(part, open.end(output, hint));
     };
     try {
@@ -406,40 +337,21 @@ export class SimClient {
     }
   }
 
-  async #execute(input: FileCall): Promise<{ readonly output: FileOutput; readonly hint?: number }> {
-    switch (input.kind) {
-      case 'lookup': {
-        const { parent, name } = this.#place(input.path);
-        const attr = await this.client.lookup(parent, name);
-        return { output: attr === undefined ? { ok: true } : { ok: true, file: String(attr.ino) } };
-      }
-      case 'list':
-        return { output: { ok: true, entries: await this.#list(input.directory) } };
-      case 'stat': {
-        const { nlink, size } = await this.client.getattr(Number(input.file) as Ino);
-        return { output: { ok: true, links: nlink, size } };
-      }
-      case 'read': {
-        const layout = await this.client.getChunks(Number(input.file) as Ino, 0, 1);
-        return { output: { ok: true, text: contentOf(layout.attr.size, layout.chunks) } };
-      }
-      default: {
-        const ok = await this.commit(this.#ops(input));
-        return { output: outputOf(input, ok), hint: ok.index };
-      }
-    }
-  }
-
-  async #list(directory: string): Promise<[string, string][]> {
-    const ino = this.#directory(directory);
-    const page = await this.client.readdir(ino, EMPTY, 100, this.#random.below(2) === 0);
-    return page.entries.map((entry) => [text(entry.name), String(entry.ino)]);
+  /** For one call. With `interrupts`, its caller may be killed within a few round trips. */
+  #signal(): AbortSignal | undefined {
+    const { options, healing } = this.#c.world;
+    if (options.interrupts === 0 || this.#running === 0 || healing) return undefined;
+    if (this.#random.next() >= options.interrupts) return undefined;
+    const controller = new AbortController();
+    const afterMs = this.#random.next() ** 2 * 8 * (options.delayMs + options.diskMs);
+    this.process.after(afterMs, () => controller.abort(new FsError('EINTR')));
+    return controller.signal;
   }
 
   /** Throws FsError. */
   async commit(ops: readonly Op[]): Promise<CommitOk & { readonly index: number }> {
     const calledAt = this.#c.world.moment();
-    const ok = await this.client.commit(ops);
+    const ok = await this.client.commit(ops, { signal: this.#signal() });
     this.#c.checks.acknowledged(this.name, ok.index);
     const { session, changesPending } = this.client.stats();
     this.#session = session;
@@ -449,60 +361,4 @@ export class SimClient {
     else this.#c.checks.changedAhead(ok.touched);
     return ok;
   }
-
-  #ops(input: Exclude<FileCall, { kind: 'lookup' | 'list' | 'stat' | 'read' }>): Op[] {
-    switch (input.kind) {
-      case 'create': {
-        const { parent, name } = this.#place(input.path);
-        return [mkfile(parent, text(name))];
-      }
-      case 'unlink': {
-        const { parent, name } = this.#place(input.path);
-        return [unlink(parent, text(name))];
-      }
-      case 'link': {
-        const { parent, name } = this.#place(input.path);
-        return [link(Number(input.file), parent, text(name))];
-      }
-      case 'rename': {
-        const [from, to] = [this.#place(input.from), this.#place(input.to)];
-        const flags = RENAME_FLAGS[input.mode];
-        return [rename(from.parent, text(from.name), to.parent, text(to.name), flags)];
-      }
-      case 'write': {
-        const ino = Number(input.file);
-        return [truncate(ino, 0), write(ino, [inline(0, input.text)])];
-      }
-      default:
-        return [append(Number(input.file), [inline(0, input.text)])];
-    }
-  }
-
-  #directory(name: string): Ino {
-    return this.#playground.directories.get(name)!;
-  }
-
-  #place(path: string): { readonly parent: Ino; readonly name: Uint8Array } {
-    const [directory = '', name = ''] = path.split('/');
-    return { parent: this.#directory(directory), name: bytes(name) };
-  }
-}
-
-function outputOf(input: FileCall, { results }: CommitOk): FileOutput {
-  const result = results[0];
-  switch (input.kind) {
-    case 'write':
-      return { ok: true };
-    case 'append':
-      return { ok: true, offset: result?.offset ?? -1 };
-    default:
-      return { ok: true, file: String(result?.ino) };
-  }
-}
-
-/** All content is small and travels inside the commits. */
-function contentOf(size: number, chunks: readonly Chunk[]): string {
-  const content = new Uint8Array(size).fill('_'.charCodeAt(0));
-  for (const { extents } of chunks) for (const { inline: data, offset } of extents) content.set(data, offset);
-  return text(content);
 }

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { orLong } from '../../support/long.ts';
+import { findProfile } from '../harness/profiles.ts';
 import { addCounts } from '../harness/simulator.ts';
-import { noCounts, profileOptions, type SimCounts } from './options.ts';
+import { noCounts, profileOptions, type SimCounts, type SimOptions } from './options.ts';
 import { runSimulation } from './simulation.ts';
 
 /** Fixed seeds, so that every change is judged by the same runs. `npm run sim` takes new ones. */
@@ -31,6 +32,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['failover', 1],
   ['rests', 2],
   ['calm', 1],
+  ['swarm', 9],
 ];
 
 /** Seeds that once found a fault, with its description. */
@@ -71,7 +73,7 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
 ];
 
 async function run(seed: number, profile: string): Promise<SimCounts> {
-  const { violation, counts } = await runSimulation(seed, profileOptions(profile));
+  const { violation, counts } = await runSimulation(seed, findProfile(profile).options(seed) as SimOptions);
   const message = `npm run sim -- --seed ${seed} --profile ${profile}\n${violation?.message}`;
   assert.equal(violation, undefined, message);
   return counts;

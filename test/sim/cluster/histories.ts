@@ -28,8 +28,8 @@ export interface OpenOperation {
   end(output: Output, hint?: number): () => void;
   /** Ends the operation without a known outcome. It may take effect later. */
   unknown(): void;
-  /** Removes the operation. It had no effect and saw nothing. */
-  forget(): void;
+  /** Removes the operation, which had no effect. Only the inode numbers in `seen` stay. */
+  forget(seen?: Output): void;
 }
 
 /** The operations of all clients, in independent parts: groups of directories, trees, and locks. */
@@ -78,7 +78,10 @@ export class Histories {
         world.counts.unknownOutcomes += 1;
         world.trace(`${client} ${show(input)} = ?`);
       },
-      forget: () => void this.#open.delete(id),
+      forget: (seen) => {
+        this.#open.delete(id);
+        if (seen !== undefined && isOfFiles(part)) this.#keepNumbers(record, seen as FileOutput);
+      },
     };
   }
 

@@ -54,6 +54,8 @@ export const DEFAULTS = {
   duplication: 0.01,
   delayMs: 4,
   straggling: 0.01,
+  /** Share of requests that a server reads together with those behind them. */
+  bunching: 0,
   /** Share of snapshot streams that break. */
   snapshotLoss: 0.1,
   streamBreaks: 0.3,
@@ -77,6 +79,8 @@ export const DEFAULTS = {
   /** The machine of a client sleeps for up to 3 s. Its monotonic clock stands still. */
   sleeps: 0,
   clientCrashes: 0.02,
+  /** Share of the calls whose caller is killed. */
+  interrupts: 0,
   /** Partitions into two groups of servers. Clients reach either. */
   partitions: 0.12,
   /** Cuts in one direction between two servers. */
@@ -133,6 +137,7 @@ export const FAULTS = [
   'loss',
   'duplication',
   'straggling',
+  'bunching',
   'snapshotLoss',
   'streamBreaks',
   'lateEnds',
@@ -142,6 +147,7 @@ export const FAULTS = [
   'holderPauses',
   'sleeps',
   'clientCrashes',
+  'interrupts',
   'partitions',
   'oneWayCuts',
   'slowLinks',

@@ -11,9 +11,10 @@ import type { TreeInput } from '../../support/oracles/tree-model.ts';
 import { Over, Passage } from '../harness/passage.ts';
 import { SimProcess, Violation } from '../harness/world.ts';
 import { ClusterChecks } from './checks.ts';
-import { type Playground, SimClient, type SimClientComponents } from './client.ts';
+import { SimClient, type SimClientComponents } from './client.ts';
 import { grantEagerly } from './eager-grants.ts';
 import { type Breakable, Faults } from './faults.ts';
+import type { Playground } from './file-user.ts';
 import { Histories } from './histories.ts';
 import { RaftLinks } from './links.ts';
 import type { Mutation } from './mutation.ts';
@@ -135,6 +136,7 @@ class Simulation implements Breakable {
       { timers: new SimProcess(world, 'network', clock) },
       {
         latencyMs: () => 0.1 + random.next() * world.options.delayMs,
+        bunches: () => world.options.bunching > 0 && random.next() < world.options.bunching,
         keepaliveMs: 1_500,
         endsLate: world.options.lateEnds > 0,
         process: (name) => {

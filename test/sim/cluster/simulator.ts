@@ -1,11 +1,13 @@
 import type { Simulator } from '../harness/simulator.ts';
 import { DEFAULTS, FAULTS, PROFILES, type SimOptions } from './options.ts';
 import { runSimulation } from './simulation.ts';
+import { swarmOptions } from './swarm.ts';
 
 export const METADATA: Simulator = {
   description: 'the metadata path: servers, clients, network, disks and clocks',
   defaults: DEFAULTS,
   profiles: PROFILES,
+  drawnProfiles: { swarm: swarmOptions },
   faults: FAULTS,
   sizes: [
     ['seconds', [1, 2, 3, 4, 6, 8]],

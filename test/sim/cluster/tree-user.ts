@@ -23,6 +23,7 @@ import {
   type TreeInput,
   type TreeOutput,
 } from '../../support/oracles/tree-model.ts';
+import { pick } from '../harness/pick.ts';
 
 export const TREE_NAMES = ['x', 'y', 'z'];
 /** A client chooses among this many directories, files and names that it has used last. */
@@ -49,6 +50,8 @@ export interface TreeUserComponents {
   readonly random: Random;
   /** Throws FsError. */
   readonly commit: (ops: readonly Op[]) => Promise<CommitOk & { readonly index: number }>;
+  /** The signal of the next read. */
+  readonly signal: () => AbortSignal | undefined;
 }
 
 /**
@@ -104,15 +107,15 @@ export class TreeUser {
 
   /** Throws FsError. */
   async execute(input: TreeInput): Promise<{ readonly output: TreeOutput; readonly hint?: number }> {
-    const { client, random } = this.#c;
+    const { client, random, signal } = this.#c;
     switch (input.kind) {
       case 'find': {
-        const attr = await client.lookup(this.#ino(input.parent), bytes(input.name));
+        const attr = await client.lookup(this.#ino(input.parent), bytes(input.name), signal());
         if (attr !== undefined) this.#saw(attr.uid, attr);
         return { output: { ok: true, value: String(attr?.uid ?? 'none') } };
       }
       case 'getattr': {
-        const attr = await client.getattr(this.#ino(input.label));
+        const attr = await client.getattr(this.#ino(input.label), signal());
         this.#saw(input.label, attr);
         return { output: { ok: true, value: attrText(attr) } };
       }
@@ -122,6 +125,7 @@ export class TreeUser {
           bytes(''),
           100,
           random.below(2) === 0,
+          signal(),
         );
         return { output: { ok: true, value: entries.map(({ name }) => text(name)).join() } };
       }
@@ -184,6 +188,6 @@ export class TreeUser {
   }
 
   #pick<T>(from: readonly T[]): T {
-    return from[this.#c.random.below(from.length)]!;
+    return pick(this.#c.random, from);
   }
 }

@@ -94,6 +94,16 @@ describe('npm run sim', () => {
     }
   });
 
+  it('draws the options of a swarm from its seed, and changes those that are set', async () => {
+    const run = ['--profile', 'swarm', '--seed', '3', '--set', 'seconds=0.5'];
+    const [plain, traced] = await Promise.all([sim(...run), sim(...run, '--trace')]);
+    const digest = /^digest \w+$/m;
+    assert.equal(digest.exec(traced.output)?.[0], digest.exec(plain.output)![0]);
+    assert.match(traced.output, /^options\n {2}seconds=0.5 /);
+    const { options } = findProfile('swarm');
+    assert.notDeepEqual(options(3), options(4));
+  });
+
   it('checks the names of profiles and options', () => {
     assert.throws(() => findProfile('stormy'), /there are: mixed/);
     assert.throws(() => findProfile('toString'), /there are: mixed/);

@@ -5,7 +5,7 @@ import { systemRandom } from '../../../src/io/os/system-random.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
 import { findProfile, type Profile } from './profiles.ts';
 import { shrink } from './shrink.ts';
-import { addCounts, type Counts, type Options, parseSetting } from './simulator.ts';
+import { addCounts, type Counts, type Options, parseSetting, profileNames } from './simulator.ts';
 import type { SimReport } from './worker.ts';
 import { WorkerPool } from './worker-pool.ts';
 
@@ -55,10 +55,12 @@ function profile(name: string): Profile {
 
 function helpOf(name: string): string {
   const { simulator } = findProfile(name);
-  const { description, defaults, profiles } = simulator;
-  const options = Object.entries(defaults).map(([option, value]) => `${option}=${value}`);
-  return `\nOf ${description}: ${Object.keys(profiles).join(', ')}\n${wrapped(options)}`;
+  const { description, defaults } = simulator;
+  return `\nOf ${description}: ${profileNames(simulator).join(', ')}\n${wrapped(settings(defaults))}`;
 }
+
+const settings = (options: Options): string[] =>
+  Object.entries(options).map(([option, value]) => `${option}=${value}`);
 
 function wrapped(words: readonly string[]): string {
   const lines: string[] = [];
@@ -70,8 +72,8 @@ function wrapped(words: readonly string[]): string {
   return lines.join('\n');
 }
 
-/** Throws CommanderError for invalid flags. */
-function parse(): { readonly flags: Flags; readonly options: Options } {
+/** `changes` are the options of `--set`. Throws CommanderError for invalid flags. */
+function parse(): { readonly flags: Flags; readonly changes: Options } {
   const command = new Command('sim')
     .description('Simulates parts of a cluster, with their network, disks and clocks, in virtual time.')
     .option('--seeds <n>', 'number of new random seeds to run', wholeNumber(1e9), 100)
@@ -95,15 +97,15 @@ function parse(): { readonly flags: Flags; readonly options: Options } {
     )
     .exitOverride();
   const flags = command.parse().opts<Flags>();
-  let options: Options = flags.profile.options;
+  let changes: Options = {};
   for (const text of flags.set) {
     try {
-      options = { ...options, ...parseSetting(options, text) };
+      changes = { ...changes, ...parseSetting(flags.profile.simulator.defaults, text) };
     } catch (error) {
       command.error((error as Error).message);
     }
   }
-  return { flags, options };
+  return { flags, changes };
 }
 
 const collect = (text: string, before: readonly string[]): readonly string[] => [...before, text];
@@ -111,14 +113,17 @@ const collect = (text: string, before: readonly string[]): readonly string[] => 
 const say = (line: string): void => console.log(line);
 
 /** The command that repeats a run. */
-function commandFor(seed: number, { name, options: own }: Profile, options: Options): string {
+function commandFor(seed: number, profile: Profile, options: Options): string {
+  const own = profile.options(seed);
   const changed = Object.keys(own).filter((key) => own[key] !== options[key]);
   const sets = changed.map((key) => ` --set ${key}=${options[key]}`);
-  return `npm run sim -- --seed ${seed} --profile ${name}${sets.join('')}`;
+  return `npm run sim -- --seed ${seed} --profile ${profile.name}${sets.join('')}`;
 }
 
-async function traced(seed: number, { simulator }: Profile, options: Options): Promise<boolean> {
-  const { violation, digest } = await simulator.run(seed, options, { onTrace: say });
+async function traced(seed: number, profile: Profile, changes: Options): Promise<boolean> {
+  const options = { ...profile.options(seed), ...changes };
+  say(`options\n${wrapped(settings(options))}`);
+  const { violation, digest } = await profile.simulator.run(seed, options, { onTrace: say });
   say(`digest ${digest}`);
   if (violation !== undefined) say(violation.message);
   return violation === undefined;
@@ -128,17 +133,17 @@ class Campaign {
   readonly #pool: WorkerPool;
   readonly #timers: SystemTimers;
   readonly #flags: Flags;
-  readonly #options: Options;
+  readonly #changes: Options;
   readonly #startedMs: number;
   readonly #counts: Counts = {};
   #seeds = 0;
   #failures = 0;
 
-  constructor(timers: SystemTimers, flags: Flags, options: Options) {
+  constructor(timers: SystemTimers, flags: Flags, changes: Options) {
     this.#timers = timers;
     this.#pool = new WorkerPool({ timers });
     this.#flags = flags;
-    this.#options = options;
+    this.#changes = changes;
     this.#startedMs = timers.nowMs();
   }
 
@@ -169,21 +174,22 @@ class Campaign {
   }
 
   async #one(seed: number): Promise<void> {
-    const report = await this.#pool.run({ seed, profile: this.#flags.profile.name, options: this.#options });
+    const options = { ...this.#flags.profile.options(seed), ...this.#changes };
+    const report = await this.#pool.run({ seed, profile: this.#flags.profile.name, options });
     this.#seeds += 1;
     if (this.#seeds % PROGRESS_SEEDS === 0) process.stderr.write(`${this.#seeds} seeds have run\n`);
     addCounts(this.#counts, report.counts);
     if (this.#flags.seed !== undefined) say(`digest ${report.digest}`);
-    if (report.check !== undefined) await this.#failed(report);
+    if (report.check !== undefined) await this.#failed(report, options);
   }
 
-  async #failed({ seed, check, message }: SimReport): Promise<void> {
+  async #failed({ seed, check, message }: SimReport, failing: Options): Promise<void> {
     this.#failures += 1;
     say(`FAILED seed ${seed} profile ${this.#flags.profile.name}: ${message}`);
-    say(`  repeat: ${commandFor(seed, this.#flags.profile, this.#options)}`);
+    say(`  repeat: ${commandFor(seed, this.#flags.profile, failing)}`);
     if (!this.#flags.shrink) return;
     const { name, simulator } = this.#flags.profile;
-    const smallest = await shrink(simulator, this.#options, async (options) => {
+    const smallest = await shrink(simulator, failing, async (options) => {
       return (await this.#pool.run({ seed, profile: name, options })).check === check;
     });
     say(`  smallest: ${commandFor(seed, this.#flags.profile, smallest)}`);
@@ -211,12 +217,12 @@ async function main(): Promise<number> {
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
     throw error;
   }
-  const { flags, options } = parsed;
+  const { flags, changes } = parsed;
   if (flags.trace && flags.seed !== undefined) {
-    return (await traced(flags.seed, flags.profile, options)) ? 0 : 1;
+    return (await traced(flags.seed, flags.profile, changes)) ? 0 : 1;
   }
   // The product's timers do not keep a process alive, but its workers do.
-  return (await new Campaign(new SystemTimers(), flags, options).run()) ? 0 : 1;
+  return (await new Campaign(new SystemTimers(), flags, changes).run()) ? 0 : 1;
 }
 
 process.exitCode = await main();

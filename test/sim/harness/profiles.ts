@@ -12,7 +12,7 @@ import { PAST_ROWS } from '../snapshots/simulator.ts';
 import { SPACE } from '../space/simulation.ts';
 import { SYNC } from '../sync/simulator.ts';
 import { WATCH } from '../watch/simulator.ts';
-import type { Options, Simulator } from './simulator.ts';
+import { type Options, profileNames, type Simulator } from './simulator.ts';
 
 const SIMULATORS: readonly Simulator[] = [
   METADATA,
@@ -32,19 +32,19 @@ const SIMULATORS: readonly Simulator[] = [
   OPERATOR,
 ];
 
-const PROFILE_NAMES: readonly string[] = SIMULATORS.flatMap(({ profiles }) => Object.keys(profiles));
-
 export interface Profile {
   readonly name: string;
   readonly simulator: Simulator;
-  readonly options: Options;
+  options(seed: number): Options;
 }
 
 /** Throws RangeError with a message for the user. */
 export function findProfile(name: string): Profile {
-  for (const simulator of SIMULATORS) {
-    if (!Object.hasOwn(simulator.profiles, name)) continue;
-    return { name, simulator, options: { ...simulator.defaults, ...simulator.profiles[name] } };
+  const simulator = SIMULATORS.find((each) => profileNames(each).includes(name));
+  if (simulator === undefined) {
+    const names = SIMULATORS.flatMap(profileNames).join(', ');
+    throw new RangeError(`there is no profile ${name}; there are: ${names}`);
   }
-  throw new RangeError(`there is no profile ${name}; there are: ${PROFILE_NAMES.join(', ')}`);
+  const { defaults, profiles, drawnProfiles } = simulator;
+  return { name, simulator, options: drawnProfiles?.[name] ?? (() => ({ ...defaults, ...profiles[name] })) };
 }

@@ -19,6 +19,8 @@ export interface Simulator {
   readonly defaults: Options;
   /** Differences from the defaults, by profile. */
   readonly profiles: Readonly<Record<string, Options>>;
+  /** Profiles whose options are drawn from each seed. */
+  readonly drawnProfiles?: Readonly<Record<string, (seed: number) => Options>>;
   /** The options that cause faults. A failing run is first repeated without them. */
   readonly faults: readonly string[];
   /** Then smaller sizes are tried, smallest first. */
@@ -31,6 +33,9 @@ export interface Simulator {
     more: { readonly onTrace?: (line: string) => void },
   ): Promise<RunResult>;
 }
+
+export const profileNames = ({ profiles, drawnProfiles }: Simulator): string[] =>
+  Object.keys({ ...profiles, ...drawnProfiles });
 
 /** Parses `name=value`. Throws RangeError with a message for the user. */
 export function parseSetting(defaults: Options, text: string): Options {

@@ -22,7 +22,7 @@ const SEARCHED_SEEDS = 40;
 
 function run(profile: string, seed: number) {
   const { simulator, options } = findProfile(profile);
-  return simulator.run(seed, options, {});
+  return simulator.run(seed, options(seed), {});
 }
 
 /** The prototype of the rows that keep the past. */

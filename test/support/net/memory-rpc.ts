@@ -27,6 +27,11 @@ export interface MemoryNetworkOptions {
    * Default: both sides notice it at once.
    */
   readonly endsLate?: boolean | undefined;
+  /**
+   * Asked for each request. True: the requests behind it arrive in the same read, so no promise
+   * reaction runs between them. A real client takes its replies one by one. Default: never.
+   */
+  readonly bunches?: () => boolean;
   /** Copies messages, for example through their wire form. Default: no copy. */
   readonly copyRequest?: (message: never) => unknown;
   readonly copyReply?: (message: never) => unknown;
@@ -167,6 +172,7 @@ export class MemoryNetwork<Req extends RpcMessage, Res extends RpcMessage> {
         connect: options,
         endsLate: this.#options.endsLate === true,
         latencyMs: () => this.#latency(),
+        bunches: () => this.#options.bunches?.() === true,
         copyRequest: (this.#options.copyRequest ?? ((m: unknown) => m)) as (m: Req) => Req,
         copyReply: (this.#options.copyReply ?? ((m: unknown) => m)) as (m: Res) => Res,
         deliver: (message) => this.onDeliver?.(message) !== false,
@@ -209,6 +215,7 @@ interface StreamOptions<Req extends RpcMessage, Res extends RpcMessage> {
   readonly connect: RpcConnectOptions<Res>;
   readonly endsLate: boolean;
   readonly latencyMs: () => number;
+  readonly bunches: () => boolean;
   readonly copyRequest: (message: Req) => Req;
   readonly copyReply: (message: Res) => Res;
   readonly deliver: (message: DeliveredMessage) => boolean;
@@ -302,7 +309,10 @@ class MemoryStream<Req extends RpcMessage, Res extends RpcMessage>
 
   #carryUp(arrive: () => void): void {
     this.#lastUp = Math.max(this.#lastUp, this.#components.nowMs() + this.#options.latencyMs());
-    this.#components.carry(this.client, this.server, this.#lastUp, () => this.#messagesUp.shift()?.());
+    this.#components.carry(this.client, this.server, this.#lastUp, () => {
+      const count = this.#options.bunches() ? this.#messagesUp.length : 1;
+      for (const each of this.#messagesUp.splice(0, count)) each();
+    });
     this.#messagesUp.push(arrive);
   }
 
