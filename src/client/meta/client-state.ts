@@ -91,10 +91,15 @@ export class ClientState {
     const { staleMsMax = 0 } = options;
     assert(staleMsMax === 0 || options.worksAhead !== true, 'a client that works ahead keeps its cache');
     if (staleMsMax > 0) this.stale = new StaleCache(this.#clock, staleMsMax);
-    this.cache = new MetaCache(() => {
+    const leaseHeld = (): boolean => {
       this.leader.rest.use();
       return this.lease.held;
-    });
+    };
+    this.cache = new MetaCache(
+      leaseHeld,
+      options.cache,
+      (ino) => this.writeBehind?.log.touches(ino) === true,
+    );
     this.leader = new LeaderConnection(
       { ...components, session: this.session },
       {

@@ -3,6 +3,7 @@ import type { MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { RpcConnector } from '../../ports/rpc.ts';
+import type { MetaCacheOptions } from './cache/meta-cache.ts';
 
 export interface MetaClientComponents {
   readonly connector: RpcConnector<MetaRequest, MetaReply>;
@@ -37,6 +38,8 @@ export interface MetaClientOptions {
    * for clients that work ahead.
    */
   readonly staleMsMax?: number;
+  /** Default: the limits of `client/limits.ts`. */
+  readonly cache?: MetaCacheOptions;
   /** An operation without progress for this long throws ETIMEDOUT. Default 30,000 ms. */
   readonly operationTimeoutMs?: number;
 }

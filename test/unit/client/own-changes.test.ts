@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
+import { CACHED_ATTRS_MAX } from '../../../src/client/limits.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import type { CommitRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
@@ -27,13 +28,13 @@ const ORDERS = [
 ];
 
 /** A mount that holds the root directory, and has not listed it. Its writes do not arrive. */
-async function start() {
+async function start(attrsMax = CACHED_ATTRS_MAX) {
   const cluster = new MetaCluster();
   const { timers, network } = cluster;
   const plain = await cluster.leased('plain');
   const made = await timers.resolve(plain.commit([mkfile(ROOT_INO, 'file'), mkfile(ROOT_INO, 'other')]));
   const [file, other] = made.results.map(({ ino }) => ino) as [Ino, Ino];
-  const client = await cluster.leased('a', { worksAhead: true });
+  const client = await cluster.leased('a', { worksAhead: true, cache: { attrsMax } });
   await timers.resolve(client.commit([mkfile(ROOT_INO, 'first')]));
   await timers.until(() => client.stats().delegations === 1, 1000, 'a delegation');
   await timers.resolve(client.getChunks(file, 0, 1));
@@ -44,6 +45,30 @@ async function start() {
     !Buffer.from((body.value as CommitRequest).command).includes(CONTENT);
   return { cluster, timers, network, client, file, other };
 }
+
+describe('A mount that reads more than its cache holds before the cluster has its write', () => {
+  for (const [what, read] of Object.entries(READS)) {
+    for (const isWrittenFirst of [true, false]) {
+      it(`keeps the new size beside ${what} that begins ${isWrittenFirst ? 'after' : 'before'} it`, async () => {
+        const { timers, network, client, file, other } = await start(5);
+        const many = Array.from({ length: 8 }, (_, i) => mkfile(ROOT_INO, `a${i}`));
+        await timers.resolve(client.commit(many).then(() => client.durable()));
+        await timers.resolve(client.getattr(ROOT_INO).then(() => client.getChunks(file, 0, 1)));
+        const written = () => client.commit([write(file, [inline(0, CONTENT)])]);
+        if (isWrittenFirst) await written();
+        const reads = [client.readdir(ROOT_INO, bytes(''), 8, true), read(client, file, other)];
+        await timers.advance(0);
+        if (!isWrittenFirst) await written();
+        await timers.advance(100);
+        network.onDeliver = undefined;
+        assert.equal(client.stats().changesPending, 1);
+        assert.equal(client.cached.attr(file)?.size, CONTENT.length);
+        network.breakStreams('a');
+        await timers.resolve(Promise.all(reads));
+      });
+    }
+  }
+});
 
 describe('A mount that has dropped its cache before the cluster has its write', () => {
   for (const [what, read] of Object.entries(READS)) {

@@ -57,11 +57,13 @@ export interface MetaCacheOptions {
  * - An inode is dropped when it is recalled.
  * - A reply is not cached if its inode was recalled after the request was sent.
  * - An inode is not read from the cache while a commit of this client may change it.
+ * - An inode with a pending change is not displaced. A reply would bring it back without the change.
  */
 export class MetaCache {
   readonly #leaseHeld: () => boolean;
+  readonly #isPending: (ino: number) => boolean;
   readonly #options: MetaCacheOptions;
-  #attrs: LruMap<number, Attr>;
+  #attrs = new LruMap<number, Attr>();
   #directories: DirectoryCache;
   #chunks: ChunkCache;
   #xattrs = new XattrCache();
@@ -75,10 +77,14 @@ export class MetaCache {
   /** Inodes that outlived the lease. The leader may not know that they are cached here. */
   #outlived = new Set<number>();
 
-  constructor(leaseHeld: () => boolean, options: MetaCacheOptions = {}) {
+  constructor(
+    leaseHeld: () => boolean,
+    options: MetaCacheOptions = {},
+    isPending = (_ino: number): boolean => false,
+  ) {
     this.#leaseHeld = leaseHeld;
+    this.#isPending = isPending;
     this.#options = options;
-    this.#attrs = new LruMap(options.attrsMax ?? CACHED_ATTRS_MAX);
     this.#directories = new DirectoryCache(options.dentriesMax);
     this.#chunks = new ChunkCache(options.extentsMax);
   }
@@ -400,8 +406,22 @@ export class MetaCache {
   }
 
   #putNewer(attr: Attr): void {
+    this.#setIfNewer(attr);
+    this.#makeRoom(0);
+  }
+
+  #setIfNewer(attr: Attr): void {
     const cached = this.#attrs.peek(attr.ino);
     if (cached === undefined || cached.version <= attr.version) this.#attrs.set(attr.ino, attr);
+  }
+
+  #makeRoom(count: number): void {
+    const attrs = this.#attrs;
+    const most = (this.#options.attrsMax ?? CACHED_ATTRS_MAX) - count;
+    for (let left = attrs.size; left > 0 && attrs.size > most; left--) {
+      const oldest = attrs.takeOldest()!;
+      if (this.#isPending(oldest.ino)) attrs.set(oldest.ino, oldest);
+    }
   }
 
   /**
@@ -427,8 +447,9 @@ export class MetaCache {
    * always added.
    */
   apply({ inodes, edits }: AnsweredChangeSet, since: CacheToken | 'delegated' | undefined): void {
-    // All of them first, because new attributes may displace the old ones of another inode.
     const cached = inodes.map(({ attr }) => this.#attrs.peek(attr.ino));
+    // The change is not pending yet, so its inodes could displace each other.
+    this.#makeRoom(inodes.length);
     for (const [at, inode] of inodes.entries()) {
       const { attr } = inode;
       const { ino } = attr;
@@ -437,7 +458,7 @@ export class MetaCache {
       const mayAdd = since === 'delegated' || (since !== undefined && this.#accepts(since, ino));
       const isOwn = (edit: { readonly ino: number }): boolean => edit.ino === ino;
       const isKept = mayAdd || this.has(ino);
-      if (isKept) this.#putNewer(attr);
+      if (isKept) this.#setIfNewer(attr);
       if (isKept && attr.hasXattrs) this.#xattrs.apply(inode, cached[at], edits?.xattrs.filter(isOwn));
       if (isDirectory(attr) && inode.removed) this.#directories.drop(ino);
       else if (isDirectory(attr) && hasNewData(inode)) {
