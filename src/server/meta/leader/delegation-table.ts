@@ -1,13 +1,13 @@
 import { assert } from '../../../base/assert.ts';
 import { type Deferred, deferred } from '../../../base/async.ts';
 import { count } from '../../../base/counts.ts';
-import { DELEGATIONS_PER_SESSION_MAX, RESERVED_INO_RANGES_MAX } from '../../../base/limits.ts';
+import { DELEGATIONS_PER_SESSION_MAX } from '../../../base/limits.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { SetMap } from '../../../base/set-map.ts';
 import { RESERVED_INOS_MIN } from '../../../core/namespace/limits.ts';
 import type { SessionGrants } from '../../../core/namespace/read.ts';
 import type { Granted } from '../../../core/namespace/types.ts';
-import type { Delegation, InoRange } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Delegation } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import {
@@ -22,6 +22,7 @@ import { proposeCommand } from '../propose.ts';
 import { isTransient, type Replica } from '../replica.ts';
 import type { GracePeriod } from './grace-period.ts';
 import type { LeaseTable } from './leases.ts';
+import { ReservedInos } from './reserved-inos.ts';
 import type { SessionTable } from './sessions.ts';
 
 export interface DelegationComponents {
@@ -72,13 +73,8 @@ export class DelegationTable {
   readonly #directories = new Map<number, number>();
   /** Number of delegated directories by session. */
   readonly #held = new Map<number, number>();
-  /**
-   * Reserved inode numbers by session. An inode that the cluster does not have yet may have one.
-   */
-  readonly #reserved = new LruMap<number, readonly InoRange[]>(DELEGATION_MEMORY_MAX);
-  /** The lowest number that the next new inode of each session can have. */
-  readonly #nextInos = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
-  /** That number at the grant of each delegation. Unknown for the grants of former leaders. */
+  readonly #reserved = new ReservedInos();
+  /** The holder's next inode number at each grant. Unknown for the grants of former leaders. */
   readonly #firstInos = new Map<number, number>();
   /** The least of those numbers for each holder. Undefined after a change of the delegations. */
   #oldestInos: Map<number, number> | undefined;
@@ -115,7 +111,7 @@ export class DelegationTable {
     const grants = await this.#c.listGrants();
     if (this.#endsForgotten > before) throw new Error('too many delegations have ended during the read');
     for (const { session, delegated, inos } of grants) {
-      for (const range of inos) this.#reserve(session, range);
+      for (const range of inos) this.#reserved.add(session, range);
       for (const directory of delegated) {
         // Skips a delegation that ended, or was granted again, while the rows were read.
         if ((this.#endedAt.peek(directory) ?? 0) > before || this.#holders.has(directory)) continue;
@@ -169,8 +165,7 @@ export class DelegationTable {
   possibleParents(session: number, ino: number): number[] {
     const out: number[] = [];
     for (const [directory, holder] of this.#directories) {
-      const ranges = holder === session ? [] : (this.#reserved.peek(holder) ?? []);
-      if (ranges.some(({ next, end }) => next <= ino && ino < end)) out.push(directory);
+      if (holder !== session && this.#reserved.includes(holder, ino)) out.push(directory);
     }
     return out;
   }
@@ -208,9 +203,7 @@ export class DelegationTable {
   }
 
   #mayHaveMade(holder: number, firstIno: number, directory: number): boolean {
-    const ranges = directory < firstIno ? [] : (this.#reserved.peek(holder) ?? []);
-    // Numbers before the first range may have been reserved too.
-    return ranges.some(({ next, end }, at) => (at === 0 || next <= directory) && directory < end);
+    return directory >= firstIno && this.#reserved.mayHaveIncluded(holder, directory);
   }
 
   /** Whether a delegation of one of `directories` may have ended since `ends` was `mark`. */
@@ -269,8 +262,8 @@ export class DelegationTable {
 
   /** A batch of the session has made the inode `ino`. Reserves more numbers if few are left. */
   made(session: number, ino: number): void {
-    this.#nextInos.set(session, ino + 1);
-    const last = this.#reserved.peek(session)?.at(-1);
+    this.#reserved.used(session, ino);
+    const last = this.#reserved.last(session);
     if (last !== undefined && last.end - ino <= RESERVED_INOS_MIN) void this.propose(session, []);
   }
 
@@ -309,10 +302,10 @@ export class DelegationTable {
    * cover. Leases of a former leader cannot be recalled, so it also waits for the grace period.
    */
   granted({ session, delegations, files, inos }: Granted): void {
-    if (inos !== undefined) this.#reserve(session, inos);
+    if (inos !== undefined) this.#reserved.add(session, inos);
     // Before `load` is done, the session may have lower numbers than the known ones.
-    const firstReserved = this.#isLoaded ? this.#reserved.peek(session)?.[0]?.next : undefined;
-    const firstIno = this.#nextInos.peek(session) ?? firstReserved ?? 0;
+    const firstReserved = this.#isLoaded ? this.#reserved.first(session)?.next : undefined;
+    const firstIno = this.#reserved.nextAfterUse(session) ?? firstReserved ?? 0;
     for (const { ino } of delegations) {
       assert((this.#holders.get(ino) ?? session) === session, 'a directory is delegated to one session');
       this.#hold(ino, session);
@@ -331,7 +324,7 @@ export class DelegationTable {
       // used, and must not begin to use it.
       const held = (all: readonly Delegation[]): Delegation[] =>
         all.filter(({ ino }) => !this.#recalls.has(ino) && !this.endedSince(mark, [ino]));
-      const lastInos = this.#reserved.peek(session)?.at(-1);
+      const lastInos = this.#reserved.last(session);
       const sharedMs = Math.max(0, ...inodes.map((ino) => this.#c.sharedMs(ino))) || undefined;
       this.#c.sessions
         .get(session)
@@ -354,6 +347,11 @@ export class DelegationTable {
       if (this.#announcing.get(session) === all) this.#announcing.delete(session);
     });
     this.#announcing.set(session, all);
+  }
+
+  /** The session has ended, and its delegations with it. */
+  expired(session: number): void {
+    this.#reserved.forget(session);
   }
 
   /** A command ended these delegations. */
@@ -420,11 +418,6 @@ export class DelegationTable {
     this.#oldestInos = undefined;
     count(this.#held, session, -1);
     return true;
-  }
-
-  #reserve(session: number, range: InoRange): void {
-    const ranges = [...(this.#reserved.peek(session) ?? []), range].sort((a, b) => a.next - b.next);
-    this.#reserved.set(session, ranges.slice(-RESERVED_INO_RANGES_MAX));
   }
 
   #begin(directory: number, session: number): PendingRecall {

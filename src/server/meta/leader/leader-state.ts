@@ -148,6 +148,7 @@ export class LeaderState {
         onExpired: (session) => {
           this.gracePeriod.heard(session.id);
           this.loans.detached(session.id);
+          this.delegations.expired(session.id);
           this.reaper.onExpired(session);
           this.quotas.holders.expired(session.id);
         },

@@ -8,7 +8,7 @@ import {
   DelegationTable,
 } from '../../../../src/server/meta/leader/delegation-table.ts';
 import { GrantPolicy, type GrantPolicyComponents } from '../../../../src/server/meta/leader/grant-policy.ts';
-import { DELEGATION_PAUSE_MS_MIN } from '../../../../src/server/meta/limits.ts';
+import { DELEGATION_PAUSE_MS_MIN, SESSIONS_MAX } from '../../../../src/server/meta/limits.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 
@@ -164,6 +164,16 @@ test('the quick test for covers agrees with their list after every change of the
     }
   }
   assert.equal(answers.size, 2);
+});
+
+test('the numbers of a session are known for as long as it lives, however many others come', async () => {
+  const { delegations } = await table();
+  delegations.granted({ ...grant(5), inos: { next: 100, end: 200 } });
+  for (let session = 8; session < 8 + SESSIONS_MAX; session++) {
+    const inos = { next: session * 100, end: session * 100 + 100 };
+    delegations.granted({ session, delegations: [], files: [], inos });
+  }
+  assert.deepEqual([delegations.possibleCovers(8, 150), delegations.possibleParents(8, 150)], [[1], [1]]);
 });
 
 test('a second holder of one directory stops the leader', async () => {
