@@ -133,7 +133,8 @@ export class Turns {
 
   #requestFor(session: number, units: readonly number[], mayGoFirst = true): Request | undefined {
     const { sharing, delegations } = this.#c;
-    const wanted = units.filter((unit) => sharing.wantsTurn(session, unit));
+    // A read meets a delegation once for each directory that it covers.
+    const wanted = [...new Set(units)].filter((unit) => sharing.wantsTurn(session, unit));
     if (wanted.length === 0 || !delegations.accepts(session)) return undefined;
     const queued = (unit: number): Request | undefined =>
       this.#queues.get(unit)?.find((request) => request.session === session);
