@@ -198,6 +198,15 @@ export class AnsweredChanges {
     this.#ahead.set(key, { client, key, ops, inodes, answeredAt: this.#world.moment(), applied: [] });
   }
 
+  /** An fsync that began at `calledAt` has succeeded. */
+  synced(client: string, calledAt: number): void {
+    for (const change of this.#ahead.values()) {
+      if (change.client !== client || change.answeredAt > calledAt) continue;
+      if (change.applied.length > 0 || this.#mayBeLeftOut(change)) continue;
+      this.#world.fail(new Violation('fsync', `the cluster lacks ${change.key}`));
+    }
+  }
+
   conflictReported(client: string): void {
     this.#reportedAt.set(client, this.#world.moment());
   }

@@ -29,6 +29,7 @@ const ANSWERS: ReadonlySet<string> = new Set([
   'ENOTDIR',
   'EISDIR',
   'EINVAL',
+  'ENODATA',
 ]);
 const EMPTY = new Uint8Array(0);
 
@@ -84,7 +85,7 @@ export class SimClient {
     this.home = options.home;
     this.name = name;
     this.#random = world.random(`client ${name}`);
-    const { drift } = world.options;
+    const { drift, cached } = world.options;
     const rate = 1 + (this.#random.next() * 2 - 1) * drift;
     this.process = new SimProcess(world, name, { rate, wallMs: this.#random.below(1000) });
     processes.set(name, this.process);
@@ -101,6 +102,7 @@ export class SimClient {
         clusterId: options.clusterId,
         operationTimeoutMs: world.options.operationTimeoutMs,
         worksAhead: this.#random.next() < world.options.workingAhead,
+        cache: cached > 0 ? { attrsMax: cached, dentriesMax: 6 * cached, extentsMax: 4 * cached } : {},
       },
     );
     components.checks.delegations.watch(
@@ -160,11 +162,12 @@ export class SimClient {
 
   async #fiber(who: string): Promise<void> {
     const { world } = this.#c;
-    const { thinkMs, locking, nesting, walking } = world.options;
+    const { thinkMs, locking, nesting, walking, variety } = world.options;
     while (!world.healing) {
       await this.process.sleep(this.#random.next() * 2 * thinkMs);
       if (world.healing) return;
       const group = this.#group();
+      if (variety > 0 && this.#random.next() < variety / 3) await this.#unrecorded(group);
       const dice = this.#random.next();
       const onlyReads = this.#onlyReads(group);
       const allowed = <I extends Input>(choose: () => I): I => {
@@ -187,6 +190,19 @@ export class SimClient {
           who,
         );
       }
+    }
+  }
+
+  /** Calls that no model has: fsync, and reading layouts in bulk. */
+  async #unrecorded(group: number): Promise<void> {
+    const { world, checks } = this.#c;
+    const calledAt = world.moment();
+    try {
+      if (this.#random.below(2) === 0) return await this.#fileUser.loadLayouts(group);
+      await this.client.durable(this.#signal());
+      checks.changes.synced(this.name, calledAt);
+    } catch (error) {
+      if (!(error instanceof FsError)) throw error;
     }
   }
 

@@ -3,7 +3,8 @@ import { describe, it } from 'node:test';
 import { orLong } from '../../support/long.ts';
 import { findProfile } from '../harness/profiles.ts';
 import { addCounts } from '../harness/simulator.ts';
-import { noCounts, profileOptions, type SimCounts, type SimOptions } from './options.ts';
+import { noCounts, type SimCounts, type SimOptions } from './options.ts';
+import { profileOptions } from './profiles.ts';
 import { runSimulation } from './simulation.ts';
 
 /** Fixed seeds, so that every change is judged by the same runs. `npm run sim` takes new ones. */

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from '../../../src/base/bytes.ts';
+import { asFsError } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import type { Chunk, CommitOk, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import {
@@ -8,7 +8,9 @@ import {
   link,
   mkfile,
   RENAME_FLAGS,
+  removeXattr,
   rename,
+  setXattr,
   text,
   truncate,
   unlink,
@@ -32,6 +34,8 @@ export interface Playground {
   /** The homes of the clients that `holderPauses` has stopped. */
   readonly deserted: () => readonly number[];
 }
+
+const XATTR = 'user.x';
 
 export interface FileUserComponents extends TreeUserComponents {
   readonly options: SimOptions;
@@ -72,11 +76,14 @@ export class FileUser {
 
   choose(group: number): FileCall {
     const random = this.#c.random;
-    const { naming, directories } = this.#c.options;
+    const { naming, directories, variety } = this.#c.options;
     const directory = (): string => `g${group}${random.below(directories) === 0 ? 'a' : 'b'}`;
     const path = (): string => `${directory()}/n${random.below(this.#c.options.names)}`;
     const files = this.#playground.files[group]!;
     const own = this.#keepsToOwn() ? this.#ownFile(group) : undefined;
+    if (variety > 0 && files.length > 0 && random.next() < variety) {
+      return this.#chooseRare(directory(), own ?? pick(random, files));
+    }
     const kinds = naming > 0 && random.next() < naming ? 60 : 100;
     const dice = own === undefined ? random.below(files.length === 0 ? 30 : kinds) : 66 + random.below(34);
     const operation = `${this.#c.name}.${++this.#operations}`;
@@ -97,6 +104,22 @@ export class FileUser {
     return { kind: 'read', file };
   }
 
+  #chooseRare(directory: string, file: string): FileCall {
+    const { random, options, name } = this.#c;
+    const dice = random.below(10);
+    if (dice < 2) return { kind: 'setxattr', file, text: `[${name}.${++this.#operations}]` };
+    if (dice < 3) return { kind: 'setxattr', file, text: '' };
+    if (dice < 6) return { kind: 'getxattr', file };
+    const after = random.below(2) === 0 ? '' : `n${random.below(options.names)}`;
+    return { kind: 'list', directory, after, limit: 1 + random.below(3) };
+  }
+
+  /** As the mount does ahead of a reader. Later reads check what it has left in the cache. */
+  async loadLayouts(group: number): Promise<void> {
+    const files = this.#playground.files[group]!.map((file) => ({ ino: Number(file), bytes: 1 }));
+    await this.#c.client.firstChunks(files);
+  }
+
   /** Throws FsError. */
   async execute(
     group: number,
@@ -109,7 +132,9 @@ export class FileUser {
         return { output: attr === undefined ? { ok: true } : { ok: true, file: String(attr.ino) } };
       }
       case 'list':
-        return { output: { ok: true, entries: await this.#list(input.directory) } };
+        return { output: { ok: true, entries: await this.#list(input) } };
+      case 'getxattr':
+        return { output: { ok: true, text: await this.#xattr(Number(input.file) as Ino) } };
       case 'stat': {
         const { nlink, size } = await this.#c.client.getattr(Number(input.file) as Ino, this.#c.signal());
         return { output: { ok: true, links: nlink, size } };
@@ -126,19 +151,32 @@ export class FileUser {
     }
   }
 
-  async #list(directory: string): Promise<[string, string][]> {
+  async #xattr(ino: Ino): Promise<string> {
+    try {
+      return text(await this.#c.client.getxattr(ino, bytes(XATTR), this.#c.signal()));
+    } catch (error) {
+      if (asFsError(error).code === 'ENODATA') return '';
+      throw error;
+    }
+  }
+
+  async #list({
+    directory,
+    after = '',
+    limit = 100,
+  }: Extract<FileCall, { kind: 'list' }>): Promise<[string, string][]> {
     const ino = this.#directory(directory);
     const page = await this.#c.client.readdir(
       ino,
-      EMPTY_BYTES,
-      100,
+      bytes(after),
+      limit,
       this.#c.random.below(2) === 0,
       this.#c.signal(),
     );
     return page.entries.map((entry) => [text(entry.name), String(entry.ino)]);
   }
 
-  #ops(input: Exclude<FileCall, { kind: 'lookup' | 'list' | 'stat' | 'read' }>): Op[] {
+  #ops(input: Exclude<FileCall, { kind: 'lookup' | 'list' | 'stat' | 'read' | 'getxattr' }>): Op[] {
     switch (input.kind) {
       case 'create': {
         const { parent, name } = this.#place(input.path);
@@ -156,6 +194,10 @@ export class FileUser {
         const [from, to] = [this.#place(input.from), this.#place(input.to)];
         const flags = RENAME_FLAGS[input.mode];
         return [rename(from.parent, text(from.name), to.parent, text(to.name), flags)];
+      }
+      case 'setxattr': {
+        const ino = Number(input.file);
+        return [input.text === '' ? removeXattr(ino, XATTR) : setXattr(ino, XATTR, bytes(input.text))];
       }
       case 'write': {
         const ino = Number(input.file);
@@ -180,6 +222,7 @@ function outputOf(input: FileCall, { results }: CommitOk): FileOutput {
   const result = results[0];
   switch (input.kind) {
     case 'write':
+    case 'setxattr':
       return { ok: true };
     case 'append':
       return { ok: true, offset: result?.offset ?? -1 };

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Mutation } from './mutation.ts';
 import { MUTATIONS } from './mutations.ts';
-import { NO_FAULTS, profileOptions, type SimOptions } from './options.ts';
+import { NO_FAULTS, type SimOptions } from './options.ts';
+import { profileOptions } from './profiles.ts';
 import { runSimulation } from './simulation.ts';
 
 /**
@@ -20,6 +21,8 @@ interface Case {
   readonly options?: Partial<SimOptions>;
   readonly finds?: RegExp;
 }
+
+const VARIED: Partial<SimOptions> = { variety: 0.4, seconds: 3 };
 
 const CASES: readonly Case[] = [
   { mistake: 'vote-twice', checks: ['leader'], profile: 'crash', from: 1 },
@@ -190,6 +193,15 @@ const CASES: readonly Case[] = [
     from: 1,
     options: { lockHoldMs: 20 },
     finds: /lock/,
+  },
+  { mistake: 'empty-fsync', checks: ['fsync'], profile: 'ahead', from: 1, options: VARIED },
+  {
+    mistake: 'keep-xattrs',
+    checks: ['linearizability'],
+    profile: 'ahead',
+    from: 1,
+    options: VARIED,
+    finds: /xattr/,
   },
   { mistake: 'shift-backlog', checks: ['log-matching'], profile: 'backlog', from: 1 },
   { mistake: 'no-grace-period', checks: ['stale-cache'], profile: 'failover', from: 6 },

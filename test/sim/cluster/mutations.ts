@@ -37,6 +37,7 @@ import { LOAN_MUTATIONS } from './loan-mistakes.ts';
 import { MOVE_MUTATIONS } from './move-mistakes.ts';
 import type { Mutation } from './mutation.ts';
 import { SHARING_MUTATIONS } from './sharing-mistakes.ts';
+import { VARIETY_MUTATIONS } from './variety-mistakes.ts';
 import type { SimWorld } from './world.ts';
 
 /** A deposed leader answers reads for this long. */
@@ -264,6 +265,7 @@ export const MUTATIONS = {
   },
   ...LOAN_MUTATIONS,
   ...SHARING_MUTATIONS,
+  ...VARIETY_MUTATIONS,
   /** Every candidate gets every vote. */
   'vote-twice': { links: () => ({ outgoing: (message) => [accept(message)] }) },
   /** Messages leave before the log that they depend on is synced. */

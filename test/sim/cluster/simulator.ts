@@ -1,5 +1,6 @@
 import type { Simulator } from '../harness/simulator.ts';
-import { DEFAULTS, FAULTS, PROFILES, type SimOptions } from './options.ts';
+import { DEFAULTS, FAULTS, type SimCounts, type SimOptions } from './options.ts';
+import { PROFILES } from './profiles.ts';
 import { runSimulation } from './simulation.ts';
 import { swarmOptions } from './swarm.ts';
 
@@ -29,10 +30,11 @@ export const METADATA: Simulator = {
     ['unknown outcomes', 'unknownOutcomes'],
     ['changes ahead', 'changesAhead'],
     ['locks ahead', 'locksAhead'],
-    ['losses', 'losses'],
+    ['replayed changes', 'replayed'],
+    ['conflicts', 'conflicts'],
     ['doubts', 'doubts'],
     ['unknown verdicts', 'undecided'],
-  ],
+  ] satisfies [string, keyof SimCounts][],
   async run(seed, options, more) {
     const { violation, counts, digest } = await runSimulation(seed, options as SimOptions, more);
     return { seed, violation, counts: { ...counts }, digest };

@@ -4,7 +4,8 @@
  */
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import { pick } from '../harness/pick.ts';
-import { NO_FAULTS, type OptionName, profileOptions, type SimOptions } from './options.ts';
+import { NO_FAULTS, type OptionName, type SimOptions } from './options.ts';
+import { profileOptions } from './profiles.ts';
 
 type Choices = readonly (readonly [name: OptionName, values: readonly number[]])[];
 
@@ -41,6 +42,7 @@ const VARIATIONS: Choices = [
   ['names', [2, 8]],
   ['lockHoldMs', [3, 30]],
   ['interrupts', [0.02, 0.1]],
+  ['cached', [4, 8, 16]],
   ['eagerGrants', [0, 0.3, 1]],
   ['workingAhead', [0.5, 1]],
   ['restAfterMs', [200]],
@@ -60,11 +62,12 @@ const VARIATIONS: Choices = [
 
 /** Each of these is on in one run of five. The values are the mean number of faults in a run. */
 const STRIKES: Choices = [
-  ['streamBreaks', [1, 4, 12]],
+  ['streamBreaks', [1, 4, 12, 30]],
   ['transfers', [1, 4, 8]],
   ['clientCuts', [1, 4]],
   ['leaderCuts', [1, 4]],
   ['holderCuts', [1, 4]],
+  ['holderPauses', [1, 4]],
   ['sleeps', [1]],
   ['clientCrashes', [1]],
   ['partitions', [1]],
@@ -94,6 +97,7 @@ export function swarmOptions(seed: number): SimOptions {
   const seconds = Math.min(load.seconds, Math.max(1.5, (OPERATIONS_MAX * load.thinkMs) / 1_000), 8);
   const rates = some(random, STRIKES).map(([name, count]) => [name, Number((count / seconds).toFixed(2))]);
   const bunching = pick(random, [0, 0.5, 1]);
+  const variety = pick(random, [0, 0.1, 0.4]);
   const workingAhead = load.eagerGrants > 0 ? 1 : load.workingAhead;
-  return { ...load, seconds, bunching, workingAhead, ...Object.fromEntries(rates) };
+  return { ...load, seconds, bunching, variety, workingAhead, ...Object.fromEntries(rates) };
 }

@@ -1,13 +1,16 @@
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readdirSync, readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { DEFAULTS, type OptionName, profileOptions, type SimOptions } from '../cluster/options.ts';
+import { DEFAULTS, type OptionName, type SimOptions } from '../cluster/options.ts';
+import { profileOptions } from '../cluster/profiles.ts';
 import { METADATA } from '../cluster/simulator.ts';
 import { findProfile } from './profiles.ts';
 import { shrink } from './shrink.ts';
 import { parseSetting } from './simulator.ts';
+import { TIGHT_LIMITS, tighten } from './tight-limits.ts';
 import { afterSecondsAwake } from './worker-pool.ts';
 import { SimProcess, World } from './world.ts';
 
@@ -40,12 +43,13 @@ describe('the time limit of a run', () => {
 
 describe('npm run sim', () => {
   const main = fileURLToPath(new URL('./main.js', import.meta.url));
-  const sim = (...args: string[]): Promise<{ status: number; output: string }> =>
+  const node = (...args: string[]): Promise<{ status: number; output: string }> =>
     new Promise((resolve) => {
-      execFile(process.execPath, [main, ...args], (error, stdout, stderr) => {
+      execFile(process.execPath, args, (error, stdout, stderr) => {
         resolve({ status: error === null ? 0 : Number(error.code), output: stdout === '' ? stderr : stdout });
       });
     });
+  const sim = (...args: string[]) => node(main, ...args);
 
   it('runs new seeds and prints totals', async () => {
     const { status, output } = await sim(
@@ -102,6 +106,26 @@ describe('npm run sim', () => {
     assert.match(traced.output, /^options\n {2}seconds=0.5 /);
     const { options } = findProfile('swarm');
     assert.notDeepEqual(options(3), options(4));
+  });
+
+  it('has tight limits in its workers too, and passes with them', async () => {
+    const run = ['--profile', 'swarm', '--seed', '2'];
+    const tight = [`--import=${new URL('./tight.js', import.meta.url)}`, main, ...run];
+    const results = await Promise.all([sim(...run), node(...tight), node(...tight, '--trace')]);
+    for (const { status, output } of results) assert.equal(status, 0, output);
+    const [plain, inWorker, traced] = results.map(({ output }) => /^digest \w+$/m.exec(output)![0]);
+    assert.equal(inWorker, traced);
+    assert.notEqual(inWorker, plain);
+  });
+
+  it('finds each tight limit in the product, once', () => {
+    const product = fileURLToPath(new URL('../../../src/', import.meta.url));
+    const sources = readdirSync(product, { recursive: true, encoding: 'utf8' })
+      .filter((name) => name.endsWith('.js'))
+      .map((name) => tighten(readFileSync(product + name, 'utf8')));
+    for (const [name, value] of Object.entries(TIGHT_LIMITS)) {
+      assert.equal(sources.filter((source) => source.includes(`const ${name} = ${value};`)).length, 1, name);
+    }
   });
 
   it('checks the names of profiles and options', () => {

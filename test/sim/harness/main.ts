@@ -7,7 +7,7 @@ import { findProfile, type Profile } from './profiles.ts';
 import { shrink } from './shrink.ts';
 import { addCounts, type Counts, type Options, parseSetting, profileNames } from './simulator.ts';
 import type { SimReport } from './worker.ts';
-import { WorkerPool } from './worker-pool.ts';
+import { TIGHT_FLAGS, WorkerPool } from './worker-pool.ts';
 
 const SEED_LIMIT = 2 ** 32;
 /** A long hunt prints a line after so many seeds. */
@@ -117,7 +117,8 @@ function commandFor(seed: number, profile: Profile, options: Options): string {
   const own = profile.options(seed);
   const changed = Object.keys(own).filter((key) => own[key] !== options[key]);
   const sets = changed.map((key) => ` --set ${key}=${options[key]}`);
-  return `npm run sim -- --seed ${seed} --profile ${profile.name}${sets.join('')}`;
+  const script = TIGHT_FLAGS.length > 0 ? 'sim:tight' : 'sim';
+  return `npm run ${script} -- --seed ${seed} --profile ${profile.name}${sets.join('')}`;
 }
 
 async function traced(seed: number, profile: Profile, changes: Options): Promise<boolean> {

@@ -8,6 +8,8 @@ const SILENCE_SECONDS_MAX = 600;
 
 const WORKER = fileURLToPath(new URL('./worker.js', import.meta.url));
 
+/** The flag of `npm run sim:tight`, if this process has it. */
+export const TIGHT_FLAGS = process.execArgv.filter((flag) => /^--import=.*\/tight\.js$/.test(flag));
 /**
  * Runs leave much garbage, and V8 needs many runs to optimize their code. So it collects seldom,
  * and keeps the code of a process that stood still. With --single-threaded-gc it would drop it.
@@ -85,7 +87,7 @@ export class WorkerPool {
   }
 
   #fork(): ChildProcess {
-    const child = fork(WORKER, [], { execArgv: WORKER_FLAGS });
+    const child = fork(WORKER, [], { execArgv: [...WORKER_FLAGS, ...TIGHT_FLAGS] });
     this.#all.add(child);
     return child;
   }

@@ -25,8 +25,12 @@ export type FileInput =
   /** Replaces the content. */
   | { readonly kind: 'write'; readonly file: File; readonly text: string }
   | { readonly kind: 'append'; readonly file: File; readonly text: string }
+  /** Sets the one extended attribute. An empty text removes it. */
+  | { readonly kind: 'setxattr'; readonly file: File; readonly text: string }
+  | { readonly kind: 'getxattr'; readonly file: File }
   | { readonly kind: 'lookup'; readonly path: string }
-  | { readonly kind: 'list'; readonly directory: string }
+  /** All entries, or a page of them. */
+  | { readonly kind: 'list'; readonly directory: string; readonly after?: string; readonly limit?: number }
   | { readonly kind: 'stat'; readonly file: File }
   | { readonly kind: 'read'; readonly file: File };
 
@@ -44,7 +48,7 @@ export type FileOutput =
       /** For stat. */
       readonly links?: number;
       readonly size?: number;
-      /** For read. */
+      /** For read and getxattr. */
       readonly text?: string;
       /** For list: names without the directory, in order. */
       readonly entries?: readonly (readonly [name: string, file: File])[];
@@ -53,6 +57,7 @@ export type FileOutput =
 interface FileState {
   /** Keys have the form `directory/name`. */
   readonly names: ReadonlyMap<string, File>;
+  /** The content of each file. Its extended attribute has the key `file#`. */
   readonly texts: ReadonlyMap<File, string>;
   /** Unnamed files that an operation has found to be deleted. */
   readonly gone: ReadonlySet<File>;
@@ -110,7 +115,7 @@ function learnPlaces(state: FileState, places: readonly (readonly [string, File]
   return now;
 }
 
-export const FILE_READS: ReadonlySet<string> = new Set(['lookup', 'list', 'stat', 'read']);
+export const FILE_READS: ReadonlySet<string> = new Set(['lookup', 'list', 'stat', 'read', 'getxattr']);
 
 /**
  * Files in a few directories: names, links and content. An inode without a name may be deleted at
@@ -214,6 +219,9 @@ function steps(input: FileInput, output: FileOutput | undefined): Step {
     case 'stat':
     case 'read':
       return (state) => content(state, input);
+    case 'setxattr':
+    case 'getxattr':
+      return (state) => xattr(state, input);
     case 'lookup':
       return (state) => {
         const file = state.names.get(input.path);
@@ -225,7 +233,9 @@ function steps(input: FileInput, output: FileOutput | undefined): Step {
         const entries = [...state.names]
           .filter(([path]) => path.startsWith(prefix))
           .map(([path, file]) => [path.slice(prefix.length), file] as const)
-          .sort(([a], [b]) => (a < b ? -1 : 1));
+          .filter(([name]) => name > (input.after ?? ''))
+          .sort(([a], [b]) => (a < b ? -1 : 1))
+          .slice(0, input.limit);
         return { state, output: { ok: true, entries } };
       };
   }
@@ -273,6 +283,19 @@ function content(
     default:
       return { state, output: { ok: true, links: linksOf(state, file), size: text.length } };
   }
+}
+
+function xattr(
+  state: FileState,
+  input: Extract<FileInput, { kind: 'setxattr' | 'getxattr' }>,
+): ReturnType<Step> {
+  const key = `${input.file}#`;
+  const text = state.texts.get(key) ?? '';
+  if (!state.texts.has(input.file)) return undefined;
+  if (input.kind === 'getxattr') return { state, output: { ok: true, text } };
+  if (state.gone.has(input.file)) return undefined;
+  if (input.text === '' && text === '') return { state, output: failed('ENODATA') };
+  return { state: withText(state, key, input.text), output: { ok: true } };
 }
 
 function sameOutput(expected: FileOutput, actual: FileOutput): boolean {
