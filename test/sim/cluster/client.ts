@@ -66,6 +66,7 @@ export class SimClient {
   readonly #fileUser: FileUser;
   readonly #treeUsers: TreeUser[] = [];
   #running = 0;
+  #isLeaving = false;
   /** Answers since the cluster last had all changes of this client. */
   #doubtful: (() => void)[] = [];
   /** The parts of the history that have these answers. */
@@ -152,6 +153,14 @@ export class SimClient {
     }
   }
 
+  /** As umount(8): the callers end, the changes are sent, and the session ends. Never rejects. */
+  async leave(): Promise<void> {
+    this.#isLeaving = true;
+    while (this.#running > 0) await this.process.sleep(GLANCE_MS);
+    await this.#sync();
+    await this.client.close();
+  }
+
   /** Kills the client. */
   kill(): void {
     this.process.alive = false;
@@ -163,11 +172,13 @@ export class SimClient {
   async #fiber(who: string): Promise<void> {
     const { world } = this.#c;
     const { thinkMs, locking, nesting, walking, variety } = world.options;
-    while (!world.healing) {
+    while (!world.healing && !this.#isLeaving) {
       await this.process.sleep(this.#random.next() * 2 * thinkMs);
       if (world.healing) return;
       const group = this.#group();
-      if (variety > 0 && this.#random.next() < variety / 3) await this.#unrecorded(group);
+      if (variety > 0 && this.#random.next() < variety / 3) {
+        await (this.#random.below(2) === 0 ? this.#fileUser.loadLayouts(group) : this.#sync());
+      }
       const dice = this.#random.next();
       const onlyReads = this.#onlyReads(group);
       const allowed = <I extends Input>(choose: () => I): I => {
@@ -193,12 +204,10 @@ export class SimClient {
     }
   }
 
-  /** Calls that no model has: fsync, and reading layouts in bulk. */
-  async #unrecorded(group: number): Promise<void> {
+  async #sync(): Promise<void> {
     const { world, checks } = this.#c;
     const calledAt = world.moment();
     try {
-      if (this.#random.below(2) === 0) return await this.#fileUser.loadLayouts(group);
       await this.client.durable(this.#signal());
       checks.changes.synced(this.name, calledAt);
     } catch (error) {
@@ -210,7 +219,7 @@ export class SimClient {
   async #glance(): Promise<void> {
     const { world, checks } = this.#c;
     const { files, directories } = this.#playground;
-    while (!world.healing && !this.#hasOwnNumbers) {
+    while (!world.healing && !this.#isLeaving && !this.#hasOwnNumbers) {
       for (const ino of [...files.flat().map(Number), ...directories.values()]) {
         checks.cached(this.name, this.client.cached.attr(ino as Ino));
       }

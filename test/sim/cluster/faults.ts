@@ -1,6 +1,7 @@
 import type { Random } from '../../../src/base/random.ts';
 import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
 import type { MemberChange } from '../../../src/server/meta/raft/membership.ts';
+import { pick } from '../harness/pick.ts';
 import type { SimProcess } from '../harness/world.ts';
 import type { OptionName } from './options.ts';
 import type { SimServer } from './server.ts';
@@ -25,6 +26,8 @@ export interface Breakable {
   clientProcess(name: string): SimProcess | undefined;
   /** Kills a client and starts another one in its place. */
   crashClient(name: string): void;
+  /** The same, after the client has closed. */
+  unmountClient(name: string): void;
   cutRaft(from: string, to: string): void;
   healRaft(from: string, to: string): void;
   slowRaft(from: string, to: string, delayMs: number): void;
@@ -58,6 +61,7 @@ export class Faults {
       holderPauses: (random) => this.#pauseHolder(random),
       sleeps: (random) => this.#sleep(random),
       clientCrashes: (random) => this.#crashClient(random),
+      unmounts: (random) => target.unmountClient(pick(random, target.clientNames())),
       partitions: (random) => this.#partition(random),
       oneWayCuts: (random) => this.#cutOneWay(random),
       slowLinks: (random) => this.#slowLink(random),
@@ -210,7 +214,6 @@ export class Faults {
     this.#later(200 + random.below(clientCutMs), () => this.#target.healRpc());
   }
 
-  /** Only one client at a time, because another one has to need its directories. */
   /** Two clients keep running, so that they change what the others have left. */
   #pauseHolder(random: Random): void {
     const target = this.#target;
@@ -247,6 +250,7 @@ export class Faults {
     this.#later(ms + 500, () => target.healRpc());
   }
 
+  /** Only one client at a time, because another one has to need its directories. */
   #cutHolder(random: Random): void {
     const holders = this.#target.clientNames().filter((name) => this.#target.hasPendingChanges(name));
     if (this.#isHolderCut || holders.length === 0) return;

@@ -83,6 +83,7 @@ export const DEFAULTS = {
   /** The machine of a client sleeps for up to 3 s. Its monotonic clock stands still. */
   sleeps: 0,
   clientCrashes: 0.02,
+  unmounts: 0,
   /** Share of the calls whose caller is killed. */
   interrupts: 0,
   /** Partitions into two groups of servers. Clients reach either. */
@@ -151,6 +152,7 @@ export const FAULTS = [
   'holderPauses',
   'sleeps',
   'clientCrashes',
+  'unmounts',
   'interrupts',
   'partitions',
   'oneWayCuts',

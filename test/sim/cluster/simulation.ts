@@ -353,6 +353,12 @@ class Simulation implements Breakable {
     this.#makeClient().start(this.world.options.fibers);
   }
 
+  unmountClient(name: string): void {
+    const client = this.#clients.get(name);
+    this.world.trace(`${name} is unmounted`);
+    client?.process.run(() => void client.leave().then(() => this.crashClient(name)));
+  }
+
   cutRaft(from: string, to: string): void {
     this.#links.network.cut(from, to);
   }
