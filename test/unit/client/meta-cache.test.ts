@@ -314,6 +314,16 @@ describe('the cache of leased metadata', () => {
     assert.ok(cache.size.extents <= 50);
   });
 
+  it('does not displace an inode to make room for an older state of it', () => {
+    const cache = known({ attrsMax: 2 });
+    const overtaken = changed([
+      [dir(9), 8],
+      [file(4), 3],
+    ]);
+    cache.apply(overtaken, cache.token());
+    assert.deepEqual([cache.attr(DIR)?.version, cache.attr(FILE)?.version], [10, 5]);
+  });
+
   it('refuses old replies even after it has forgotten which inodes were recalled', () => {
     const cache = known();
     const token = cache.token();

@@ -450,6 +450,8 @@ export class MetaCache {
     const cached = inodes.map(({ attr }) => this.#attrs.peek(attr.ino));
     // The change is not pending yet, so its inodes could displace each other.
     this.#makeRoom(inodes.length);
+    // They may be newer than this change, whose answer was overtaken.
+    for (const attr of cached) if (attr !== undefined) this.#attrs.set(attr.ino, attr);
     for (const [at, inode] of inodes.entries()) {
       const { attr } = inode;
       const { ino } = attr;
