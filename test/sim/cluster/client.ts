@@ -192,9 +192,9 @@ export class SimClient {
           allowed(() => this.#treeUser(group).choose()),
           who,
         );
-      } else if (dice < nesting + locking && !onlyReads)
+      } else if (dice < nesting + locking && !onlyReads) {
         await this.locks.use(this.#fileUser.lockFile(group), who);
-      else {
+      } else {
         await this.#performWithLookups(
           group,
           allowed(() => this.#fileUser.choose(group)),

@@ -57,7 +57,7 @@ export interface MetaCacheOptions {
  * - An inode is dropped when it is recalled.
  * - A reply is not cached if its inode was recalled after the request was sent.
  * - An inode is not read from the cache while a commit of this client may change it.
- * - An inode with a pending change is not displaced. A reply would bring it back without the change.
+ * - An inode with a pending change is not displaced, because a reply may lack that change.
  */
 export class MetaCache {
   readonly #leaseHeld: () => boolean;
