@@ -39,8 +39,8 @@ export const CACHED_DIRECTORIES_MAX = 20_000;
 export const CACHED_EXTENTS_MAX = 400_000;
 /** Memory for the extended attributes of all inodes. */
 export const CACHED_XATTR_BYTES_MAX = 32 * MIB;
-/** Inodes whose last recall is remembered, so that no reply from before it is cached. */
-export const CACHED_RECALLS_MAX = 10_000;
+/** Inodes whose last drop is remembered, so that no reply from before it is cached. */
+export const CACHED_DROPS_MAX = 10_000;
 /** Content of cached blocks, in bytes. */
 export const BLOCK_CACHE_BYTES_DEFAULT = 256 * MIB;
 /** Written blocks up to this size are cached. Larger ones would displace blocks that were read. */

@@ -9,7 +9,7 @@ export const TIGHT_LIMITS: Readonly<Record<string, number>> = {
   // Clients
   BATCHES_IN_FLIGHT_MAX: 2,
   BUSY_DIRECTORIES_MAX: 4,
-  CACHED_RECALLS_MAX: 3,
+  CACHED_DROPS_MAX: 3,
   CHANGES_PER_BATCH_MAX: 4,
   COVERS_MAX: 12,
   DELEGATED_LOCK_FILES_MAX: 1,

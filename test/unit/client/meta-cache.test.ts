@@ -324,6 +324,26 @@ describe('the cache of leased metadata', () => {
     assert.deepEqual([cache.attr(DIR)?.version, cache.attr(FILE)?.version], [10, 5]);
   });
 
+  for (const [how, lose] of Object.entries({
+    'was displaced': (cache: MetaCache) => {
+      cache.apply(changed([[file(7), 6]]), cache.token());
+      for (const ino of [100, 101]) cache.putAttr(cache.token(), { attr: fakeAttr(ino), leased: true });
+    },
+    'came in the answer to a repeated commit': (cache: MetaCache) => {
+      cache.apply(changed([[file(7), 6]]), undefined);
+    },
+  })) {
+    it(`takes no inode from an overtaken answer if its newer state ${how}`, () => {
+      const cache = new MetaCache(() => true, { attrsMax: 2 });
+      const token = cache.token();
+      const answered = cache.changing([setAttr(FILE, { mode: 0o600 })]);
+      lose(cache);
+      cache.apply(changed([[file(6), 5]]), token);
+      answered();
+      assert.equal(cache.attr(FILE), undefined);
+    });
+  }
+
   it('refuses old replies even after it has forgotten which inodes were recalled', () => {
     const cache = known();
     const token = cache.token();

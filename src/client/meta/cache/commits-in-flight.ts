@@ -27,6 +27,10 @@ export class CommitsInFlight {
   /** Commits whose inodes depend on cached entries. */
   readonly #dependent = new Set<Commit>();
 
+  get isEmpty(): boolean {
+    return this.#inos.size === 0;
+  }
+
   mayChange(ino: number): boolean {
     return this.#inos.size > 0 && (this.#inos.has(ino) || this.#inos.has(ALL));
   }

@@ -14,10 +14,11 @@ import type {
   RecalledInode,
 } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr, Chunk, Op } from '../../../gen/ringfs/v1/namespace.ts';
-import { CACHED_ATTRS_MAX, CACHED_RECALLS_MAX } from '../../limits.ts';
+import { CACHED_ATTRS_MAX } from '../../limits.ts';
 import { ChunkCache } from './chunk-cache.ts';
 import { CommitsInFlight } from './commits-in-flight.ts';
 import { type CachedEntry, DirectoryCache } from './directory-cache.ts';
+import { DropLog } from './drop-log.ts';
 import { XattrCache, Xattrs } from './xattr-cache.ts';
 
 /** Looking through a longer listing for each lookup would cost more than it saves. */
@@ -29,7 +30,7 @@ const SMALL_LISTING_ENTRIES_MAX = 64;
  */
 export interface CacheToken {
   readonly epoch: number;
-  readonly recalls: number;
+  readonly drops: number;
 }
 
 export interface DirectoryPage {
@@ -58,6 +59,8 @@ export interface MetaCacheOptions {
  * - A reply is not cached if its inode was recalled after the request was sent.
  * - An inode is not read from the cache while a commit of this client may change it.
  * - An inode with a pending change is not displaced, because a reply may lack that change.
+ * - The answer to a commit may be overtaken by that of a later one. So while a commit is in flight,
+ *   an inode that is displaced or not kept counts as recalled.
  */
 export class MetaCache {
   readonly #leaseHeld: () => boolean;
@@ -67,10 +70,7 @@ export class MetaCache {
   #directories: DirectoryCache;
   #chunks: ChunkCache;
   #xattrs = new XattrCache();
-  /** The value of `#recalls` at the last recall of each inode. Oldest first. */
-  readonly #recalledAt = new LruMap<number, number>();
-  /** Recalls up to this count may be missing from `#recalledAt`. */
-  #recallsForgotten = 0;
+  readonly #drops = new DropLog();
   #recalls = 0;
   #epoch = 0;
   readonly #inFlight = new CommitsInFlight();
@@ -102,7 +102,7 @@ export class MetaCache {
   }
 
   token(): CacheToken {
-    return { epoch: this.#epoch, recalls: this.#recalls };
+    return { epoch: this.#epoch, drops: this.#drops.count };
   }
 
   /** Whether the cache has kept everything that it had when the token was taken. */
@@ -113,8 +113,8 @@ export class MetaCache {
   /** Whether the cache has not dropped any of these inodes since the token was taken. */
   hasKept(inos: Iterable<number>, token: CacheToken): boolean {
     if (!this.isCurrent(token)) return false;
-    if (token.recalls === this.#recalls) return true;
-    for (const ino of inos) if (this.#isRecalledSince(token, ino)) return false;
+    if (token.drops === this.#drops.count) return true;
+    for (const ino of inos) if (this.#drops.hasSince(token.drops, ino)) return false;
     return true;
   }
 
@@ -150,7 +150,7 @@ export class MetaCache {
     this.#directories.retain(kept);
     this.#chunks.retain(kept);
     this.#xattrs.retain(kept);
-    this.#recalledAt.clear();
+    this.#drops.clear();
     this.#outlived = kept;
     this.#inFlight.distrust((directory) => !kept.has(directory));
   }
@@ -179,10 +179,7 @@ export class MetaCache {
       this.#recalls++;
       this.#drop(ino);
       if (removed) this.#directories.drop(ino);
-      this.#recalledAt.set(ino, this.#recalls);
-    }
-    while (this.#recalledAt.size > CACHED_RECALLS_MAX) {
-      this.#recallsForgotten = this.#recalledAt.takeOldest() ?? this.#recalls;
+      this.#drops.add(ino);
     }
   }
 
@@ -421,6 +418,7 @@ export class MetaCache {
     for (let left = attrs.size; left > 0 && attrs.size > most; left--) {
       const oldest = attrs.takeOldest()!;
       if (this.#isPending(oldest.ino)) attrs.set(oldest.ino, oldest);
+      else if (!this.#inFlight.isEmpty) this.#drops.add(oldest.ino);
     }
   }
 
@@ -429,11 +427,7 @@ export class MetaCache {
    * recalled since the request was sent.
    */
   #accepts(token: CacheToken, ino: number): boolean {
-    return this.isCurrent(token) && this.#leaseHeld() && !this.#isRecalledSince(token, ino);
-  }
-
-  #isRecalledSince({ recalls }: CacheToken, ino: number): boolean {
-    return recalls < this.#recallsForgotten || (this.#recalledAt.peek(ino) ?? 0) > recalls;
+    return this.isCurrent(token) && this.#leaseHeld() && !this.#drops.hasSince(token.drops, ino);
   }
 
   // Own changes -----------------------------------------------------------------------------------
@@ -461,6 +455,7 @@ export class MetaCache {
       const isOwn = (edit: { readonly ino: number }): boolean => edit.ino === ino;
       const isKept = mayAdd || this.has(ino);
       if (isKept) this.#setIfNewer(attr);
+      else this.#drops.add(ino);
       if (isKept && attr.hasXattrs) this.#xattrs.apply(inode, cached[at], edits?.xattrs.filter(isOwn));
       if (isDirectory(attr) && inode.removed) this.#directories.drop(ino);
       else if (isDirectory(attr) && hasNewData(inode)) {
