@@ -124,9 +124,17 @@ export class AnsweredChanges {
     return change;
   }
 
-  /** Whether the client has removed its new inode itself, and others have changed the directory. */
+  /**
+   * Whether the client has removed its new inode itself, and others have changed the directory. If
+   * the inode is made again for that reason, its later changes are repeated too.
+   */
   #hasLeftNoTrace(change: AheadChange): boolean {
-    if (kindsOf(change.ops) !== 'makeNode') return false;
+    if (kindsOf(change.ops) !== 'makeNode') {
+      const isMaking = ({ ops, inodes }: AheadChange): boolean =>
+        kindsOf(ops) === 'makeNode' && inodes[0] === change.inodes[0];
+      const making = [...this.#ahead.values()].find(isMaking);
+      return making !== undefined && making.applied.length > change.applied.length;
+    }
     const [made = '', ...directories] = change.inodes;
     const touches = this.#touches.get(made) ?? [];
     const isGone = touches.every(({ ino }) => touches.some((each) => each.removed && each.ino === ino));
