@@ -72,6 +72,7 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [1693295051, 'failover', 'a listing was cached without a write that was made while it waited'],
   [2970810700, 'failover', 'an old listing hid the file of an unlink, which was then changed ahead'],
   [998224359, 'swarm', 'the checker let a file without a trace be made again, but not be written again'],
+  [4145672864, 'swarm', 'an overtaken answer brought an older state of a displaced inode'],
 ];
 
 async function run(seed: number, profile: string): Promise<SimCounts> {
