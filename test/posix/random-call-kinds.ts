@@ -68,6 +68,8 @@ def write_mapped():
 def give_name(descriptor, path):
     libc.linkat(AT_FDCWD, by_descriptor(descriptor).encode(), AT_FDCWD, path.encode(), AT_SYMLINK_FOLLOW)
 def tmpfile():
+    # In a removed directory, ext4 gives EPERM and not ENOENT.
+    if not is_there(here) or os.stat(tops[mount][1] + here).st_nlink == 0: return
     new, some = new_path(), data()
     fill = lambda top: lambda d: (os.write(d, some), give_name(d, top + new))
     call = lambda top: opened(here + "/", os.O_WRONLY | os.O_TMPFILE, fill(top))(top)
