@@ -73,6 +73,7 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [2970810700, 'failover', 'an old listing hid the file of an unlink, which was then changed ahead'],
   [998224359, 'swarm', 'the checker let a file without a trace be made again, but not be written again'],
   [4145672864, 'swarm', 'an overtaken answer brought an older state of a displaced inode'],
+  [1551271354, 'swarm', 'a file revealed an unlink while another client still cached its directory'],
 ];
 
 async function run(seed: number, profile: string): Promise<SimCounts> {

@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import { type Deferred, deferred } from '../../../base/async.ts';
+import { deferred } from '../../../base/async.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { SetMap } from '../../../base/set-map.ts';
 import { recallOf } from '../../../core/namespace/change-set.ts';
@@ -17,6 +17,7 @@ import {
 import type { LeaseHolder, LeaseStream } from './lease-holder.ts';
 import { LeasedFiles } from './leased-files.ts';
 import { type LeasedReply, ReadsInProgress, ReadTicket } from './reads-in-progress.ts';
+import { type AwaitedRecall, RecallWaits } from './recall-waits.ts';
 
 /** Inodes that one command of a session changed. */
 export interface SessionChange {
@@ -37,11 +38,9 @@ interface Holder extends LeaseHolder {
   readonly pending: Map<number, PendingRecall>;
 }
 
-interface PendingRecall {
+interface PendingRecall extends AwaitedRecall {
   readonly id: number;
   readonly holder: Holder;
-  readonly inos: readonly number[];
-  readonly done: Deferred<void>;
   timer: TimerHandle | undefined;
 }
 
@@ -79,7 +78,7 @@ export class LeaseTable {
   readonly #holders = new Set<Holder>();
   readonly #bySession = new Map<number, Holder>();
   readonly #byIno = new Map<number, Holder[]>();
-  readonly #pendingByIno = new SetMap<number, PendingRecall>();
+  readonly #waits = new RecallWaits();
   readonly #reads: ReadsInProgress;
   readonly #files = new LeasedFiles();
   #nextRecallId = 1;
@@ -231,6 +230,8 @@ export class LeaseTable {
       if (committer !== undefined) this.#keepShare(committer);
     }
     for (const [holder, inodes] of recalls) this.#recall(holder, [...inodes]);
+    if (!this.#waits.isEmpty)
+      for (const { inodes } of batch) this.#waits.join(inodes.map(({ attr }) => attr.ino));
     this.#keepBudget();
   }
 
@@ -318,24 +319,16 @@ export class LeaseTable {
   }
 
   /**
-   * Resolves when all recalls of these inodes have ended, except those of `exceptSession`.
-   * Undefined: there are none.
+   * Resolves when all recalls have ended that these inodes could reveal, except those of
+   * `exceptSession`. Undefined: there are none.
    */
   settled(inos: Iterable<number>, exceptSession: number): Promise<unknown> | undefined {
-    let waits: Set<Promise<void>> | undefined;
-    for (const ino of inos) {
-      for (const pending of this.#pendingByIno.get(ino) ?? []) {
-        if (pending.holder.session === exceptSession) continue;
-        waits ??= new Set();
-        waits.add(pending.done.promise);
-      }
-    }
-    return waits && Promise.all(waits);
+    return this.#waits.wait(inos, exceptSession);
   }
 
   /** Like `settled`, for all inodes. */
   allSettled(exceptSession: number): Promise<unknown> | undefined {
-    return this.settled(this.#pendingByIno.keys(), exceptSession);
+    return this.#waits.wait('all', exceptSession);
   }
 
   /**
@@ -347,10 +340,7 @@ export class LeaseTable {
     for (const holder of [...this.#holders]) this.end(holder);
     this.#reads.close();
     assert(this.#byIno.size === 0 && this.#stats.leases === 0, 'each lease belongs to a holder');
-    assert(
-      this.#pendingByIno.size === 0 && this.#stats.recallsPending === 0,
-      'each recall belongs to a holder',
-    );
+    assert(this.#waits.isEmpty && this.#stats.recallsPending === 0, 'each recall belongs to a holder');
   }
 
   #usable(holder: Holder): boolean {
@@ -448,14 +438,14 @@ export class LeaseTable {
     const id = this.#nextRecallId++;
     if (waitMs > 0) {
       const inos = inodes.map((inode) => inode.ino);
-      const pending: PendingRecall = { id, holder, inos, done: deferred(), timer: undefined };
+      const pending: PendingRecall = { id, holder, done: deferred(), timer: undefined };
       pending.timer = this.#timers.after(waitMs, () => {
         this.#stats.recallsExpired++;
         this.#settle(pending);
       });
       holder.pending.set(id, pending);
       this.#stats.recallsPending++;
-      for (const ino of inos) this.#pendingByIno.add(ino, pending);
+      this.#waits.add(pending, inos);
     }
     // Sent even if the lease time is over, because the next ping may extend it.
     if (holder.stream !== undefined) {
@@ -468,8 +458,7 @@ export class LeaseTable {
     if (!pending.holder.pending.delete(pending.id)) return;
     pending.timer?.cancel();
     this.#stats.recallsPending--;
-    for (const ino of pending.inos) this.#pendingByIno.remove(ino, pending);
-    pending.done.resolve();
+    this.#waits.end(pending);
   }
 }
 

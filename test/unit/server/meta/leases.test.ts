@@ -70,6 +70,31 @@ describe('LeaseTable', () => {
     assert.equal(leases.settled([7], 2), undefined);
   });
 
+  for (const [what, commands] of Object.entries({
+    'the same command': [[7, 8]],
+    'a command that follows it in one inode': [
+      [7, 9],
+      [9, 8],
+    ],
+    'a command that changes an inode whose recall is under way': [[7], [7, 8]],
+  })) {
+    it(`lets a read of an inode wait for the recall of another inode of ${what}`, async () => {
+      const { leases, open, read } = table();
+      const { holder, stream } = open(1);
+      read(holder, 7);
+      for (const [at, inos] of commands.entries()) {
+        leases.change([{ session: 2, inodes: inos.map((ino) => touched(ino, 5 + at)) }]);
+      }
+      leases.change([{ session: 2, inodes: [touched(20, 5)] }]);
+      const settled = leases.settled([8], 3);
+      assert.ok(settled !== undefined);
+      assert.deepEqual([leases.settled([8], 1), leases.settled([20], 3)], [undefined, undefined]);
+      leases.acknowledge(holder, stream.recalls[0]!.recallId);
+      assert.equal(await isSettled(settled), true);
+      assert.equal(leases.allSettled(3), undefined);
+    });
+  }
+
   it('grants nothing on a closed stream', async () => {
     const { leases, open, read } = table();
     const { holder } = open(1);
@@ -147,7 +172,7 @@ describe('LeaseTable', () => {
     // A change of an evicted inode waits for that recall.
     const settled = leases.settled([100], 4);
     assert.ok(settled !== undefined);
-    leases.acknowledge(idle.holder, idle.stream.recalls[0].recallId);
+    leases.acknowledge(idle.holder, idle.stream.recalls[0]!.recallId);
     await settled;
   });
 
