@@ -1,7 +1,7 @@
 import { toBinary } from '../../../src/base/bytes.ts';
 import { decodeCommand } from '../../../src/core/namespace/apply.ts';
 import { addHash, hashChange, NO_ROWS_HASH, rowHash } from '../../../src/core/namespace/row-hash.ts';
-import { type Attr, CommitResult, type TouchedInode } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { CommitResult } from '../../../src/gen/ringfs/v1/namespace.ts';
 import {
   type RaftEntry,
   type RaftMessage,
@@ -9,7 +9,6 @@ import {
   RaftSnapshotMeta,
 } from '../../../src/gen/ringfs/v1/raft.ts';
 import type { KvWrite } from '../../../src/ports/kv-store.ts';
-import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
 import { carriesCommand } from '../../../src/server/meta/raft/applier.ts';
 import {
   decodeEntry,
@@ -25,6 +24,7 @@ import type { MemoryKvStore } from '../../support/namespace/memory-kv-store.ts';
 import { Violation } from '../harness/world.ts';
 import { Oracle } from '../raft/oracle.ts';
 import { AnsweredChanges } from './answered-changes.ts';
+import { CacheCheck } from './cache-check.ts';
 import { DelegationCheck } from './delegation-check.ts';
 import type { DiskObserver, SimDisk } from './disk.ts';
 import type { SimWorld } from './world.ts';
@@ -102,14 +102,13 @@ export class ClusterChecks {
   /** Indexes of entries without a command or an outcome. The oracle learns of them late. */
   readonly #withoutCommand = new Set<number>();
   readonly delegations: DelegationCheck;
-  /** The highest version of each inode in the answers to commits. */
-  readonly #versions = new Map<number, number>();
-  readonly #ahead = new Map<number, { readonly version: number; readonly untilMs: number }>();
+  readonly caches: CacheCheck;
 
   constructor(world: SimWorld) {
     this.#world = world;
     this.changes = new AnsweredChanges(world);
     this.delegations = new DelegationCheck(world);
+    this.caches = new CacheCheck(world);
   }
 
   get committedIndex(): number {
@@ -221,6 +220,7 @@ export class ClusterChecks {
     const entry = entryAt(log, index);
     const body = entry === undefined ? undefined : decodeCommand(entry.data).body;
     this.changes.applied(body, outcome);
+    this.caches.applied(outcome.changes?.inodes ?? []);
     if (body?.$case !== 'commit') return;
     if (outcome.duplicate) this.#world.counts.duplicates += 1;
     if (outcome.duplicate || outcome.result.body?.$case !== 'ok') return;
@@ -242,34 +242,6 @@ export class ClusterChecks {
       const message = `${client} received an answer for entry ${index}, but only ${this.#oracle.committedIndex} are committed`;
       this.#world.fail(new Violation('durability', message));
     }
-  }
-
-  /** Called when a client has the answer of the cluster to a commit. */
-  changed(touched: readonly TouchedInode[]): void {
-    for (const { attr } of touched) {
-      if (attr === undefined) continue;
-      this.#versions.set(attr.ino, Math.max(attr.version, this.#versions.get(attr.ino) ?? 0));
-    }
-  }
-
-  /** The same for an answer ahead of the cluster. It counts only while it cannot be lost yet. */
-  changedAhead(touched: readonly TouchedInode[]): void {
-    if (this.#world.options.lateEnds === 0) return;
-    const untilMs = this.#world.nowMs + DELEGATION_PATIENCE_MS / 2;
-    for (const { attr } of touched) {
-      if (attr !== undefined) this.#ahead.set(attr.ino, { version: attr.version, untilMs });
-    }
-  }
-
-  /** A cache must not be older than an answered commit, even if no operation reads it. */
-  cached(client: string, attr: Attr | undefined): void {
-    if (attr === undefined) return;
-    const ahead = this.#ahead.get(attr.ino);
-    const pending = ahead !== undefined && this.#world.nowMs < ahead.untilMs ? ahead.version : 0;
-    const answered = Math.max(this.#versions.get(attr.ino) ?? 0, pending);
-    if (attr.version >= answered) return;
-    const message = `${client} caches version ${attr.version} of inode ${attr.ino}, which has ${answered}`;
-    this.#world.fail(new Violation('stale-cache', message));
   }
 
   /**
@@ -306,6 +278,7 @@ export class ClusterChecks {
     if (this.#leaders.has(key)) return;
     this.#leaders.add(key);
     this.#world.counts.elections += 1;
+    this.caches.elected();
     this.#world.trace(`${id} leads term ${term}`);
     const log = disk.memory.logRows;
     this.#check('leader', () => {

@@ -141,7 +141,8 @@ export class SimClient {
   /** Starts the callers. They end when the faults are repaired. */
   start(fibers: number): void {
     const callers = Array.from({ length: fibers }, (_, i) => this.#fiber(`${this.name}/${i}`));
-    if (this.#c.world.options.lateEnds > 0) callers.push(this.#glance());
+    const { lateEnds, glancing } = this.#c.world.options;
+    if (lateEnds > 0 || glancing > 0) callers.push(this.#glance());
     for (const caller of callers) {
       this.#running += 1;
       caller.then(
@@ -221,7 +222,7 @@ export class SimClient {
     const { files, directories } = this.#playground;
     while (!world.healing && !this.#isLeaving && !this.#hasOwnNumbers) {
       for (const ino of [...files.flat().map(Number), ...directories.values()]) {
-        checks.cached(this.name, this.client.cached.attr(ino as Ino));
+        checks.caches.cached(this.name, this.client.cached.attr(ino as Ino));
       }
       await this.process.sleep(GLANCE_MS);
     }
@@ -355,7 +356,7 @@ export class SimClient {
     for (const file of [output.file, ...(output.entries ?? []).map(([, entry]) => entry)]) {
       if (file === undefined) continue;
       const cached = this.client.cached.attr(Number(file) as Ino);
-      if (!this.#hasOwnNumbers) this.#c.checks.cached(this.name, cached);
+      if (!this.#hasOwnNumbers) this.#c.checks.caches.cached(this.name, cached);
       if (files.includes(file)) continue;
       files.push(file);
       if (files.length > FILES_KNOWN) files.shift();
@@ -382,8 +383,8 @@ export class SimClient {
     this.#session = session;
     this.#c.checks.changes.answered(this.name, ops, ok.touched, calledAt);
     if (this.#hasOwnNumbers) return ok;
-    if (changesPending === 0) this.#c.checks.changed(ok.touched);
-    else this.#c.checks.changedAhead(ok.touched);
+    if (changesPending === 0) this.#c.checks.caches.changed(ok.touched);
+    else this.#c.checks.caches.changedAhead(ok.touched);
     return ok;
   }
 }

@@ -34,6 +34,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['rests', 2],
   ['calm', 1],
   ['swarm', 9],
+  ['wide', 6],
 ];
 
 /** Seeds that once found a fault, with its description. */

@@ -23,6 +23,11 @@ interface Case {
 }
 
 const VARIED: Partial<SimOptions> = { variety: 0.4, seconds: 3 };
+/** Clients cache some of many directories, and are often slow to confirm a recall. */
+const WIDE: Partial<SimOptions> = {
+  ...{ servers: 1, clients: 4, fibers: 4, thinkMs: 40, seconds: 3, workingAhead: 0, locking: 0 },
+  ...{ groups: 1, directories: 8, names: 2, clientCuts: 4, clientCutMs: 300, glancing: 1 },
+};
 
 const CASES: readonly Case[] = [
   { mistake: 'vote-twice', checks: ['leader'], profile: 'crash', from: 1 },
@@ -206,6 +211,7 @@ const CASES: readonly Case[] = [
   { mistake: 'shift-backlog', checks: ['log-matching'], profile: 'backlog', from: 1 },
   { mistake: 'no-grace-period', checks: ['stale-cache'], profile: 'failover', from: 6 },
   { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 70 },
+  { mistake: 'reveal-early', checks: ['stale-cache'], profile: 'calm', from: 8, options: WIDE },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];
 

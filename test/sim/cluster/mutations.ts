@@ -20,6 +20,7 @@ import { DelegationTable } from '../../../src/server/meta/leader/delegation-tabl
 import { GracePeriod } from '../../../src/server/meta/leader/grace-period.ts';
 import { LeaseTable } from '../../../src/server/meta/leader/leases.ts';
 import { Loans } from '../../../src/server/meta/leader/loans.ts';
+import { RecallWaits } from '../../../src/server/meta/leader/recall-waits.ts';
 import { Backlog } from '../../../src/server/meta/raft/backlog.ts';
 import {
   encodeSnapshot,
@@ -306,6 +307,8 @@ export const MUTATIONS = {
   },
   /** A read ignores changes of the inodes that it finds, if they came before it found them. */
   'lease-unseen-inodes': { methods: (mock) => void mock.getter(LeaseTable.prototype, 'changes', () => 0) },
+  /** A read waits only for the recalls of its own inodes, not for all those of their commit. */
+  'reveal-early': { methods: (mock) => void mock.method(RecallWaits.prototype, 'join', () => undefined) },
   /** A deposed leader answers reads without asking the other servers. */
   'deposed-leader-reads': { replica: overstay },
   /** A retried append takes effect twice. */

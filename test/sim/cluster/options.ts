@@ -68,6 +68,8 @@ export const DEFAULTS = {
    * checked by their versions, and their answers stay out of the histories.
    */
   lateEnds: 0,
+  /** 1: all caches are checked every few milliseconds, as they are with `lateEnds`. */
+  glancing: 0,
   /** Cuts between a client and all servers. */
   clientCuts: 0.08,
   clientCutMs: 5_000,

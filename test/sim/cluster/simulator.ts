@@ -2,13 +2,13 @@ import type { Simulator } from '../harness/simulator.ts';
 import { DEFAULTS, FAULTS, type SimCounts, type SimOptions } from './options.ts';
 import { PROFILES } from './profiles.ts';
 import { runSimulation } from './simulation.ts';
-import { swarmOptions } from './swarm.ts';
+import { swarmOptions, wideOptions } from './swarm.ts';
 
 export const METADATA: Simulator = {
   description: 'the metadata path: servers, clients, network, disks and clocks',
   defaults: DEFAULTS,
   profiles: PROFILES,
-  drawnProfiles: { swarm: swarmOptions },
+  drawnProfiles: { swarm: swarmOptions, wide: wideOptions },
   faults: FAULTS,
   sizes: [
     ['seconds', [1, 2, 3, 4, 6, 8]],

@@ -104,3 +104,16 @@ export function swarmOptions(seed: number): SimOptions {
   const workingAhead = load.eagerGrants > 0 ? 1 : load.workingAhead;
   return { ...load, seconds, bunching, variety, workingAhead, ...Object.fromEntries(rates) };
 }
+
+/**
+ * A run of the swarm in many directories. A client then caches only some inodes of a commit, and
+ * short cuts make it slow to confirm their recall.
+ */
+export function wideOptions(seed: number): SimOptions {
+  const random = seededRandom(~seed >>> 0);
+  const swarm = swarmOptions(seed);
+  const cuts = { clientCuts: pick(random, [1, 4]), clientCutMs: pick(random, [100, 300, 600]) };
+  const callers = { clients: 4, fibers: pick(random, [2, 4]), thinkMs: Math.max(swarm.thinkMs, 4) };
+  const places = { directories: pick(random, [4, 8]), names: 2 };
+  return { ...swarm, ...cuts, ...callers, ...places, seconds: Math.min(swarm.seconds, 3), glancing: 1 };
+}
