@@ -14,7 +14,10 @@ export function grantEagerly(replica: Replica, world: SimWorld): Replica {
   replica.onApplied((batch) => {
     for (const { session, result, changes } of batch.map(({ outcome }) => outcome)) {
       if (!replica.isLeader() || result.body?.$case !== 'ok' || random.next() >= share) continue;
-      const inos = (changes?.inodes ?? []).flatMap(({ attr }) => delegableOver(attr));
+      // Another client may cover the home of a file with several names. Only the policy asks that.
+      const inos = (changes?.inodes ?? []).flatMap(({ attr }) =>
+        delegableOver(attr).filter((ino) => ino === attr.ino || ino === attr.parent),
+      );
       if (inos.length === 0) continue;
       const value = { session, inos: [inos[random.below(inos.length)]!] };
       // A proposal that is lost with its leader is only one grant less.
