@@ -75,6 +75,7 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [998224359, 'swarm', 'the checker let a file without a trace be made again, but not be written again'],
   [4145672864, 'swarm', 'an overtaken answer brought an older state of a displaced inode'],
   [1551271354, 'swarm', 'a file revealed an unlink while another client still cached its directory'],
+  [3185378741, 'wide', 'an error for the second send of an applied commit left the old state in the cache'],
 ];
 
 async function run(seed: number, profile: string): Promise<SimCounts> {

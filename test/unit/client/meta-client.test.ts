@@ -10,7 +10,7 @@ import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { BlocksMissing, type InodeChange, PreconditionFailed } from '../../../src/ports/meta-service.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
-import { error, FakeMeta, fakeAttr, hang, type Reply } from '../../support/meta/fake-meta.ts';
+import { decodeCommit, error, FakeMeta, fakeAttr, hang, type Reply } from '../../support/meta/fake-meta.ts';
 import { RecordingLogger } from '../../support/output/recording-logger.ts';
 
 const A = 'a:1';
@@ -60,6 +60,14 @@ async function close(client: MetaClient): Promise<void> {
 }
 
 const isError = (code: string) => (e: unknown) => (e as { code?: string }).code === code;
+
+/** A server that refuses each commit with operations, before it looks for an earlier copy. */
+const refusing =
+  (code: keyof typeof ERRNO): FakeMeta['script'] =>
+  (body) =>
+    body.$case === 'commit' && decodeCommit(body.value.command).ops.length > 0
+      ? error(ERRNO[code])
+      : undefined;
 
 describe('finding the leader', () => {
   it('follows a hint to a server that is not in its list', async () => {
@@ -457,6 +465,35 @@ describe('commits', () => {
     );
     await close(client);
   });
+
+  for (const code of ['EIO', 'ENOSPC', 'EACCES'] as const) {
+    it(`do not fail with the ${code} of a retry if the first send has taken effect`, async () => {
+      const { client, meta, timers } = await rig();
+      meta.network.onDeliver = (m) => !(m.kind === 'reply' && m.body.$case === 'commit');
+      const retried = client.commit([unlink('a')]);
+      await timers.until(() => meta.applied.length === 1, 100, 'applied');
+      await timers.advance(10);
+      meta.network.onDeliver = undefined;
+      meta.script = refusing(code);
+      assert.equal((await timers.resolve(retried)).results.length, 1);
+      assert.equal(meta.applied.length, 1);
+      await close(client);
+    });
+
+    it(`fail with the ${code} of a retry once the first send cannot take effect any more`, async () => {
+      const { client, meta, timers } = await rig();
+      meta.script = (body) => (body.$case === 'commit' ? hang : undefined);
+      const retried = client.commit([unlink('a')]);
+      await timers.advance(10);
+      meta.script = refusing(code);
+      await assert.rejects(timers.resolve(retried), isError(code));
+      assert.deepEqual(
+        meta.applied.map(({ sequence, ops }) => [sequence, ops.length]),
+        [[1, 0]],
+      );
+      await close(client);
+    });
+  }
 
   it('add nothing to the cache from the answer to a retry', async () => {
     const { client, meta, timers } = await rig();

@@ -11,6 +11,7 @@ import { isPacked } from '../../../src/core/namespace/extents.ts';
 import { RELATIVE_INO_MAX, RESERVED_INOS } from '../../../src/core/namespace/limits.ts';
 import { formatAcl } from '../../../src/core/namespace/posix-acl.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { SpaceAdmission } from '../../../src/server/meta/leader/space-admission.ts';
 import { withoutPacks } from '../../../src/server/meta/packed-content.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
@@ -511,4 +512,17 @@ test('a change in a new directory recalls the delegation above it only while tha
   await cluster.timers.until(() => client.stats().delegations === 1, 1000, 'a new delegation');
   await cluster.timers.resolve(other.commit([setAttr(file, { mode: 0o644 })]));
   assert.equal(client.stats().delegationsRecalled, 1);
+});
+
+test('a batch is sent again if the leader fails on it with EIO', async (t) => {
+  const { cluster, client } = await ahead();
+  await client.commit([mkfile(ROOT_INO, 'kept')]);
+  const fail = (): never => {
+    throw new FsError('EIO', 'a read of the disk has failed');
+  };
+  const admit = t.mock.method(SpaceAdmission.prototype, 'admit', fail, { times: 2 });
+  await cluster.timers.resolve(client.durable());
+  assert.equal(admit.mock.callCount(), 2);
+  const other = await cluster.leased('b');
+  assert.ok(await cluster.timers.resolve(other.lookup(ROOT_INO, bytes('kept'))));
 });

@@ -57,7 +57,8 @@ const BACKOFF = { minMs: CLIENT_BACKOFF_MS_MIN, maxMs: CLIENT_BACKOFF_MS_MAX };
  *
  * A commit can wait at the leader for seconds, if the holder of a delegation has stalled. It is
  * withdrawn before it holds up others: an empty commit competes for its number. If that one wins,
- * the commit gets a new number, unless its caller has given up.
+ * the commit gets a new number, unless its caller has given up. A commit is also withdrawn if a
+ * repeated send is refused.
  *
  * A batch is stranded if its delegations or its session have ended. Ordinary commits then wait
  * until it is replayed, because they may rely on its changes. After a lost connection they also
@@ -86,6 +87,7 @@ export class CommitQueue {
     this.#sender = new CommitSender({ ...components, window: this.#window }, hooks, {
       answered: (entry, result) => this.#answered(entry, result),
       failed: (entry, error) => this.#fail(entry, error),
+      inDoubt: (entry) => this.#withdraw([entry]),
       dropped: (entry) => this.#drop(entry),
       sessionUnknown: (entry, link) => {
         this.sessionLost(entry.session);

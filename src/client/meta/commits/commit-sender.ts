@@ -33,6 +33,8 @@ export interface CommitSenderHooks {
 interface Outcomes {
   answered(entry: Entry, result: CommitResult): void;
   failed(entry: Entry, error: FsError): void;
+  /** One send was refused, but an earlier one may take effect. */
+  inDoubt(entry: Entry): void;
   /** The caller has given up, and no send has taken effect. */
   dropped(entry: Entry): void;
   sessionUnknown(entry: Entry, link: LeaderLink): void;
@@ -119,10 +121,10 @@ export class CommitSender {
     // The call reports no progress for its last bytes, which may wait in the buffers of a slow
     // link. So a large commit gets more time.
     const silenceMs = CLIENT_CALL_SILENCE_MS + (entry.command.length * 1_000) / SLOW_LINK_BYTES_PER_SECOND;
-    const { session, sequence } = entry;
+    const { session, sequence, withdrawn } = entry;
     const hasSameNumber = (): boolean => entry.session === session && entry.sequence === sequence;
     link.connection.call(body, { silenceMs }).then(
-      (reply) => hasSameNumber() && this.#onReply(entry, link, reply),
+      (reply) => hasSameNumber() && this.#onReply(entry, link, reply, withdrawn),
       (error: unknown) => hasSameNumber() && this.#onFailure(entry, link, error),
     );
   }
@@ -133,7 +135,7 @@ export class CommitSender {
     return false;
   }
 
-  #onReply(entry: Entry, link: LeaderLink, reply: MetaPush): void {
+  #onReply(entry: Entry, link: LeaderLink, reply: MetaPush, wasWithdrawal: boolean): void {
     if (entry.settled) return;
     switch (reply.$case) {
       case 'commit':
@@ -152,11 +154,27 @@ export class CommitSender {
       case 'error': {
         const { errno, message } = reply.value;
         if (errno === ERRNO.EAGAIN) this.#refused(entry, link);
-        else this.#outcomes.failed(entry, new FsError(errnoName(errno), message));
+        else this.#onError(entry, link, new FsError(errnoName(errno), message), wasWithdrawal);
         return;
       }
       default:
         this.#outcomes.failed(entry, new FsError('EIO', `a commit answered with ${reply.$case}`));
+    }
+  }
+
+  /**
+   * An error tells only about one send. The leader checks space and rights before the state machine
+   * finds a duplicate, and its disk can fail a read.
+   */
+  #onError(entry: Entry, link: LeaderLink, error: FsError, wasWithdrawal: boolean): void {
+    if (entry.isOrdinary && !wasWithdrawal && entry.maybeLogged > 1) {
+      entry.maybeLogged--;
+      this.#outcomes.inDoubt(entry);
+    } else if (error.code === 'EIO' && (wasWithdrawal || !entry.isOrdinary)) {
+      // Giving up would leave the outcome unknown, or lose changes that were answered.
+      this.#retryLater(entry, link);
+    } else {
+      this.#outcomes.failed(entry, error);
     }
   }
 
