@@ -5,6 +5,7 @@ import type { Random } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { LockWaiters } from '../../../src/client/vfs/locks/lock-waiters.ts';
 import { OwnerNumbers } from '../../../src/client/vfs/locks/owner-numbers.ts';
+import { cancelLock } from '../../../src/client/vfs/op.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import { LockOutcome, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
@@ -121,6 +122,7 @@ export class LockUser {
 
   /** Returns whether the owner has the lock, or may have it. */
   async #acquire(ino: Ino, owner: Owner, exclusive: boolean, operation: OpenOperation): Promise<boolean> {
+    const session = this.#sessionsLost;
     const waits = this.#c.random.below(2) === 0;
     const ticket = waits ? this.#waiters.newTicket() : 0;
     const wait = waits ? this.#waiters.add(ino, ticket) : undefined;
@@ -142,6 +144,10 @@ export class LockUser {
       this.#numbers.retire();
       if (asFsError(error).code === 'ESTALE') throw error;
       operation.unknown();
+      // A request that stayed in the queue would be granted after the unlock.
+      while (waits && session === this.#sessionsLost && !(await this.#cancel(ino, ticket))) {
+        await this.#c.process.sleep(UNLOCK_PAUSE_MS);
+      }
       return true;
     } finally {
       this.#waiters.end(ticket, 'cancelled');
@@ -162,7 +168,7 @@ export class LockUser {
       return true;
     }
     if (how === 'tired') {
-      const { outcome } = await this.#commit({ body: { $case: 'cancelLock', value: { ino, ticket } } });
+      const { outcome } = await this.#commit(cancelLock({ ino, ticket }));
       if (outcome === LockOutcome.CANCELLED) {
         operation.forget();
         return false;
@@ -172,6 +178,14 @@ export class LockUser {
     }
     operation.unknown();
     return true;
+  }
+
+  /** Returns whether the request was answered. */
+  #cancel(ino: Ino, ticket: number): Promise<boolean> {
+    return this.#commit(cancelLock({ ino, ticket })).then(
+      () => true,
+      () => false,
+    );
   }
 
   #answered(takeBack: () => void): void {
