@@ -7,9 +7,9 @@ import { RANDOM_CALL_KINDS } from './random-call-kinds.ts';
  * A phase has a few kinds of calls, a directory, and a mean number of calls between two switches
  * of the mount. Long runs get delegations, and short ones get loans and turns. Descriptors stay
  * open across the switches, with their locks. In some phases, the other mount also keeps looking
- * at the last paths. It then has them in its caches at the next change. In others, the calls are those
- * of an ordinary user, or one mount reaches its directory through a descriptor while the other may
- * move it.
+ * at the last paths. It then has them in its caches at the next change. In others, the calls are
+ * those of an ordinary user, or one mount reaches its directory through a descriptor while the
+ * other may move it.
  *
  * Arguments: the two directories, the seed, and the number of phases.
  */

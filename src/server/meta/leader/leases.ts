@@ -230,8 +230,9 @@ export class LeaseTable {
       if (committer !== undefined) this.#keepShare(committer);
     }
     for (const [holder, inodes] of recalls) this.#recall(holder, [...inodes]);
-    if (!this.#waits.isEmpty)
+    if (!this.#waits.isEmpty) {
       for (const { inodes } of batch) this.#waits.join(inodes.map(({ attr }) => attr.ino));
+    }
     this.#keepBudget();
   }
 
