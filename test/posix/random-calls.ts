@@ -141,6 +141,8 @@ def phase():
 os.umask(0)
 with tempfile.TemporaryDirectory() as local:
     for top in local, mounts[0]: os.chmod(top, 0o777)
+    # Other users may not pass the directories above.
+    mounts = [by_descriptor(os.open(each, os.O_RDONLY)) + "/." for each in mounts]
     for _ in range(phases): phase()
     for number in range(len(mounts)):
         switch_to(number)
