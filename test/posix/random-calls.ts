@@ -114,8 +114,8 @@ def agree():
     for path in last_paths: compare("both mounts: lstat " + path, fields, (mounts[mount] + path, mounts[1 - mount] + path))
 
 def phase():
-    global here, sizes, tops, user
-    tops, descriptors = [(each, local) for each in mounts], []
+    global here, sizes, user
+    roots, descriptors = list(tops), []
     kinds = [luck.sample(CALLS, luck.choice([2, 4, 8])) + luck.choice(ADDED) for _ in mounts]
     sizes = luck.choice([[10], [0, 100, 3000], [3000, 40000], [10, 3000, 40000, 300000]])
     run, here = luck.choice([1, 3, 10, 40]), any_directory()
@@ -136,13 +136,14 @@ def phase():
         if luck.random() < watching: watch(is_reading)
         if luck.random() < 0.02: agree()
     for each in descriptors: os.close(each)
-    tops = [(each, local) for each in mounts]
+    tops[:] = roots
 
 os.umask(0)
 with tempfile.TemporaryDirectory() as local:
     for top in local, mounts[0]: os.chmod(top, 0o777)
     # Other users may not pass the directories above.
     mounts = [by_descriptor(os.open(each, os.O_RDONLY)) + "/." for each in mounts]
+    tops = [(each, local) for each in mounts]
     for _ in range(phases): phase()
     for number in range(len(mounts)):
         switch_to(number)

@@ -25,8 +25,19 @@ interface Case {
 const VARIED: Partial<SimOptions> = { variety: 0.4, seconds: 3 };
 /** Clients cache some of many directories, and are often slow to confirm a recall. */
 const WIDE: Partial<SimOptions> = {
-  ...{ servers: 1, clients: 4, fibers: 4, thinkMs: 40, seconds: 3, workingAhead: 0, locking: 0 },
-  ...{ groups: 1, directories: 8, names: 2, clientCuts: 4, clientCutMs: 300, glancing: 1 },
+  servers: 1,
+  clients: 4,
+  fibers: 4,
+  thinkMs: 40,
+  seconds: 3,
+  workingAhead: 0,
+  locking: 0,
+  groups: 1,
+  directories: 8,
+  names: 2,
+  clientCuts: 4,
+  clientCutMs: 300,
+  glancing: 1,
 };
 
 const CASES: readonly Case[] = [

@@ -24,7 +24,6 @@ import { RecordingLogger } from '../../support/output/recording-logger.ts';
 
 const NODES = ['n1:1', 'n2:1', 'n3:1', 'n4:1', 'n5:1'];
 const hang = new Promise<never>(() => undefined);
-const isError = (code: string) => (e: unknown) => (e as { code?: string }).code === code;
 const text = (s: string): Uint8Array => Buffer.from(s);
 const blockKey = fromHex;
 const blockIdOf = (data: Uint8Array): { readonly id: BlockId; readonly key: Uint8Array } => {
@@ -122,7 +121,7 @@ describe('put', () => {
       body.$case === 'put' && full.has(address) ? blockError(BlockErrorCode.NO_SPACE) : undefined;
     await timers.resolve(client.put(text('x')));
     for (const owner of owners) full.add(owner);
-    await assert.rejects(timers.resolve(client.put(text('x'))), isError('ENOSPC'));
+    await assert.rejects(timers.resolve(client.put(text('x'))), { code: 'ENOSPC' });
     await client.close();
   });
 
@@ -137,7 +136,7 @@ describe('put', () => {
     await timers.resolve(put);
     quorum = false;
     const started = timers.nowMs();
-    await assert.rejects(timers.resolve(client.put(text('x'))), isError('ETIMEDOUT'));
+    await assert.rejects(timers.resolve(client.put(text('x'))), { code: 'ETIMEDOUT' });
     assert.equal(timers.nowMs() - started, 3_000);
     await client.close();
   });
@@ -149,7 +148,7 @@ describe('put', () => {
     const put = client.put(text('x'), abort.signal);
     await timers.advance(50);
     abort.abort();
-    await assert.rejects(timers.resolve(put), isError('EINTR'));
+    await assert.rejects(timers.resolve(put), { code: 'EINTR' });
     await client.close();
   });
 
@@ -236,7 +235,7 @@ describe('put', () => {
 
   it('refuses nodes of another cluster', async () => {
     const { timers, client, logger } = rig({ clusterId: 'other', operationTimeoutMs: 1_000 });
-    await assert.rejects(timers.resolve(client.put(text('x'))), isError('EIO'));
+    await assert.rejects(timers.resolve(client.put(text('x'))), { code: 'EIO' });
     assert.ok(logger.lines.some((l) => l.message === 'block node belongs to another cluster'));
     await client.close();
   });
@@ -401,10 +400,10 @@ describe('get', () => {
     const { timers, ring, client, id, key, owners } = await stored({ operationTimeoutMs: 2_000 });
     for (const node of ring.nodes.keys()) ring.remove(node, key);
     const started = timers.nowMs();
-    await assert.rejects(timers.resolve(client.get(id)), isError('EIO'));
+    await assert.rejects(timers.resolve(client.get(id)), { code: 'EIO' });
     assert.ok(timers.nowMs() - started < 1_000);
     ring.network.kill(owners[1]!);
-    await assert.rejects(timers.resolve(client.get(id)), isError('ETIMEDOUT'));
+    await assert.rejects(timers.resolve(client.get(id)), { code: 'ETIMEDOUT' });
     await client.close();
   });
 
@@ -432,7 +431,7 @@ describe('get', () => {
         : undefined;
     assert.equal(Buffer.from(await timers.resolve(client.get(id))).toString(), 'content');
     ring.network.kill(silent);
-    await assert.rejects(timers.resolve(client.get(id)), isError('ETIMEDOUT'));
+    await assert.rejects(timers.resolve(client.get(id)), { code: 'ETIMEDOUT' });
     await client.close();
   });
 
@@ -449,7 +448,7 @@ describe('get', () => {
     const kept = client.get(id);
     await timers.advance(20);
     abort.abort();
-    await assert.rejects(timers.resolve(given), isError('EINTR'));
+    await assert.rejects(timers.resolve(given), { code: 'EINTR' });
     assert.equal(Buffer.from(await timers.resolve(kept)).toString(), 'content');
     assert.equal(ring.asked('get').length, 1);
     await client.close();

@@ -18,7 +18,6 @@ import {
   write,
 } from '../../support/namespace/namespace-ops.ts';
 
-const isError = (code: string) => (e: unknown) => (e as { code?: string }).code === code;
 const EMPTY = new Uint8Array(0);
 const inline = (content: string): Extent => ({
   offset: 0,
@@ -144,9 +143,9 @@ describe('one client and the real meta server', () => {
     const client = await cluster.leased('a');
     await make(cluster, client);
     const { timers } = cluster;
-    await assert.rejects(timers.resolve(client.commit([mkfile(ROOT_INO, 'f')])), isError('EEXIST'));
-    await assert.rejects(timers.resolve(client.commit([rmdir(ROOT_INO, 'f')])), isError('ENOTDIR'));
-    await assert.rejects(timers.resolve(client.getattr(4711 as Ino)), isError('ESTALE'));
+    await assert.rejects(timers.resolve(client.commit([mkfile(ROOT_INO, 'f')])), { code: 'EEXIST' });
+    await assert.rejects(timers.resolve(client.commit([rmdir(ROOT_INO, 'f')])), { code: 'ENOTDIR' });
+    await assert.rejects(timers.resolve(client.getattr(4711 as Ino)), { code: 'ESTALE' });
     await cluster.timers.resolve(client.close());
   });
 });

@@ -32,7 +32,7 @@ export class CommitsInFlight {
   }
 
   mayChange(ino: number): boolean {
-    return this.#inos.size > 0 && (this.#inos.has(ino) || this.#inos.has(ALL));
+    return !this.isEmpty && (this.#inos.has(ino) || this.#inos.has(ALL));
   }
 
   /** Adds a commit. Returns the function that removes it. `entry` reads the cache. */
