@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, mkdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { ownKeyFile } from '../../../src/io/os/own-clusters.ts';
 import { TestCluster } from '../../support/processes/test-cluster.ts';
 import { CannotRun, type CleanUp, temporaryDirectory } from './clean-up.ts';
 import type { Volume } from './suite.ts';
@@ -24,7 +25,13 @@ export async function clusterVolume(cleanUp: CleanUp): Promise<Volume> {
   // Tests change to other users, which must reach the volume.
   chmodSync(path.dirname(cluster.mount), 0o755);
   console.log(cluster.readyLine);
-  return { type: 'fuse.ringfs', source: cluster.addresses.join(','), options, directory: cluster.mount };
+  return {
+    type: 'fuse.ringfs',
+    source: cluster.addresses.join(','),
+    // The environment names only the key of the cluster that started last.
+    options: `${options},key=${ownKeyFile(cluster.data)}`,
+    directory: cluster.mount,
+  };
 }
 
 /** Creates an ext4 file system in a file below `parent`, for comparison. */

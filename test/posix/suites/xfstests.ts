@@ -17,14 +17,15 @@ const KNOW_THE_TYPE = `sed -i "s|fuse.glusterfs/glusterfs/'|& -e 's/fuse.ringfs/
 
 const RESULT = /^(generic\/\d+)\s+(.*)$/;
 
+const optionsOf = ({ options }: Volume): string => (options === '' ? '' : `-o${options}`);
+
 function settings([test, scratch]: readonly [Volume, ...Volume[]]): string {
-  const options = test.options === '' ? '' : `-o${test.options}`;
   return [
     `FSTYP=${test.type.split('.')[0]}`,
     `FUSE_SUBTYP=${test.type.slice('fuse'.length)}`,
     ...[`TEST_DEV=${test.source}`, `TEST_DIR=${test.directory}`],
     ...(scratch === undefined ? [] : [`SCRATCH_DEV=${scratch.source}`, `SCRATCH_MNT=${scratch.directory}`]),
-    ...[`MOUNT_OPTIONS="${options}"`, `TEST_FS_MOUNT_OPTS="${options}"`],
+    ...[`TEST_FS_MOUNT_OPTS="${optionsOf(test)}"`, `MOUNT_OPTIONS="${optionsOf(scratch ?? test)}"`],
     '',
   ].join('\n');
 }
