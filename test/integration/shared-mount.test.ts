@@ -137,17 +137,20 @@ umount ${root}/c
     const script = `
 mkdir sbin && mount -t tmpfs none sbin && mkdir sbin/upper sbin/work
 mount -t overlay none -o lowerdir=/usr/sbin,upperdir=sbin/upper,workdir=sbin/work /usr/sbin
-for name in ringfs fuse.ringfs; do ln -s ${HELPER} /usr/sbin/mount.$name; done
+for name in ringfs fuse.ringfs; do ln -sf ${HELPER} /usr/sbin/mount.$name; done
 umount ${cluster.mount}; pids=""
 echo "${source} ${root}/a ringfs defaults,allow_suid,_netdev,nofail,x-systemd.automount,log=${root}/log 0 0" > fstab
 echo "${source} ${root}/b ringfs noauto,ro,user,log=${root}/log 0 0" >> fstab
-mount -T fstab -a; cat a/h; mount -T fstab -a
+mount -T fstab -a; cat a/h; echo; mount -T fstab -a
 findmnt -no VFS-OPTIONS a | grep -qv nosuid
 mount -T fstab ${root}/b; touch b/no && exit 1
 mount -o remount,ro a; touch a/no && exit 1
 findmnt -no VFS-OPTIONS a | grep -qv nosuid
+mount -T fstab -o remount,nosuid ${root}/a; findmnt -no VFS-OPTIONS a | grep -q nosuid
 umount a; umount b
-mount -t ringfs ${source} a -o colour=red,log=${root}/log || echo " status $?"
+mount -t ringfs ${source} a -o allow_suid,allow_dev,nodev,log=${root}/log; findmnt -no VFS-OPTIONS a; umount a
+mount -T fstab -o allow_dev,nosuid ${root}/a; findmnt -no VFS-OPTIONS a; umount a
+mount -t ringfs ${source} a -o colour=red,log=${root}/log || echo "status $?"
 mount -t ringfs ${source} missing || echo "status $?"
 `;
     const { status, stdout, stderr } = spawnSync('unshare', ['-m', 'sh', '-eux', '-c', script], {
@@ -155,7 +158,8 @@ mount -t ringfs ${source} missing || echo "status $?"
       encoding: 'utf8',
     });
     assert.equal(status, 0, stderr);
-    assert.equal(stdout, 'still here status 1\nstatus 32\n');
+    assert.equal(stdout, 'still here\nrw,nodev,relatime\nrw,nosuid,relatime\nstatus 1\nstatus 32\n');
+    assert.match(stderr, /nosuid overrides allow_suid/);
     assert.match(stderr, /unknown mount option 'colour'[\s\S]*missing does not exist/);
   });
 });
