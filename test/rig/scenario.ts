@@ -117,16 +117,24 @@ export class Stage {
   }
 
   /**
-   * Runs a fault in which `mount` loses its locks, and its programs live on. Their calls by path
-   * still work. So the counter is unprotected until the program that was under way has ended.
+   * Runs a fault in which `mounts` lose their locks, and their programs live on. Their calls by
+   * path still work. So the counter is unprotected until the programs under way have ended.
    */
-  async losingLocks(mount: string, fault: () => Promise<void>): Promise<void> {
-    const { workload } = this;
-    workload.mayLoseLocks = true;
+  async losingLocks(mounts: readonly string[], fault: () => Promise<void>): Promise<void> {
+    this.workload.mayLoseLocks = true;
+    // The rename of an increment is durable only when the next increment has synced.
+    await this.#countsOn(mounts);
     await fault();
-    const before = workload.incrementsOn(mount);
-    await until(`${mount} counts again`, WAIT_MS, async () => workload.incrementsOn(mount) > before + 1);
-    workload.mayLoseLocks = false;
+    await this.#countsOn(mounts);
+    this.workload.mayLoseLocks = false;
+  }
+
+  /** Waits until each mount has begun and ended an increment. */
+  async #countsOn(mounts: readonly string[]): Promise<void> {
+    for (const mount of mounts) {
+      const before = this.workload.incrementsOn(mount);
+      await until(`${mount} counts`, WAIT_MS, async () => this.workload.incrementsOn(mount) > before + 1);
+    }
   }
 
   /** Waits until every server is healthy and up to date, and every block has all its copies. */

@@ -44,6 +44,6 @@ export const pauseMount: Scenario = {
     const mount = stage.some(stage.rig.mounts);
     const other = stage.some(stage.rig.mounts.filter((name) => name !== mount));
     await pause(stage, mount, other, DELEGATION_PATIENCE_MS + MARGIN_MS);
-    await stage.losingLocks(mount, () => pause(stage, mount, other, SESSION_TTL_MS + MARGIN_MS));
+    await stage.losingLocks([mount], () => pause(stage, mount, other, SESSION_TTL_MS + MARGIN_MS));
   },
 };

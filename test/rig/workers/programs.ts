@@ -36,6 +36,8 @@ export async function committer(directory: string, name: string, inbox: Inbox): 
       await writeFile(path.join(repository, `file-${n % 20}`), `${name} ${n}\n`.repeat(1 + (n % 50)));
       await git(repository, 'add', '-A');
       await git(repository, 'commit', '-q', '--allow-empty', '-m', `commit ${n}`);
+      // git syncs the new reference, but not the rename that puts it in place.
+      await run('sync', [path.join(repository, '.git/refs/heads')]);
       return git(repository, 'rev-parse', 'HEAD');
     });
     if (hash !== undefined) emit({ kind: 'acknowledged', key: hash, value: path.basename(repository) });
