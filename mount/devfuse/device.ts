@@ -1,4 +1,5 @@
 import { closeSync, open, read, write, writeSync, writevSync } from 'node:fs';
+import { assert } from '../../src/base/assert.ts';
 import { type EventLoopReader, openEventLoopReader } from './event-loop-reader.ts';
 
 /** The FUSE device of a channel: /dev/fuse, or a script in tests. */
@@ -23,10 +24,18 @@ export interface Device {
   close(): void;
 }
 
-/** An open /dev/fuse. */
+/** The error of the kernel for a connection that has ended. */
+const closedError = (): Error => Object.assign(new Error('ENODEV: the device is closed'), { code: 'ENODEV' });
+
+/**
+ * An open /dev/fuse. The next file or socket of the process gets the number of a closed descriptor.
+ * So nothing is written after `close`, and the descriptor stays open for notices under way.
+ */
 export class KernelDevice implements Device {
   readonly fd: number;
   readonly reader: EventLoopReader | undefined;
+  #isClosed = false;
+  #noticesUnderWay = 0;
 
   constructor(fd: number) {
     this.fd = fd;
@@ -52,13 +61,18 @@ export class KernelDevice implements Device {
   }
 
   writeReply(pieces: readonly Uint8Array[]): void {
+    if (this.#isClosed) throw closedError();
     if (pieces.length === 1) writeSync(this.fd, pieces[0]!);
     else writevSync(this.fd, pieces);
   }
 
   writeNotice(notice: Uint8Array): Promise<void> {
+    if (this.#isClosed) return Promise.reject(closedError());
+    this.#noticesUnderWay++;
     return new Promise((resolve, reject) => {
       write(this.fd, notice, (error) => {
+        this.#noticesUnderWay--;
+        this.#releaseIfUnused();
         if (error === null) resolve();
         else reject(error);
       });
@@ -66,6 +80,13 @@ export class KernelDevice implements Device {
   }
 
   close(): void {
+    assert(!this.#isClosed, 'a device is closed once');
+    this.#isClosed = true;
+    this.#releaseIfUnused();
+  }
+
+  #releaseIfUnused(): void {
+    if (!this.#isClosed || this.#noticesUnderWay > 0) return;
     if (this.reader !== undefined) this.reader.close();
     else closeSync(this.fd);
   }

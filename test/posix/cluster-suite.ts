@@ -1,5 +1,6 @@
-import { after, before, describe } from 'node:test';
-import { TestCluster } from '../support/processes/test-cluster.ts';
+import assert from 'node:assert/strict';
+import { after, before, describe, it } from 'node:test';
+import { sh, TestCluster } from '../support/processes/test-cluster.ts';
 import { FUSE_NATIVE_LACKS } from './posix-case.ts';
 import { definePosixSuite, defineToolSuite } from './posix-suite.ts';
 
@@ -18,5 +19,11 @@ export function defineClusterSuite(driver: 'devfuse' | 'fuse-native'): void {
     };
     definePosixSuite(target);
     defineToolSuite(target);
+
+    it('has logged no error for all of that, and for an unmount right after changes', async () => {
+      sh('mkdir -p last/d && echo x > last/d/f && cat last/d/f', cluster.mount);
+      assert.equal(await cluster.stop(), 0);
+      assert.deepEqual(cluster.loggedErrors(), []);
+    });
   });
 }

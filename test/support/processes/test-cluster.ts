@@ -258,18 +258,30 @@ export class TestCluster {
     await until('all are dead', () => pids.every((pid) => !isAlive(pid)));
   }
 
+  /** The last lines of each log. */
   logs(): string {
     try {
-      const dir = path.join(this.data, 'logs');
-      return readdirSync(dir)
-        .map(
-          (name) =>
-            `--- ${name}\n${readFileSync(path.join(dir, name), 'utf8').split('\n').slice(-15).join('\n')}`,
-        )
+      return this.#logLines()
+        .map(({ name, lines }) => `--- ${name}\n${lines.slice(-15).join('\n')}`)
         .join('\n');
     } catch {
       return '';
     }
+  }
+
+  /** The lines of all logs with the level `error` or `fatal`. */
+  loggedErrors(): string[] {
+    return this.#logLines().flatMap(({ lines }) =>
+      lines.filter((line) => /^{"level":"(error|fatal)"/.test(line)),
+    );
+  }
+
+  #logLines(): { readonly name: string; readonly lines: string[] }[] {
+    const dir = path.join(this.data, 'logs');
+    return readdirSync(dir).map((name) => ({
+      name,
+      lines: readFileSync(path.join(dir, name), 'utf8').split('\n'),
+    }));
   }
 
   /** Stops all processes and removes all files. */
