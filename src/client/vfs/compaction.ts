@@ -100,24 +100,16 @@ export class Compactor {
   }
 
   /**
-   * Rewrites all fragmented parts of the chunks to which these slices write, and makes more room
-   * than usual. The caller must hold the inode's commit lock. Throws PreconditionFailed if another
-   * mount has changed a chunk in between.
+   * Rewrites all fragmented parts of a chunk whose row is full, and makes more room than usual. The
+   * caller must hold the inode's commit lock. Throws PreconditionFailed if another mount has
+   * changed the chunk in between.
    */
-  async compactChunks(state: InodeState, group: readonly WriteSlice[]): Promise<void> {
-    const { ino } = state;
-    const chunks = new Set<number>();
-    for (const { kind, buffer } of group) {
-      if (kind === 'append') chunks.add(chunkOf(state.attr.size)).add(chunkOf(state.attr.size + buffer.end));
-      else for (const run of buffer.runs()) chunks.add(chunkOf(run.offset));
-    }
+  async compactChunk(ino: Ino, index: number): Promise<void> {
     const { blockSizeBytes } = this.#core.options;
-    for (const index of chunks) {
-      await this.#compact({ ino, what: 'inline', index }, true);
-      const { chunks: rows } = await this.#core.meta.getChunks(ino, index, 1);
-      const windows = new Set(rows[0]?.extents.map(({ offset }) => Math.floor(offset / blockSizeBytes)));
-      for (const window of windows) await this.#compact({ ino, what: 'extents', index: window }, true);
-    }
+    await this.#compact({ ino, what: 'inline', index }, true);
+    const { chunks: rows } = await this.#core.meta.getChunks(ino, index, 1);
+    const windows = new Set(rows[0]?.extents.map(({ offset }) => Math.floor(offset / blockSizeBytes)));
+    for (const window of windows) await this.#compact({ ino, what: 'extents', index: window }, true);
   }
 
   #request(key: string, part: Part): void {

@@ -1,4 +1,5 @@
 import { asFsError, type ErrnoName, type FsError } from '../../base/errno.ts';
+import { chunkOf } from '../../core/namespace/extents.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
 import { KeyRefused } from '../../ports/key-refused.ts';
 import { BlocksMissing, PreconditionFailed } from '../../ports/meta-service.ts';
@@ -125,7 +126,10 @@ export class Flusher {
             uploadAgain(group);
             continue;
           }
-          if (group.length === 0) throw error;
+          if (group.length === 0) {
+            if (await this.#makeRoomForHole(state, extra, error)) continue;
+            throw error;
+          }
           if (isRetryable(error)) throw this.#failed(state, error);
           // Either the data or `extra` may have caused the error. If they are committed separately,
           // the data may succeed, and the caller gets the error of `extra`.
@@ -175,13 +179,29 @@ export class Flusher {
   async #compactFullChunks(state: InodeState, group: readonly WriteSlice[]): Promise<void> {
     state.fullChunkAttempts++;
     try {
-      await this.#compactor.compactChunks(state, group);
+      for (const index of chunksOf(state, group)) await this.#compactor.compactChunk(state.ino, index);
       for (const slice of group) state.divideSlice(slice, VFS_FULL_CHUNK_EXTENTS_MAX);
     } catch (thrown) {
       // Another mount has changed the file each time. It may have made the room itself.
       if (thrown instanceof PreconditionFailed) return;
       throw this.#failed(state, asFsError(thrown));
     }
+  }
+
+  /**
+   * A hole inside an extent splits it, so its chunk may be too full for that. Compacts the chunk.
+   * False: `error` has another cause, or the attempts are used up.
+   */
+  async #makeRoomForHole(state: InodeState, extra: readonly Op[], error: FsError): Promise<boolean> {
+    const body = extra[0]?.body;
+    if (error.code !== 'E2BIG' || body?.$case !== 'fallocate') return false;
+    if (state.fullChunkAttempts++ >= VFS_FULL_CHUNK_ATTEMPTS_MAX) return false;
+    try {
+      await this.#compactor.compactChunk(state.ino, chunkOf(body.value.offset));
+    } catch (thrown) {
+      if (!(thrown instanceof PreconditionFailed)) throw thrown;
+    }
+    return true;
   }
 
   async #commitNow(
@@ -266,6 +286,16 @@ export class Flusher {
     if (error.code === 'EIO' && state.refusedAttempts >= VFS_FAILED_FLUSH_ATTEMPTS_MAX) return true;
     return state.handles === 0 && state.refusedAttempts >= VFS_CLOSED_FLUSH_ATTEMPTS_MAX;
   }
+}
+
+/** The chunks to which these slices write. */
+function chunksOf({ attr }: InodeState, group: readonly WriteSlice[]): ReadonlySet<number> {
+  const chunks = new Set<number>();
+  for (const { kind, buffer } of group) {
+    if (kind === 'append') chunks.add(chunkOf(attr.size)).add(chunkOf(attr.size + buffer.end));
+    else for (const run of buffer.runs()) chunks.add(chunkOf(run.offset));
+  }
+  return chunks;
 }
 
 function hasSlices(state: InodeState, through: number): boolean {

@@ -7,7 +7,10 @@ import { FsError } from '../../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { CHUNK_SIZE_BYTES, FILE_SIZE_BYTES_MAX } from '../../../../src/base/limits.ts';
 import { O_EXCL, O_RDONLY, O_RDWR, O_WRONLY } from '../../../../src/base/posix.ts';
+import { writeExtents } from '../../../../src/client/vfs/op.ts';
 import type { Vfs } from '../../../../src/client/vfs/vfs.ts';
+import { inlineExtent } from '../../../../src/content/extents.ts';
+import { EXTENTS_PER_CHUNK_MAX } from '../../../../src/core/namespace/limits.ts';
 import type { FileHandle } from '../../../../src/ports/file-system.ts';
 import { sharedMemoryMeta } from '../../../support/meta/memory-meta-service.ts';
 import { MemoryFileContent } from '../../../support/mount/memory-file-content.ts';
@@ -135,6 +138,30 @@ describe('fallocate', () => {
     await a.vfs.fallocate(ROOT, f.ino, f.handle, 0, 0, 4);
     assert.equal(text(await readAll(a.vfs, f.ino, f.handle)), 'longer than that');
   });
+
+  for (const [name, mode] of [
+    ['PUNCH_HOLE', PUNCH | KEEP],
+    ['ZERO_RANGE', ZERO],
+  ] as const) {
+    for (const unflushed of ['', 'new']) {
+      it(`${name} splits an extent of a full chunk, behind ${unflushed.length} unflushed bytes`, async () => {
+        const cluster = new Cluster();
+        const { vfs } = cluster.mount();
+        const { ino, handle } = await createFile(vfs, 'image');
+        const expected = Buffer.alloc(EXTENTS_PER_CHUNK_MAX * 16 - 13, 'abc'.padEnd(16, '\0'));
+        const extents = Array.from({ length: EXTENTS_PER_CHUNK_MAX }, (_, i) =>
+          inlineExtent(i * 16, bytes('abc')),
+        );
+        const fill = writeExtents({ ino, extents, clearSuidSgid: false, keepSize: false, keepTimes: false });
+        await cluster.mount().meta.commit([fill]);
+        await vfs.write(ROOT, ino, handle, 0, bytes(unflushed));
+        await vfs.fallocate(ROOT, ino, handle, mode, 17, 1);
+        expected.fill(0, 17, 18).write(unflushed);
+        assert.deepEqual(Buffer.from(await readPath(cluster.mount().vfs, 'image')), expected);
+        assert.ok(!(await dataRanges(vfs, { ino, handle })).some(([from, to]) => from <= 17 && 17 < to));
+      });
+    }
+  }
 
   it('asks for the free space once for many small ranges', async (t) => {
     const { vfs, meta } = new Cluster().mount();
