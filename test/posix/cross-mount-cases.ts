@@ -17,6 +17,7 @@ import {
 import { join } from 'node:path';
 import { defined } from '../../src/base/assert.ts';
 import { FILE_HANDLES } from './cases/handles.ts';
+import { EXTREME_VALUES } from './extreme-values.ts';
 import { MOVED_DIRECTORIES } from './moved-directories.ts';
 import { type Capability, pattern, python, sameBytes } from './posix-case.ts';
 import { withPrelude } from './python-case.ts';
@@ -526,6 +527,11 @@ export function crossMountCases(
       needs: ['rename-flags'],
       root: true,
       run: (dirs) => pythonOn(dirs, MOVED_DIRECTORIES, String(300 * scale)),
+    },
+    {
+      name: 'calls with extreme numbers lose no other change',
+      needs: ['fallocate', 'times-before-1970'],
+      run: (dirs) => pythonOn(dirs, EXTREME_VALUES),
     },
     {
       name: 'random calls that go from one mount to another have the results of a local disk',

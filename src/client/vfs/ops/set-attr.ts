@@ -1,6 +1,7 @@
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
+import { clampTime } from '../../../core/namespace/times.ts';
 import type { Attr, SetAttr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Instant } from '../../../ports/clock.ts';
 import type { FileHandle, SetAttrRequest } from '../../../ports/file-system.ts';
@@ -78,7 +79,7 @@ function checkSize(size: number): void {
 
 function setAttrOf(core: VfsCore, ino: Ino, request: SetAttrRequest): SetAttr {
   const { mode, uid, gid, size, atime, mtime, ctime, clearSuidSgid } = request;
-  const time = (value: Instant | 'now'): Instant => (value === 'now' ? core.meta.now() : value);
+  const time = (value: Instant | 'now'): Instant => (value === 'now' ? core.meta.now() : clampTime(value));
   // chown(2) clears the setuid and setgid bits, even for root, unless the same call sets the mode.
   // Directories keep theirs.
   const chown = (uid !== undefined || gid !== undefined) && mode === undefined;
@@ -90,7 +91,7 @@ function setAttrOf(core: VfsCore, ino: Ino, request: SetAttrRequest): SetAttr {
     ...(size === undefined ? {} : { size }),
     ...(atime === undefined ? {} : { atime: time(atime) }),
     ...(mtime === undefined ? {} : { mtime: time(mtime) }),
-    ...(ctime === undefined ? {} : { ctime }),
+    ...(ctime === undefined ? {} : { ctime: time(ctime) }),
     clearSuidSgid: chown || clearSuidSgid === true,
   };
 }
