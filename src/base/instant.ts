@@ -16,6 +16,20 @@ export const isBefore = (a: Instant, b: Instant): boolean =>
 /** Whole milliseconds, rounded down. */
 export const msOfInstant = ({ sec, nsec }: Instant): number => sec * 1000 + Math.floor(nsec / 1e6);
 
+/** The range of `Date`, on either side of 1970. */
+const DATE_MS_MAX = 8.64e15;
+
+/** The nearest `Date`. A mount can set times beyond its range, and an invalid date has no text. */
+export const dateOf = (time: Instant): Date =>
+  new Date(Math.min(Math.max(msOfInstant(time), -DATE_MS_MAX), DATE_MS_MAX));
+
+/** The first second of the year 1, and the last one of 9999. */
+const [SEC_MIN, SEC_MAX] = [-62_135_596_800, 253_402_300_799];
+
+/** The nearest date whose year has four digits. Clients of HTTP and S3 refuse others. */
+export const fourDigitDateOf = (sec: number): Date =>
+  new Date(Math.min(Math.max(sec, SEC_MIN), SEC_MAX) * 1000);
+
 /**
  * A time in milliseconds as the seconds that `utimes` of Node.js takes. It has a microsecond more,
  * because the conversion of a fraction may round down, and lose a whole millisecond. It is text,

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { FsError } from '../base/errno.ts';
-import { msOfInstant } from '../base/instant.ts';
+import { dateOf } from '../base/instant.ts';
 import type { CallOptions } from '../client/files/call-options.ts';
 import { KEEP_SECONDS_MAX } from '../core/namespace/limits.ts';
 import type { HistoryStatus } from '../gen/ringfs/v1/meta.ts';
@@ -30,7 +30,7 @@ export const historyInfo = ({ retentions, oldest, ...sums }: HistoryStatus): His
   retentions: retentions
     .map(({ path, keepSeconds }) => ({ path, keepSeconds }))
     .sort((a, b) => Number(a.path > b.path) - Number(a.path < b.path)),
-  oldest: oldest && new Date(msOfInstant(oldest)),
+  oldest: oldest && dateOf(oldest),
   ...sums,
 });
 

@@ -1,4 +1,4 @@
-import { msOfInstant } from '../../base/instant.ts';
+import { dateOf } from '../../base/instant.ts';
 import {
   isSymlink,
   S_IFBLK,
@@ -74,8 +74,6 @@ export interface FileInfo {
   readonly target?: string;
 }
 
-const dateOf = (sec: number, nsec: number): Date => new Date(msOfInstant({ sec, nsec }));
-
 export function infoOf(attr: Attr): FileInfo {
   const { ino, mode, nlink, uid, gid, size, allocatedBytes } = attr;
   return {
@@ -87,8 +85,8 @@ export function infoOf(attr: Attr): FileInfo {
     gid,
     links: nlink,
     ino,
-    modified: dateOf(attr.mtimeSec, attr.mtimeNsec),
-    changed: dateOf(attr.ctimeSec, attr.ctimeNsec),
+    modified: dateOf({ sec: attr.mtimeSec, nsec: attr.mtimeNsec }),
+    changed: dateOf({ sec: attr.ctimeSec, nsec: attr.ctimeNsec }),
     version: versionOf(attr),
     ...(isSymlink(attr) ? { target: textOf(attr.symlinkTarget) } : {}),
   };

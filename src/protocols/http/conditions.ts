@@ -1,3 +1,4 @@
+import { fourDigitDateOf } from '../../base/instant.ts';
 import { versionOf } from '../../client/files/file-info.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import { GatewayError } from './errors.ts';
@@ -6,7 +7,7 @@ import { GatewayError } from './errors.ts';
 export const etagOf = (attr: Pick<Attr, 'ino' | 'dataVersion'>): string => `"${versionOf(attr)}"`;
 
 export const lastModified = (attr: Pick<Attr, 'mtimeSec'>): string =>
-  new Date(attr.mtimeSec * 1000).toUTCString();
+  fourDigitDateOf(attr.mtimeSec).toUTCString();
 
 /** What conditions of a request look at. */
 export interface FileState {

@@ -1,4 +1,5 @@
 import { XMLBuilder } from 'fast-xml-parser';
+import { fourDigitDateOf } from '../../base/instant.ts';
 import type { HttpReply } from '../../ports/http.ts';
 
 const NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/';
@@ -31,9 +32,5 @@ export function xml(
   };
 }
 
-/** The years 1 to 9999. A mount can set others, for which clients would refuse a whole listing. */
-const [SEC_MIN, SEC_MAX] = [-62_135_596_800, 253_402_300_799];
-
 /** A time as answers have it. */
-export const isoTime = (sec: number): string =>
-  new Date(Math.min(Math.max(sec, SEC_MIN), SEC_MAX) * 1000).toISOString();
+export const isoTime = (sec: number): string => fourDigitDateOf(sec).toISOString();

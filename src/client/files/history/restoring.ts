@@ -1,7 +1,7 @@
 import { concatBytes, toHex } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
-import { msOfInstant, utcText } from '../../../base/instant.ts';
+import { dateOf, utcText } from '../../../base/instant.ts';
 import { NAME_BYTES_MAX } from '../../../base/limits.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { isDirectory } from '../../../base/posix.ts';
@@ -262,7 +262,7 @@ function restored(
     ...outcome,
     to: textOfNames(to),
     at: snapshot.name,
-    time: new Date(msOfInstant({ sec, nsec })),
+    time: dateOf({ sec, nsec }),
     replaced: aside && textOfNames([...to.slice(0, -1), aside]),
   };
 }

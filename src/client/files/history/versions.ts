@@ -1,5 +1,5 @@
 import { FsError } from '../../../base/errno.ts';
-import { type Instant, msOfInstant } from '../../../base/instant.ts';
+import { dateOf } from '../../../base/instant.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { momentName } from '../../../core/namespace/history/moments.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
@@ -47,12 +47,10 @@ interface Found {
 const EVENTS = { [Fate.UNSPECIFIED]: 'version', [Fate.DELETED]: 'deleted', [Fate.MOVED]: 'moved' } as const;
 const NOBODY = { client: undefined, key: undefined, uid: undefined };
 
-const dateOf = (time: Instant | undefined): Date | undefined => time && new Date(msOfInstant(time));
-
 const versionOf = ({ fate, type, time, attr, moment, isCurrent, author }: PathEvent): FileVersion => ({
   event: EVENTS[fate as keyof typeof EVENTS],
   type: fileTypeOf(type),
-  time: dateOf(time),
+  time: time && dateOf(time),
   info: attr && infoOf(attr),
   at: moment === 0 || attr === undefined ? undefined : momentName(moment),
   snapshots: [],

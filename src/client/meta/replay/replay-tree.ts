@@ -2,7 +2,7 @@ import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { conflictName } from '../../../base/conflict-name.ts';
 import { FsError } from '../../../base/errno.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
-import { msOfInstant } from '../../../base/instant.ts';
+import { dateOf } from '../../../base/instant.ts';
 import { S_IFDIR, S_IFMT } from '../../../base/posix.ts';
 import type { Attr, MakeNode, Owner, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { KeptBlocks } from '../../../ports/meta-service.ts';
@@ -110,7 +110,7 @@ export class ReplayTree {
 
   async #conflictPlace({ parent, name }: Place): Promise<Place> {
     const { host } = this.cluster.port;
-    const when = new Date(msOfInstant(this.cluster.port.now()));
+    const when = dateOf(this.cluster.port.now());
     for (let count = 1; ; count++) {
       const place = { parent, name: encoder.encode(conflictName(decoder.decode(name), host, when, count)) };
       if (!(await this.cluster.entry(place))) return place;

@@ -1,5 +1,5 @@
 import { compareBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
-import { msOfInstant } from '../../../base/instant.ts';
+import { dateOf } from '../../../base/instant.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { Restored } from '../../../client/files/history/restoring.ts';
@@ -83,7 +83,7 @@ export async function listSnapshots(context: GatewayContext, request: HttpReques
   const snapshots = first.map(({ snapshot: { name, time = { sec: 0, nsec: 0 } }, depth }) => ({
     name,
     path: encodePath(names.slice(0, depth)),
-    time: new Date(msOfInstant(time)).toISOString(),
+    time: dateOf(time).toISOString(),
   }));
   return json(200, { path: encodePath(names), snapshots, complete });
 }

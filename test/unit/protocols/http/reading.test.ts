@@ -212,6 +212,25 @@ interface Listing {
   entries: { name: string; encoded: string; type: string; size: number; mode: string; target?: string }[];
 }
 
+describe('a time far from the present', () => {
+  for (const [sec, listed, header] of [
+    [1e13, '+275760-09-13T00:00:00.000Z', 'Fri, 31 Dec 9999 23:59:59 GMT'],
+    [2 ** 62, '+275760-09-13T00:00:00.000Z', 'Fri, 31 Dec 9999 23:59:59 GMT'],
+    [-(2 ** 62), '-271821-04-20T00:00:00.000Z', 'Mon, 01 Jan 0001 00:00:00 GMT'],
+  ] as const) {
+    it(`is shown as the nearest possible one: ${sec}`, async (t) => {
+      const fixture = await GatewayFixture.start();
+      t.after(() => fixture.close());
+      const ino = await fixture.otherWrites('odd', 'x');
+      await fixture.other.vfs.setattr(ROOT, ino, { mtime: { sec, nsec: 0 } });
+      assert.equal((await fixture.ask('/v1/files/odd')).headers['last-modified'], header);
+      const listing = await fixture.ask('/v1/files/');
+      assert.equal(listing.status, 200);
+      assert.equal(JSON.parse(listing.body.toString()).entries[0].mtime, listed);
+    });
+  }
+});
+
 describe('listings', () => {
   let fixture: GatewayFixture;
   before(async () => {
