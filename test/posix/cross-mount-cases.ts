@@ -530,7 +530,6 @@ export function crossMountCases(
     },
     {
       name: 'calls with extreme numbers lose no other change',
-      needs: ['fallocate', 'times-before-1970'],
       run: (dirs) => pythonOn(dirs, EXTREME_VALUES),
     },
     {

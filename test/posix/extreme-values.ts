@@ -7,6 +7,7 @@ export const EXTREME_VALUES = `
 import struct
 a, b = sys.argv[1], sys.argv[2]
 LARGE = [2 ** 32, 2 ** 50 - 1, 2 ** 50, 2 ** 53 - 1, 2 ** 53, 2 ** 53 + 2, 2 ** 62, 2 ** 63 - 2]
+REFUSALS = ["EFBIG", "EINVAL", "EOVERFLOW", "ENOSPC", "EPERM", "ENOTSUP"]
 long = ctypes.c_int64
 def set_times(fd, sec): libc.futimens(fd, struct.pack("4q", sec, 5, sec, 999999999))
 def allocate(mode): return lambda fd, n: libc.fallocate(fd, mode, long(n), long(1))
@@ -29,6 +30,7 @@ calls = {
     "lock at": lambda fd, n: fcntl.lockf(fd, fcntl.LOCK_EX, 1, n),
     "lock": lambda fd, n: fcntl.lockf(fd, fcntl.LOCK_EX, n, 1),
     "chown": lambda fd, n: os.fchown(fd, (n - 2) % 2 ** 32, (n - 2) % 2 ** 32),
+    "mknod": lambda fd, n: os.mknod(a + "/d/device %d" % n, stat.S_IFCHR | 0o600, (n - 2) % 2 ** 32),
 }
 def seen(path):
     s = os.stat(path)
@@ -43,8 +45,7 @@ for what, call in calls.items():
         fd = os.open(a + names[-1], os.O_RDWR | os.O_CREAT)
         os.write(fd, b"content")
         try: call(fd, n)
-        except OSError as e:
-            assert e.errno in (errno.EFBIG, errno.EINVAL, errno.EOVERFLOW, errno.ENOSPC, errno.EPERM), (what, n, e)
+        except OSError as e: assert errno.errorcode[e.errno] in REFUSALS, (what, n, e)
         os.close(fd)
         write_file(a + names[-1] + " after", b"after")
     os.fsync(directory)
