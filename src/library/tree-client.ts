@@ -3,6 +3,7 @@ import { blockAddresses } from '../client/blocks/block-addresses.ts';
 import { BlockClient } from '../client/blocks/block-client.ts';
 import { ContentCipher } from '../client/blocks/content-cipher.ts';
 import { MetaClient } from '../client/meta/meta-client.ts';
+import type { MetaClientComponents } from '../client/meta/options.ts';
 import { Vfs } from '../client/vfs/vfs.ts';
 import type { ClientCounts, Topology } from '../gen/ringfs/v1/meta.ts';
 import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
@@ -15,9 +16,7 @@ import { jitterRandom, systemRandom } from '../io/os/system-random.ts';
 import { openStoreFiles } from '../io/segments/open-store-files.ts';
 import { KeyError } from '../io/tls/key-error.ts';
 import { processKeys } from '../io/tls/process-keys.ts';
-import type { Timers } from '../ports/clock.ts';
 import type { LeafCache } from '../ports/leaf-cache.ts';
-import type { Logger } from '../ports/logger.ts';
 import type { MetaService } from '../ports/meta-service.ts';
 import type { ContentKey, TransportKeys } from '../ports/transport-keys.ts';
 import { FirstContact } from './first-contact.ts';
@@ -138,14 +137,17 @@ export class TreeClient {
       timers,
       logger,
       keys,
-    }: { readonly timers: Timers; readonly logger: Logger; readonly keys?: TransportKeys | undefined },
+      onSession,
+    }: Pick<MetaClientComponents, 'timers' | 'logger' | 'onSession'> & {
+      readonly keys?: TransportKeys | undefined;
+    },
     options: TreeClientOptions,
     signal?: AbortSignal,
   ): Promise<TreeClient> {
     const { addresses, clientName, timeoutMs, cacheBytes, followers, worksAhead, staleMsMax = 0 } = options;
     const contact = new FirstContact(metaConnector(keys), addresses);
     const meta = new MetaClient(
-      { connector: contact.connector, timers, random: systemRandom, logger },
+      { connector: contact.connector, timers, random: systemRandom, logger, onSession },
       { addresses, clientName, operationTimeoutMs: timeoutMs, followers, worksAhead, staleMsMax },
     );
     const timeout = AbortSignal.timeout(Math.min(timeoutMs, CONNECT_TIMEOUT_MS_MAX));

@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import {
   closeSync,
   fsyncSync,
@@ -16,7 +18,8 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
+import { python } from '../posix/posix-case.ts';
+import { RINGFS_SCRIPT, ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 /** The id of the process that serves a mount of `ringfs mount`. */
 function mountProcess(dir: string): number {
@@ -31,6 +34,30 @@ function mountProcess(dir: string): number {
   }
   throw new Error(`no process serves ${dir}`);
 }
+
+/**
+ * The close of the reader stores the index of the write-ahead log. The second row is then synced,
+ * but only the memory of the mount has it in the index.
+ */
+const KILLED_UNDER_SQLITE = `
+import os, sqlite3, subprocess, sys, time
+folder, pid, *mount_again = sys.argv[1:]
+def rows(): return subprocess.check_output(["sqlite3", folder + "/wal.db", "select count(*) from t"])
+writer = sqlite3.connect(folder + "/wal.db", isolation_level=None)
+writer.executescript("pragma journal_mode=wal; pragma synchronous=full; create table t(a); insert into t values(1)")
+lock = os.open(folder + "/held", os.O_RDWR | os.O_CREAT)
+os.lockf(lock, os.F_LOCK, 0)
+assert rows() == b"1\\n"
+# A mount reports its locks to the cluster within a second.
+time.sleep(2.5)
+writer.execute("insert into t values(2)")
+os.kill(int(pid), 9)
+while os.path.exists("/proc/" + pid + "/fd/0"): time.sleep(0.01)
+subprocess.check_call(mount_again)
+assert rows() == b"2\\n", rows()
+os.lockf(os.open(folder + "/held", os.O_RDWR), os.F_TLOCK, 0)
+os._exit(0)
+`;
 
 describe('a second mount with its own process, as on another machine', () => {
   let cluster: TestCluster;
@@ -104,5 +131,19 @@ describe('a second mount with its own process, as on another machine', () => {
     // Not fstat(2), which the kernel may answer from its cache.
     assert.throws(() => fsyncSync(file), { code: 'ENOTCONN' });
     closeSync(file);
+  });
+
+  it('that replaces a killed one has ended its locks, so SQLite keeps what it has synced', async () => {
+    const living = spawn('flock', ['-F', cluster.path('living'), 'sh', '-c', 'echo held; exec cat']);
+    await once(living.stdout, 'data');
+    try {
+      const again = [RINGFS_SCRIPT, 'mount', cluster.addresses.join(','), other, '-o', 'nosharecache'];
+      await python(KILLED_UNDER_SQLITE, '/', [other, String(mountProcess(other)), ...again]);
+      const { status } = spawnSync('flock', ['-n', '-E', '9', path.join(other, 'living'), 'true']);
+      assert.equal(status, 9, 'a living mount of this machine keeps its locks');
+    } finally {
+      living.stdin.end();
+      await once(living, 'exit');
+    }
   });
 });

@@ -262,6 +262,7 @@ export class ClientState {
   }
 
   #up(link: LeaderLink, sentMs: number, receivedMs: number): void {
+    this.#c.onSession?.(this.session.ticket);
     this.time.newServer();
     if (link.recovered) this.#epochEnded();
     if (link.hello.time !== undefined) this.time.sample(link.hello.time, sentMs, receivedMs);

@@ -347,6 +347,19 @@ export class MetaClient extends MetaReads implements MetaService {
     };
   }
 
+  /**
+   * Closes a client that has no changes. Unlike `close`, it waits until the cluster has ended the
+   * session, also over a change of leader. Throws FsError.
+   */
+  async endSession(signal?: AbortSignal): Promise<void> {
+    try {
+      await this.#state.requests.ask('goodbye', {}, this.#state.deadline('goodbye', signal));
+    } finally {
+      this.#state.leader.close();
+      await this.close();
+    }
+  }
+
   // Internals -------------------------------------------------------------------------------------
 
   async #close(): Promise<void> {
@@ -365,7 +378,11 @@ export class MetaClient extends MetaReads implements MetaService {
     const { link } = this.#state.leader;
     if (link === undefined) return;
     try {
-      await link.connection.call({ $case: 'goodbye', value: {} }, { silenceMs: CLIENT_GOODBYE_WAIT_MS });
+      const reply = await link.connection.call(
+        { $case: 'goodbye', value: {} },
+        { silenceMs: CLIENT_GOODBYE_WAIT_MS },
+      );
+      if (reply.$case === 'goodbye') this.#c.onSession?.(undefined);
     } catch (error) {
       this.#c.logger.debug({ err: error }, 'signing off failed');
     }

@@ -4,6 +4,7 @@ import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { RpcConnector } from '../../ports/rpc.ts';
 import type { MetaCacheOptions } from './cache/meta-cache.ts';
+import type { SessionTicket } from './connection/session.ts';
 
 export interface MetaClientComponents {
   readonly connector: RpcConnector<MetaRequest, MetaReply>;
@@ -14,6 +15,11 @@ export interface MetaClientComponents {
    */
   readonly random: Random;
   readonly logger: Logger;
+  /**
+   * Gets the session at each connection to a leader, before it is used. Gets undefined once the
+   * cluster has answered the goodbye. Must not throw.
+   */
+  readonly onSession?: ((ticket: SessionTicket | undefined) => void) | undefined;
 }
 
 export interface MetaClientOptions {
@@ -38,6 +44,8 @@ export interface MetaClientOptions {
    * for clients that work ahead.
    */
   readonly staleMsMax?: number;
+  /** The session of a client that has died. Only `endSession` may be called then. */
+  readonly resumes?: SessionTicket;
   /** Default: the limits of `client/limits.ts`. */
   readonly cache?: MetaCacheOptions;
   /** An operation without progress for this long throws ETIMEDOUT. Default 30,000 ms. */

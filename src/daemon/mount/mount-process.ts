@@ -18,7 +18,10 @@ import {
 } from '../../../mount/shared-mount.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
+import type { MetaClientComponents } from '../../client/meta/options.ts';
+import { metaConnector } from '../../io/grpc/connectors.ts';
 import { limitHeapGrowth } from '../../io/os/heap-growth.ts';
+import { systemRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { unsentFolder } from '../../io/os/unsent-folder.ts';
 import { TreeClient } from '../../library/tree-client.ts';
@@ -26,6 +29,7 @@ import type { Logger } from '../../ports/logger.ts';
 import type { MetricsSource } from '../../ports/metrics.ts';
 import type { DriverChoice } from '../../text/values.ts';
 import { DataKeeper } from './data-keeper.ts';
+import { endDeadSessions, recordingSessions } from './dead-sessions.ts';
 import { describer, problemOf } from './mount-description.ts';
 import { chooseDriver, type Driver } from './mount-driver.ts';
 import { fileSystemOf } from './mount-file-system.ts';
@@ -104,7 +108,12 @@ export async function startMount(
     throw new MountError('failed', 'fuseblk=on needs root and the driver devfuse');
   }
   // Nothing is mounted if the cluster is unreachable.
-  const client = await connect(options, clientName, { timers, logger }, signal);
+  const client = await connect(
+    options,
+    clientName,
+    { timers, logger, onSession: recordingSessions(logger) },
+    signal,
+  );
   const { clusterId } = client;
   const { allowOther, durable, locks, mountPoint, shareCache } = options;
   const own = (shared?: ServedFileSystem, separateFrom?: string): Promise<RunningMount> =>
@@ -115,6 +124,11 @@ export async function startMount(
       { logger, timers },
     );
   try {
+    await endDeadSessions(
+      { connector: metaConnector(), timers, random: systemRandom, logger },
+      { addresses: options.addresses, clientName, clusterId, followers: options.followers === 'on' },
+      signal,
+    );
     if (options.readOnly !== true) {
       // The replay waits until the delegations of the earlier mount have ended.
       const timeoutMs = Math.max(options.timeoutMs, CLIENT_OPERATION_TIMEOUT_MS_DEFAULT);
@@ -243,7 +257,7 @@ function runningShare(shared: SharedMount, timers: SystemTimers, logger: Logger)
 async function connect(
   mount: MountOptions,
   clientName: string,
-  components: { readonly timers: SystemTimers; readonly logger: Logger },
+  components: Pick<MetaClientComponents, 'timers' | 'logger' | 'onSession'>,
   signal: AbortSignal | undefined,
 ): Promise<TreeClient> {
   limitHeapGrowth('client');

@@ -1,5 +1,5 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { processState } from '../os/process-state.ts';
+import { isRunning, startTicksOf } from '../os/process-state.ts';
 
 /** Another process has the lock. */
 export class LockHeld extends Error {
@@ -15,7 +15,7 @@ export class LockHeld extends Error {
  * Takes a lock that ends with this process. Returns the function that releases it. Throws LockHeld.
  */
 export function lockFile(file: string): () => void {
-  const own = `${process.pid} ${startOf(process.pid)}\n`;
+  const own = `${process.pid} ${startTicksOf(process.pid)}\n`;
   const holder = holderOf(file);
   if (holder !== undefined) throw new LockHeld(holder);
   rmSync(file, { force: true });
@@ -42,17 +42,5 @@ function holderOf(file: string): number | undefined {
     throw thrown;
   }
   const [pid = 0, start = 0] = text.split(' ').map(Number);
-  return pid > 0 && isAlive(pid) && startOf(pid) === start ? pid : undefined;
-}
-
-/** Tells a process from a later one with the same number. 0 where there is no /proc. */
-const startOf = (pid: number): number => processState(pid)?.startTicks ?? 0;
-
-function isAlive(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (thrown) {
-    return (thrown as NodeJS.ErrnoException).code === 'EPERM';
-  }
+  return pid > 0 && isRunning(pid, start) ? pid : undefined;
 }

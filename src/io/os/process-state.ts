@@ -19,6 +19,20 @@ export function processState(pid: number): ProcessState | undefined {
   }
 }
 
+/** Tells a process from a later one with the same number. 0 where there is no /proc. */
+export const startTicksOf = (pid: number): number => processState(pid)?.startTicks ?? 0;
+
+/** Whether the process that had this number and start time still runs. */
+export function isRunning(pid: number, startTicks: number): boolean {
+  try {
+    process.kill(pid, 0);
+  } catch (thrown) {
+    if ((thrown as NodeJS.ErrnoException).code !== 'EPERM') return false;
+  }
+  const now = processState(pid);
+  return now === undefined ? startTicks === 0 : now.startTicks === startTicks && !hasDied(now);
+}
+
 /** True if the first thread has ended. */
 export function hasDied({ state }: ProcessState): boolean {
   return state === 'Z' || state === 'X';

@@ -5,6 +5,13 @@ import type { KnownCluster } from '../../../gen/ringfs/v1/namespace.ts';
 
 const NONCE_BYTES = 16;
 
+/** With this, a client can act as the session. So it must be kept from other users. */
+export interface SessionTicket {
+  readonly clusterId: string;
+  readonly id: number;
+  readonly nonce: Uint8Array;
+}
+
 /**
  * The session under which the cluster remembers the commits of this client. It outlives connections
  * and leaders. The cluster ends it if the client is silent for SESSION_TTL_MS.
@@ -17,7 +24,7 @@ export class Session {
   /** Undefined until a leader has sent a stamp. Its index is that of the last hello. */
   #known: KnownCluster | undefined;
   #seenIndex = 0;
-  #id = 0;
+  #id: number;
   #nonce: Uint8Array;
 
   constructor(
@@ -26,13 +33,19 @@ export class Session {
       readonly clientName: string;
       readonly clusterId?: string | undefined;
       readonly worksAhead?: boolean;
+      readonly resumes?: SessionTicket;
     },
   ) {
     this.#random = random;
     this.#clientName = options.clientName;
     this.#worksAhead = options.worksAhead ?? false;
     this.#clusterId = options.clusterId ?? '';
-    this.#nonce = random.bytes(NONCE_BYTES);
+    this.#id = options.resumes?.id ?? 0;
+    this.#nonce = options.resumes?.nonce ?? random.bytes(NONCE_BYTES);
+  }
+
+  get ticket(): SessionTicket {
+    return { clusterId: this.#clusterId, id: this.#id, nonce: this.#nonce };
   }
 
   /** 0: no session is open. */

@@ -1,0 +1,90 @@
+/** Each mount process notes its session on the local machine, for the time after its death. */
+import { randomUUID } from 'node:crypto';
+import { mkdirSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { SessionTicket } from '../src/client/meta/connection/session.ts';
+import { isRunning, startTicksOf } from '../src/io/os/process-state.ts';
+import { isPrivateFolder, ownUid, userFolder } from './user-folder.ts';
+
+/** Only the owner may read a nonce. The sticky bit keeps systemd-tmpfiles(8) from deleting it. */
+const RECORD_MODE = 0o1600;
+
+interface Stored {
+  readonly pid: number;
+  readonly startTicks: number;
+  readonly pidSpace: string;
+  readonly clusterId: string;
+  readonly session: number;
+  /** In hexadecimal. */
+  readonly nonce: string;
+}
+
+export interface DeadSession {
+  readonly pid: number;
+  readonly ticket: SessionTicket;
+  /** Deletes the record. */
+  forget(): void;
+}
+
+/** Makes the folder of this user. Throws if that fails, or if another user could write there. */
+export function sessionFolder(uid = ownUid()): string {
+  const parent = uid === 0 ? '/run/ringfs' : userFolder(uid);
+  mkdirSync(parent, { recursive: true, mode: uid === 0 ? 0o755 : 0o700 });
+  if (uid !== 0 && !isPrivateFolder(parent, uid)) throw new Error(`${parent} is not private to this user`);
+  const folder = join(parent, 'sessions');
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  return folder;
+}
+
+/** Containers may share the folder. A pid means nothing outside of its namespace. */
+function ownPidSpace(): string {
+  try {
+    return readlinkSync('/proc/self/ns/pid');
+  } catch {
+    return ''; // the system has no namespaces
+  }
+}
+
+/** The record of this process. */
+export class SessionRecord {
+  readonly #name = randomUUID();
+
+  /** Undefined deletes the record. Throws the errors of node:fs. */
+  set(ticket: SessionTicket | undefined, folder: string): void {
+    const file = join(folder, this.#name);
+    if (ticket === undefined) {
+      rmSync(file, { force: true });
+      return;
+    }
+    const { pid } = process;
+    const stored: Stored = {
+      pid,
+      startTicks: startTicksOf(pid),
+      pidSpace: ownPidSpace(),
+      clusterId: ticket.clusterId,
+      session: ticket.id,
+      nonce: Buffer.from(ticket.nonce).toString('hex'),
+    };
+    writeFileSync(file, JSON.stringify(stored), { mode: RECORD_MODE });
+  }
+}
+
+/** The sessions of all clusters whose processes have ended without a goodbye. */
+export function deadSessions(folder: string): DeadSession[] {
+  return readdirSync(folder).flatMap((name) => {
+    const file = join(folder, name);
+    const stored = read(file);
+    if (stored?.pidSpace !== ownPidSpace() || isRunning(stored.pid, stored.startTicks)) return [];
+    const { pid, clusterId, session, nonce } = stored;
+    const ticket = { clusterId, id: session, nonce: Buffer.from(nonce, 'hex') };
+    return [{ pid, ticket, forget: () => rmSync(file, { force: true }) }];
+  });
+}
+
+function read(file: string): Stored | undefined {
+  try {
+    return JSON.parse(readFileSync(file, 'utf8')) as Stored;
+  } catch {
+    return undefined; // its process is just writing or deleting it
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * A new mount ends the sessions of the dead mounts of its machine, and so their locks.
+ *
+ * Programs take a lock as a sign that its holder lives. SQLite trusts the index of its write-ahead
+ * log while another process has a lock in it. That index is a memory map, and the last stores into
+ * it have died with the mount. With the old index, SQLite drops transactions that it has synced.
+ */
+import {
+  type DeadSession,
+  deadSessions,
+  SessionRecord,
+  sessionFolder,
+} from '../../../mount/session-records.ts';
+import type { SessionTicket } from '../../client/meta/connection/session.ts';
+import { MetaClient } from '../../client/meta/meta-client.ts';
+import type { MetaClientComponents, MetaClientOptions } from '../../client/meta/options.ts';
+import type { Logger } from '../../ports/logger.ts';
+
+/** Records of other clusters wait for a mount of theirs, which may never come. */
+const FOREIGN_RECORDS_MAX = 256;
+
+/** The hook `onSession` for the client of a mount. */
+export function recordingSessions(logger: Logger): (ticket: SessionTicket | undefined) => void {
+  const record = new SessionRecord();
+  return (ticket) => {
+    try {
+      record.set(ticket, sessionFolder());
+    } catch (error) {
+      logger.warn({ err: error }, 'the session is not recorded; if this mount dies, its locks stay for 30 s');
+    }
+  };
+}
+
+/** Never rejects: a session that is not ended here expires by itself. */
+export async function endDeadSessions(
+  components: MetaClientComponents,
+  options: MetaClientOptions & { readonly clusterId: string },
+  signal?: AbortSignal,
+): Promise<void> {
+  const isOwn = ({ ticket }: DeadSession): boolean => ticket.clusterId === options.clusterId;
+  try {
+    const all = deadSessions(sessionFolder());
+    for (const surplus of all.filter((dead) => !isOwn(dead)).slice(FOREIGN_RECORDS_MAX)) surplus.forget();
+    for (const { pid, ticket, forget } of all.filter(isOwn)) {
+      const logger = components.logger.child({ deadPid: pid });
+      await new MetaClient({ ...components, logger }, { ...options, resumes: ticket }).endSession(signal);
+      forget();
+      logger.info({ session: ticket.id }, 'the session of a dead mount has ended');
+    }
+  } catch (error) {
+    components.logger.warn({ err: error }, 'locks of a dead mount may stay for up to 30 s');
+  }
+}
