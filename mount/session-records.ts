@@ -14,6 +14,7 @@ interface Stored {
   readonly startTicks: number;
   readonly pidSpace: string;
   readonly clusterId: string;
+  readonly identity: string;
   readonly session: number;
   /** In hexadecimal. */
   readonly nonce: string;
@@ -21,6 +22,7 @@ interface Stored {
 
 export interface DeadSession {
   readonly pid: number;
+  readonly startTicks: number;
   readonly ticket: SessionTicket;
   /** Deletes the record. */
   forget(): void;
@@ -62,6 +64,7 @@ export class SessionRecord {
       startTicks: startTicksOf(pid),
       pidSpace: ownPidSpace(),
       clusterId: ticket.clusterId,
+      identity: ticket.identity,
       session: ticket.id,
       nonce: Buffer.from(ticket.nonce).toString('hex'),
     };
@@ -75,9 +78,9 @@ export function deadSessions(folder: string): DeadSession[] {
     const file = join(folder, name);
     const stored = read(file);
     if (stored?.pidSpace !== ownPidSpace() || isRunning(stored.pid, stored.startTicks)) return [];
-    const { pid, clusterId, session, nonce } = stored;
-    const ticket = { clusterId, id: session, nonce: Buffer.from(nonce, 'hex') };
-    return [{ pid, ticket, forget: () => rmSync(file, { force: true }) }];
+    const { pid, startTicks, clusterId, identity, session, nonce } = stored;
+    const ticket = { clusterId, identity, id: session, nonce: Buffer.from(nonce, 'hex') };
+    return [{ pid, startTicks, ticket, forget: () => rmSync(file, { force: true }) }];
   });
 }
 

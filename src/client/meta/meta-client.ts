@@ -33,6 +33,7 @@ import type { Refusal } from '../refusal.ts';
 import { ClientState } from './client-state.ts';
 import type { KnownServers } from './connection/known-servers.ts';
 import { LeaderTooOld } from './connection/request-errors.ts';
+import type { SessionTicket } from './connection/session.ts';
 import { MetaReads } from './meta-reads.ts';
 import { MirrorClient } from './mirror-client.ts';
 import type { MetaClientComponents, MetaClientOptions } from './options.ts';
@@ -141,6 +142,10 @@ export class MetaClient extends MetaReads implements MetaService {
   /** The cluster as this client has last seen it. Undefined with servers of RingFS 0.1.0. */
   get stamp(): KnownCluster | undefined {
     return this.#state.session.known;
+  }
+
+  get ticket(): SessionTicket {
+    return this.#state.session.ticket;
   }
 
   /** Known after the first `topology`. */

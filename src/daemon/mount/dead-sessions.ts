@@ -11,7 +11,7 @@ import {
   SessionRecord,
   sessionFolder,
 } from '../../../mount/session-records.ts';
-import type { SessionTicket } from '../../client/meta/connection/session.ts';
+import { isOfSameCluster, type SessionTicket } from '../../client/meta/connection/session.ts';
 import { MetaClient } from '../../client/meta/meta-client.ts';
 import type { MetaClientComponents, MetaClientOptions } from '../../client/meta/options.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -31,19 +31,22 @@ export function recordingSessions(logger: Logger): (ticket: SessionTicket | unde
   };
 }
 
-/** Never rejects: a session that is not ended here expires by itself. */
+/** `own` is the session of this mount. Never rejects: what is not ended here expires by itself. */
 export async function endDeadSessions(
   components: MetaClientComponents,
-  options: MetaClientOptions & { readonly clusterId: string },
+  { own, ...options }: MetaClientOptions & { readonly own: SessionTicket },
   signal?: AbortSignal,
 ): Promise<void> {
-  const isOwn = ({ ticket }: DeadSession): boolean => ticket.clusterId === options.clusterId;
+  const isOwn = ({ ticket }: DeadSession): boolean => isOfSameCluster(ticket, own);
   try {
-    const all = deadSessions(sessionFolder());
+    const all = deadSessions(sessionFolder()).sort((a, b) => b.startTicks - a.startTicks);
     for (const surplus of all.filter((dead) => !isOwn(dead)).slice(FOREIGN_RECORDS_MAX)) surplus.forget();
     for (const { pid, ticket, forget } of all.filter(isOwn)) {
       const logger = components.logger.child({ deadPid: pid });
-      await new MetaClient({ ...components, logger }, { ...options, resumes: ticket }).endSession(signal);
+      await new MetaClient(
+        { ...components, logger },
+        { ...options, clusterId: own.clusterId, resumes: ticket },
+      ).endSession(signal);
       forget();
       logger.info({ session: ticket.id }, 'the session of a dead mount has ended');
     }

@@ -126,7 +126,12 @@ export async function startMount(
   try {
     await endDeadSessions(
       { connector: metaConnector(), timers, random: systemRandom, logger },
-      { addresses: options.addresses, clientName, clusterId, followers: options.followers === 'on' },
+      {
+        addresses: options.addresses,
+        clientName,
+        own: client.meta.ticket,
+        followers: options.followers === 'on',
+      },
       signal,
     );
     if (options.readOnly !== true) {

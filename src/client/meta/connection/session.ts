@@ -8,9 +8,14 @@ const NONCE_BYTES = 16;
 /** With this, a client can act as the session. So it must be kept from other users. */
 export interface SessionTicket {
   readonly clusterId: string;
+  /** Tells clusters of one name apart. Empty if the leader has sent none. */
+  readonly identity: string;
   readonly id: number;
   readonly nonce: Uint8Array;
 }
+
+export const isOfSameCluster = (a: SessionTicket, b: SessionTicket): boolean =>
+  a.clusterId === b.clusterId && (a.identity === b.identity || a.identity === '' || b.identity === '');
 
 /**
  * The session under which the cluster remembers the commits of this client. It outlives connections
@@ -45,7 +50,8 @@ export class Session {
   }
 
   get ticket(): SessionTicket {
-    return { clusterId: this.#clusterId, id: this.#id, nonce: this.#nonce };
+    const identity = this.#known?.identity ?? '';
+    return { clusterId: this.#clusterId, identity, id: this.#id, nonce: this.#nonce };
   }
 
   /** 0: no session is open. */
