@@ -1,4 +1,4 @@
-import { forEachLimited } from '../../base/async.ts';
+import { type Deferred, deferred, forEachLimited } from '../../base/async.ts';
 import { FsError } from '../../base/errno.ts';
 import type { TimerHandle } from '../../ports/clock.ts';
 import type { WriteBackCounters } from './block-uploads.ts';
@@ -10,6 +10,14 @@ import { VFS_FLUSHES_MAX, VFS_SLICES_MAX } from './limits.ts';
 import { interruptible } from './wait.ts';
 import { isStored } from './write-slice.ts';
 
+/** One round of flushes that are to release memory. */
+interface Freeing {
+  /** Never rejects. */
+  readonly done: Promise<void>;
+  /** `DirtyBudget.released` when the round began. */
+  readonly released: number;
+}
+
 /**
  * Decides when the unflushed data of each file is flushed: when a program waits for it, when blocks
  * are full, after a delay, or when memory is needed.
@@ -19,7 +27,8 @@ export class WriteBack {
   readonly #flusher: Flusher;
   readonly #tasks = new Set<Promise<void>>();
   #timer: TimerHandle | undefined;
-  #freeing: Promise<void> | undefined;
+  #freeing: Freeing | undefined;
+  #nextWrite: Deferred<void> | undefined;
   #closed = false;
 
   constructor(core: VfsCore, compactor: Compactor) {
@@ -46,13 +55,20 @@ export class WriteBack {
    * if they release nothing.
    */
   async reserve(state: InodeState, bytes: number, signal?: AbortSignal): Promise<void> {
-    const { budget } = this.#core;
+    const { budget, inodes } = this.#core;
     while (!budget.tryReserve(bytes)) {
-      const released = budget.released;
-      const freeing = this.#freeMemory();
-      await interruptible(Promise.race([budget.nextRelease(), freeing]), signal);
-      if (budget.released !== released || this.#freeing === freeing) continue;
-      const stuck = state.lastError ?? this.#core.inodes.dirty().find((s) => s.lastError)?.lastError;
+      if (this.#freeing === undefined && inodes.dirty().length === 0) {
+        // Other writes have reserved all the room, and have not filled it yet.
+        this.#nextWrite ??= deferred();
+        await interruptible(Promise.race([budget.nextRelease(), this.#nextWrite.promise]), signal);
+        continue;
+      }
+      this.#freeing ??= this.#freeMemory();
+      const { done, released } = this.#freeing;
+      await interruptible(Promise.race([budget.nextRelease(), done]), signal);
+      // Other writes may have taken what these flushes released before this one began to wait.
+      if (budget.released !== released) continue;
+      const stuck = state.lastError ?? inodes.dirty().find((s) => s.lastError)?.lastError;
       throw new FsError(stuck?.code ?? 'ETIMEDOUT', 'no room for unflushed data', { cause: stuck });
     }
   }
@@ -67,6 +83,8 @@ export class WriteBack {
     this.#flusher.upload(state, state.lastSequence);
     if (state.slices.length > VFS_SLICES_MAX) this.#flushInBackground(state, state.lastSequence);
     this.#armTimer();
+    this.#nextWrite?.resolve();
+    this.#nextWrite = undefined;
   }
 
   /**
@@ -165,11 +183,11 @@ export class WriteBack {
    * Flushes files to release memory. Frozen slices are flushed first. Blocks that are still being
    * written are flushed only if there are no such slices.
    */
-  #freeMemory(): Promise<void> {
-    if (this.#freeing) return this.#freeing;
+  #freeMemory(): Freeing {
+    const { released } = this.#core.budget;
     const states = this.#core.inodes.dirty();
     const frozen = states.filter((state) => state.slices.length > 0);
-    const freeing = forEachLimited(frozen.length > 0 ? frozen : states, VFS_FLUSHES_MAX, async (state) => {
+    const done = forEachLimited(frozen.length > 0 ? frozen : states, VFS_FLUSHES_MAX, async (state) => {
       try {
         if (state.slices.length > 0) await this.#flusher.flush(state, state.lastSequence);
         else await this.flush(state);
@@ -179,8 +197,7 @@ export class WriteBack {
     }).finally(() => {
       this.#freeing = undefined;
     });
-    this.#freeing = freeing;
-    return freeing;
+    return { done, released };
   }
 
   /**

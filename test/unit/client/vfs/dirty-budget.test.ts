@@ -1,0 +1,36 @@
+/** Writes that wait for the memory of unflushed data. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { Cluster, createFile, ROOT, readPath, SMALL } from '../../../support/mount/vfs-fixture.ts';
+
+describe('more writers than the memory has room for', () => {
+  for (const files of [1, 3]) {
+    for (const length of [7, 64, 100, 250]) {
+      it(`all succeed with ${length} bytes at a time, in ${files} files`, async () => {
+        const cluster = new Cluster();
+        const { vfs } = cluster.mount({ ...SMALL, dirtyBytesMax: 256 });
+        const opened: Awaited<ReturnType<typeof createFile>>[] = [];
+        for (let i = 0; i < files; i++) opened.push(await createFile(vfs, `f${i}`));
+        const [writers, rounds] = [16, 3];
+        const writeAll = async ({ ino, handle }: (typeof opened)[number], writer: number): Promise<void> => {
+          for (let round = 0; round < rounds; round++) {
+            await vfs.write(
+              ROOT,
+              ino,
+              handle,
+              (writer * rounds + round) * length,
+              Buffer.alloc(length, writer),
+            );
+          }
+          await vfs.fsync(ROOT, ino, handle, false);
+        };
+        const numbers = Array.from({ length: writers }, (_, writer) => writer);
+        await Promise.all(opened.flatMap((file) => numbers.map((writer) => writeAll(file, writer))));
+        const expected = Buffer.concat(numbers.map((writer) => Buffer.alloc(rounds * length, writer)));
+        for (let i = 0; i < files; i++) {
+          assert.deepEqual(Buffer.from(await readPath(cluster.mount().vfs, `f${i}`)), expected);
+        }
+      });
+    }
+  }
+});
