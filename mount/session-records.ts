@@ -29,7 +29,8 @@ export interface DeadSession {
 }
 
 /** Makes the folder of this user. Throws if that fails, or if another user could write there. */
-export function sessionFolder(uid = ownUid()): string {
+export function sessionFolder(): string {
+  const uid = ownUid();
   const parent = uid === 0 ? '/run/ringfs' : userFolder(uid);
   mkdirSync(parent, { recursive: true, mode: uid === 0 ? 0o755 : 0o700 });
   if (uid !== 0 && !isPrivateFolder(parent, uid)) throw new Error(`${parent} is not private to this user`);
@@ -74,10 +75,11 @@ export class SessionRecord {
 
 /** The sessions of all clusters whose processes have ended without a goodbye. */
 export function deadSessions(folder: string): DeadSession[] {
+  const pidSpace = ownPidSpace();
   return readdirSync(folder).flatMap((name) => {
     const file = join(folder, name);
     const stored = read(file);
-    if (stored?.pidSpace !== ownPidSpace() || isRunning(stored.pid, stored.startTicks)) return [];
+    if (stored?.pidSpace !== pidSpace || isRunning(stored.pid, stored.startTicks)) return [];
     const { pid, startTicks, clusterId, identity, session, nonce } = stored;
     const ticket = { clusterId, identity, id: session, nonce: Buffer.from(nonce, 'hex') };
     return [{ pid, startTicks, ticket, forget: () => rmSync(file, { force: true }) }];

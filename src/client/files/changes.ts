@@ -1,6 +1,6 @@
 import { concatBytes } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
-import { type Instant, msOfInstant } from '../../base/instant.ts';
+import { dateOf, type Instant } from '../../base/instant.ts';
 import { CURSOR_LENGTH_MAX } from '../../core/namespace/journal/cursor.ts';
 import { ChangesUpTo, ChangeType, type PathChange } from '../../gen/ringfs/v1/journal.ts';
 import type { CallOptions } from './call-options.ts';
@@ -184,7 +184,7 @@ function fileChange(top: Uint8Array, change: PathChange): FileChange {
     fileType: fileTypeOf(change.fileType),
     ino,
     withEntries,
-    time: new Date(author?.time === undefined ? 0 : msOfInstant(author.time)),
+    time: author?.time === undefined ? new Date(0) : dateOf(author.time),
     client: author?.client || undefined,
     key: author?.keyName || undefined,
     uid: author?.uid,
