@@ -80,7 +80,9 @@ export class AnsweredChanges {
       this.#touched(client, body.value.touched);
       if (command.value.ops.some(hasConflictName)) this.#divertedAt.set(client, this.#world.moment());
     } else if (command?.$case === 'batch' && body?.$case === 'batch' && body.value.lost) {
-      this.#checkRevoked(client, command.value);
+      const isWithdrawal = command.value.giveBackAll === true && this.#world.options.refusals > 0;
+      if (isWithdrawal) this.#revokedAt.set(session, result.index);
+      else this.#checkRevoked(client, command.value);
     } else if (command?.$case === 'batch' && body?.$case === 'batch') {
       const { failures } = body.value;
       for (const [at, change] of command.value.changes.entries()) {
@@ -91,8 +93,8 @@ export class AnsweredChanges {
   }
 
   /**
-   * Only a revocation ends a delegation that its client still uses. Other checks excuse the changes
-   * of a refused batch, because they are in doubt until their replay.
+   * Only a revocation or a withdrawn batch ends a delegation that its client still uses. Other checks
+   * excuse the changes of a stranded batch, because they are in doubt until their replay.
    */
   #checkRevoked(client: string, { session, reliesOn }: Batch): void {
     if (reliesOn.some(({ epoch }) => epoch < (this.#revokedAt.get(session) ?? 0))) return;

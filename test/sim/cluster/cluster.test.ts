@@ -20,6 +20,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['sessions', 2],
   ['ahead', 3],
   ['revoked', 3],
+  ['refused', 2],
   ['paused', 2],
   ['trees', 3],
   ['shared', 2],
@@ -76,6 +77,7 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [4145672864, 'swarm', 'an overtaken answer brought an older state of a displaced inode'],
   [1551271354, 'swarm', 'a file revealed an unlink while another client still cached its directory'],
   [3185378741, 'wide', 'an error for the second send of an applied commit left the old state in the cache'],
+  [940067658, 'refused', 'a commit that waited at the leader overtook the replay of a withdrawn batch'],
 ];
 
 async function run(seed: number, profile: string): Promise<SimCounts> {

@@ -74,6 +74,7 @@ export class Faults {
       diskStalls: (random) => this.#stallDisk(random),
       diskFull: (random) => this.#fillDisk(random),
       readErrors: (random) => this.#server(random)?.failNextRead(),
+      refusals: (random) => this.#refuseBatches(random),
       additions: () => this.#add(),
       removals: (random) => this.#remove(random),
       transfers: (random) => this.#transfer(random),
@@ -268,6 +269,11 @@ export class Faults {
     const names = this.#target.clientNames();
     const name = names[random.below(names.length)];
     if (name !== undefined) this.#target.crashClient(name);
+  }
+
+  #refuseBatches(random: Random): void {
+    const leader = this.#target.leader();
+    if (leader !== undefined) leader.batchesToRefuse = 1 + random.below(3);
   }
 
   #stallDisk(random: Random): void {

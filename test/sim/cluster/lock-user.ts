@@ -77,9 +77,10 @@ export class LockUser {
     this.#lose();
   }
 
-  /** After a revocation, other clients have met the locks that the cluster knew. */
+  /** After a revocation or a withdrawn batch, other clients have met the locks that the cluster knew. */
   #cameBack(): void {
-    const longAgoMs = this.#c.world.nowMs - DELEGATION_PATIENCE_MS / 2;
+    const { nowMs, options } = this.#c.world;
+    const longAgoMs = options.refusals > 0 ? nowMs : nowMs - DELEGATION_PATIENCE_MS / 2;
     const old = this.#releases.filter(({ atMs }) => atMs < longAgoMs);
     for (const takeBack of old.flatMap(({ takeBacks }) => takeBacks)) takeBack?.();
     this.#releases = this.#releases.filter(({ atMs }) => atMs >= longAgoMs);

@@ -86,6 +86,8 @@ export const DEFAULTS = {
   sleeps: 0,
   clientCrashes: 0.02,
   unmounts: 0,
+  /** The leader answers up to three batches with an error, as after a bug. */
+  refusals: 0,
   /** Share of the calls whose caller is killed. */
   interrupts: 0,
   /** Partitions into two groups of servers. Clients reach either. */
@@ -155,6 +157,7 @@ export const FAULTS = [
   'sleeps',
   'clientCrashes',
   'unmounts',
+  'refusals',
   'interrupts',
   'partitions',
   'oneWayCuts',

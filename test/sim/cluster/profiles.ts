@@ -98,6 +98,20 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     workingAhead: 1,
     seconds: 18,
   },
+  /** The leader refuses whole batches. Their changes are replayed. */
+  refused: {
+    ...NO_FAULTS,
+    refusals: 1,
+    streamBreaks: 0.2,
+    kills: 0.05,
+    transfers: 0.1,
+    groups: 3,
+    straying: 0.05,
+    workingAhead: 1,
+    seconds: 5,
+    thinkMs: 40,
+    nesting: 0.3,
+  },
   /** Clients stand still with pending changes, and replay them into what others have changed. */
   paused: {
     ...NO_FAULTS,

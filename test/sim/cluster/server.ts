@@ -1,9 +1,11 @@
 import { equalBytes } from '../../../src/base/bytes.ts';
-import { asFsError } from '../../../src/base/errno.ts';
+import { asFsError, ERRNO } from '../../../src/base/errno.ts';
 import type { ServerId } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { ReadPoints } from '../../../src/client/meta/read-points.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
+import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { RpcStreamHandler } from '../../../src/ports/rpc.ts';
 import { MetaServer } from '../../../src/server/meta/meta-server.ts';
 import { DataDirectoryError } from '../../../src/server/meta/raft/errors.ts';
 import { RaftReplica } from '../../../src/server/meta/raft/raft-replica.ts';
@@ -33,6 +35,8 @@ export interface SimServerOptions {
   readonly founders: readonly string[];
 }
 
+type ClientHandler = RpcStreamHandler<MetaRequest, MetaReply>;
+
 const RESTART_MS_MAX = 2_500;
 
 export const addressOf = (id: string): string => `${id}:1`;
@@ -56,6 +60,8 @@ export class SimServer {
   /** An injected fault may have stopped the replica. Otherwise a failure is a violation. */
   #mayFail = false;
   #damage: { readonly key: Uint8Array; readonly good: Uint8Array; readonly bad: Uint8Array } | undefined;
+  /** So many of the next batches are answered with an error. */
+  batchesToRefuse = 0;
   /** Down for good. */
   retired = false;
 
@@ -123,7 +129,7 @@ export class SimServer {
     replica.onApplied((batch) => {
       if (process.alive) checks.onOutcomes(this.id, batch, this.disk, replica.status().term);
     });
-    network.listen(this.address, server.accept);
+    network.listen(this.address, (peer) => this.#withRefusals(server.accept(peer)));
     server.start();
     this.#server = server;
     replica.start().then(
@@ -137,6 +143,21 @@ export class SimServer {
         if (process.alive) this.#refused(error);
       },
     );
+  }
+
+  #withRefusals(stream: ClientHandler): ClientHandler {
+    return {
+      onClose: () => stream.onClose(),
+      onRequest: (body, progress) => {
+        const mayRefuse = this.batchesToRefuse > 0 && body.$case === 'commit';
+        if (!mayRefuse || Command.decode(body.value.command).body?.$case !== 'batch') {
+          return stream.onRequest(body, progress);
+        }
+        this.batchesToRefuse -= 1;
+        this.#c.world.trace(`${this.id} refuses a batch`);
+        return Promise.resolve({ $case: 'error', value: { errno: ERRNO.EINVAL, message: 'planted' } });
+      },
+    };
   }
 
   #makeReplica(process: SimProcess, logger: SimLogger): RaftReplica {
@@ -291,6 +312,7 @@ export class SimServer {
   mend(): void {
     this.disk.full = false;
     this.disk.stalledUntilMs = 0;
+    this.batchesToRefuse = 0;
     this.disk.nextReadFails = false;
     this.#failpointsLeft = undefined;
     if (this.#process === undefined && !this.retired) this.start();

@@ -60,9 +60,9 @@ const BACKOFF = { minMs: CLIENT_BACKOFF_MS_MIN, maxMs: CLIENT_BACKOFF_MS_MAX };
  * the commit gets a new number, unless its caller has given up. A commit is also withdrawn if a
  * repeated send is refused.
  *
- * A batch is stranded if its delegations or its session have ended. Ordinary commits then wait
- * until it is replayed, because they may rely on its changes. After a lost connection they also
- * wait for the answers to earlier batches, which may turn out to be stranded.
+ * A batch is stranded if its delegations or its session have ended, or if the leader has refused it.
+ * Ordinary commits then wait until it is replayed, because they may rely on its changes. After a lost
+ * connection they also wait for the answers to earlier batches, which may turn out to be stranded.
  */
 export class CommitQueue {
   readonly #c: CommitQueueComponents;
@@ -125,6 +125,8 @@ export class CommitQueue {
    */
   async submit(body: CommitBody, deadline: Deadline): Promise<CommitResult> {
     deadline.check();
+    // Batches and replays have limits of their own. Their changes were answered, and must not fail.
+    if (this.#waiting.length >= COMMITS_WAITING_MAX) throw new FsError('EAGAIN', 'too many commits wait');
     const { entry, answer } = this.#enqueue(body);
     entry.onRelease = this.#hooks.onQueue(body);
     this.#pump();
@@ -180,7 +182,6 @@ export class CommitQueue {
 
   #enqueue(body: CommitBody): { readonly entry: Entry; readonly answer: Promise<CommitResult> } {
     if (this.#closed) throw new FsError('EIO', 'the client is closed');
-    if (this.#waiting.length >= COMMITS_WAITING_MAX) throw new FsError('EAGAIN', 'too many commits wait');
     const backoff = new Backoff(this.#c.random, BACKOFF);
     let entry!: Entry;
     const answer = new Promise<CommitResult>((resolve, reject) => {
@@ -302,8 +303,7 @@ export class CommitQueue {
   #withdraw(entries: readonly Entry[]): void {
     for (const entry of entries) {
       if (!entry.isOrdinary || entry.withdrawn) continue;
-      entry.withdrawn = true;
-      entry.command = this.#window.encode(entry, undefined);
+      this.#window.withdraw(entry);
       this.#sender.send(entry);
     }
   }
@@ -315,6 +315,7 @@ export class CommitQueue {
       return;
     }
     this.#window.remove(entry);
+    this.#sender.removed(entry);
     entry.reset();
     const later = this.#waiting.findIndex(({ position }) => position > entry.position);
     this.#waiting.splice(later < 0 ? this.#waiting.length : later, 0, entry);
@@ -370,7 +371,7 @@ export class CommitQueue {
     this.#abandoned.delete(entry);
     this.#window.remove(entry);
     notify();
-    this.#sender.settled(entry);
+    this.#sender.removed(entry);
     if (!this.#closed) this.#pump();
     this.#notifyIdle();
   }

@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import { ERRNO, errnoName, FsError } from '../../../base/errno.ts';
+import { ERRNO, FsError } from '../../../base/errno.ts';
 import type { NotLeader } from '../../../gen/ringfs/v1/meta.ts';
 import type { CommitResult } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
@@ -10,6 +10,7 @@ import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
 import type { MetaPush } from '../connection/leader-search.ts';
 import type { Renumbering } from '../connection/renumbering.ts';
+import { errorOfReply } from '../connection/request-errors.ts';
 import type { BatchBody, CommitBody, Entry } from './commit-entry.ts';
 import type { CommitWindow } from './commit-window.ts';
 
@@ -89,9 +90,10 @@ export class CommitSender {
     }
   }
 
-  /** Sends the commits that have waited for the outcome of `entry`. */
-  settled(entry: Entry): void {
-    if (!this.#suspects.delete(entry)) return;
+  /** `entry` has left the window. Sends the commits that have waited for that. */
+  removed(entry: Entry): void {
+    if (!this.hasSuspects) return;
+    this.#suspects.delete(entry);
     for (const held of this.#c.window.entries()) if (held.link !== this.#link) this.send(held);
   }
 
@@ -103,7 +105,7 @@ export class CommitSender {
     assert(entry.session === link.session, 'a commit is sent in its own session');
     entry.retry?.cancel();
     entry.retry = undefined;
-    if (this.#isBehindSuspect(entry)) return;
+    if (this.#isBehindSuspect(entry) || this.#couldBeOvertaken(entry)) return;
     if (entry.isOrdinary && entry.sends === 0) {
       entry.release();
       entry.onRelease = this.#hooks.onSend(entry.body);
@@ -135,6 +137,11 @@ export class CommitSender {
     return false;
   }
 
+  /** A later commit may still wait at the leader. It would be applied before the replay. */
+  #couldBeOvertaken(entry: Entry): boolean {
+    return entry.isBatch && entry.withdrawn && this.#c.window.commitsAfter(entry).length > 0;
+  }
+
   #onReply(entry: Entry, link: LeaderLink, reply: MetaPush, wasWithdrawal: boolean): void {
     if (entry.settled) return;
     switch (reply.$case) {
@@ -151,14 +158,12 @@ export class CommitSender {
       case 'notLeader':
         this.#hooks.onNotLeader(link, reply.value);
         return;
-      case 'error': {
-        const { errno, message } = reply.value;
-        if (errno === ERRNO.EAGAIN) this.#refused(entry, link);
-        else this.#onError(entry, link, new FsError(errnoName(errno), message), wasWithdrawal);
+      case 'error':
+        if (reply.value.errno === ERRNO.EAGAIN) this.#refused(entry, link);
+        else this.#onError(entry, link, errorOfReply('commit', reply.value), wasWithdrawal);
         return;
-      }
       default:
-        this.#outcomes.failed(entry, new FsError('EIO', `a commit answered with ${reply.$case}`));
+        this.#giveUp(entry, link, new FsError('EIO', `a commit answered with ${reply.$case}`));
     }
   }
 
@@ -174,7 +179,29 @@ export class CommitSender {
       // Giving up would leave the outcome unknown, or lose changes that were answered.
       this.#retryLater(entry, link);
     } else {
+      this.#giveUp(entry, link, error);
+    }
+  }
+
+  /**
+   * A commit fails. A batch is withdrawn: its changes were answered, and later commits wait for its
+   * number. The withdrawal ends all delegations, and the client gives them up with its connection.
+   */
+  #giveUp(entry: Entry, link: LeaderLink, error: FsError): void {
+    if (!entry.isBatch) {
       this.#outcomes.failed(entry, error);
+    } else if (entry.withdrawn || entry.body.batch?.giveBackAll === true || link !== this.#link) {
+      // A batch that gives all back has no changes, and each new connection brings another one.
+      this.#retryLater(entry, link);
+    } else {
+      this.#c.logger.error({ err: error }, 'a batch was refused; its changes are sent one by one');
+      const { window } = this.#c;
+      // An empty commit needs no place in the order, so it can be applied before the batch.
+      for (const each of [entry, ...window.commitsAfter(entry)]) {
+        if (each !== entry) each.after = 0;
+        window.withdraw(each);
+      }
+      this.#hooks.onBroken(link, 'a batch was refused');
     }
   }
 
@@ -203,7 +230,7 @@ export class CommitSender {
     if (entry.settled || entry.link !== link) return;
     if (!(error instanceof RpcError) || error.code === 'protocol') {
       this.#c.logger.error({ err: error, sequence: entry.sequence }, 'a commit could not be sent');
-      this.#outcomes.failed(entry, new FsError('EIO', 'the commit could not be sent', { cause: error }));
+      this.#giveUp(entry, link, new FsError('EIO', 'the commit could not be sent', { cause: error }));
     } else if (link !== this.#link) {
       // `connected` sends it again.
     } else if (error.code === 'unavailable') {

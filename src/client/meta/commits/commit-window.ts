@@ -6,6 +6,16 @@ import type { Renumbering } from '../connection/renumbering.ts';
 import type { BatchBody, CommitBody, Entry } from './commit-entry.ts';
 
 const NO_COMMIT: CommitBody = { ops: [], preconditions: [] };
+/**
+ * Takes the number of a withdrawn batch. It relies on a delegation that cannot exist, so it is
+ * answered as stranded. It ends all delegations, so the later batches are stranded too.
+ */
+const NO_BATCH: BatchBody = {
+  reliesOn: [{ ino: 0, epoch: 0 }],
+  changes: [],
+  giveBack: [],
+  giveBackAll: true,
+};
 
 /**
  * The commits that have a sequence number of the session, and no outcome yet. At most
@@ -54,6 +64,11 @@ export class CommitWindow {
     return [...this.#entries.values()];
   }
 
+  /** The ordinary commits with a higher number. */
+  commitsAfter({ sequence }: Entry): Entry[] {
+    return this.entries().filter((entry) => entry.isOrdinary && entry.sequence > sequence);
+  }
+
   has(entry: Entry): boolean {
     return this.#entries.get(entry.sequence) === entry;
   }
@@ -73,6 +88,12 @@ export class CommitWindow {
     entry.command = command;
     this.#entries.set(entry.sequence, entry);
     return undefined;
+  }
+
+  /** From now on, the command of the entry is an empty one. */
+  withdraw(entry: Entry): void {
+    entry.withdrawn = true;
+    entry.command = this.encode(entry, entry.body.batch);
   }
 
   remove(entry: Entry): void {
@@ -96,7 +117,7 @@ export class CommitWindow {
     const ackedBelow = this.#lowestUnanswered();
     assert(after < sequence && ackedBelow <= sequence, 'a commit refers only to earlier ones');
     if (batch !== undefined) {
-      const value = { session, sequence, ackedBelow, after, ...batch };
+      const value = { session, sequence, ackedBelow, after, ...(entry.withdrawn ? NO_BATCH : batch) };
       return Command.encode({ body: { $case: 'batch', value: this.#numbers.toCluster(value) } }).finish();
     }
     const value = {
