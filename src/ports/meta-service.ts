@@ -36,6 +36,11 @@ export type LockEvent =
   /** The session has ended, and with it all its locks and tickets. */
   | { readonly type: 'lost' };
 
+export interface FoundLock {
+  readonly held: SetLock;
+  readonly ownSession: boolean;
+}
+
 /** Reads that never wait. Undefined: not known. */
 export interface CachedTree {
   attr(ino: number): Attr | undefined;
@@ -184,11 +189,8 @@ export interface MetaService {
    */
   onRecovery(listener: () => void): void;
 
-  /** A lock that conflicts with `wanted`. Throws EINVAL. */
-  getLock(
-    wanted: SetLock,
-    signal?: AbortSignal,
-  ): Promise<{ readonly held: SetLock; readonly ownSession: boolean } | undefined>;
+  /** A lock that conflicts with `wanted`. Waits while its holder may be dead. Throws EINVAL. */
+  getLock(wanted: SetLock, signal?: AbortSignal): Promise<FoundLock | undefined>;
   /** Whether a SetLock that had to wait is still waiting. */
   lockWaits(ino: Ino, ticket: number, signal?: AbortSignal): Promise<boolean>;
   /** The listener is called synchronously. */

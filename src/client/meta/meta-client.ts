@@ -21,6 +21,7 @@ import {
   BlocksMissing,
   type ChangeListener,
   type CommitOptions,
+  type FoundLock,
   type LockEvent,
   type MetaService,
   PreconditionFailed,
@@ -34,6 +35,7 @@ import { ClientState } from './client-state.ts';
 import type { KnownServers } from './connection/known-servers.ts';
 import { LeaderTooOld } from './connection/request-errors.ts';
 import type { SessionTicket } from './connection/session.ts';
+import { findLock } from './find-lock.ts';
 import { MetaReads } from './meta-reads.ts';
 import { MirrorClient } from './mirror-client.ts';
 import type { MetaClientComponents, MetaClientOptions } from './options.ts';
@@ -91,18 +93,8 @@ export class MetaClient extends MetaReads implements MetaService {
     return this.#state.lease.held ? undefined : this.#state.stale?.read();
   }
 
-  async getLock(
-    wanted: SetLock,
-    signal?: AbortSignal,
-  ): Promise<{ readonly held: SetLock; readonly ownSession: boolean } | undefined> {
-    const { writeBehind, requests } = this.#state;
-    const deadline = this.#state.deadline('getlk', signal);
-    const own = writeBehind?.locks.conflicting(wanted);
-    if (own !== undefined) return own === null ? undefined : { held: own, ownSession: true };
-    const reporting = writeBehind?.locks.reports.done(wanted.ino);
-    if (reporting !== undefined) await deadline.race(reporting);
-    const { value } = await requests.ask('getLock', { wanted }, deadline);
-    return value.held === undefined ? undefined : { held: value.held, ownSession: value.ownSession };
+  async getLock(wanted: SetLock, signal?: AbortSignal): Promise<FoundLock | undefined> {
+    return await findLock(this.#state, wanted, signal);
   }
 
   async lockWaits(ino: Ino, ticket: number, signal?: AbortSignal): Promise<boolean> {

@@ -1,9 +1,6 @@
 /**
- * A new mount ends the sessions of the dead mounts of its machine, and so their locks.
- *
- * Programs take a lock as a sign that its holder lives. SQLite trusts the index of its write-ahead
- * log while another process has a lock in it. That index is a memory map, and the last stores into
- * it have died with the mount. With the old index, SQLite drops transactions that it has synced.
+ * A new mount ends the sessions of the dead mounts of its machine. So its programs need not wait for
+ * their locks and delegations to expire.
  */
 import {
   type DeadSession,

@@ -795,7 +795,11 @@ export interface GetLockReply {
     | SessionLocks
     | undefined;
   /** With `alone`: for so long, another session is likely to ask for a lock in the inode. */
-  rivalMs?: number | undefined;
+  rivalMs?:
+    | number
+    | undefined;
+  /** The clients of all conflicting locks are silent. They may be dead, until their sessions expire. */
+  holdersSilent?: boolean | undefined;
 }
 
 /** All locks of a session in one inode. */
@@ -6525,7 +6529,7 @@ export const GetLockRequest: MessageFns<GetLockRequest> = {
 };
 
 function createBaseGetLockReply(): GetLockReply {
-  return { held: undefined, ownSession: false, alone: undefined, rivalMs: undefined };
+  return { held: undefined, ownSession: false, alone: undefined, rivalMs: undefined, holdersSilent: undefined };
 }
 
 export const GetLockReply: MessageFns<GetLockReply> = {
@@ -6541,6 +6545,9 @@ export const GetLockReply: MessageFns<GetLockReply> = {
     }
     if (message.rivalMs !== undefined) {
       writer.uint32(32).uint32(message.rivalMs);
+    }
+    if (message.holdersSilent !== undefined) {
+      writer.uint32(40).bool(message.holdersSilent);
     }
     return writer;
   },
@@ -6588,6 +6595,14 @@ export const GetLockReply: MessageFns<GetLockReply> = {
             }
 
             message.rivalMs = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.holdersSilent = reader.bool();
             continue;
           }
         }

@@ -3,7 +3,16 @@ import { conflictingLock, requestOf } from '../../../core/namespace/ops/lock.ts'
 import { readLocks } from '../../../core/namespace/read.ts';
 import type { GetLockReply, GetLockRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { SessionContext } from '../context.ts';
+import { silenceOf } from '../leader/silent-clients.ts';
 import { plainRead } from '../leased-read.ts';
+
+/** Four pings are missing by then. No machine starts again so quickly. */
+const HOLDER_SILENCE_MS = 1_000;
+
+function isHeard({ lead, timers }: SessionContext, id: number): boolean {
+  const session = lead.sessions.get(id);
+  return session?.link !== undefined && silenceOf(session, timers.nowMs()) < HOLDER_SILENCE_MS;
+}
 
 /**
  * Finds a lock that conflicts with `wanted`, for F_GETLK (fcntl(2)). Also tells the client whether
@@ -17,6 +26,8 @@ export async function getLock(ctx: SessionContext, { wanted }: GetLockRequest): 
     needsRecall: true,
   });
   const lock = conflictingLock(held, id, wanted);
+  const ofLiving = held.filter(({ session }) => session === id || isHeard(ctx, session));
+  const holdersSilent = lock !== undefined && conflictingLock(ofLiving, id, wanted) === undefined;
   const shared = waiting.length > 0 || held.some(({ session }) => session !== id);
   const rivalMs = ctx.lead.lockRivals.asked(id, ino);
   return {
@@ -24,5 +35,6 @@ export async function getLock(ctx: SessionContext, { wanted }: GetLockRequest): 
     ownSession: lock?.session === id,
     alone: shared ? undefined : { locks: held.map((entry) => requestOf(ino, entry)) },
     ...(!shared && rivalMs > 0 && { rivalMs }),
+    ...(holdersSilent && { holdersSilent }),
   };
 }

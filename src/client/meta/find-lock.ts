@@ -1,0 +1,35 @@
+import { FsError } from '../../base/errno.ts';
+import { SESSION_TTL_MS } from '../../base/limits.ts';
+import type { SetLock } from '../../gen/ringfs/v1/namespace.ts';
+import type { FoundLock } from '../../ports/meta-service.ts';
+import { SESSION_PING_INTERVAL_MS } from '../limits.ts';
+import type { ClientState } from './client-state.ts';
+
+/** A silent session expires well before, even if the leader changes meanwhile. */
+const QUESTIONS_MAX = (4 * SESSION_TTL_MS) / SESSION_PING_INTERVAL_MS;
+
+/**
+ * Finds a lock that conflicts with `wanted`, for F_GETLK. It waits while only silent clients have
+ * one, until they are back or their sessions have expired. Throws FsError.
+ *
+ * Programs take such a lock as proof that its process lives. SQLite then trusts the index of its
+ * write-ahead log, which has died with the mount, and drops transactions that it had synced.
+ */
+export async function findLock(
+  state: ClientState,
+  wanted: SetLock,
+  signal: AbortSignal | undefined,
+): Promise<FoundLock | undefined> {
+  const { writeBehind, requests } = state;
+  for (let questions = 0; questions < QUESTIONS_MAX; questions++) {
+    const deadline = state.deadline('getlk', signal);
+    const own = writeBehind?.locks.conflicting(wanted);
+    if (own !== undefined) return own === null ? undefined : { held: own, ownSession: true };
+    const reporting = writeBehind?.locks.reports.done(wanted.ino);
+    if (reporting !== undefined) await deadline.race(reporting);
+    const { held, ownSession, holdersSilent } = (await requests.ask('getLock', { wanted }, deadline)).value;
+    if (holdersSilent !== true) return held && { held, ownSession };
+    await state.deadline('getlk', signal).sleep(SESSION_PING_INTERVAL_MS);
+  }
+  throw new FsError('ETIMEDOUT', 'the holder of a lock stays silent, and its session does not expire');
+}
