@@ -4,10 +4,13 @@ import { describe, it, type TestContext } from 'node:test';
 import { type ErrnoName, FsError } from '../../../src/base/errno.ts';
 import { ROOT_INO } from '../../../src/base/ids.ts';
 import { SESSION_WINDOW_MAX } from '../../../src/base/limits.ts';
-import { BATCH_DELAY_MS, COMMITS_WAITING_MAX } from '../../../src/client/limits.ts';
+import { F_UNLCK, F_WRLCK } from '../../../src/base/posix.ts';
+import { BATCH_DELAY_MS, COMMITS_WAITING_MAX, LOCK_REPORT_MS } from '../../../src/client/limits.ts';
+import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import { entriesNamedBy } from '../../../src/core/namespace/operations.ts';
-import type { Batch, Commit, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { type Batch, type Commit, LockOutcome, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { SpaceAdmission } from '../../../src/server/meta/leader/space-admission.ts';
+import type { ClusterMount } from '../../support/mount/cluster-mount.ts';
 import {
   AFTER_EVERY_KIND,
   all,
@@ -95,6 +98,31 @@ describe('a batch that the leader refuses', () => {
     await scene.run(scene.a.meta.durable());
     await scene.check(AFTER_EVERY_KIND);
     assert.equal(scene.a.meta.stats().changesReplayed, 0);
+  });
+
+  it('leaves no lock in the cluster that a program has given back', async (t) => {
+    const scene = await Scene.begin();
+    const { a, b, cluster } = scene;
+    const ino = await scene.run(a.ino('d/f'));
+    const lock = async ({ meta }: ClusterMount, type: number) => {
+      const value = {
+        ino,
+        flock: true,
+        owner: 1,
+        range: rangeMessage(0n, LOCK_END_MAX),
+        type,
+        pid: 1,
+        ticket: 0,
+      };
+      return (await scene.run(meta.commit([{ body: { $case: 'setLock', value } }]))).results[0]!.lock;
+    };
+    await lock(a, F_WRLCK);
+    await cluster.timers.advance(2 * LOCK_REPORT_MS);
+    const refusals = refuse(t, hasChanges, { times: 4 });
+    await lock(a, F_UNLCK);
+    await cluster.timers.advance(5 * LOCK_REPORT_MS);
+    assert.ok(refusals() >= 3);
+    assert.equal(await lock(b, F_WRLCK), LockOutcome.GRANTED);
   });
 
   it('stays pending while the leader refuses everything', async (t) => {

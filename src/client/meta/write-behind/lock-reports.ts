@@ -10,6 +10,9 @@ import type { ChangeLog } from './change-log.ts';
 import type { HeldDelegations } from './held-delegations.ts';
 import { isCovered } from './lock-covers.ts';
 
+/** A release that the leader refuses so often is at fault itself. Its lock ends with the session. */
+const RELEASE_TRIES_MAX = 8;
+
 /** A file in which no other client has locks. */
 export interface LockedFile {
   readonly ino: number;
@@ -150,8 +153,16 @@ export class LockReports {
    */
   #lost(ino: number, releases: readonly Op[]): void {
     this.#losses++;
-    this.#append(ino, releases, []);
+    this.#release(ino, releases, RELEASE_TRIES_MAX);
     this.#hooks.onLost(ino);
+  }
+
+  /** The releases need no delegation, but their batch can be stranded all the same. */
+  #release(ino: number, releases: readonly Op[], tries: number): void {
+    const sessionsLost = this.#sessionsLost;
+    this.#append(ino, releases, [], () => {
+      if (tries > 1 && sessionsLost === this.#sessionsLost) this.#release(ino, releases, tries - 1);
+    });
   }
 
   #over({ unit }: LockedFile): Delegation[] {
