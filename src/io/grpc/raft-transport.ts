@@ -3,11 +3,16 @@ import type { Client, ClientWritableStream } from '@grpc/grpc-js';
 import { assert } from '../../base/assert.ts';
 import { raceAbort } from '../../base/async.ts';
 import type { ServerId } from '../../base/ids.ts';
+import { entryBytes } from '../../core/raft/log.ts';
 import { type RaftMessage, SnapshotDone, SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
 import { RaftService } from '../../gen/ringfs/v1/service.ts';
 import type { PeerProbe, RaftTransport } from '../../ports/raft-transport.ts';
+import { MESSAGE_BYTES_MAX } from '../limits.ts';
 import { deserializer, serializer } from './codec.ts';
 import { type PeerComponents, PeerStream } from './raft-peer-stream.ts';
+
+/** Bytes of the entries in one envelope. The rest of a gRPC message is room for other fields. */
+const ENVELOPE_ENTRY_BYTES_MAX = MESSAGE_BYTES_MAX / 2;
 
 export interface GrpcRaftTransportOptions {
   readonly id: ServerId;
@@ -47,7 +52,9 @@ export class GrpcRaftTransport implements RaftTransport {
       if (list === undefined) byPeer.set(to, [message]);
       else list.push(message);
     }
-    for (const [to, list] of byPeer) this.#sendEnvelope(to, list);
+    for (const [to, list] of byPeer) {
+      for (const some of envelopesOf(list)) this.#sendEnvelope(to, some);
+    }
   }
 
   greet(id: ServerId): void {
@@ -87,6 +94,22 @@ export class GrpcRaftTransport implements RaftTransport {
     this.#peers.clear();
     return Promise.resolve();
   }
+}
+
+/** Divides the messages for one peer into envelopes. One Ready can have a whole log of appends. */
+function envelopesOf(messages: readonly RaftMessage[]): RaftMessage[][] {
+  const envelopes: RaftMessage[][] = [];
+  let roomBytes = 0;
+  for (const message of messages) {
+    const bytes = message.entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
+    if (envelopes.length === 0 || bytes > roomBytes) {
+      envelopes.push([]);
+      roomBytes = ENVELOPE_ENTRY_BYTES_MAX;
+    }
+    envelopes.at(-1)!.push(message);
+    roomBytes -= bytes;
+  }
+  return envelopes;
 }
 
 function startSnapshot(

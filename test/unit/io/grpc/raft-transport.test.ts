@@ -126,6 +126,20 @@ describe('messages of the Raft transport', () => {
     assert.deepEqual(transport.unreachable.seen, []);
   });
 
+  it('arrive if they are together larger than one message of gRPC', async () => {
+    const receiver = new Receiver();
+    const transport = transportTo((await serve(receiver)).port);
+    await untilConnected(transport, receiver);
+    const entries = [{ term: 1, index: 1, type: 1 as const, data: new Uint8Array(1 << 20) }];
+    const sent = Array.from({ length: 10 }, (_, i) => i + 1);
+    transport.send(sent.map((index) => ({ ...message(index), entries })));
+    assert.deepEqual(transport.unreachable.seen, []);
+    while (indexes(receiver.messages.seen).length < sent.length) {
+      await receiver.messages.atLeast(receiver.messages.seen.length + 1);
+    }
+    assert.deepEqual(indexes(receiver.messages.seen), sent);
+  });
+
   it('to unknown peers and to itself are dropped', async () => {
     const receiver = new Receiver();
     const { port } = await serve(receiver);
