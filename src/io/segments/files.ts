@@ -67,7 +67,13 @@ export function localSegmentFiles(folder: string): SegmentFiles {
     },
     async create(segment) {
       const file = await openFile(segment, 'wx+');
-      await syncDirectory(directory);
+      try {
+        await syncDirectory(directory);
+      } catch (error) {
+        // The next attempt has the same number, and would fail if the file stayed.
+        await Promise.allSettled([file.close(), unlink(segmentPath(directory, segment))]);
+        throw error;
+      }
       return file;
     },
     open: (segment, mode) => openFile(segment, mode === 'read' ? 'r' : 'r+'),

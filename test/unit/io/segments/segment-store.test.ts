@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readFile, stat, truncate, unlink, writeFile } from 'node:fs/promises';
+import { open, readFile, stat, truncate, unlink, writeFile } from 'node:fs/promises';
 import { describe, it } from 'node:test';
 import { seededRandom } from '../../../../src/base/random.ts';
 import { hashBlock } from '../../../../src/content/block-hash.ts';
@@ -392,6 +392,22 @@ describe('segment store with failing disks', () => {
       const again = await fixture.open();
       await assertHolds(again, blocks);
       await again.close();
+    }));
+
+  it('begins a segment after the sync of the folder has failed once', (t) =>
+    withFixture(async (fixture) => {
+      const block = testBlock(1);
+      const store = await fixture.open();
+      const folder = await open(fixture.directory);
+      await folder.close();
+      // Segments use `datasync`, so only the folder is affected.
+      t.mock.method(Object.getPrototypeOf(folder), 'sync', () => Promise.reject(ioError('EIO')), {
+        times: 1,
+      });
+      await assert.rejects(store.put(block), { code: 'io' });
+      await store.put(block);
+      await assertHolds(store, [block]);
+      await store.close();
     }));
 
   it('fails puts after a failed fdatasync, and appends nothing more to that segment', () =>
