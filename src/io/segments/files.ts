@@ -1,4 +1,4 @@
-import { type FileHandle, mkdir, open, readdir, rename, stat, unlink } from 'node:fs/promises';
+import { type FileHandle, mkdir, open, readdir, rename, rm, stat, unlink } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { fileSystemSpace } from '../os/disk-usage.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
@@ -24,7 +24,7 @@ export interface SegmentFiles {
   /** A new file; fails when it exists. Its name is durable when this resolves. */
   create(segment: number): Promise<SegmentFile>;
   open(segment: number, mode: 'read' | 'append'): Promise<SegmentFile>;
-  /** Deletes the file. After a crash, it may be there again. */
+  /** Deletes the file, unless it is gone. After a crash, it may be there again. */
   remove(segment: number): Promise<void>;
   /** Moves a damaged file to the quarantine folder, where the store ignores it. */
   quarantine(segment: number): Promise<void>;
@@ -78,7 +78,7 @@ export function localSegmentFiles(folder: string): SegmentFiles {
     },
     open: (segment, mode) => openFile(segment, mode === 'read' ? 'r' : 'r+'),
     async remove(segment) {
-      await unlink(join(directory, fileName(segment)));
+      await rm(segmentPath(directory, segment), { force: true });
     },
     async quarantine(segment) {
       const folder = join(directory, QUARANTINE_FOLDER);

@@ -109,6 +109,16 @@ describe('inspection of segments', () => {
       await again.close();
     }));
 
+  it('is not needed for a missing segment whose blocks are deleted', () =>
+    withBlocks(async (fixture, store, blocks) => {
+      await unlink(fixture.path(1));
+      for (const { id } of blocks.slice(0, 8)) await store.delete(id);
+      assert.deepEqual(await store.inspect(100), NOTHING);
+      await store.reclaim();
+      assert.ok(!(await readdir(fixture.directory)).includes(path.basename(fixture.path(2))));
+      await store.close();
+    }));
+
   it('lists the lost blocks of segments that were cut off', () =>
     withBlocks(async (fixture, store, blocks) => {
       await store.close();
