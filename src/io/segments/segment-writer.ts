@@ -210,7 +210,7 @@ export class SegmentWriter {
     const segment = this.#segments.get(record.segment);
     assert(segment !== undefined, 'segment of an unreleased record');
     segment.unreleased--;
-    if (segment !== this.#active && segment.unreleased === 0 && segment.writing === 0) this.#forget(segment);
+    if (segment !== this.#active && segment.unreleased === 0) this.#forget(segment);
   }
 
   get prefix(): CommittedPrefix {

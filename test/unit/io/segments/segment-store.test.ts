@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { open, readFile, stat, truncate, unlink, writeFile } from 'node:fs/promises';
 import { describe, it } from 'node:test';
+import { deferred } from '../../../../src/base/async.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
 import { hashBlock } from '../../../../src/content/block-hash.ts';
 import { crc32 } from '../../../../src/content/checksum.ts';
@@ -425,6 +426,26 @@ describe('segment store with failing disks', () => {
       await putAll(store, blocks.slice(2));
       await assertHolds(store, blocks);
       assert.equal((await stat(fixture.path(1))).size, size);
+      await store.close();
+    }));
+
+  it('deletes a segment whose last write has failed after the next segment began', () =>
+    withFixture(async (fixture) => {
+      const [first, second] = testBlocks(2, 10_000);
+      const store = await fixture.open(SMALL);
+      const [begun, write] = [deferred(), deferred()];
+      fixture.onWrite = (segment, offset) => {
+        if (segment !== 1 || offset === 0) return undefined;
+        begun.resolve();
+        return write.promise;
+      };
+      const failed = assert.rejects(store.put(first!), { code: 'io' });
+      await begun.promise;
+      await store.put(second!);
+      write.reject(ioError('EIO'));
+      await failed;
+      await store.reclaim();
+      await assert.rejects(stat(fixture.path(1)), { code: 'ENOENT' });
       await store.close();
     }));
 
