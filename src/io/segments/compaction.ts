@@ -267,6 +267,10 @@ export class Compaction {
         moving.add(move);
         await this.#throttle(recordSize(record.type, record), hurry);
       });
+    } catch (error) {
+      // A bad sector would end each pass at this segment. So it is kept, like a damaged record.
+      if ((error as NodeJS.ErrnoException).code !== 'EIO') throw error;
+      logger.error({ err: error, segment }, 'a segment cannot be read');
     } finally {
       await Promise.all(moving);
       await file.close();

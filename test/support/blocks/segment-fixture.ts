@@ -18,6 +18,7 @@ export class SegmentFixture {
   /** Called before every write of a record. Throw to make the write fail. */
   onWrite: ((segment: number, offset: number, bytes: number) => void | Promise<void>) | undefined;
   onSync: ((segment: number) => void | Promise<void>) | undefined;
+  onRead: ((segment: number) => void) | undefined;
   syncs = 0;
 
   private constructor(directory: string) {
@@ -59,6 +60,10 @@ export class SegmentFixture {
         const bytes = parts.reduce((sum, part) => sum + part.length, 0);
         await this.onWrite?.(segment, offset, bytes);
         await file.write(parts, offset);
+      },
+      read: async (into, offset) => {
+        this.onRead?.(segment);
+        return await file.read(into, offset);
       },
       sync: async () => {
         this.syncs++;

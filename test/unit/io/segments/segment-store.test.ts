@@ -467,6 +467,23 @@ describe('segment store with failing disks', () => {
       await store.close();
     }));
 
+  it('compacts the other segments if one cannot be read', () =>
+    withFixture(async (fixture) => {
+      const blocks = testBlocks(9, 3_500);
+      const store = await fixture.open(SMALL);
+      for (const block of blocks) await store.put(block);
+      fixture.onRead = (segment) => {
+        if (segment === 1) throw ioError('EIO');
+      };
+      // A segment has four blocks. The first one gets the most dead bytes.
+      for (const at of [0, 1, 2, 4, 5]) await store.delete(blocks[at]!.id);
+      await store.reclaim();
+      await assert.rejects(stat(fixture.path(2)), { code: 'ENOENT' });
+      fixture.onRead = undefined;
+      await assertHolds(store, [blocks[3]!, ...blocks.slice(6)]);
+      await store.close();
+    }));
+
   it('fails a put if the index cannot be written', () =>
     withFixture(async (fixture) => {
       const block = testBlock(1);
