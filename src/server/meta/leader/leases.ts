@@ -315,8 +315,11 @@ export class LeaseTable {
 
   /** The client has confirmed a recall. */
   acknowledge(lease: LeaseHolder, recallId: number): void {
-    const pending = own(lease).pending.get(recallId);
+    const holder = own(lease);
+    const pending = holder.pending.get(recallId);
     if (pending !== undefined) this.#settle(pending);
+    // An overfull holder gets no lease, so no read would start its next eviction.
+    this.#keepShare(holder);
   }
 
   /**

@@ -156,6 +156,19 @@ describe('LeaseTable', () => {
     assert.equal(stream.closed, true);
   });
 
+  it('grants leases again once a client with too many has acknowledged an eviction', () => {
+    const { leases, open, read } = table(4 * LEASE_EVICTION_BATCH);
+    const { holder, stream } = open(1);
+    const page = (at: number): number[] =>
+      Array.from({ length: LEASE_EVICTION_BATCH }, (_, i) => 1 + at * LEASE_EVICTION_BATCH + i);
+    // The last two listings are under way together.
+    for (let at = 0; at < 6; at++) read(holder, ...page(at));
+    for (const { recallId } of stream.recalls) leases.acknowledge(holder, recallId);
+    assert.equal(read(holder, 1_000_000), true);
+    leases.change([{ session: 1, inodes: [touched(1_000_000, 5)] }]);
+    assert.equal(stream.closed, false);
+  });
+
   it('keeps a budget for all sessions, at the cost of the largest holder', async () => {
     const { leases, open, read } = table(100, 120);
     const [idle, small, reader, writer] = [open(1), open(2), open(3), open(4)];
