@@ -350,7 +350,10 @@ export class LeaderState {
       const inodes = outcome.changes?.inodes ?? [];
       if (inodes.length === 0) continue;
       this.parents.changed(inodes);
-      for (const { attr, removed } of inodes) if (removed) this.reaper.add(attr.ino);
+      for (const { attr, removed } of inodes) {
+        if (removed) this.reaper.add(attr.ino);
+        else this.reaper.named(attr.ino);
+      }
       // Orphans count for their owners, so with a quota the restore may need their room.
       if (isBulkCommit(outcome) && !this.quotas.isEnforcing) this.reaper.giveWay();
       // Until a delta ends, other clients get the earlier versions. So the recall names no version.

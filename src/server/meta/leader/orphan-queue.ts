@@ -24,9 +24,13 @@ export class OrphanQueue {
     return this.#fresh.size + this.#held.size;
   }
 
+  has(ino: number): boolean {
+    return this.#held.has(ino) || this.#fresh.has(ino);
+  }
+
   /** Returns false if the queue is full. */
   add(ino: number): boolean {
-    if (this.#held.has(ino) || this.#fresh.has(ino)) return true;
+    if (this.has(ino)) return true;
     if (this.size >= this.#max) return false;
     this.#fresh.add(ino);
     return true;

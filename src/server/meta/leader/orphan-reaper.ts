@@ -70,6 +70,11 @@ export class OrphanReaper {
     if (!this.#closed && !this.#queue.add(ino)) this.#rescan = true;
   }
 
+  /** An inode has a name. Clients can open it at any time, so their answers prove nothing. */
+  named(ino: number): void {
+    this.#queue.done(ino);
+  }
+
   /** A client has answered a query. `open` are the inodes that it has open. */
   onReply(session: Session, queryId: number, open: readonly number[]): void {
     this.#queries.onReply(session, queryId, open);
@@ -164,6 +169,7 @@ export class OrphanReaper {
     const free: number[] = [];
     for (const ino of inos) {
       this.#queue.setAsked(ino, false);
+      if (!this.#queue.has(ino)) continue; // it has got a name since the query
       if (open.has(ino)) this.#queue.retryLater(ino, now);
       else free.push(ino);
     }

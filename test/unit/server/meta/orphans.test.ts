@@ -173,6 +173,28 @@ describe('unlinked inodes', () => {
     assert.deepEqual(await orphans(fixture), [ino]);
   });
 
+  it('stay if they are opened by a new name, which they lose just after the answers', async () => {
+    const fixture = await leaderFixture();
+    const [a, b, late] = [await fixture.client(), await fixture.client(), await fixture.client()];
+    const ino = inoOf(await a.commit([mktemp(ROOT)]));
+    await a.commit([link(ino, ROOT, 'f')]);
+    late.break();
+    await round(fixture);
+    b.openInodes = new Set([ino]);
+    await fixture.stub().hello(late.session);
+    fixture.replica.hold();
+    const removed = a.commit([unlink(ROOT, 'f')]);
+    await turn();
+    await round(fixture);
+    fixture.replica.release();
+    await removed;
+    await round(fixture, 2);
+    assert.deepEqual(await orphans(fixture), [ino]);
+    b.openInodes.clear();
+    await fixture.timers.advance(ORPHAN_RETRY_MS_MAX);
+    assert.deepEqual(await orphans(fixture), []);
+  });
+
   it('wait for a disconnected session until it expires', async () => {
     const fixture = await leaderFixture();
     const a = await fixture.client();
