@@ -79,6 +79,17 @@ export async function checkInside(ctx: SessionContext, inos: readonly number[]):
   if (outside !== undefined) throw staleInode(ctx, outside);
 }
 
+/** The elements of `inos` that exist, and that the client may use. */
+export async function insideAmong(ctx: SessionContext, inos: readonly number[]): Promise<number[]> {
+  const root = ctx.rights?.subtree?.ino;
+  if (root === undefined || inos.length === 0) return [...inos];
+  const inside: number[] = [];
+  for (const attr of await findAttrs(ctx.replica.state, inos)) {
+    if (await ctx.lead.parents.isInside(attr, root)) inside.push(attr.ino);
+  }
+  return inside;
+}
+
 /** Why the client may not make these changes. Undefined: it may. */
 async function refusal(
   ctx: SessionContext,

@@ -12,13 +12,27 @@ import type { GetChunksReply, GetChunksRequest } from '../../../gen/ringfs/v1/me
 import type { SessionContext } from '../context.ts';
 import { leasedRead } from '../leased-read.ts';
 import { withoutPacks } from '../packed-content.ts';
+import { insideAmong } from '../permission.ts';
 
 const CHUNKS_PER_FILE_MAX = FILE_SIZE_BYTES_MAX / CHUNK_SIZE_BYTES;
 
-/** Leases the inode, and the next files. Throws FsError ESTALE, and EINVAL for too many chunks. */
+/**
+ * Leases the inode, and the next files. Next files outside the path of the client are left out.
+ * Throws FsError ESTALE, and EINVAL for too many chunks.
+ */
 export async function getChunks(ctx: SessionContext, request: GetChunksRequest): Promise<GetChunksReply> {
-  const { ino, nextFiles } = request;
   checkChunkRange(request);
+  if (ctx.rights?.subtree === undefined) return await leasedLayouts(ctx, request);
+  const nextFiles = await insideAmong(ctx, request.nextFiles);
+  const reply = await leasedLayouts(ctx, { ...request, nextFiles });
+  // A file may have left the subtree before its state was read.
+  const inside = await insideAmong(ctx, nextFiles);
+  reply.nextFiles = reply.nextFiles.filter(({ attr }) => inside.includes(attr!.ino));
+  return reply;
+}
+
+function leasedLayouts(ctx: SessionContext, request: GetChunksRequest): Promise<GetChunksReply> {
+  const { ino, nextFiles } = request;
   return leasedRead(ctx, [ino, ...nextFiles], async () => {
     const { state } = ctx.replica;
     const reply = await layoutsIn(state, request);

@@ -101,6 +101,10 @@ const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: 
   goodbye: { needs: 'session', run: goodbye },
 };
 
+/** Files that a client only reads ahead must not fail its read. `getChunks` leaves them out. */
+const inodesNeeded = (body: RequestBody): readonly number[] =>
+  body.$case === 'getChunks' ? [body.value.ino] : inodesRead(body);
+
 /** Runs the handler of a request. `contexts` throws if the client may not make this request. */
 export async function handle(
   body: Exclude<RequestBody, { readonly $case: StreamRequest }>,
@@ -110,7 +114,7 @@ export async function handle(
   // The type of HANDLERS ensures that request, handler and context fit together.
   const untyped = run as (ctx: ServerContext, request: unknown) => Promise<unknown>;
   const context: ServerContext = contexts[needs]();
-  const inos = context.rights?.subtree === undefined ? [] : inodesRead(body);
+  const inos = context.rights?.subtree === undefined ? [] : inodesNeeded(body);
   if (inos.length > 0) await checkInside(context as SessionContext, inos);
   const answer = (): Promise<unknown> => untyped(context, body.value);
   const value = await (isRead(body) ? shownRead(context as SessionContext, body, answer) : answer());

@@ -113,6 +113,38 @@ describe('a client with a path', () => {
     assert.match(String(await answer()), /EIO/);
   });
 
+  it('reads a file although files that it asks for in advance have left its path', async () => {
+    const { admin, alice, dir } = await setUp();
+    const make = async (name: string): Promise<number> => {
+      const ino = inoOf(await admin.commit([mkfile(dir, name)]));
+      await admin.commit([write(ino, [inline(0, name)])]);
+      return ino;
+    };
+    const [ino, moved, next] = [await make('a'), await make('b'), await make('c')];
+    await admin.commit([rename(dir, 'b', ROOT, 'b')]);
+    const value = { ino, first: 0, count: 1, nextFiles: [moved, 999_999, next] };
+    const reply = await alice.ask({ $case: 'getChunks', value }, 'getChunks');
+    assert.deepEqual([reply.attr?.ino, ...reply.nextFiles.map(({ attr }) => attr?.ino)], [ino, next]);
+    const refused = await alice.ask({ $case: 'getChunks', value: { ...value, ino: moved } }, 'error');
+    assert.equal(refused.errno, ERRNO.ESTALE);
+  });
+
+  it('gets no file in advance that leaves its path during the read', async () => {
+    const { fixture, admin, alice, dir } = await setUp();
+    const [ino, moved] = [
+      inoOf(await admin.commit([mkfile(dir, 'a')])),
+      inoOf(await admin.commit([mkfile(dir, 'b')])),
+    ];
+    await admin.commit([write(moved, [inline(0, 'b')])]);
+    let barriers = 0;
+    fixture.replica.barrier = async () => {
+      // The first barrier is that of the check before the read.
+      if (++barriers === 2) await admin.commit([rename(dir, 'b', ROOT, 'b')]);
+    };
+    const value = { ino, first: 0, count: 1, nextFiles: [moved] };
+    assert.deepEqual((await alice.ask({ $case: 'getChunks', value }, 'getChunks')).nextFiles, []);
+  });
+
   it('goes on using deleted files that it has open, and files made without a name', async () => {
     const { admin, alice, dir } = await setUp();
     const file = inoOf(await alice.commit([mkfile(dir, 'f')]));
