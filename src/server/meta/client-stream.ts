@@ -295,6 +295,8 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     this.#outdated = releaseRefusal(hello);
     checkCluster(hello, cluster);
     await this.#identify(hello);
+    // A relay that is opened now would never be closed, and its hello would take the session.
+    this.#checkOpen();
     this.#endRelay();
     if (hello.observer) {
       this.#observer = true;
@@ -313,12 +315,16 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     const id = await this.#sessionOf({ ...server, lead }, hello);
     // The client may have attached its session to a newer stream, if this one has ended. The
     // session must stay there.
-    if (this.#closed) throw new FsError('EPIPE', 'the stream has ended');
+    this.#checkOpen();
     if (this.#attached !== undefined && this.#attached.session.id !== id) this.#detach();
     this.#observer = false;
     this.#attached = { lead, session: lead.sessions.attach(id, this, hello) };
     const quotas = lead.quotas.isEnforcing && { hasQuotas: true };
     return { $case: 'hello', value: { ...helloReply(server, id, cluster), ...quotas } };
+  }
+
+  #checkOpen(): void {
+    if (this.#closed) throw new FsError('EPIPE', 'the stream has ended');
   }
 
   /**

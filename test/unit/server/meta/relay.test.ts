@@ -6,6 +6,8 @@ import { type RpcConnection, type RpcConnectOptions, RpcError } from '../../../.
 import type { ReplyBody, RequestBody } from '../../../../src/server/meta/context.ts';
 import { Relay } from '../../../../src/server/meta/relay.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
+import { MetaCluster } from '../../../support/meta/meta-cluster.ts';
+import { nonceOf, StubMetaClient } from '../../../support/meta/stub-meta-client.ts';
 
 const HELLO = {
   session: 7,
@@ -143,5 +145,19 @@ describe('a relay', () => {
     relay.close();
     await assert.rejects(opening, RpcError);
     assert.equal(isClosed(), true);
+  });
+});
+
+describe('a follower', () => {
+  it('does not carry the hello of a stream that has ended, which would take the session', async () => {
+    const cluster = new MetaCluster();
+    const client = new StubMetaClient(cluster.member(0).server.accept);
+    const { session } = await client.hello();
+    const { server } = cluster.member(1);
+    const late = new StubMetaClient(server.accept);
+    const hello = late.call({ $case: 'hello', value: { ...HELLO, session, nonce: nonceOf(session) } });
+    late.break();
+    await cluster.timers.resolve(hello);
+    assert.equal(client.open, true);
   });
 });
