@@ -33,6 +33,8 @@ interface Holder extends LeaseHolder {
   /** Undefined: the stream is gone. */
   stream: LeaseStream | undefined;
   ended: boolean;
+  /** The holder whose leases the client may still use. Undefined after the first `grant`. */
+  former: Holder | undefined;
   /** Leased inodes. Those that were leased longest ago are evicted first. */
   readonly inos: LruMap<number, LeaseCause>;
   readonly pending: Map<number, PendingRecall>;
@@ -113,11 +115,13 @@ export class LeaseTable {
 
   /** Registers a new stream of a session. An older stream of the session gets no more leases. */
   open(session: number, stream: LeaseStream): LeaseHolder {
+    const last = this.#bySession.get(session);
     const holder: Holder = {
       session,
       validUntilMs: Number.NEGATIVE_INFINITY,
       stream,
       ended: false,
+      former: last?.former ?? last,
       inos: new LruMap(),
       pending: new Map(),
     };
@@ -155,9 +159,14 @@ export class LeaseTable {
     }
   }
 
-  /** Extends the lease time. Call it just before a ping is answered with `leaseValid`. */
+  /**
+   * Extends the lease time. Call it just before a ping is answered with `leaseValid`. The leases of
+   * the former stream end, because a client drops its cache before it pings on a new one.
+   */
   grant(lease: LeaseHolder): void {
     const holder = own(lease);
+    if (holder.former !== undefined) this.end(holder.former);
+    holder.former = undefined;
     if (holder.stream !== undefined) {
       holder.validUntilMs = this.#timers.nowMs() + LEASE_TTL_MS + LEASE_MARGIN_MS;
     }

@@ -230,8 +230,9 @@ export class SessionTable {
     session.takesTurns = takesTurns;
     session.client = clientOf(link.principal);
     const former = session.link;
-    // The client dropped its cache before it said hello, so its old leases and recalls are over.
-    if (session.holder !== undefined) this.#c.leases.end(session.holder);
+    // The hello may be a late one, from a stream that the client has given up. The client then uses
+    // its leases until it notices the end of the former stream.
+    if (session.holder !== undefined) this.#c.leases.detach(session.holder);
     session.link = link;
     session.holder = this.#c.leases.open(id, link);
     session.lastContactMs = this.#c.timers.nowMs();

@@ -207,14 +207,25 @@ describe('commits and recalls', () => {
     assert.equal(await isSettled(a.commit([setAttr(ino, { mode: 0o600 })])), true);
   });
 
-  it('a hello on a new stream counts as an acknowledgement, because the client has dropped its cache', async () => {
+  it('a ping on a new stream counts as an acknowledgement, because the client has dropped its cache', async () => {
     const { a, b, fixture, ino } = await twoClients();
     await getAttr(b, ino);
     b.autoAck = false;
     const commit = a.commit([setAttr(ino, { mode: 0o600 })]);
     b.break();
     assert.equal(await isSettled(commit), false);
-    await fixture.stub().hello(b.session);
+    await fixture.mount(b.session);
+    assert.equal(await isSettled(commit), true);
+  });
+
+  it('a late hello from a stream that the client has given up does not end its leases', async () => {
+    const { a, b, fixture, ino } = await twoClients();
+    await getAttr(b, ino);
+    // The end of its stream has not reached the client yet.
+    for (let hellos = 0; hellos < 2; hellos++) await fixture.stub().hello(b.session);
+    const commit = a.commit([setAttr(ino, { mode: 0o600 })]);
+    assert.equal(await isSettled(commit), false);
+    await fixture.timers.advance(LEASE_TTL_MS + LEASE_MARGIN_MS);
     assert.equal(await isSettled(commit), true);
   });
 
