@@ -4,6 +4,7 @@ import { access, constants, readdir, readFile, realpath, stat, writeFile } from 
 import { basename, dirname, join, resolve } from 'node:path';
 import { findFusermount } from './fusermount.ts';
 import { isServerStuck, recordFolder } from './serving-process.ts';
+import { programEnvironment } from './system-programs.ts';
 import { ownUid } from './user-folder.ts';
 
 export type MountErrorCode =
@@ -240,7 +241,7 @@ export function runCommand(
 ): Promise<CommandResult> {
   return new Promise((done) => {
     const options = {
-      env: { ...process.env, LC_ALL: 'C' },
+      env: programEnvironment(),
       timeout: timeoutMs,
       killSignal: 'SIGKILL' as const,
     };

@@ -13,6 +13,7 @@ import {
   umountPath,
 } from './mount-point.ts';
 import { isServed, recordFolder, type ServedFileSystem, servedMounts } from './serving-process.ts';
+import { programEnvironment } from './system-programs.ts';
 import { ownUid } from './user-folder.ts';
 
 /**
@@ -134,6 +135,7 @@ export async function oneAtATime<T>(work: () => Promise<T>, file = LOCK_FILE): P
   await mkdir(dirname(file), { recursive: true }).catch(() => {});
   const holder = spawn('flock', [file, 'sh', '-c', 'echo locked; exec cat'], {
     stdio: ['pipe', 'pipe', 'ignore'],
+    env: programEnvironment(),
   });
   await new Promise<void>((resolve) => {
     holder.stdout.once('data', () => resolve());

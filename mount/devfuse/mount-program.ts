@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { basename } from 'node:path';
 import { MountError } from '../mount-point.ts';
+import { programEnvironment } from '../system-programs.ts';
 
 /** The number under which the program inherits `fd`. */
 export const INHERITED_FD = 3;
@@ -23,7 +24,7 @@ export function runMountProgram(
     const child = spawn(program, args, {
       cwd,
       stdio: ['ignore', 'ignore', 'pipe', fd],
-      env: { ...process.env, ...env, LC_ALL: 'C' },
+      env: { ...programEnvironment(), ...env },
     });
     let output = '';
     child.stderr?.setEncoding('utf8').on('data', (text: string) => {

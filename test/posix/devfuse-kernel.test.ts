@@ -4,7 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { mkdir, open, readdir, readFile, rmdir, stat, unlink, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, open, readdir, readFile, rmdir, stat, unlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { checkMountPoint, findMount, MountError, umountPath } from '../../mount/mount-point.ts';
@@ -152,6 +153,19 @@ for (const kind of ['devfuse', 'fuse-native'] as const) {
     });
   });
 }
+
+describe('a mount whose search paths lead into its own directory', { skip }, () => {
+  for (const variable of ['PATH', 'LD_LIBRARY_PATH']) {
+    it(`starts and ends: ${variable}`, { timeout: 15_000 }, async (t) => {
+      const directory = await mkdtemp(join(tmpdir(), 'ringfs-search-'));
+      // Only force ends a mount that waits for itself.
+      t.after(() => umountPath(directory, { force: true }).catch(() => {}));
+      const env = { [variable]: `${directory}/tools:${process.env[variable] ?? '/usr/lib'}` };
+      const mounted = await mountMemoryFs('devfuse', { directory, env, fuseblk: 'auto' });
+      await mounted.close();
+    });
+  }
+});
 
 describe('unmounting devfuse lazily', { skip }, () => {
   it('lets open files finish', async () => {

@@ -1,13 +1,13 @@
 /**
  * Mounts a MemoryFileSystem: node dist/test/support/mount/mount-memory-fs.js devfuse|fuse-native
- * DIR.
+ * DIR [FUSEBLK].
  *
  * Prints `ready` when mounted. Each line of standard input is a MountCommand; the answer is `done`.
  * Unmounts at the end of the input.
  */
 import { createInterface } from 'node:readline';
 import { DevfuseFrontEnd } from '../../../mount/devfuse/front-end.ts';
-import type { FrontEnd } from '../../../mount/front-end.ts';
+import type { FrontEnd, FuseblkChoice } from '../../../mount/front-end.ts';
 import { FuseNativeFrontEnd } from '../../../mount/fuse-native/front-end.ts';
 import type { FsError } from '../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
@@ -17,7 +17,7 @@ import { lineLogger } from '../output/mount-logger.ts';
 import { MemoryFileSystem } from './memory-file-system.ts';
 import type { MountCommand } from './mounted-memory-fs.ts';
 
-const [kind, directory] = process.argv.slice(2);
+const [kind, directory, fuseblk = 'off'] = process.argv.slice(2);
 if (directory === undefined) throw new Error('usage: mount-memory-fs.js devfuse|fuse-native DIR');
 
 /** A lookup of this name hangs until it is interrupted. */
@@ -62,7 +62,10 @@ const timers = new SystemTimers();
 const fileSystem = new StallingFileSystem({ clock: timers });
 const frontEnd: FrontEnd =
   kind === 'devfuse'
-    ? new DevfuseFrontEnd({ fileSystem, logger, timers }, { directory, attrTimeoutMs: 3_600_000 })
+    ? new DevfuseFrontEnd(
+        { fileSystem, logger, timers },
+        { directory, attrTimeoutMs: 3_600_000, fuseblk: fuseblk as FuseblkChoice },
+      )
     : new FuseNativeFrontEnd({ fileSystem, logger, timers }, { directory });
 
 /** Changes a file of the root directory as another client would, not through this kernel. */

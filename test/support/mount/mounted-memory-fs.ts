@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import type { StopOptions } from '../../../mount/front-end.ts';
+import type { FuseblkChoice, StopOptions } from '../../../mount/front-end.ts';
 
 export type FrontEndKind = 'devfuse' | 'fuse-native';
 
@@ -35,6 +35,14 @@ export interface MountedProcess {
   close(): Promise<void>;
 }
 
+export interface MemoryMountOptions {
+  /** An empty directory. Default: a new one. */
+  readonly directory?: string;
+  /** Variables for the mount process. */
+  readonly env?: Readonly<Record<string, string>>;
+  readonly fuseblk?: FuseblkChoice;
+}
+
 /** The reason why this machine cannot mount; undefined if it can. */
 export function reasonNotToMount(): string | undefined {
   if (process.platform !== 'linux') return 'not Linux';
@@ -47,12 +55,15 @@ export function reasonNotToMount(): string | undefined {
  * Mounts a memory file system in a process of its own. A process that uses its own mount can
  * deadlock.
  */
-export async function mountMemoryFs(kind: FrontEndKind): Promise<MountedProcess> {
-  const directory = await mkdtemp(join(tmpdir(), `ringfs-${kind}-`));
+export async function mountMemoryFs(
+  kind: FrontEndKind,
+  options: MemoryMountOptions = {},
+): Promise<MountedProcess> {
+  const directory = options.directory ?? (await mkdtemp(join(tmpdir(), `ringfs-${kind}-`)));
   const program = fileURLToPath(new URL('./mount-memory-fs.js', import.meta.url));
-  const child = spawn(process.execPath, [program, kind, directory], {
+  const child = spawn(process.execPath, [program, kind, directory, options.fuseblk ?? 'off'], {
     stdio: ['pipe', 'pipe', 'pipe'],
-    env: { ...process.env, UV_THREADPOOL_SIZE: '16' },
+    env: { ...process.env, ...options.env, UV_THREADPOOL_SIZE: '16' },
   });
   let errors = '';
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
