@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { access, constants, readdir, readFile, realpath, stat, writeFile } from 'node:fs/promises';
+import { access, constants, readdir, readFile, realpath, stat, statfs, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { findFusermount } from './fusermount.ts';
 import { isServerStuck, recordFolder } from './serving-process.ts';
@@ -159,7 +159,8 @@ export function isStuck({ device, ownerUid = 0 }: Pick<MountEntry, 'device' | 'o
 export async function isDead(path: string, mounted: MountEntry): Promise<boolean> {
   if (await isStuck(mounted)) return true;
   try {
-    await stat(path);
+    // The kernel would answer stat(2) from its cache, also after the end of the connection.
+    await statfs(path);
     return false;
   } catch (error) {
     return codeOf(error) === 'ENOTCONN';

@@ -8,7 +8,7 @@ import { mkdir, mkdtemp, open, readdir, readFile, rmdir, stat, unlink, writeFile
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { checkMountPoint, findMount, MountError, umountPath } from '../../mount/mount-point.ts';
+import { checkMountPoint, findMount, MountError, umountPath, unmountDead } from '../../mount/mount-point.ts';
 import { hasDied, processState } from '../../src/io/os/process-state.ts';
 import { type MountedProcess, mountMemoryFs, reasonNotToMount } from '../support/mount/mounted-memory-fs.ts';
 import { execute, NOBODY } from './posix-case.ts';
@@ -140,6 +140,18 @@ for (const kind of ['devfuse', 'fuse-native'] as const) {
       assert.equal(await checkMountPoint(mounted.directory), mounted.directory);
       await assert.rejects(umountPath(mounted.directory), hasCode('not-mounted'));
       await rmdir(mounted.directory);
+    });
+
+    it('recognises a dead mount while the kernel still has the attributes of its root', async () => {
+      const mounted = await mountMemoryFs(kind);
+      // The mount drops the first attributes of its root, with a notice from another thread.
+      for (let i = 0; i < 20; i++) await stat(mounted.directory);
+      mounted.child.kill('SIGKILL');
+      await mounted.exited;
+      const wasDead = await unmountDead(mounted.directory);
+      if (!wasDead) await umountPath(mounted.directory);
+      await rmdir(mounted.directory);
+      assert.ok(wasDead);
     });
 
     it('unmounts by force while a file is open', async () => {
