@@ -10,6 +10,7 @@ import {
   WRITE_BUFFERS_IDLE_MAX,
   WRITE_BUFFERS_MAX,
 } from './limits.ts';
+import { isNotice } from './protocol/notices.ts';
 
 export interface ChannelOptions {
   readonly readers: number;
@@ -177,6 +178,7 @@ export class Channel {
         case 'ENODEV': // unmounted
           return 'unwanted';
         default:
+          if (this.#isOutsideConnection(error, pieces[0])) return 'unwanted';
           this.#logger.error({ err: error, bytes: pieces[0]?.length }, 'the kernel refused a reply');
           return 'refused';
       }
@@ -196,8 +198,19 @@ export class Channel {
         case 'ENODEV':
           return;
         default:
+          if (this.#isOutsideConnection(error, notice)) return;
           this.#logger.warn({ err: error }, 'the kernel refused an invalidation');
       }
     }
+  }
+
+  /**
+   * Newer kernels refuse a notice with EINVAL before INIT and after the end of the connection. They
+   * cache nothing then. The readers may learn of the end only later.
+   */
+  #isOutsideConnection(error: unknown, message: Uint8Array | undefined): boolean {
+    if (codeOf(error) !== 'EINVAL' || message === undefined || !isNotice(message)) return false;
+    this.#logger.debug({ err: error }, 'the kernel takes no notice now');
+    return true;
   }
 }

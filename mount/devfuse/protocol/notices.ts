@@ -29,3 +29,10 @@ export function encodeStore(ino: number, dataBytes: number): Buffer {
     .u32(dataBytes)
     .u32(0).bytes;
 }
+
+/** Whether a message to the kernel, which begins with these bytes, answers no request. */
+export function isNotice(message: Uint8Array): boolean {
+  return (
+    message.length >= OUT_HEADER_BYTES && message.subarray(8, OUT_HEADER_BYTES).every((byte) => byte === 0)
+  );
+}

@@ -3,9 +3,10 @@ import { describe, it } from 'node:test';
 import { BufferPool } from '../../../../mount/devfuse/buffer-pool.ts';
 import { Channel } from '../../../../mount/devfuse/channel.ts';
 import type { Device } from '../../../../mount/devfuse/device.ts';
-import { InvalidationQueue } from '../../../../mount/devfuse/invalidation-queue.ts';
+import { dropAttributes, InvalidationQueue } from '../../../../mount/devfuse/invalidation-queue.ts';
 import { REQUESTS_IN_FLIGHT_MAX, WRITE_BUFFERS_MAX } from '../../../../mount/devfuse/limits.ts';
-import type { Ino } from '../../../../src/base/ids.ts';
+import { encodeInvalInode } from '../../../../mount/devfuse/protocol/notices.ts';
+import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { lineLogger } from '../../../support/output/mount-logger.ts';
 
 function failure(code: string): Error {
@@ -115,6 +116,19 @@ describe('Channel', () => {
     device.writeError = failure('EINVAL');
     assert.equal(channel.reply([Buffer.from('wrong')]), 'refused');
     assert.equal(log.length, 1);
+  });
+
+  it('does not warn of a notice that meets the end of the connection', async () => {
+    const device = new ScriptedDevice([]);
+    device.writeError = failure('EINVAL');
+    const log: string[] = [];
+    const channel = new Channel(
+      { device, logger: lineLogger('info', (line) => log.push(line)) },
+      { readers: 1, requestBytesMax: 65_536 },
+    );
+    await channel.notify(encodeInvalInode({ ino: ROOT_INO, data: true }));
+    assert.equal(dropAttributes(channel, ROOT_INO), false);
+    assert.deepEqual(log, []);
   });
 
   it('joins the pieces of a reply with too many', () => {
