@@ -18,6 +18,11 @@ export const dropAttributes = (channel: Pick<Channel, 'reply'>, ino: number): bo
 export class InvalidationQueue {
   readonly #channel: Pick<Channel, 'notify' | 'ended'>;
   readonly #pending = new Map<Ino, boolean>();
+  /** Invalidations that have entered `#pending`, and those that are done. Both go in one order. */
+  #queued = 0;
+  #sent = 0;
+  /** Callers of `idle`, oldest first, with the value of `#sent` for which they wait. */
+  readonly #waiters: { readonly sent: number; readonly resolve: () => void }[] = [];
   #running: Promise<void> | undefined;
   #held: Promise<unknown> | undefined;
 
@@ -26,9 +31,11 @@ export class InvalidationQueue {
   }
 
   push(invalidations: readonly CacheInvalidation[]): void {
+    if (this.#channel.ended) return;
     for (const { ino, data } of invalidations) {
       const pending = this.#pending.get(ino);
       if (pending === undefined && !data && this.#pending.size >= INVALIDATIONS_PENDING_MAX) continue;
+      if (pending === undefined) this.#queued++;
       this.#pending.set(ino, data || pending === true);
     }
     if (this.#pending.size > 0) this.#running ??= this.#run();
@@ -36,14 +43,15 @@ export class InvalidationQueue {
 
   /** Sends nothing from now until `work` has ended. It must not reject. */
   async holdDuring(work: () => Promise<unknown>): Promise<void> {
-    this.#held = this.idle().then(work);
+    this.#held = Promise.resolve(this.#running).then(work);
     await this.#held;
     this.#held = undefined;
   }
 
-  /** Resolves once all invalidations pushed before are sent. */
+  /** Resolves once all invalidations pushed before are sent. Later ones may never stop coming. */
   async idle(): Promise<void> {
-    await this.#running;
+    if (this.#sent === this.#queued) return;
+    await new Promise<void>((resolve) => this.#waiters.push({ sent: this.#queued, resolve }));
   }
 
   async #run(): Promise<void> {
@@ -54,8 +62,15 @@ export class InvalidationQueue {
       const [ino, data] = next.value;
       this.#pending.delete(ino);
       await this.#channel.notify(encodeInvalInode({ ino, data }));
+      this.#advance(this.#sent + 1);
     }
     this.#pending.clear();
+    this.#advance(this.#queued);
     this.#running = undefined;
+  }
+
+  #advance(sent: number): void {
+    this.#sent = sent;
+    while ((this.#waiters[0]?.sent ?? Number.POSITIVE_INFINITY) <= sent) this.#waiters.shift()?.resolve();
   }
 }

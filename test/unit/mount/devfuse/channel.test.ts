@@ -233,4 +233,22 @@ describe('InvalidationQueue', () => {
       [1, false],
     ]);
   });
+
+  it('does not let a waiter wait for later invalidations', async () => {
+    let sent = 0;
+    const channel = {
+      ended: false,
+      notify: async (): Promise<void> => {
+        await new Promise((resolve) => setImmediate(resolve));
+        // Another mount keeps changing a file that is open here.
+        if (++sent < 100) queue.push([{ ino: ROOT_INO, data: true }]);
+      },
+    };
+    const queue = new InvalidationQueue({ channel });
+    queue.push([1, 2, 3].map((ino) => ({ ino: ino as Ino, data: true })));
+    await queue.idle();
+    assert.equal(sent, 3);
+    channel.ended = true;
+    await queue.idle();
+  });
 });
