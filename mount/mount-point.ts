@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { access, constants, readdir, readFile, realpath, stat, statfs, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { findFusermount } from './fusermount.ts';
@@ -123,6 +123,15 @@ export async function mountPointsOf(device: string): Promise<string[]> {
 /** The other mounts of the same file system, including those of a part of it. */
 export async function otherMountsOf({ device, mountPoint }: MountEntry): Promise<MountEntry[]> {
   return (await readMounts()).filter((entry) => entry.device === device && entry.mountPoint !== mountPoint);
+}
+
+/** Whether a mount of the device honours setuid bits or device files. Throws the errors of node:fs. */
+export function honoursPrivileges(device: string): boolean {
+  return readFileSync('/proc/self/mountinfo', 'utf8')
+    .split('\n')
+    .map((line) => line.split(' '))
+    .filter((fields) => fields[2] === device)
+    .some((fields) => !['nosuid', 'nodev'].every((flag) => fields[5]?.split(',').includes(flag)));
 }
 
 /** True for a RingFS of either front end. */

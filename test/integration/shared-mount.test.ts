@@ -78,6 +78,17 @@ describe('several mounts of a cluster on one machine', () => {
     unmounted('b');
   });
 
+  it('hide the setuid bits of the past as soon as one of them honours such bits', async () => {
+    sh(`cd ${cluster.mount} && mkdir old && touch old/program && chmod 4755 old/program`);
+    const { status, stderr } = ringfs('snapshot', 'create', cluster.path('old'), 's1');
+    assert.equal(status, 0, stderr);
+    const mode = (): number => statSync(cluster.path('old', '.snapshots', 's1', 'program')).mode & 0o7777;
+    assert.equal(mode(), 0o4755, 'a copy from a nosuid mount keeps the bit');
+    mounted('a', 'suid');
+    await until('the bit is hidden', () => mode() === 0o755);
+    unmounted('a');
+  });
+
   it('find each other when they start at once, and outlive the first', async () => {
     await cluster.stop();
     await cluster.up();

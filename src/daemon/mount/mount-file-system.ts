@@ -1,4 +1,5 @@
 import type { MountFlags } from '../../../mount/front-end.ts';
+import { honoursPrivileges } from '../../../mount/mount-point.ts';
 import { PastFiles } from '../../client/vfs/past/past-files.ts';
 import { SLOTS } from '../../client/vfs/past/past-numbers.ts';
 import { withPast } from '../../client/vfs/past/with-past.ts';
@@ -9,13 +10,22 @@ import type { Timers } from '../../ports/clock.ts';
 import type { FileSystem } from '../../ports/file-system.ts';
 import type { Logger } from '../../ports/logger.ts';
 
-/** What a mount shows: the files of the client, and its snapshots in a hidden directory. */
+/**
+ * What a mount shows: the files of the client, and its snapshots in a hidden directory. `device` is
+ * undefined until the file system is mounted.
+ */
 export function fileSystemOf(
   { files, meta, blocks }: TreeClient,
   { snapshotDirectory, noSuid, noDev }: MountFlags & { readonly snapshotDirectory?: string | undefined },
   components: { readonly timers: Timers; readonly logger: Logger },
+  device: () => string | undefined,
 ): FileSystem {
   if (snapshotDirectory === undefined) return files;
+  // A remount, or a second mount of this file system, can have other flags.
+  const hidesPrivileges = (): boolean => {
+    const mounted = device();
+    return noSuid !== true || noDev !== true || mounted === undefined || honoursPrivileges(mounted);
+  };
   const past = new PastFiles(
     {
       present: files,
@@ -23,7 +33,7 @@ export function fileSystemOf(
       snapshots: meta.snapshots,
       serve: (tree) => new Vfs({ ...components, blocks, meta: tree }),
     },
-    { firstSlot: jitterRandom().below(SLOTS), hidesPrivileges: noSuid !== true || noDev !== true },
+    { firstSlot: jitterRandom().below(SLOTS), hidesPrivileges },
   );
   return withPast(files, past, new TextEncoder().encode(snapshotDirectory));
 }

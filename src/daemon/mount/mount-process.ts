@@ -5,7 +5,7 @@ import { type DevfuseComponents, DevfuseFrontEnd } from '../../../mount/devfuse/
 import type { FrontEnd, FuseblkChoice, MountFlags } from '../../../mount/front-end.ts';
 import { FuseNativeFrontEnd } from '../../../mount/fuse-native/front-end.ts';
 import { inspection } from '../../../mount/inspection.ts';
-import { findMount, MountError } from '../../../mount/mount-point.ts';
+import { findMount, type MountEntry, MountError } from '../../../mount/mount-point.ts';
 import { Profiler } from '../../../mount/profile/profiler.ts';
 import type { ServedCache, ServedFileSystem, ServedRecord } from '../../../mount/serving-process.ts';
 import {
@@ -174,11 +174,14 @@ async function serveMount(
   const readOnly = options.readOnly === true || client.rights?.readOnly === true;
   const profiler = new Profiler(timers);
   const describe = describer(client, driver, options);
+  let mounted: MountEntry | undefined;
   // fuse-native does not tell who calls, so it cannot guard the past.
-  const fileSystem = driver === 'devfuse' ? fileSystemOf(client, options, { timers, logger }) : vfs;
+  const fileSystem =
+    driver === 'devfuse' ? fileSystemOf(client, options, { timers, logger }, () => mounted?.device) : vfs;
   const components = { fileSystem, logger, timers, profiler };
   const frontEnd = makeFrontEnd(driver, components, { ...options, readOnly });
   await frontEnd.start();
+  mounted = await findMount(frontEnd.directory);
   raisePriority(logger);
   const { mountPoint } = options;
   const limits = limitsOfMount(options, { ...outcome, allowOther: frontEnd.allowOther });
@@ -187,7 +190,10 @@ async function serveMount(
     driver,
     limits,
     sharedWith: undefined,
-    ...(await stopping(client, frontEnd, () => inspection(profiler, describe), { logger, timers })),
+    ...(await stopping(client, { frontEnd, mounted }, () => inspection(profiler, describe), {
+      logger,
+      timers,
+    })),
     metrics: async () =>
       mountMetrics({ mountPoint, driver, vfs: vfs.stats(), meta: meta.stats(), blocks: blocks.stats() }),
     async health() {
@@ -200,7 +206,7 @@ async function serveMount(
 /** How a mount of this process ends. Commands learn the fate of its data on the control socket. */
 async function stopping(
   client: TreeClient,
-  frontEnd: FrontEnd,
+  { frontEnd, mounted }: { readonly frontEnd: FrontEnd; readonly mounted: MountEntry | undefined },
   converse: () => Conversation,
   { logger, timers }: { readonly logger: Logger; readonly timers: SystemTimers },
 ): Promise<Pick<RunningMount, 'unmounted' | 'stop'>> {
@@ -212,7 +218,6 @@ async function stopping(
   const ask = keeper.ask.bind(keeper);
   const control = new ControlServer(timers, ask, converse);
   try {
-    const mounted = await findMount(frontEnd.directory);
     if (mounted !== undefined) await control.listen(mounted);
   } catch (error) {
     logger.warn({ err: error }, 'there is no control socket: ringfs umount waits only for closed files');

@@ -37,7 +37,7 @@ class Mount {
     const present = serve(this.meta);
     this.past = new PastFiles(
       { present, snapshots: this.meta.snapshots, serve, clock: timers },
-      { firstSlot: 7, hidesPrivileges: true },
+      { firstSlot: 7, hidesPrivileges: () => true },
     );
     this.fs = withPast(present, this.past, bytes('.snapshots'));
   }

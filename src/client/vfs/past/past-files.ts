@@ -38,8 +38,11 @@ export interface PastFilesComponents {
 export interface PastFilesOptions {
   /** See PastNumbers. */
   readonly firstSlot: number;
-  /** The mount honours setuid bits or devices. Those of the past must not work. */
-  readonly hidesPrivileges: boolean;
+  /**
+   * Whether the mount honours setuid bits or devices now. Those of the past must not work. It is
+   * called only for inodes that have such privileges.
+   */
+  hidesPrivileges(): boolean;
 }
 
 /** The `.snapshots` of a directory of the present. With `snapshot`: one of its entries. */
@@ -134,7 +137,7 @@ export class PastFiles {
     const absent = (): never => {
       throw new FsError('ENODATA');
     };
-    if (this.#options.hidesPrivileges && toBinary(name) === 'security.capability') absent();
+    if (toBinary(name) === 'security.capability' && this.#options.hidesPrivileges()) absent();
     return await this.read(ctx, number, (files, ino) => files.getxattr(ctx, ino, name), absent);
   }
 
@@ -252,7 +255,8 @@ export class PastFiles {
   #shown(place: Place, attr: Attr): Attr {
     const isDevice = fileType(attr) === S_IFCHR || fileType(attr) === S_IFBLK;
     const hidden = isDevice ? 0o777 : isDirectory(attr) ? 0 : S_ISUID | S_ISGID;
-    const mode = this.#options.hidesPrivileges ? attr.mode & ~hidden : attr.mode;
+    const mode =
+      (attr.mode & hidden) !== 0 && this.#options.hidesPrivileges() ? attr.mode & ~hidden : attr.mode;
     return { ...attr, mode, ino: this.#numbers.numberOf(place, attr.ino) };
   }
 
