@@ -42,7 +42,10 @@ export class PartialReads {
     const known = this.#c.cache.partial(id);
     const wanted = leavesOf(range);
     const missing = known?.missing(wanted) ?? wanted;
-    return (await this.#fetchShared(id, missing, known)).slice(range);
+    const shared = await this.#fetchShared(id, missing, known);
+    if (shared.missing(wanted) === undefined) return shared.slice(range);
+    // The shared fetch began without `known`, and the cache has dropped `known` since.
+    return (await this.#fetch(id, missing, known)).slice(range);
   }
 
   /** Concurrent reads of the same leaves share one fetch. */

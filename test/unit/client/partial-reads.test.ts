@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { deferred } from '../../../src/base/async.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import { BLOCK_LEAF_BYTES, BLOCK_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
 import { seededRandom } from '../../../src/base/random.ts';
@@ -116,6 +117,22 @@ describe('reading a part of a block', () => {
     await rig.cluster.timers.advance(100);
     for (let leaf = 0; leaf < 64; leaf++) await rig.read(large, leaf * BLOCK_LEAF_BYTES);
     assert.deepEqual(rig.asked(), []);
+    await rig.close();
+  });
+
+  it('has all its leaves if the cache drops some of them during a shared fetch', async () => {
+    const [leafCache, slow] = [new MemoryLeafCache(), deferred<undefined>()];
+    leafCache.read = async (_id, first) => (first === 2 ? await slow.promise : undefined);
+    const rig = await Rig.make(large, {}, leafCache);
+    const narrow = rig.client.read(large.id, { offset: 2 * BLOCK_LEAF_BYTES, length: PAGE });
+    await rig.read(large, 0, 2 * BLOCK_LEAF_BYTES);
+    const wide = rig.client.read(large.id, { offset: 0, length: 3 * BLOCK_LEAF_BYTES });
+    // The whole block replaces the first two leaves in the cache.
+    await rig.cluster.timers.resolve(rig.client.get(large.id));
+    slow.resolve(undefined);
+    const [, data] = await rig.cluster.timers.resolve(Promise.all([narrow, wide]));
+    assert.equal(data.length, 3 * BLOCK_LEAF_BYTES);
+    assert.ok(Buffer.from(data).equals(large.data.subarray(0, data.length)));
     await rig.close();
   });
 
