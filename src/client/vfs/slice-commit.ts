@@ -9,6 +9,7 @@ import { CommittedContent } from './committed-content.ts';
 import type { Committed, VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
 import { VFS_APPEND_ATTEMPTS_MAX } from './limits.ts';
+import { sizeWithLayers } from './overlay.ts';
 import { findAppended, sliceExtents, sliceOp } from './slice-ops.ts';
 import type { WriteSlice } from './write-slice.ts';
 
@@ -34,10 +35,9 @@ export async function commitSlices(
 ): Promise<Committed> {
   const { group, extra = [] } = commit;
   const ops = [...group.map((slice) => sliceOp(slice, state.ino)), ...extra];
-  const appends = group.filter((slice) => slice.kind === 'append');
   const sizeBefore = state.attr.size;
   let settle = (): void => undefined;
-  if (appends.length > 0) {
+  if (group.some((slice) => slice.kind === 'append')) {
     const settled = new Promise<void>((resolve) => {
       settle = resolve;
     });
@@ -71,7 +71,9 @@ export async function commitSlices(
     // An append that got no answer must not simply be sent again, because it could take effect
     // twice.
     if (error.code === 'ETIMEDOUT' || error.code === 'EIO' || error instanceof KeyRefused) {
-      for (const slice of appends) slice.uncertainFrom ??= sizeBefore;
+      group.forEach((slice, i) => {
+        if (slice.kind === 'append') slice.uncertainFrom ??= sizeWithLayers(group.slice(0, i), sizeBefore);
+      });
     }
     throw error;
   } finally {
@@ -108,7 +110,9 @@ export async function commitAppendAgain(core: VfsCore, state: InodeState, slice:
     const first = chunkOf(from);
     const { chunks, attr } = await core.meta.getChunks(state.ino, first, CHUNKS_PER_REPLY_MAX);
     const tail = chunks.flatMap((chunk) => chunk.extents).filter((e) => e.offset + e.length > from);
-    if (findAppended(slice, tail, from) !== undefined) {
+    const offset = findAppended(slice, tail, from);
+    if (offset !== undefined) {
+      searchFrom(state, offset + slice.bytes);
       core.budget.release(state.removeSlices(new Set([slice])));
       state.adopt(attr);
       core.kernel.dropPages(state.ino);
@@ -117,6 +121,7 @@ export async function commitAppendAgain(core: VfsCore, state: InodeState, slice:
     try {
       state.adopt(attr);
       await commitSlices(core, state, { group: [slice], ifVersion: attr.version });
+      searchFrom(state, attr.size + slice.bytes);
       return;
     } catch (thrown) {
       if (!(thrown instanceof PreconditionFailed)) throw thrown;
@@ -126,4 +131,11 @@ export async function commitAppendAgain(core: VfsCore, state: InodeState, slice:
     'ETIMEDOUT',
     `the file changes too often to repeat an append of ${sliceExtents(slice).length} extents`,
   );
+}
+
+/** An append ends at `end`. Later ones may have equal bytes, so they are looked for behind it. */
+function searchFrom(state: InodeState, end: number): void {
+  for (const slice of state.slices) {
+    if (slice.uncertainFrom !== undefined) slice.uncertainFrom = Math.max(slice.uncertainFrom, end);
+  }
 }

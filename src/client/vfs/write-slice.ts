@@ -28,7 +28,7 @@ export interface WriteSlice extends Layer, WriteEffects {
   storage: SliceStorage;
   /**
    * Set if a commit of this append got no answer. The append may or may not have been applied. If
-   * it was, it is at or after this offset, which was the size of the file.
+   * it was, it is at or after this offset.
    */
   uncertainFrom: number | undefined;
 }
