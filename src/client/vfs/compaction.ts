@@ -148,7 +148,11 @@ export class Compactor {
       this.#queue.delete(key);
       try {
         const state = this.#core.inodes.get(part.ino);
-        const compact = () => this.#compact(part, false);
+        const compact = async (): Promise<void> => {
+          // An append without an answer is looked for by its extents, which must stay as they are.
+          if (state?.slices.some((slice) => slice.uncertainFrom !== undefined)) return;
+          await this.#compact(part, false);
+        };
         // The next line of a log would always come in between, and its tail is stored quickly.
         const busy = part.what === 'inline' || (this.#failures.get(key) ?? 0) >= VFS_COMPACTION_TRIES_MAX;
         if (state && busy) await state.commitLock.run(compact);

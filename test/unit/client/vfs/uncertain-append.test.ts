@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { FsError } from '../../../../src/base/errno.ts';
 import { O_APPEND, O_RDWR } from '../../../../src/base/posix.ts';
+import { VFS_INLINE_MOVE_DELAY_MS } from '../../../../src/client/vfs/limits.ts';
 import {
   bytes,
   Cluster,
@@ -12,6 +13,7 @@ import {
   readAll,
   readPath,
   SMALL,
+  settle,
   text,
 } from '../../../support/mount/vfs-fixture.ts';
 
@@ -51,5 +53,21 @@ describe('an append without an answer', () => {
     assert.equal(await errnoOf(vfs.fsync(ROOT, ino, handle, false)), 'ETIMEDOUT');
     await vfs.fsync(ROOT, ino, handle, false);
     assert.equal(text(await readAll(vfs, ino, handle)), 'line line ');
+  });
+
+  it('happens once if the inline bytes of its chunk are due for compaction', async () => {
+    const cluster = new Cluster();
+    const { vfs, timers } = cluster.mount(SMALL);
+    const { ino, handle } = await createFile(vfs, 'log', O_RDWR | O_APPEND);
+    const lines = ['a', 'b', 'c', 'd', 'e'].map((letter) => letter.repeat(20));
+    for (const line of lines) {
+      await vfs.write(ROOT, ino, handle, 0, bytes(line));
+      if (line === lines.at(-1)) loseNextAnswer(cluster);
+      await errnoOf(vfs.fsync(ROOT, ino, handle, false));
+    }
+    timers.advance(VFS_INLINE_MOVE_DELAY_MS);
+    await settle();
+    await vfs.fsync(ROOT, ino, handle, false);
+    assert.equal(text(await readPath(cluster.mount().vfs, 'log')), lines.join(''));
   });
 });
