@@ -109,6 +109,8 @@ export async function commitAppendAgain(core: VfsCore, state: InodeState, slice:
     const from = slice.uncertainFrom ?? 0;
     const first = chunkOf(from);
     const { chunks, attr } = await core.meta.getChunks(state.ino, first, CHUNKS_PER_REPLY_MAX);
+    // The slice may have been dropped meanwhile, because its lock was lost.
+    if (!state.slices.includes(slice)) return;
     const tail = chunks.flatMap((chunk) => chunk.extents).filter((e) => e.offset + e.length > from);
     const offset = findAppended(slice, tail, from);
     if (offset !== undefined) {

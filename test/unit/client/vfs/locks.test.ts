@@ -215,6 +215,22 @@ describe('locks of a mount', () => {
     assert.equal(lost.length, 1);
   });
 
+  it('that are lost while the mount looks for an unanswered append drop that append', async () => {
+    const { cluster, a, b } = await twoMounts();
+    const fsync = (): Promise<void> => a.mount.vfs.fsync(ROOT, a.ino, a.handle, false);
+    await set(a, request('write'));
+    await a.mount.vfs.write(ROOT, a.ino, a.handle, 0, bytes('lost'), { append: true });
+    a.mount.meta.failNextCommit(new FsError('ETIMEDOUT'));
+    await assert.rejects(fsync(), { code: 'ETIMEDOUT' });
+    cluster.meta.hooks.beforeRead = () => {
+      delete cluster.meta.hooks.beforeRead;
+      cluster.meta.expire(a.mount.meta);
+      a.mount.meta.noticeSessionLost();
+    };
+    await assert.rejects(fsync(), { code: 'EIO' });
+    assert.equal(await read(b), '');
+  });
+
   it('that are waited for are requested again after the loss of the session', async () => {
     const { cluster, a, b } = await twoMounts();
     await set(a, request('write'));
