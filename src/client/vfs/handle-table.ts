@@ -32,6 +32,8 @@ export interface OpenDirectory {
 export const staleError = (): FsError =>
   new FsError('ESTALE', 'the file was open while the cluster was recovered');
 
+export const locksLostError = (): FsError => new FsError('EIO', 'locks of this descriptor were lost');
+
 /** The open files and directories, by handle. */
 export class HandleTable {
   readonly #files = new Map<FileHandle, OpenFile>();

@@ -13,7 +13,7 @@ import { LockOutcome, type Op, type SetLock } from '../../../gen/ringfs/v1/names
 import type { FileHandle, HeldLock, LockRequest } from '../../../ports/file-system.ts';
 import type { LockEvent } from '../../../ports/meta-service.ts';
 import type { VfsCore } from '../core.ts';
-import type { OpenFile } from '../handle-table.ts';
+import { locksLostError, type OpenFile } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import { LOCK_CANCEL_WAIT_MS, LOCK_OWNERS_MAX, LOCK_RELEASE_RETRY_MS } from '../limits.ts';
 import * as op from '../op.ts';
@@ -146,7 +146,7 @@ export class Locks {
   /** Throws EBADF, or EIO if locks of this handle were lost. */
   #usable(handle: FileHandle): OpenFile {
     const file = this.#core.handles.file(handle);
-    if (file.locksLost) throw new FsError('EIO', 'locks of this descriptor were lost');
+    if (file.locksLost) throw locksLostError();
     return file;
   }
 

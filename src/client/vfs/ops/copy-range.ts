@@ -2,7 +2,7 @@ import { concatBytes } from '../../../base/bytes.ts';
 import { asFsError, FsError } from '../../../base/errno.ts';
 import { withoutSuidSgid } from '../../../base/posix.ts';
 import type { VfsContext } from '../context.ts';
-import type { OpenFile } from '../handle-table.ts';
+import { locksLostError, type OpenFile } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
 import { readFile } from '../reader.ts';
@@ -47,6 +47,7 @@ export async function copyRange(
     return await write(ctx, to.file, to.offset, concatBytes(data), { append: false });
   }
   if (source !== target) await interruptible(writeBack.flush(source), signal);
+  if (to.file.locksLost) throw locksLostError();
   const change = op.copyRange({
     ino: target.ino,
     offset: to.offset,

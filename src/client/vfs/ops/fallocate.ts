@@ -1,7 +1,7 @@
 import { FsError } from '../../../base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import type { VfsContext } from '../context.ts';
-import type { OpenFile } from '../handle-table.ts';
+import { locksLostError, type OpenFile } from '../handle-table.ts';
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
 import { growthOf, needsCredit } from '../write-credit.ts';
@@ -50,6 +50,7 @@ export async function fallocate(
     const bytes = Math.max(length - allocatedBytes, offset + length - Math.max(offset, size));
     if (bytes > 0) await core.meta.credit?.obtain(growthOf(state, bytes), signal);
   }
+  if (file.locksLost) throw locksLostError();
   const keepSize = (mode & FALLOC_KEEP_SIZE) !== 0;
   const clearSuidSgid = caller.uid !== 0;
   const change = op.fallocate({ ino: state.ino, offset, length, punch, keepSize, clearSuidSgid });

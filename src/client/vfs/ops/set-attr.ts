@@ -7,7 +7,7 @@ import type { Instant } from '../../../ports/clock.ts';
 import type { FileHandle, SetAttrRequest } from '../../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
 import type { VfsCore } from '../core.ts';
-import { staleError } from '../handle-table.ts';
+import { locksLostError, staleError } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
@@ -24,8 +24,10 @@ export async function setattr(
   request: SetAttrRequest,
   handle?: FileHandle,
 ): Promise<Attr> {
-  if (handle !== undefined && core.handles.openFile(handle)?.state.stale === true) throw staleError();
+  const file = handle === undefined ? undefined : core.handles.openFile(handle);
+  if (file?.state.stale === true) throw staleError();
   const { size } = request;
+  if (size !== undefined && file?.locksLost === true) throw locksLostError();
   const { owner } = core.options;
   if (owner && ((request.uid ?? owner.uid) !== owner.uid || (request.gid ?? owner.gid) !== owner.gid)) {
     throw new FsError('EPERM', `the files of this client belong to ${owner.uid}:${owner.gid}`);

@@ -3,7 +3,7 @@ import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import { withoutSuidSgid } from '../../../base/posix.ts';
 import type { TryWriteOptions, WriteOptions } from '../../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
-import { type OpenFile, staleError } from '../handle-table.ts';
+import { locksLostError, type OpenFile, staleError } from '../handle-table.ts';
 import { needsCredit, payForWrite, tryPayForWrite } from '../write-credit.ts';
 
 /**
@@ -23,7 +23,7 @@ export async function write(
   const { state } = file;
   if (data.length === 0) return 0;
   if (!Number.isSafeInteger(offset) || offset < 0) throw new FsError('EINVAL', 'invalid offset');
-  if (file.locksLost) throw new FsError('EIO', 'locks of this descriptor were lost');
+  if (file.locksLost) throw locksLostError();
   const append = isAppend(file, options);
   if (options.fromPageCache !== true) reportError(file);
   if ((append ? state.size() : offset) + data.length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
@@ -35,10 +35,10 @@ export async function write(
       throw error;
     });
   }
-  // A recovery drops unflushed data, and so ends the wait for memory.
-  if (state.stale) {
+  // A recovery or a lost lock drops unflushed data, and so ends the wait for memory.
+  if (state.stale || file.locksLost) {
     ctx.core.budget.release(data.length);
-    throw staleError();
+    throw state.stale ? staleError() : locksLostError();
   }
   return copyIn(ctx, file, offset, data, append);
 }

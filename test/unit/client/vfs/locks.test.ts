@@ -4,10 +4,20 @@ import { FsError } from '../../../../src/base/errno.ts';
 import type { Ino } from '../../../../src/base/ids.ts';
 import { O_RDWR } from '../../../../src/base/posix.ts';
 import { LOCK_POLL_MS } from '../../../../src/client/vfs/limits.ts';
+import { FALLOC_ZERO_RANGE } from '../../../../src/client/vfs/ops/fallocate.ts';
+import type { VfsOptions } from '../../../../src/client/vfs/options.ts';
 import { lockRequestedBy } from '../../../../src/core/namespace/operations.ts';
 import type { FileHandle, LockRequest } from '../../../../src/ports/file-system.ts';
 import { turn } from '../../../support/meta/meta-server-fixture.ts';
-import { bytes, Cluster, gate, type Mount, ROOT } from '../../../support/mount/vfs-fixture.ts';
+import {
+  bytes,
+  Cluster,
+  errnoOf,
+  gate,
+  type Mount,
+  ROOT,
+  SMALL,
+} from '../../../support/mount/vfs-fixture.ts';
 
 const MAX = 2n ** 63n - 1n;
 const request = (type: LockRequest['type'], more: Partial<LockRequest> = {}): LockRequest => ({
@@ -27,9 +37,11 @@ interface Opened {
 }
 
 /** One file that is open on two mounts. */
-async function twoMounts(): Promise<{ cluster: Cluster; a: Opened; b: Opened }> {
+async function twoMounts(
+  options: Partial<VfsOptions> = {},
+): Promise<{ cluster: Cluster; a: Opened; b: Opened }> {
   const cluster = new Cluster();
-  const [one, two] = [cluster.mount(), cluster.mount()];
+  const [one, two] = [cluster.mount(options), cluster.mount(options)];
   const made = await one.vfs.create(ROOT, 1 as Ino, bytes('f'), 0o644, O_RDWR);
   const ino = made.attr.ino as Ino;
   // The memory service opens a session with the first commit.
@@ -229,6 +241,38 @@ describe('locks of a mount', () => {
     };
     await assert.rejects(fsync(), { code: 'EIO' });
     assert.equal(await read(b), '');
+  });
+
+  it('that are lost fail a write that waits for memory', async () => {
+    const { cluster, a, b } = await twoMounts(SMALL);
+    a.mount.blocks.hooks.beforePut = gate().wait;
+    await set(a, request('write'));
+    await write(a, 'x'.repeat(SMALL.dirtyBytesMax!));
+    const waiting = write(a, 'late');
+    await turn();
+    cluster.meta.expire(a.mount.meta);
+    a.mount.meta.noticeSessionLost();
+    await assert.rejects(waiting, { code: 'EIO' });
+    assert.equal(a.mount.vfs.stats().dirtyBytes, 0);
+    assert.equal(await read(b), '');
+  });
+
+  it('that are lost fail a truncation, a hole and a copy through their descriptor', async () => {
+    const { cluster, a, b } = await twoMounts();
+    const { vfs, meta } = a.mount;
+    await set(a, request('write'));
+    cluster.meta.expire(meta);
+    await set(b, request('write'));
+    await write(b, 'of the next holder');
+    await set(b, request('unlock'));
+    meta.noticeSessionLost();
+    const errors = [
+      await errnoOf(vfs.copyFileRange(ROOT, { ...a, offset: 0 }, { ...a, offset: 7 }, 4)),
+      await errnoOf(vfs.fallocate(ROOT, a.ino, a.handle, FALLOC_ZERO_RANGE, 0, 2)),
+      await errnoOf(vfs.setattr(ROOT, a.ino, { size: 0 }, a.handle)),
+    ];
+    assert.deepEqual(errors, ['EIO', 'EIO', 'EIO']);
+    assert.equal(await read(b), 'of the next holder');
   });
 
   it('that are waited for are requested again after the loss of the session', async () => {
