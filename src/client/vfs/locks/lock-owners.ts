@@ -8,7 +8,7 @@ import { OwnerNumbers } from './owner-numbers.ts';
 
 /** The locks of one owner in one inode. They are of one kind, either fcntl(2) or flock(2). */
 export class LockOwner {
-  readonly state: InodeState;
+  #state: InodeState;
   /**
    * Number of the owner within the session. It is the same in all inodes, so that the servers can
    * detect deadlocks.
@@ -28,10 +28,14 @@ export class LockOwner {
   #held: readonly Lock[] = [];
 
   constructor(state: InodeState, id: number, flock: boolean, key: string) {
-    this.state = state;
+    this.#state = state;
     this.id = id;
     this.flock = flock;
     this.key = key;
+  }
+
+  get state(): InodeState {
+    return this.#state;
   }
 
   get ino(): Ino {
@@ -57,6 +61,13 @@ export class LockOwner {
     this.state.exclusiveLocks += Number(this.exclusive) - Number(before);
   }
 
+  /** An owner outlives the last close while it releases locks. The next open makes a new state. */
+  moveTo(state: InodeState): void {
+    this.#state.exclusiveLocks -= Number(this.exclusive);
+    this.#state = state;
+    state.exclusiveLocks += Number(this.exclusive);
+  }
+
   /** All locks of the owner are lost. */
   loseLocks(): void {
     this.setHeld([]);
@@ -80,6 +91,7 @@ export class LockOwners {
   /** Returns the owner, and creates it if necessary. Throws ENOLCK if there are too many. */
   ensure(state: InodeState, { flock, owner }: Pick<LockRequest, 'flock' | 'owner'>): LockOwner {
     const known = this.get(state.ino, flock, owner);
+    known?.moveTo(state);
     if (known !== undefined) return known;
     if (this.#count >= LOCK_OWNERS_MAX) throw new FsError('ENOLCK', 'too many lock owners');
     const key = keyOf(flock, owner);

@@ -150,6 +150,22 @@ describe('locks of a mount', () => {
     }
   });
 
+  it('pass on with their data if the owner has opened the file again during a release', async () => {
+    const { cluster, a, b } = await twoMounts();
+    const { vfs } = a.mount;
+    await set(a, request('write', { flock: true }));
+    const slow = gate();
+    cluster.meta.hooks.beforeCommit = slow.wait;
+    const released = vfs.release(a.ino, a.handle);
+    const again = { ...a, handle: (await vfs.open(ROOT, a.ino, O_RDWR)).handle };
+    const locked = set(again, request('write', { flock: true }));
+    slow.open();
+    await Promise.all([released, locked]);
+    await write(again, 'data');
+    await set(again, request('unlock', { flock: true }));
+    assert.equal(await read(b), 'data');
+  });
+
   it('that are waited for are withdrawn after a signal', async () => {
     const { a, b } = await twoMounts();
     await set(a, request('write'));
