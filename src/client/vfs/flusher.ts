@@ -47,7 +47,8 @@ const RETRYABLE: ReadonlySet<ErrnoName> = new Set([
 const isRetryable = (error: FsError): boolean => RETRYABLE.has(error.code) || error instanceof KeyRefused;
 
 /** The cluster cannot be used for now. The data is kept for as long as that lasts. */
-const isOutage = (error: FsError): boolean => error.code === 'ETIMEDOUT' || error instanceof KeyRefused;
+export const isOutage = (error: FsError): boolean =>
+  error.code === 'ETIMEDOUT' || error instanceof KeyRefused;
 
 export interface FlusherHooks {
   /** All blocks of a slice are stored. */

@@ -1,4 +1,4 @@
-import { FsError } from '../../../base/errno.ts';
+import { asFsError, FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { F_RDLCK, F_UNLCK, F_WRLCK } from '../../../base/posix.ts';
 import {
@@ -13,6 +13,7 @@ import { LockOutcome, type Op, type SetLock } from '../../../gen/ringfs/v1/names
 import type { FileHandle, HeldLock, LockRequest } from '../../../ports/file-system.ts';
 import type { LockEvent } from '../../../ports/meta-service.ts';
 import type { VfsCore } from '../core.ts';
+import { isOutage } from '../flusher.ts';
 import { locksLostError, type OpenFile } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import { LOCK_CANCEL_WAIT_MS, LOCK_OWNERS_MAX, LOCK_RELEASE_RETRY_MS } from '../limits.ts';
@@ -172,7 +173,7 @@ export class Locks {
     const lock = lockOf(request, owner.id, wait ? this.#waiters.newTicket() : 0);
     // An exclusive lock that becomes shared lets other readers in. flock(2) even releases the old
     // lock first. So the data written under it is committed before.
-    if (owner.exclusive && (!lock.exclusive || lock.flock)) await this.#flushData(owner.state, signal);
+    if (owner.exclusive && (!lock.exclusive || lock.flock)) await this.#flushData(owner, signal);
     const before = owner.held;
     const granting = this.#acquire(file, owner, lock, signal);
     let outcome: LockOutcome;
@@ -316,7 +317,7 @@ export class Locks {
 
   async #unlock(owner: LockOwner, request: LockRequest, signal: AbortSignal | undefined): Promise<void> {
     if (owner.idle && owner.callsInProgress === 1) return;
-    await this.#flushData(owner.state, signal);
+    await this.#flushData(owner, signal);
     try {
       await this.#send(op.setLock(lockMessage(owner.ino, owner.id, request)), signal);
     } catch (error) {
@@ -330,20 +331,34 @@ export class Locks {
   /**
    * Flushes the data of the inode, as far as possible. The next write, fsync or close reports an
    * error. A deleted file is flushed too, because another mount may have it open.
+   *
+   * Throws the error of an outage if the owner has an exclusive lock. The data is stored later,
+   * so the lock must stay.
    */
-  async #flushData(state: InodeState, signal?: AbortSignal): Promise<void> {
-    if (!state.dirty) return;
+  async #flushData(owner: LockOwner, signal?: AbortSignal): Promise<void> {
+    if (!owner.state.dirty) return;
     try {
-      await interruptible(this.#writeBack.flush(state), signal);
+      await interruptible(this.#writeBack.flush(owner.state), signal);
     } catch (error) {
-      if (signal?.aborted === true) throw error;
+      if (signal?.aborted === true || (owner.exclusive && isOutage(asFsError(error)))) throw error;
     }
+  }
+
+  /** Repeats `#flushData` while an outage lasts. The loss of the locks drops the data. */
+  async #flushDataAfterOutage(owner: LockOwner): Promise<void> {
+    do {
+      try {
+        return await this.#flushData(owner);
+      } catch {
+        await this.#core.timers.sleep(LOCK_RELEASE_RETRY_MS);
+      }
+    } while (!this.#closed);
   }
 
   /** Releases all locks of the owner in the inode, even if that takes long. */
   #releaseAll(owner: LockOwner): Promise<void> {
     const release = async (): Promise<void> => {
-      if (owner.state.dirty) await this.#flushData(owner.state);
+      if (owner.state.dirty) await this.#flushDataAfterOutage(owner);
       // Cleared before the request is sent, so that a lock granted to another thread after it is
       // kept.
       owner.setHeld([]);

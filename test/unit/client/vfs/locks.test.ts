@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { FsError } from '../../../../src/base/errno.ts';
 import type { Ino } from '../../../../src/base/ids.ts';
 import { O_RDWR } from '../../../../src/base/posix.ts';
-import { LOCK_POLL_MS } from '../../../../src/client/vfs/limits.ts';
+import { LOCK_POLL_MS, LOCK_RELEASE_RETRY_MS } from '../../../../src/client/vfs/limits.ts';
 import { FALLOC_ZERO_RANGE } from '../../../../src/client/vfs/ops/fallocate.ts';
 import type { VfsOptions } from '../../../../src/client/vfs/options.ts';
 import { lockRequestedBy } from '../../../../src/core/namespace/operations.ts';
@@ -17,6 +17,7 @@ import {
   type Mount,
   ROOT,
   SMALL,
+  settle,
 } from '../../../support/mount/vfs-fixture.ts';
 
 const MAX = 2n ** 63n - 1n;
@@ -289,6 +290,42 @@ describe('locks of a mount', () => {
     ];
     assert.deepEqual(errors, ['EIO', 'EIO', 'EIO']);
     assert.equal(await read(b), 'of the next holder');
+  });
+
+  for (const [how, release] of Object.entries(RELEASES)) {
+    it(`are kept while an outage keeps their data here: ${how}`, async () => {
+      const { a, b } = await twoMounts({ inlineBytesMax: 0 });
+      await set(a, request('write'));
+      await write(a, 'data');
+      a.mount.blocks.hooks.beforePut = () => Promise.reject(new FsError('ETIMEDOUT'));
+      const released = errnoOf(release(a));
+      await settle();
+      await assert.rejects(set(b, request('read')), { code: 'EAGAIN' });
+      delete a.mount.blocks.hooks.beforePut;
+      a.mount.timers.advance(LOCK_RELEASE_RETRY_MS);
+      if ((await released) === 'ETIMEDOUT') await release(a);
+      await set(b, request('read'));
+      assert.equal(await read(b), 'data');
+    });
+  }
+
+  it('that are lost after a close has timed out do not let its data overwrite later data', async () => {
+    const { cluster, a, b } = await twoMounts();
+    await set(a, request('write'));
+    await write(a, 'old');
+    cluster.meta.hooks.beforeCommit = (client) => {
+      if (client === a.mount.meta) throw new FsError('ETIMEDOUT');
+    };
+    await assert.rejects(RELEASES['a close'](a), { code: 'ETIMEDOUT' });
+    await settle();
+    cluster.meta.expire(a.mount.meta);
+    await set(b, request('write'));
+    await write(b, 'new');
+    await set(b, request('unlock'));
+    delete cluster.meta.hooks.beforeCommit;
+    a.mount.meta.noticeSessionLost();
+    await a.mount.vfs.quiesce();
+    assert.equal(await read(b), 'new');
   });
 
   it('that are waited for are requested again after the loss of the session', async () => {
