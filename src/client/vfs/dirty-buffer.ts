@@ -122,19 +122,6 @@ export class DirtyBuffer {
     return this.#split((window) => window.bytes === this.#windowBytes);
   }
 
-  /**
-   * Moves the lowest windows into a new buffer, with at most `runsMax` ranges, but at least one
-   * window.
-   */
-  takeRuns(runsMax: number): DirtyBuffer {
-    let runs = 0;
-    return this.#split((window) => {
-      const take = runs === 0 || runs + window.runs.length <= runsMax;
-      runs += window.runs.length;
-      return take;
-    });
-  }
-
   /** Moves the first `runsMax` ranges into a new buffer. This may divide a window. */
   takeFirst(runsMax: number): DirtyBuffer {
     const taken = new DirtyBuffer(this.#windowBytes, this.#memory);

@@ -205,7 +205,7 @@ export class InodeState {
       return;
     }
     while (open.buffer.runCount > VFS_EXTENTS_PER_COMMIT_MAX) {
-      this.#freeze(open, open.buffer.takeRuns(VFS_EXTENTS_PER_COMMIT_MAX));
+      this.#freeze(open, open.buffer.takeFirst(VFS_EXTENTS_PER_COMMIT_MAX));
     }
     if (!open.buffer.empty) this.#freeze(open, open.buffer);
   }

@@ -105,15 +105,15 @@ describe('DirtyBuffer', () => {
     );
   });
 
-  it('takes ranges from the front, at least one window', () => {
+  it('takes ranges from the front, no more than asked for', () => {
     fc.assert(
       fc.property(writes, fc.integer({ min: 1, max: 6 }), (list, max) => {
         const { buffer, oracle } = apply(list);
         const parts: DirtyBuffer[] = [];
-        while (!buffer.empty) parts.push(buffer.takeRuns(max));
+        while (!buffer.empty) parts.push(buffer.takeFirst(max));
         const merged: (number | undefined)[] = Array.from({ length: SPACE });
         for (const part of parts) {
-          assert.ok(!part.empty);
+          assert.ok(!part.empty && part.runCount <= max);
           contentOf(part).forEach((b, i) => {
             if (b !== undefined) merged[i] = b;
           });
