@@ -182,7 +182,7 @@ export class Compactor {
     const done =
       what === 'extents'
         ? await joinWindow(this.#core, ino, index, Math.floor(extentsPerWindowMax / divisor), isFull)
-        : await storeInline(this.#core, ino, index, Math.floor(inlineBytesPerChunkMax / divisor));
+        : await storeInline(this.#core, ino, index, Math.floor(inlineBytesPerChunkMax / divisor), isFull);
     if (done) this.compacted++;
   }
 }

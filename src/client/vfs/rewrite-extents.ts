@@ -3,7 +3,7 @@ import type { Ino } from '../../base/ids.ts';
 import { cutIntoBlocks } from '../../content/block-cutter.ts';
 import { type Stored, storeBlocks } from '../../content/block-upload.ts';
 import { fetchExtents, inlineExtent, type Piece } from '../../content/extents.ts';
-import { chunkOf, extentsIn } from '../../core/namespace/extents.ts';
+import { chunkOf, extentsIn, isPacked } from '../../core/namespace/extents.ts';
 import type { Chunk, Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { VfsCore } from './core.ts';
 import { VFS_INLINE_EXTENTS_MAX } from './limits.ts';
@@ -53,21 +53,24 @@ export async function joinWindow(
 
 /**
  * Moves the inline content of a chunk into blocks if it has more than `bytesMax` bytes. Otherwise
- * the row of a log would grow with each line.
+ * the row of a log would grow with each line. If `isFull`, packed content moves too, because the
+ * limit of the row counts it as inline.
  */
 export async function storeInline(
   core: VfsCore,
   ino: Ino,
   index: number,
   bytesMax: number,
+  isFull: boolean,
 ): Promise<boolean> {
   const { chunks, attr } = await core.meta.getChunks(ino, index, 1);
   const chunk = chunks[0];
   if (!chunk || attr.size <= core.options.inlineBytesMax) return false;
-  const inline = chunk.extents.filter((extent) => extent.blockId.length === 0);
+  const inline = chunk.extents.filter(
+    (extent) => extent.blockId.length === 0 || (isFull && isPacked(extent)),
+  );
   if (inline.reduce((sum, extent) => sum + extent.length, 0) <= bytesMax) return false;
-  const pieces = inline.map((extent) => ({ offset: extent.offset, data: extent.inline }));
-  await rewrite(core, chunk, await storedExtents(core, pieces));
+  await copyExtents(core, chunk, inline);
   return true;
 }
 

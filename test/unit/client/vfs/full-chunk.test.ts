@@ -1,6 +1,10 @@
 /** Writes that meet the limits of a commit or of a chunk row. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { BLOCK_SIZE_BYTES_MAX, PACKED_FILE_BYTES_MAX } from '../../../../src/base/limits.ts';
+import { O_RDONLY } from '../../../../src/base/posix.ts';
+import { isPacked } from '../../../../src/core/namespace/extents.ts';
+import { INLINE_BYTES_PER_CHUNK_MAX } from '../../../../src/core/namespace/limits.ts';
 import { EXTENTS_PER_COMMIT_MAX } from '../../../../src/core/rules/limits.ts';
 import { MountScene } from '../../../support/meta/mount-scene.ts';
 import { createFile, ROOT, readAll } from '../../../support/mount/vfs-fixture.ts';
@@ -20,5 +24,26 @@ describe('written data at a limit', () => {
       }
       await vfs.fsync(ROOT, ino, handle, false);
       assert.ok(expected.equals(await readAll(vfs, ino, handle)));
+    }));
+
+  it('is stored in a chunk that copies of packed files have filled', () =>
+    MountScene.run(async (scene) => {
+      const writer = await scene.mount('writer');
+      await writer.files.mkdir('/d');
+      const packed = await writer.put(await writer.busyIn('/d'), 'packed', PACKED_FILE_BYTES_MAX);
+      await writer.meta.durable();
+      const { vfs, meta } = await scene.mount('m', { worksAhead: false });
+      const source = { ino: packed, handle: (await vfs.open(ROOT, packed, O_RDONLY)).handle, offset: 0 };
+      const file = await createFile(vfs, 'f');
+      const copies = INLINE_BYTES_PER_CHUNK_MAX / PACKED_FILE_BYTES_MAX;
+      const expected = Buffer.alloc(copies * BLOCK_SIZE_BYTES_MAX + 1);
+      for (let offset = 0; offset < expected.length - 1; offset += BLOCK_SIZE_BYTES_MAX) {
+        await vfs.copyFileRange(ROOT, source, { ...file, offset }, PACKED_FILE_BYTES_MAX);
+        expected.fill(1, offset, offset + PACKED_FILE_BYTES_MAX);
+      }
+      assert.ok((await meta.getChunks(file.ino, 0, 1)).chunks[0]!.extents.every(isPacked));
+      await vfs.write(ROOT, file.ino, file.handle, expected.length - 1, new Uint8Array(1));
+      await vfs.fsync(ROOT, file.ino, file.handle, false);
+      assert.ok(expected.equals(await readAll(vfs, file.ino, file.handle, expected.length)));
     }));
 });
