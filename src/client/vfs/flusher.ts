@@ -180,6 +180,8 @@ export class Flusher {
   async #compactFullChunks(state: InodeState, group: readonly WriteSlice[]): Promise<void> {
     state.fullChunkAttempts++;
     try {
+      // Other mounts may have moved the end of the file into another chunk.
+      if (group.some(({ kind }) => kind === 'append')) await this.#core.freshAttr(state);
       for (const index of chunksOf(state, group)) await this.#compactor.compactChunk(state.ino, index);
       for (const slice of group) state.divideSlice(slice, VFS_FULL_CHUNK_EXTENTS_MAX);
     } catch (thrown) {

@@ -1,13 +1,20 @@
 /** Writes that meet the limits of a commit or of a chunk row. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { BLOCK_SIZE_BYTES_MAX, PACKED_FILE_BYTES_MAX } from '../../../../src/base/limits.ts';
-import { O_RDONLY } from '../../../../src/base/posix.ts';
+import {
+  BLOCK_SIZE_BYTES_MAX,
+  CHUNK_SIZE_BYTES,
+  INLINE_BYTES_MAX,
+  PACKED_FILE_BYTES_MAX,
+} from '../../../../src/base/limits.ts';
+import { O_APPEND, O_RDONLY, O_RDWR } from '../../../../src/base/posix.ts';
+import { writeExtents } from '../../../../src/client/vfs/op.ts';
+import { inlineExtent } from '../../../../src/content/extents.ts';
 import { isPacked } from '../../../../src/core/namespace/extents.ts';
 import { INLINE_BYTES_PER_CHUNK_MAX } from '../../../../src/core/namespace/limits.ts';
 import { EXTENTS_PER_COMMIT_MAX } from '../../../../src/core/rules/limits.ts';
 import { MountScene } from '../../../support/meta/mount-scene.ts';
-import { createFile, ROOT, readAll } from '../../../support/mount/vfs-fixture.ts';
+import { bytes, Cluster, createFile, ROOT, readAll } from '../../../support/mount/vfs-fixture.ts';
 
 describe('written data at a limit', () => {
   it('is stored if one window has more ranges than a commit takes', () =>
@@ -46,4 +53,18 @@ describe('written data at a limit', () => {
       await vfs.fsync(ROOT, file.ino, file.handle, false);
       assert.ok(expected.equals(await readAll(vfs, file.ino, file.handle, expected.length)));
     }));
+
+  it('is appended to a full chunk that other mounts have begun', async () => {
+    const cluster = new Cluster();
+    const { vfs } = cluster.mount();
+    const { ino, handle } = await createFile(vfs, 'log', O_RDWR | O_APPEND);
+    const extents = Array.from({ length: INLINE_BYTES_PER_CHUNK_MAX / INLINE_BYTES_MAX }, (_, i) =>
+      inlineExtent(CHUNK_SIZE_BYTES + i * INLINE_BYTES_MAX, new Uint8Array(INLINE_BYTES_MAX)),
+    );
+    const fill = writeExtents({ ino, extents, clearSuidSgid: false, keepSize: false, keepTimes: false });
+    await cluster.meta.client().commit([fill]);
+    await vfs.write(ROOT, ino, handle, 0, bytes('line'));
+    await vfs.fsync(ROOT, ino, handle, false);
+    assert.equal((await vfs.getattr(ROOT, ino)).size, CHUNK_SIZE_BYTES + INLINE_BYTES_PER_CHUNK_MAX + 4);
+  });
 });
