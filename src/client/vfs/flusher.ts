@@ -219,7 +219,7 @@ export class Flusher {
     state.failedAttempts = 0;
     state.refusedAttempts = 0;
     state.retryAtMs = 0;
-    if (!state.dirty) state.fullChunkAttempts = 0;
+    state.fullChunkAttempts = state.dirty ? Math.min(state.fullChunkAttempts, 1) : 0;
     this.#compactor.wrote(state, group);
     return ok;
   }

@@ -56,8 +56,8 @@ export class InodeState {
   /** A background flush is running. */
   flushing = false;
   /**
-   * Number of commits refused because a chunk had too many extents. Reset when no data is
-   * unflushed.
+   * Number of commits refused because a chunk had too many extents. A commit that succeeds lowers
+   * it to 1, which keeps commits small, or to 0 if no data is unflushed.
    */
   fullChunkAttempts = 0;
   /** Number of bytes written so far, and at the last call of `checkStreaming`. */

@@ -96,7 +96,7 @@ export const VFS_COMPACTION_TRIES_MAX = 3;
 export const VFS_COMPACTION_COUNTERS_MAX = 65_536;
 /** Ranges per commit after a chunk row was full. Each range may add two extents to the row. */
 export const VFS_FULL_CHUNK_EXTENTS_MAX = 512;
-/** Number of times that full chunk rows are compacted until the data of one file is committed. */
+/** Number of times that full chunk rows are compacted until one commit of a file succeeds. */
 export const VFS_FULL_CHUNK_ATTEMPTS_MAX = 1024;
 /** Tries to find an append that got no answer, while others change the file. */
 export const VFS_APPEND_ATTEMPTS_MAX = 16;

@@ -1,6 +1,7 @@
 /** Writes that meet the limits of a commit or of a chunk row. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { FsError } from '../../../../src/base/errno.ts';
 import {
   BLOCK_SIZE_BYTES_MAX,
   CHUNK_SIZE_BYTES,
@@ -8,6 +9,7 @@ import {
   PACKED_FILE_BYTES_MAX,
 } from '../../../../src/base/limits.ts';
 import { O_APPEND, O_RDONLY, O_RDWR } from '../../../../src/base/posix.ts';
+import { VFS_FULL_CHUNK_ATTEMPTS_MAX } from '../../../../src/client/vfs/limits.ts';
 import { writeExtents } from '../../../../src/client/vfs/op.ts';
 import { inlineExtent } from '../../../../src/content/extents.ts';
 import { isPacked } from '../../../../src/core/namespace/extents.ts';
@@ -66,5 +68,19 @@ describe('written data at a limit', () => {
     await vfs.write(ROOT, ino, handle, 0, bytes('line'));
     await vfs.fsync(ROOT, ino, handle, false);
     assert.equal((await vfs.getattr(ROOT, ino)).size, CHUNK_SIZE_BYTES + INLINE_BYTES_PER_CHUNK_MAX + 4);
+  });
+
+  it('is stored after any number of full chunks, if the file is never without unflushed data', async () => {
+    const cluster = new Cluster();
+    const { vfs, meta } = cluster.mount();
+    const { ino, handle } = await createFile(vfs, 'f');
+    const write = async (): Promise<void> => void (await vfs.write(ROOT, ino, handle, 0, bytes('x')));
+    await write();
+    cluster.meta.hooks.afterCommit = write;
+    for (let i = 0; i <= VFS_FULL_CHUNK_ATTEMPTS_MAX; i++) {
+      meta.failNextCommit(new FsError('E2BIG'));
+      await vfs.fsync(ROOT, ino, handle, false);
+    }
+    assert.equal(vfs.lossCounts.files, 0);
   });
 });
