@@ -32,12 +32,10 @@ export class InodeTable {
     return [...this.#states.values()].filter((state) => state.dirty);
   }
 
-  /** Adds a handle to the inode. */
+  /** Adds a handle to the inode. Only a new state gets `attr`: see VfsCore.adoptFetched. */
   retain(ino: Ino, attr: Attr): InodeState {
     let state = this.#states.get(ino);
-    if (state) {
-      state.adopt(attr);
-    } else {
+    if (!state) {
       const { blockSizeBytes, putsPerInodeMax } = this.#options;
       state = new InodeState(ino, attr, blockSizeBytes, putsPerInodeMax, this.memory);
       this.#states.set(ino, state);

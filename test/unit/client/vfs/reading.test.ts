@@ -108,6 +108,22 @@ describe('reading', () => {
     assert.deepEqual(await readAll(a.vfs, ino, handle), new Uint8Array(64).fill(2));
   });
 
+  it('shows an append once if the file is opened before its commit is answered', async () => {
+    const cluster = new Cluster();
+    const { vfs } = cluster.mount();
+    const { ino, handle } = await createFile(vfs, 'log', O_RDWR | O_APPEND);
+    await vfs.write(ROOT, ino, handle, 0, bytes('12345'));
+    let seen: Promise<Uint8Array> | undefined;
+    cluster.meta.hooks.afterCommit = async () => {
+      void vfs.open(ROOT, ino, O_RDONLY);
+      await settle();
+      seen = readAll(vfs, ino, handle);
+      await settle();
+    };
+    await vfs.fsync(ROOT, ino, handle, false);
+    assert.equal(text(await seen!), '12345');
+  });
+
   it('reports a block that is lost', async () => {
     const { vfs, blocks, logs } = new Cluster().mount(SMALL);
     const { ino, handle } = await createFile(vfs, 'f');
