@@ -96,7 +96,9 @@ async function planRead(
       }
       if (ahead) prefetch(core, layout.find(ahead.from, ahead.to));
       const extents = committed.flatMap((gap) => layout!.find(gap.from, gap.to));
-      return { from: offset, to, pieces, extents, dataVersion };
+      // A write may change the unflushed bytes in place while the blocks are fetched.
+      const copies = pieces.map((piece) => ({ ...piece, data: new Uint8Array(piece.data) }));
+      return { from: offset, to, pieces: copies, extents, dataVersion };
     }
     layout = await loadLayout(core, state, { from: offset, to: needed }, signal);
   }

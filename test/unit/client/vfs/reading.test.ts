@@ -124,6 +124,16 @@ describe('reading', () => {
     assert.equal(text(await seen!), '12345');
   });
 
+  it('shows all or nothing of a write that comes while blocks are fetched', async () => {
+    const { vfs, blocks } = new Cluster().mount(SMALL);
+    const { ino, handle } = await createFile(vfs, 'f');
+    await vfs.write(ROOT, ino, handle, 0, bytes('a'.repeat(40)));
+    await vfs.fsync(ROOT, ino, handle, false);
+    await vfs.write(ROOT, ino, handle, 0, bytes('b'.repeat(20)));
+    blocks.hooks.beforeGet = async () => void (await vfs.write(ROOT, ino, handle, 0, bytes('c'.repeat(40))));
+    assert.equal(text(await readAll(vfs, ino, handle)), 'b'.repeat(20) + 'a'.repeat(20));
+  });
+
   it('reports a block that is lost', async () => {
     const { vfs, blocks, logs } = new Cluster().mount(SMALL);
     const { ino, handle } = await createFile(vfs, 'f');
