@@ -275,6 +275,7 @@ export class Flusher {
     if (this.#mustGiveUp(state, error)) {
       const bytes = state.dropAll();
       this.#core.budget.release(bytes);
+      this.#core.kernel.dropPages(state.ino);
       if (!(state.unnamed || error.code === 'ESTALE')) this.#core.logLoss(state, bytes, error);
       this.counters.bytesLost += bytes;
     } else {

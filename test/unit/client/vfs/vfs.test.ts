@@ -240,6 +240,15 @@ describe('a failed flush', () => {
     assert.ok(logs.some((l) => l.level === 'error' && l.message === 'unflushed data was lost'));
   });
 
+  it('drops the pages of the kernel when its data is given up', async () => {
+    const { vfs, meta } = new Cluster().mount();
+    const { ino, handle } = await createFile(vfs, 'f');
+    await vfs.write(ROOT, ino, handle, 0, bytes('lost'));
+    meta.failNextCommit(new FsError('EROFS'));
+    assert.equal(await errnoOf(vfs.fsync(ROOT, ino, handle, false)), 'EROFS');
+    assert.equal((await vfs.open(ROOT, ino, O_RDONLY)).keepCache, false);
+  });
+
   it('does not overwrite later data at the same place by a retry', async () => {
     const cluster = new Cluster();
     const { vfs, blocks } = cluster.mount(SMALL);
