@@ -75,5 +75,11 @@ async function isPlain(ctx: VfsContext, { file, offset }: CopyEnd, target: Inode
   const size = file.state.size();
   if (offset >= size || size > ctx.core.options.inlineBytesMax) return false;
   if (withoutSuidSgid(target.attr.mode) !== target.attr.mode) return false;
-  return (await seekHole(ctx, file, offset)) >= size;
+  try {
+    return (await seekHole(ctx, file, offset)) >= size;
+  } catch (thrown) {
+    // Another mount has truncated the source.
+    if (asFsError(thrown).code === 'ENXIO') return false;
+    throw thrown;
+  }
 }

@@ -229,6 +229,16 @@ describe('copyFileRange', () => {
     assert.equal(await vfs.copyFileRange(ROOT, { ...f, offset: 13 }, { ...g, offset: 2 }, 1000), 0);
   });
 
+  it('copies nothing of a small file that another mount has truncated', async () => {
+    const cluster = new Cluster();
+    const { vfs } = cluster.mount();
+    const [f, g] = [await createFile(vfs, 'f'), await createFile(vfs, 'g')];
+    await vfs.write(ROOT, f.ino, f.handle, 0, bytes('small content'));
+    await vfs.fsync(ROOT, f.ino, f.handle, false);
+    await cluster.mount().vfs.setattr(ROOT, f.ino, { size: 0 });
+    assert.equal(await vfs.copyFileRange(ROOT, { ...f, offset: 0 }, { ...g, offset: 0 }, 1000), 0);
+  });
+
   it('leaves fragmented ranges to the kernel, and refuses handles without the needed access', async () => {
     const { vfs, meta } = new Cluster().mount(SMALL);
     const [f, g] = [await createFile(vfs, 'f'), await createFile(vfs, 'g')];
