@@ -44,7 +44,7 @@ export const REPAIR_PAGE_PAUSE_MS = 20;
  */
 export const REPAIR_IDLE_FACTOR = 4;
 export const REPAIR_GIVES_WAY_MS = 1000;
-/** Pause between two walks of a draining node; at least the duration of the last one. */
+/** Pause between two walks of a draining node; at least the time that the last one compared. */
 export const DRAIN_WALK_INTERVAL_MS = 1000;
 /** Delay of a walk after the last change of the ring, and the pause between two walks. */
 export const REPAIR_DEBOUNCE_MS = 2000;

@@ -269,6 +269,7 @@ export class Repair {
     this.#progress.begin({ blocks: stats.blocks, bytes: stats.storedBytes });
     let after: BlockId | undefined;
     let blocks = 0;
+    let copyingMs = 0;
     for (;;) {
       // A further loss has planned the next walk.
       if (this.#urgent) return this.#progress.abandon();
@@ -277,7 +278,9 @@ export class Repair {
       blocks += page.length;
       after = page.at(-1)!.id;
       const lastCopiesOnly = urgent || this.#absences.expectedUntilMs !== undefined;
+      const [pageStartMs, sentBefore] = [timers.nowMs(), this.#copies.sent.blocks];
       const { failed, deferred, left } = await this.#repairPage(page, lastCopiesOnly);
+      if (this.#copies.sent.blocks > sentBefore) copyingMs += timers.nowMs() - pageStartMs;
       deferredBlocks += deferred;
       failedBlocks += failed;
       const bytes = page.reduce((sum, { length }) => sum + length, 0);
@@ -295,11 +298,13 @@ export class Repair {
     const tookMs = timers.nowMs() - startMs;
     const repaired = this.#copies.repaired - repairedBefore;
     logger.info({ blocks, repaired, failed: failedBlocks, tookMs }, 'walked over all blocks');
-    // Walks take at most a tenth of the time, or half of it while this node drains.
+    // Walks take at most a tenth of the time, or half of it while this node drains. Pages with
+    // copies do not count, because the next walk will not make these again.
+    const comparingMs = tookMs - copyingMs;
     const watched = this.#progress.draining && !this.#progress.done;
     const delayMs = watched
-      ? Math.max(DRAIN_WALK_INTERVAL_MS, tookMs)
-      : Math.max(REPAIR_INTERVAL_MS, 10 * tookMs);
+      ? Math.max(DRAIN_WALK_INTERVAL_MS, comparingMs)
+      : Math.max(REPAIR_INTERVAL_MS, 10 * comparingMs);
     this.#walkDueMs = Math.min(this.#walkDueMs, timers.nowMs() + delayMs);
   }
 

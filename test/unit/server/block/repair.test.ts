@@ -1,0 +1,52 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { toHex } from '../../../../src/base/bytes.ts';
+import type { BlockNodePool } from '../../../../src/content/ring/block-node-pool.ts';
+import { REPAIR_INTERVAL_MS } from '../../../../src/server/block/limits.ts';
+import { LocalBlocks } from '../../../../src/server/block/local-blocks.ts';
+import { RateLimiter } from '../../../../src/server/block/rate-limiter.ts';
+import { Repair } from '../../../../src/server/block/repair.ts';
+import type { RepairComponents } from '../../../../src/server/block/repair-copies.ts';
+import { MemoryBlockStore } from '../../../support/blocks/memory-block-store.ts';
+import { testBlocks } from '../../../support/blocks/test-blocks.ts';
+import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
+import { RecordingLogger } from '../../../support/output/recording-logger.ts';
+
+/** The repair of node `a`. The node `other` is the second owner of all blocks. */
+function setUp(bytesPerSecond: number) {
+  const [timers, logger, store] = [new VirtualTimers(), new RecordingLogger(), new MemoryBlockStore()];
+  const other = { blocks: new Set<string>() };
+  const call: BlockNodePool['call'] = async (_, body) => {
+    const request = typeof body === 'function' ? body(false) : body;
+    if (request.$case === 'has') {
+      const present = request.value.blockIds.map((id) => other.blocks.has(toHex(id)));
+      return { $case: 'has', value: { present } };
+    }
+    assert.ok(request.$case === 'put');
+    other.blocks.add(toHex(request.value.blockId));
+    return { $case: 'put', value: { durableCopies: 1, existed: false } };
+  };
+  const owners = ['a', 'other'].map((nodeId) => ({ nodeId, address: nodeId }));
+  const ring = { lookup: async () => ({ owners, rangeStart: '0'.repeat(64), rangeEnd: 'f'.repeat(64) }) };
+  const local = new LocalBlocks({ store, logger });
+  const rateLimiter = new RateLimiter({ timers }, bytesPerSecond);
+  const repair = new Repair(
+    { ring, pool: { call }, local, rateLimiter, timers, logger } as unknown as RepairComponents,
+    { nodeId: 'a', replicas: 2, delayMs: 0 },
+  );
+  repair.start();
+  return { timers, store, other, repair };
+}
+
+describe('repair', () => {
+  it('walks again a minute after a walk that has copied for hours', async () => {
+    const { timers, store, other, repair } = setUp(1);
+    const blocks = testBlocks(40);
+    for (const block of blocks) await store.put(block);
+    await timers.until(() => other.blocks.size === blocks.length, 4 * 3_600_000, 'all copies');
+    assert.ok(timers.nowMs() > 2 * 3_600_000);
+    other.blocks.delete(blocks[0]!.id);
+    await timers.until(() => other.blocks.size === blocks.length, 10 * REPAIR_INTERVAL_MS, 'the next walk');
+    await repair.stop();
+  });
+});
