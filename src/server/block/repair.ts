@@ -59,7 +59,7 @@ export class Repair {
   readonly #reported = new Set<BlockId>();
   /** Blocks with copies that this node should have made and could not. It tries again soon. */
   readonly #failed = new Set<BlockId>();
-  /** Such blocks of the last walk that found no room in `#failed`. */
+  /** Such blocks that found no room in `#failed`. Each walk counts them anew. */
   #failedMore = 0;
   /** Blocks with two copies or more that the last walk has left for later. */
   #deferred = 0;
@@ -233,7 +233,10 @@ export class Repair {
     for (let i = 0; i < ids.length; i += REPAIR_PAGE_BLOCKS) {
       const page = ids.slice(i, i + REPAIR_PAGE_BLOCKS);
       const reported = new Set(page.filter((id) => this.#reported.delete(id)));
-      for (const id of reported) this.#failed.add(id);
+      for (const id of reported) {
+        if (this.#failed.size < REPAIR_QUEUE_MAX) this.#failed.add(id);
+        else this.#failedMore++;
+      }
       const good = await local.has(page);
       const held = await local.store.stat(page.filter((_, k) => good[k]));
       const absent = page.filter((_, k) => !good[k]);

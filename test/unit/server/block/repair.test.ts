@@ -1,8 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { toHex } from '../../../../src/base/bytes.ts';
+import type { BlockId } from '../../../../src/base/ids.ts';
 import type { BlockNodePool } from '../../../../src/content/ring/block-node-pool.ts';
-import { REPAIR_INTERVAL_MS } from '../../../../src/server/block/limits.ts';
+import {
+  REPAIR_INTERVAL_MS,
+  REPAIR_PAGE_BLOCKS,
+  REPAIR_QUEUE_MAX,
+} from '../../../../src/server/block/limits.ts';
 import { LocalBlocks } from '../../../../src/server/block/local-blocks.ts';
 import { RateLimiter } from '../../../../src/server/block/rate-limiter.ts';
 import { Repair } from '../../../../src/server/block/repair.ts';
@@ -15,8 +20,9 @@ import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 /** The repair of node `a`. The node `other` is the second owner of all blocks. */
 function setUp(bytesPerSecond: number) {
   const [timers, logger, store] = [new VirtualTimers(), new RecordingLogger(), new MemoryBlockStore()];
-  const other = { blocks: new Set<string>() };
+  const other = { blocks: new Set<string>(), fails: false };
   const call: BlockNodePool['call'] = async (_, body) => {
+    if (other.fails) throw new Error('no answer');
     const request = typeof body === 'function' ? body(false) : body;
     if (request.$case === 'has') {
       const present = request.value.blockIds.map((id) => other.blocks.has(toHex(id)));
@@ -47,6 +53,33 @@ describe('repair', () => {
     assert.ok(timers.nowMs() > 2 * 3_600_000);
     other.blocks.delete(blocks[0]!.id);
     await timers.until(() => other.blocks.size === blocks.length, 10 * REPAIR_INTERVAL_MS, 'the next walk');
+    await repair.stop();
+  });
+
+  it('retries a limited number of the blocks that an owner has missed, and counts all', async () => {
+    const { timers, store, other, repair } = setUp(1e9);
+    other.fails = true;
+    await timers.advance(3_000);
+    // No further walk is due in this test, so only the retries look blocks up.
+    let [puts, retried] = [0, 0];
+    const stat = store.stat.bind(store);
+    store.stat = (ids) => {
+      retried += ids.length;
+      return stat(ids);
+    };
+    const data = new Uint8Array(1);
+    for (const count of [REPAIR_QUEUE_MAX, REPAIR_PAGE_BLOCKS]) {
+      for (let at = 0; at < count; at++) {
+        const id = String(++puts).padStart(64, '0') as BlockId;
+        store.blocks.set(id, data);
+        repair.missingCopy(id);
+      }
+      await timers.advance(6_000);
+    }
+    assert.equal(repair.underReplicated, puts);
+    retried = 0;
+    await timers.advance(15_000);
+    assert.equal(retried, REPAIR_QUEUE_MAX);
     await repair.stop();
   });
 });
