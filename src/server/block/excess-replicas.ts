@@ -132,8 +132,9 @@ export class ExcessReplicas {
       this.#dueMs = Number.POSITIVE_INFINITY;
       const startMs = timers.nowMs();
       try {
-        await this.#walk();
-        this.#schedule(Math.max(EXCESS_INTERVAL_MS, 10 * (timers.nowMs() - startMs)));
+        const droppingMs = await this.#walk();
+        // The next walk will not make the same drops again, so their time does not count.
+        this.#schedule(Math.max(EXCESS_INTERVAL_MS, 10 * (timers.nowMs() - startMs - droppingMs)));
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof Interrupted) {
@@ -149,20 +150,25 @@ export class ExcessReplicas {
     this.#dueMs = Math.min(this.#dueMs, this.#c.timers.nowMs() + delayMs);
   }
 
-  async #walk(): Promise<void> {
+  /** Resolves with the time of the pages in which copies were dropped. */
+  async #walk(): Promise<number> {
     const { rateLimiter, timers, logger } = this.#c;
     const view = this.#view;
     let dropped = 0;
     let left = 0;
+    let droppingMs = 0;
     for await (const candidates of this.#candidates()) {
+      const startMs = timers.nowMs();
       const gone = await this.#dropPage(candidates, view);
       dropped += gone;
       left += candidates.length - gone;
       const pauseMs = rateLimiter.busy ? EXCESS_DROP_PAUSE_BUSY_MS : EXCESS_DROP_PAUSE_MS;
       await timers.sleep(pauseMs, this.#abort.signal);
+      if (gone > 0) droppingMs += timers.nowMs() - startMs;
     }
     this.#left = left;
     if (dropped > 0) logger.info({ dropped, left }, 'dropped copies of blocks that other nodes own');
+    return droppingMs;
   }
 
   /** All excess replicas of this node, in pages of limited size. Throws Interrupted. */

@@ -106,6 +106,25 @@ describe('excess replicas', () => {
     await cluster.stop();
   });
 
+  it('are looked for again a minute after a walk that has dropped for long', async () => {
+    const fixture = await threeNodes();
+    const { cluster, blocks } = fixture;
+    await join(fixture);
+    const { store } = cluster.node('a');
+    const remove = store.delete.bind(store);
+    let spared: string | undefined;
+    store.delete = async (id, before) => {
+      const isFirst = spared === undefined;
+      spared ??= id;
+      if (isFirst) await cluster.timers.sleep(EXCESS_INTERVAL_MS / 2);
+      return isFirst ? 'kept' : await remove(id, before);
+    };
+    const areDropped = (): boolean => blocks.every((block) => cluster.holders(block).length === 3);
+    await cluster.timers.until(areDropped, LONG_MS, 'all drops');
+    assert.ok(spared !== undefined);
+    await cluster.stop();
+  });
+
   it('stay while an owner is dead, or its copy is missing or bad', async () => {
     const fixture = await threeNodes();
     const { cluster, blocks, changeRegistry } = fixture;
