@@ -12,6 +12,8 @@ import type { Logger } from '../../ports/logger.ts';
 import { DropGuard } from './drop-guard.ts';
 import { BAD_COPIES_MAX } from './limits.ts';
 
+type PutOutcome = 'new' | 'existed' | 'replaced';
+
 /** This node's copies. Checks their hashes, and keeps bad copies from being counted. */
 export class LocalBlocks {
   readonly #store: BlockStore;
@@ -21,6 +23,8 @@ export class LocalBlocks {
   #deleted = { blocks: 0, bytes: 0 };
   /** Copies known to be bad. They do not count, but their bytes stay until they are replaced. */
   readonly #bad = new Set<BlockId>();
+  /** The put of each block that is under way. */
+  readonly #putting = new Map<BlockId, Promise<PutOutcome>>();
   readonly drops = new DropGuard();
 
   constructor(components: { readonly store: BlockStore; readonly logger: Logger }) {
@@ -109,30 +113,42 @@ export class LocalBlocks {
    * Stores a block, durably when resolved. An existing copy is read and hashed first: a reader that
    * finds a bad copy puts the block again, and this put must replace it.
    */
-  put(block: HashedBlock, uploadedAt = 0): Promise<{ existed: boolean }> {
-    return this.drops.use([block.id], () => this.#put(block, uploadedAt));
+  async put(block: HashedBlock, uploadedAt = 0): Promise<{ existed: boolean }> {
+    const outcome = await this.#putInTurn(block, uploadedAt);
+    if (outcome === 'replaced') this.#replaced++;
+    return { existed: outcome === 'existed' };
   }
 
-  async #put(block: HashedBlock, uploadedAt: number): Promise<{ existed: boolean }> {
-    const { existed } = await this.#store.put(block, uploadedAt);
-    if (!existed) return { existed };
-    if ((await this.verify(block.id)) === 'good') return { existed };
-    await this.#replace(block, uploadedAt);
-    this.#replaced++;
-    return { existed: false };
+  /** Replaces the copy if it is still bad. The new one gets the higher upload index of the two. */
+  async replace(block: HashedBlock, uploadedAt: number): Promise<void> {
+    await this.#putInTurn(block, uploadedAt);
   }
 
-  /** Replaces the copy. The new one gets the higher upload index of the two. */
-  replace(block: HashedBlock, uploadedAt: number): Promise<void> {
-    return this.drops.use([block.id], () => this.#replace(block, uploadedAt));
-  }
-
-  async #replace(block: HashedBlock, uploadedAt: number): Promise<void> {
+  /**
+   * Puts of one block take turns. A replacement deletes first, so it could otherwise delete the
+   * good copy of another put, or lower its upload index.
+   */
+  #putInTurn(block: HashedBlock, uploadedAt: number): Promise<PutOutcome> {
     const { id } = block;
-    const [entry] = await this.#store.stat([id]);
-    await this.#store.delete(id);
-    await this.#store.put(block, Math.max(uploadedAt, entry?.uploadedAt ?? 0));
+    return this.drops.use([id], async () => {
+      while (this.#putting.has(id)) await this.#putting.get(id)?.catch(() => {});
+      const putting = this.#put(block, uploadedAt).finally(() => this.#putting.delete(id));
+      this.#putting.set(id, putting);
+      return await putting;
+    });
+  }
+
+  async #put(block: HashedBlock, uploadedAt: number): Promise<PutOutcome> {
+    const { id } = block;
+    const { existed } = await this.#store.put(block, uploadedAt);
+    if (existed) {
+      if ((await this.verify(id)) === 'good') return 'existed';
+      const [entry] = await this.#store.stat([id]);
+      await this.#store.delete(id);
+      await this.#store.put(block, Math.max(uploadedAt, entry?.uploadedAt ?? 0));
+    }
     this.#bad.delete(id);
+    return existed ? 'replaced' : 'new';
   }
 
   /**
