@@ -51,7 +51,7 @@ export class FragmentScrub implements TaskPlan {
     if (parseObjectName(name, '') === undefined) return;
     await round.each([name], async () => {
       // 64 KiB on top of each, because a small one costs a seek too.
-      const bytes = ((await fragments.checked(name))?.length ?? 0) + 64 * KIB;
+      const bytes = (await fragments.scrub(name)) + 64 * KIB;
       await timers.sleep((bytes * 1000) / this.#options.bytesPerSecond, signal);
     });
   }

@@ -15,11 +15,17 @@ export interface LocalFragmentsComponents {
   /** It knows the room on the disk. */
   readonly store: Pick<BlockStore, 'stats'>;
   readonly logger: Logger;
-  /** A fragment of this block was damaged, and is gone now. */
+  /** A fragment of this block was damaged, and does not count any more. */
   readonly onDamaged: (id: BlockId) => void;
 }
 
 const NOTHING: FragmentsReply = { present: [], names: [] };
+
+const blockOfName = (name: string): BlockId =>
+  toHex(defined(parseObjectName(name, ''), 'the name of a fragment').blockId) as BlockId;
+
+const isBadSector = (error: unknown): boolean =>
+  ((error as Error).cause as { readonly code?: string } | undefined)?.code === 'EIO';
 
 /** The fragments on the disk of this node. */
 export class LocalFragments {
@@ -44,12 +50,7 @@ export class LocalFragments {
         };
       case 'has': {
         const present: boolean[] = [];
-        for (const name of value.names) {
-          present.push(
-            (await (value.read ? this.checked(name) : files.get(name, { offset: 0, length: 1 }))) !==
-              undefined,
-          );
-        }
+        for (const name of value.names) present.push(await this.#has(name, value.read));
         return { ...NOTHING, present };
       }
       case 'delete':
@@ -60,6 +61,29 @@ export class LocalFragments {
         for await (const name of files.list(fragmentPrefix(toHex(value)))) names.push(name);
         return { ...NOTHING, names };
       }
+    }
+  }
+
+  /** A fragment with a bad sector does not count. It stays until a rebuild has replaced it. */
+  async #has(name: string, read: boolean): Promise<boolean> {
+    try {
+      const bytes = await (read ? this.checked(name) : this.#c.files.get(name, { offset: 0, length: 1 }));
+      return bytes !== undefined;
+    } catch (error) {
+      if (!isBadSector(error)) throw error;
+      return false;
+    }
+  }
+
+  /** Checks a fragment, and returns the bytes that were read. Throws ObjectStoreError. */
+  async scrub(name: string): Promise<number> {
+    try {
+      return (await this.checked(name))?.length ?? 0;
+    } catch (error) {
+      if (!isBadSector(error)) throw error;
+      this.#c.logger.error({ err: error, fragment: name }, 'stored fragment cannot be read');
+      this.#c.onDamaged(blockOfName(name));
+      return 0;
     }
   }
 
@@ -82,7 +106,7 @@ export class LocalFragments {
     if (bytes === undefined || parseFragment(bytes) !== undefined) return bytes;
     logger.error({ fragment: name }, 'stored fragment is corrupt');
     await files.delete([name]);
-    onDamaged(toHex(defined(parseObjectName(name, ''), 'the name of a fragment').blockId) as BlockId);
+    onDamaged(blockOfName(name));
     return undefined;
   }
 }
