@@ -160,7 +160,8 @@ class SegmentStore implements BlockStore {
   #counting: Promise<void> | undefined;
   #blocks: number;
   #storedBytes: number;
-  #checkpointedFileBytes: number;
+  /** Bytes of the records since the last checkpoint. Files that are deleted do not lower it. */
+  #uncheckpointedBytes = 0;
   readonly #closing = new AbortController();
   readonly #gate = new StoreGate(this.#closing.signal);
 
@@ -180,7 +181,6 @@ class SegmentStore implements BlockStore {
     this.#blocks = recovered.blocks;
     this.#storedBytes = recovered.storedBytes;
     this.#unread = recovered.unread;
-    this.#checkpointedFileBytes = writer.fileBytes;
     this.#committer = new Committer(
       { index: components.index, writer, logger },
       {
@@ -409,7 +409,8 @@ class SegmentStore implements BlockStore {
       this.#space.invalidate();
       throw storeError(error);
     }
-    if (this.#writer.fileBytes - this.#checkpointedFileBytes >= CHECKPOINT_INTERVAL_BYTES) {
+    this.#uncheckpointedBytes += recordSize(change.type, change);
+    if (this.#uncheckpointedBytes >= CHECKPOINT_INTERVAL_BYTES) {
       this.#checkpointing ??= this.#checkpoint().finally(() => {
         this.#checkpointing = undefined;
       });
@@ -424,10 +425,10 @@ class SegmentStore implements BlockStore {
   async #checkpoint(): Promise<number> {
     const { position, ...counters } = this.#writer.prefix;
     if (position === undefined) return 0;
-    const fileBytes = this.#writer.fileBytes;
+    const bytes = this.#uncheckpointedBytes;
     try {
       await this.#index.setCheckpoint({ storeId: this.#storeId, position, counters });
-      this.#checkpointedFileBytes = fileBytes;
+      this.#uncheckpointedBytes = Math.max(0, this.#uncheckpointedBytes - bytes);
       return position.segment;
     } catch (error) {
       // The next start only has to read more records.

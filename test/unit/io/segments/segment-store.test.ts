@@ -5,6 +5,7 @@ import { deferred } from '../../../../src/base/async.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
 import { hashBlock } from '../../../../src/content/block-hash.ts';
 import { crc32 } from '../../../../src/content/checksum.ts';
+import { BlockIndex } from '../../../../src/io/segments/block-index.ts';
 import type { BlockStore } from '../../../../src/ports/block-store.ts';
 import { ioError, SegmentFixture } from '../../../support/blocks/segment-fixture.ts';
 import {
@@ -119,6 +120,20 @@ describe('segment store', () => {
       await assertHolds(store, left);
       assert.equal(await contentIn(store, blocks[3]!.id), undefined);
       assert.deepEqual(await store.stats().then((s) => [s.blocks, s.storedBytes]), [28, 28_000]);
+      await store.close();
+    }));
+
+  it('makes a checkpoint after 64 MiB, also when compaction has freed space', () =>
+    withFixture(async (fixture) => {
+      const blocks = Array.from({ length: 16 }, (_, n) => hashBlock(Buffer.alloc(4 * 1024 * 1024, n)));
+      const store = await fixture.open({ segmentSizeBytesMax: 8 * 1024 * 1024 });
+      await store.put(blocks[0]!);
+      await store.delete(blocks[0]!.id);
+      await store.reclaim();
+      await assert.rejects(stat(fixture.path(1)), { code: 'ENOENT' });
+      const index = new BlockIndex({ kv: fixture.kv });
+      for (const block of blocks) await store.put(block);
+      assert.equal((await index.checkpoint())?.counters.blocks, blocks.length);
       await store.close();
     }));
 
