@@ -99,6 +99,8 @@ export class Inspection {
       const end = ends.get(segment) ?? (this.#known.has(segment) ? 0 : undefined);
       const damage = await this.#damageOf(segment, end);
       if (damage !== undefined) damaged.set(segment, damage);
+      // Recovery has met a bad sector behind the header.
+      else if (this.#known.has(segment)) damaged.set(segment, 'unreadable');
     }
     return damaged;
   }

@@ -4,6 +4,7 @@ import { versionRefusal } from '../../base/format-version.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BlockStoreError } from '../../ports/block-store.ts';
 import type { Logger } from '../../ports/logger.ts';
+import { BadSectors } from './bad-sectors.ts';
 import type { BlockIndex, Checkpoint, IndexEntry } from './block-index.ts';
 import type { SegmentFile, SegmentFiles } from './files.ts';
 import {
@@ -37,7 +38,7 @@ export interface RecoveredStore {
   readonly lastSegment: number;
   /** The index was built again from headers, and most of the content was not read. */
   readonly unread: boolean;
-  /** Segments with records and without a readable header. */
+  /** Segments with records, and with a bad sector or without a readable header. */
   readonly damaged: readonly number[];
 }
 
@@ -67,7 +68,8 @@ export async function recoverStore(
   owner: RecoveryOptions,
 ): Promise<RecoveredStore> {
   const { files, index, logger } = components;
-  const headers = await readHeaders(components, owner);
+  const badSectors = new BadSectors();
+  const headers = await readHeaders(components, owner, badSectors);
   const numbers = [...headers.keys()];
   const known = [...headers.values()].find((h) => h !== undefined)?.storeId;
   const saved = await index.checkpoint();
@@ -122,6 +124,7 @@ export async function recoverStore(
   const { sizes, tail, unread } = await replaySegments(components, replay, {
     storeId,
     headers,
+    badSectors,
     checkpoint,
     rebuildVerifyBytes: owner.rebuildVerifyBytes ?? REBUILD_VERIFY_BYTES_DEFAULT,
   });
@@ -129,9 +132,9 @@ export async function recoverStore(
   if (tail !== undefined) {
     await index.setCheckpoint({ storeId, position: tail, counters: { blocks, storedBytes } });
   }
-  const damaged = numbers.filter(
-    (segment) => headers.get(segment) === undefined && sizes.get(segment)! > SEGMENT_HEADER_BYTES,
-  );
+  const damaged = numbers
+    .filter((segment) => headers.get(segment) === undefined || badSectors.has(segment))
+    .filter((segment) => sizes.get(segment)! > SEGMENT_HEADER_BYTES);
   return { storeId, tail, blocks, storedBytes, sizes, lastSegment, unread, damaged };
 }
 
@@ -142,12 +145,13 @@ async function replaySegments(
   plan: {
     readonly storeId: Uint8Array;
     readonly headers: ReadonlyMap<number, SegmentHeader | undefined>;
+    readonly badSectors: BadSectors;
     readonly checkpoint: Checkpoint | undefined;
     readonly rebuildVerifyBytes: number;
   },
 ): Promise<Pick<RecoveredStore, 'sizes' | 'tail' | 'unread'>> {
   const { files, logger } = components;
-  const { storeId, headers, checkpoint } = plan;
+  const { storeId, headers, badSectors, checkpoint } = plan;
   const numbers = [...headers.keys()];
   const sizes = await sizesOf(files, numbers);
   const start = checkpoint?.position ?? { segment: 0, offset: 0 };
@@ -158,7 +162,8 @@ async function replaySegments(
   let tail: RecordPosition | undefined;
   for (const segment of numbers.filter((number) => number >= start.segment)) {
     const verifyContent = segment >= verifyFrom;
-    const file = await files.open(segment, segment === last || verifyContent ? 'append' : 'read');
+    const mode = segment === last || verifyContent ? 'append' : 'read';
+    const file = badSectors.tolerate(segment, await files.open(segment, mode));
     try {
       const from = segment === start.segment ? start.offset : SEGMENT_HEADER_BYTES;
       replay.begin({ segment, file, isRecent: verifyContent });
@@ -172,7 +177,8 @@ async function replaySegments(
       // Nothing is appended to a segment without a header, or one that was cut off. Then the store
       // begins a new one.
       const whole = headers.get(segment) !== undefined && sizes.get(segment)! >= result.goodEnd;
-      if (segment === last && whole) {
+      // A bad sector may hide acknowledged records, so it is no torn tail.
+      if (segment === last && whole && !badSectors.has(segment)) {
         const end = await cutTail(components, file, segment, result.goodEnd);
         sizes.set(segment, result.goodEnd);
         // An older program must be able to read the whole segment, or to refuse it.
@@ -213,11 +219,12 @@ async function sizesOf(files: SegmentFiles, numbers: readonly number[]): Promise
 async function readHeaders(
   { files, logger }: RecoveryComponents,
   owner: { readonly clusterId: string; readonly nodeId: string },
+  badSectors: BadSectors,
 ): Promise<Map<number, SegmentHeader | undefined>> {
   const numbers = await files.list();
   const headers = new Map<number, SegmentHeader | undefined>();
   for (const segment of numbers) {
-    const file = await files.open(segment, 'read');
+    const file = badSectors.tolerate(segment, await files.open(segment, 'read'));
     try {
       const bytes = new Uint8Array(SEGMENT_HEADER_BYTES);
       const length = await file.read(bytes, 0);
