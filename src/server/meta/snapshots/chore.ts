@@ -56,9 +56,9 @@ export class Chore {
     let goesOn: boolean;
     do {
       this.#isDue = false;
-      goesOn =
-        isFenced?.() ||
-        (await run().catch((error: unknown) => {
+      // A skipped run is awaited too. Otherwise `wake` would set `#running` after its reset below.
+      goesOn = await (isFenced?.() ||
+        run().catch((error: unknown) => {
           if (!isTransient(error) && !signal.aborted) logger.error({ err: error }, failure);
           return true;
         }));

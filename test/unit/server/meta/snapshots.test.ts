@@ -6,11 +6,13 @@ import { ROOT_INO } from '../../../../src/base/ids.ts';
 import type { MetaClient } from '../../../../src/client/meta/meta-client.ts';
 import { lifetimeOf } from '../../../../src/core/namespace/history/lifetime.ts';
 import { readHistory } from '../../../../src/core/namespace/history/read.ts';
+import { followed } from '../../../../src/core/namespace/identity.ts';
 import { TABLE, tableRange } from '../../../../src/core/namespace/keys.ts';
 import { LEVEL } from '../../../../src/core/namespace/level.ts';
 import { knownBlocks } from '../../../../src/core/namespace/read.ts';
 import type { Op, Snapshot } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import {
+  SCHEDULE_CHECK_MS,
   SNAPSHOT_FLUSH_MS_MAX,
   SNAPSHOTS_PER_REPLY_MAX,
   SWEEP_CHECK_MS,
@@ -225,6 +227,26 @@ describe('a schedule', () => {
       assert.ok(taken.length === 6 || taken.length === 7, taken.join());
       assert.deepEqual(await names(admin), [...taken.slice(-2), 'often-by-hand']);
     }));
+
+  it('goes on after a foreign block node has fenced the leader for a while', async () => {
+    const fixture = await leaderFixture();
+    const [admin, observer] = [await fixture.client(), fixture.stub()];
+    const value = { ...schedule, path: '/', root: 0, keep: 10 };
+    await admin.ask(
+      { $case: 'changeSnapshots', value: { change: { $case: 'setSchedule', value } } },
+      'changeSnapshots',
+    );
+    await observer.observe();
+    const node = { id: 'b1', address: 'b1:1', capacityBytes: 1 << 30, usedBytes: 0, virtualNodes: 1 };
+    const known = followed(undefined, { identity: 'other', epoch: '', level: 2, index: 1 });
+    for (let ms = 0; ms <= SCHEDULE_CHECK_MS; ms += 1_000) {
+      await observer.ask({ $case: 'blockNodeReport', value: { node, known, holdsBlocks: true } }, 'error');
+      await fixture.timers.advance(1_000);
+    }
+    assert.equal(admin.open, false);
+    await fixture.timers.advance(2 * MINUTE_MS);
+    assert.ok((await readHistory(fixture.replica.state)).snapshots >= 3);
+  });
 
   it('keeps its snapshots when the directory is removed, and says that it takes no more', () =>
     inCluster(async (cluster, admin) => {
