@@ -1,3 +1,4 @@
+import { type Deferred, deferred } from '../../../base/async.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { isTransient } from '../replica.ts';
@@ -27,8 +28,9 @@ export class Chore {
   readonly #c: ChoreComponents;
   readonly #options: ChoreOptions;
   #timer: TimerHandle | undefined;
-  #running: Promise<void> | undefined;
-  #isDue = false;
+  #isRunning = false;
+  /** The end of the run that is asked for and has not begun. */
+  #due: Deferred<void> | undefined;
 
   constructor(components: ChoreComponents, options: ChoreOptions) {
     this.#c = components;
@@ -36,34 +38,38 @@ export class Chore {
     components.signal.addEventListener('abort', () => this.#timer?.cancel());
   }
 
-  /** Resolves after a run that has begun after the call. Never rejects. */
+  /** Resolves after the first run that begins after the call. Never rejects. */
   wake(): Promise<void> {
     this.#timer?.cancel();
     this.#timer = undefined;
-    this.#isDue = true;
-    this.#running ??= this.#runWhileDue();
-    return this.#running;
+    this.#due ??= deferred();
+    const { promise } = this.#due;
+    if (!this.#isRunning) void this.#runWhileDue();
+    return promise;
   }
 
   /** Begins a run, unless one is under way or planned. */
   soon(): void {
-    if (this.#timer === undefined && this.#running === undefined) void this.wake();
+    if (this.#timer === undefined && !this.#isRunning) void this.wake();
   }
 
   async #runWhileDue(): Promise<void> {
     const { timers, logger, signal, isFenced } = this.#c;
     const { run, failure, intervalMs } = this.#options;
-    let goesOn: boolean;
-    do {
-      this.#isDue = false;
-      // A skipped run is awaited too. Otherwise `wake` would set `#running` after its reset below.
-      goesOn = await (isFenced?.() ||
-        run().catch((error: unknown) => {
+    this.#isRunning = true;
+    let goesOn = false;
+    for (let due = this.#due; due !== undefined; due = this.#due) {
+      this.#due = undefined;
+      goesOn =
+        signal.aborted ||
+        isFenced?.() ||
+        (await run().catch((error: unknown) => {
           if (!isTransient(error) && !signal.aborted) logger.error({ err: error }, failure);
           return true;
         }));
-    } while (this.#isDue && !signal.aborted);
-    this.#running = undefined;
+      due.resolve();
+    }
+    this.#isRunning = false;
     if (goesOn && !signal.aborted) this.#timer = timers.after(intervalMs, () => void this.wake());
   }
 }
