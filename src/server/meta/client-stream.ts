@@ -412,7 +412,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
   /** The context of a request that only the leader answers. An observer needs no session for it. */
   #leader(): LeaderContext {
     if (!this.#observer) return this.#session();
-    return { ...this.#c.server, lead: this.#lead(), known: this.#known, noteDone: this.#noteDone };
+    return { ...this.#member(), lead: this.#lead(), known: this.#known, noteDone: this.#noteDone };
   }
 
   /**

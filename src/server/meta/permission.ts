@@ -16,13 +16,16 @@ import {
   type Subtree,
 } from '../../gen/ringfs/v1/namespace.ts';
 import { AccessError } from './access-error.ts';
-import type { SessionContext } from './context.ts';
+import type { LeaderContext, SessionContext } from './context.ts';
 
 /** Checks requests of clients with keys of their own against their rights. */
 
 export type Changes =
   | { readonly $case: 'commit'; readonly value: Commit }
   | { readonly $case: 'batch'; readonly value: Batch };
+
+/** An observer has no session. */
+type AskerContext = LeaderContext & Partial<Pick<SessionContext, 'session'>>;
 
 /** An inode that a client with a path may not use. */
 interface Outside {
@@ -37,7 +40,7 @@ interface Outside {
  * The caller must have waited for a read barrier.
  */
 async function firstOutside(
-  { replica, session, lead }: SessionContext,
+  { replica, session, lead }: AskerContext,
   { ino: root }: Subtree,
   inos: ReadonlySet<number>,
 ): Promise<Outside | undefined> {
@@ -45,7 +48,7 @@ async function firstOutside(
   const wanted = [...inos];
   let attrs = await findAttrs(replica.state, wanted);
   let reserved: readonly InoRange[] = [];
-  if (attrs.length < wanted.length) {
+  if (attrs.length < wanted.length && session !== undefined) {
     // In this order: a number stays reserved until its inode exists.
     const grants = await replica.state.get(sessionGrantsKey(session.id));
     reserved = grants === undefined ? [] : SESSION_GRANTS.decode(grants).inos;
@@ -62,7 +65,7 @@ async function firstOutside(
 }
 
 /** The client cannot tell an inode outside its subtree from one that does not exist. */
-function staleInode({ rights }: SessionContext, { ino, exists }: Outside): FsError {
+function staleInode({ rights }: AskerContext, { ino, exists }: Outside): FsError {
   const cause = new Error(`inode ${ino}`);
   if (!exists) return new FsError('ESTALE', 'no such inode', { cause });
   const reason = `client ${rights?.name} has named an inode outside ${rights?.subtree?.path}`;
@@ -70,7 +73,7 @@ function staleInode({ rights }: SessionContext, { ino, exists }: Outside): FsErr
 }
 
 /** Throws ESTALE if the client has a path, and one of the inodes is outside. */
-export async function checkInside(ctx: SessionContext, inos: readonly number[]): Promise<void> {
+export async function checkInside(ctx: AskerContext, inos: readonly number[]): Promise<void> {
   const subtree = ctx.rights?.subtree;
   if (subtree === undefined) return;
   await ctx.replica.readBarrier();

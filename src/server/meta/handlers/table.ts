@@ -115,10 +115,10 @@ export async function handle(
   const untyped = run as (ctx: ServerContext, request: unknown) => Promise<unknown>;
   const context: ServerContext = contexts[needs]();
   const inos = context.rights?.subtree === undefined ? [] : inodesNeeded(body);
-  if (inos.length > 0) await checkInside(context as SessionContext, inos);
+  if (inos.length > 0) await checkInside(context as LeaderContext, inos);
   const answer = (): Promise<unknown> => untyped(context, body.value);
   const value = await (isRead(body) ? shownRead(context as SessionContext, body, answer) : answer());
   // An inode may have left the subtree before its state was read.
-  if (inos.length > 0) await checkInside(context as SessionContext, inos);
+  if (inos.length > 0) await checkInside(context as LeaderContext, inos);
   return { $case: body.$case, value } as ReplyBody;
 }

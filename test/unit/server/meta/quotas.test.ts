@@ -55,6 +55,20 @@ describe('quotas at the leader', () => {
     assert.deepEqual(fixture.audited.filter(({ action }) => action === 'quota.set').length, 4);
   });
 
+  it('show such a client no more if it asks as an observer', async () => {
+    const { fixture, ino, limit } = await scene();
+    const [home, other] = [await ino(op.mkdir(ROOT_INO, 'home')), await ino(op.mkdir(ROOT_INO, 'other'))];
+    await limit(directory(other), 10);
+    await limit({ kind: QuotaKind.USER, id: 0 }, 5);
+    const client = await fixture.clientWith({ subtree: { ino: 0, path: '/home' } });
+    const observer = fixture.stub(client.principal);
+    await observer.observe();
+    for (const place of [other, home, 999_999]) {
+      const request = { $case: 'statFs', value: { place: { ino: place, uid: 0, gid: 0 } } } as const;
+      assert.deepEqual(await observer.call(request), await client.call(request));
+    }
+  });
+
   it('let no commit pass that fails in the dry run, and would succeed behind another one', async () => {
     const { fixture, admin, ino, limit } = await scene();
     const full = await ino(op.mkdir(ROOT_INO, 'full'));
