@@ -14,7 +14,7 @@ import { getGuard } from './get-guard.ts';
 import { getLock } from './get-lock.ts';
 import { getUsage } from './get-usage.ts';
 import { getXattr } from './get-xattr.ts';
-import { getXattrs } from './get-xattrs.ts';
+import { getXattrs, getXattrsInside } from './get-xattrs.ts';
 import { goodbye } from './goodbye.ts';
 import { holdTree } from './hold-tree.ts';
 import { knownBlocks } from './known-blocks.ts';
@@ -114,7 +114,11 @@ export async function handle(
   // The type of HANDLERS ensures that request, handler and context fit together.
   const untyped = run as (ctx: ServerContext, request: unknown) => Promise<unknown>;
   const context: ServerContext = contexts[needs]();
-  const inos = context.rights?.subtree === undefined ? [] : inodesNeeded(body);
+  const hasPath = context.rights?.subtree !== undefined;
+  if (hasPath && body.$case === 'getXattrs') {
+    return { $case: body.$case, value: await getXattrsInside(context as SessionContext, body.value) };
+  }
+  const inos = hasPath ? inodesNeeded(body) : [];
   if (inos.length > 0) await checkInside(context as LeaderContext, inos);
   const answer = (): Promise<unknown> => untyped(context, body.value);
   const value = await (isRead(body) ? shownRead(context as SessionContext, body, answer) : answer());

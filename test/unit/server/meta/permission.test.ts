@@ -20,6 +20,8 @@ import {
   rename,
   rmdir,
   setAttr,
+  setXattr,
+  text,
   unlink,
   write,
 } from '../../../support/namespace/namespace-ops.ts';
@@ -143,6 +145,23 @@ describe('a client with a path', () => {
     };
     const value = { ino, first: 0, count: 1, nextFiles: [moved] };
     assert.deepEqual((await alice.ask({ $case: 'getChunks', value }, 'getChunks')).nextFiles, []);
+  });
+
+  it('gets the attributes of a listing without those of files that have left its path', async () => {
+    const { fixture, admin, alice, dir } = await setUp();
+    const inos = [999_999];
+    for (const name of ['stays', 'early', 'late']) {
+      inos.push(inoOf(await admin.commit([mkfile(dir, name)])));
+      await admin.commit([setXattr(inos.at(-1)!, 'user.a', bytes(name))]);
+    }
+    await admin.commit([rename(dir, 'early', ROOT, 'early')]);
+    fixture.replica.barrier = async () => {
+      fixture.replica.barrier = undefined;
+      await admin.commit([rename(dir, 'late', ROOT, 'late')]);
+    };
+    const value = { inos, name: bytes('user.a') };
+    const { values } = await alice.ask({ $case: 'getXattrs', value }, 'getXattrs');
+    assert.deepEqual(values.map(text), ['', 'stays', '', '']);
   });
 
   it('goes on using deleted files that it has open, and files made without a name', async () => {
