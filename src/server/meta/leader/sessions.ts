@@ -109,6 +109,8 @@ export class SessionTable {
   readonly #c: SessionTableComponents;
   readonly #hooks: SessionTableHooks;
   readonly #sessions = new Map<number, Session>();
+  /** For each `load` in progress: the sessions that have ended since it began. */
+  readonly #endedDuringLoads = new Set<Set<number>>();
   #timer: TimerHandle | undefined;
   #lastSweepMs: number;
   #expiries = 0;
@@ -174,10 +176,16 @@ export class SessionTable {
    * sessions whose stream ended during their first hello.
    */
   async load(): Promise<readonly number[]> {
-    const ids = await this.#c.listSessions();
-    if (!this.#closed) for (const id of ids) this.#ensure(id);
-    this.#loaded = true;
-    return ids;
+    const ended = new Set<number>();
+    this.#endedDuringLoads.add(ended);
+    try {
+      const ids = (await this.#c.listSessions()).filter((id) => !ended.has(id));
+      if (!this.#closed) for (const id of ids) this.#ensure(id);
+      this.#loaded = true;
+      return ids;
+    } finally {
+      this.#endedDuringLoads.delete(ended);
+    }
   }
 
   /** Keeps the counts of a ping. Logs the first loss and conflict of a client, for operators. */
@@ -378,6 +386,7 @@ export class SessionTable {
 
   #remove(session: Session, { keepLink }: { readonly keepLink: boolean }): void {
     this.#sessions.delete(session.id);
+    for (const ended of this.#endedDuringLoads) ended.add(session.id);
     session.expired = true;
     this.silent.forget(session);
     // Either its lease time is long over, or its client has dropped the cache and said goodbye.

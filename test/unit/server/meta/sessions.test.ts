@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ERRNO } from '../../../../src/base/errno.ts';
 import { SESSION_TTL_MS } from '../../../../src/base/limits.ts';
+import { TABLE } from '../../../../src/core/namespace/keys.ts';
 import {
   LEASE_TTL_MS,
   SESSION_HELLO_MS,
@@ -318,6 +319,24 @@ describe('goodbye', () => {
     await again.ping();
     again.sequence = other.sequence;
     assert.equal((await again.commit([mkfile(ROOT, 'g')])).body?.$case, 'ok');
+  });
+
+  it('is final, also while the leader reads the list of sessions', async () => {
+    const fixture = await leaderFixture();
+    const client = await fixture.client();
+    const { state } = fixture.replica;
+    const scan = state.scan.bind(state);
+    let answer: Promise<unknown> | undefined;
+    state.scan = async function* (range) {
+      yield* scan(range);
+      if (range.gte[0] !== TABLE.session) return;
+      answer ??= client.ask(goodbye, 'goodbye');
+      await answer;
+    };
+    await fixture.timers.until(() => answer !== undefined, SESSION_TTL_MS, 'a read of the sessions');
+    await answer;
+    await turn();
+    assert.equal(fixture.server.stats().sessions, 0);
   });
 
   it('is refused while the leader is overloaded, and the session survives', async () => {
