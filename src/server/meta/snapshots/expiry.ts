@@ -92,9 +92,10 @@ export class Expiry {
     if (shortage === 'none') return;
     const keepMs = Math.max(spanMs / 2, shortage === 'severe' ? 1 : HISTORY_FLOOR_MS);
     // Without any moment, deletions copy no rows. So they make room at once.
-    const dropped = roomBytes() === 0 ? await this.#dropBefore(NEVER) : await this.shorten(keepMs);
+    const dropsAll = roomBytes() === 0;
+    const dropped = dropsAll ? await this.#dropBefore(NEVER) : await this.shorten(keepMs);
     if (dropped === 0) return;
-    if (roomBytes() === 0) ticker.changed();
+    if (dropsAll) ticker.changed();
     this.#gaveWayUpToMs = ticker.elapsedMs() - keepMs;
     logger.warn(
       { moments: dropped, keptSeconds: Math.floor(keepMs / 1000) },

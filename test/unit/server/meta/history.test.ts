@@ -302,6 +302,23 @@ describe('history, when space is short,', () => {
       const past = await site.at(await site.later(3_000));
       assert.equal((await past.readdir(ROOT_INO, EMPTY_BYTES, 10, false)).entries.length, 1);
     }));
+
+  it('begins again if the room comes back while the moments are dropped', () =>
+    Site.run(async (site) => {
+      const file = await site.made(op.mkfile(ROOT_INO, 'f'));
+      await site.saved(file, 'old');
+      await site.saved(file, 'text');
+      const { replica } = site.cluster.member(0);
+      const { room } = replica;
+      replica.onApplied(() => {
+        if (replica.proposed.at(-1)?.body?.$case === 'dropMoments') replica.room = room;
+      });
+      replica.room = 0;
+      const time = await site.later(10_000);
+      assert.equal(replica.room, room);
+      await site.made(op.unlink(ROOT_INO, 'f'));
+      assert.equal(await site.text(time, file), 'text');
+    }));
 });
 
 describe('the time of a moment', () => {
