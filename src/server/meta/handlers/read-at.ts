@@ -40,11 +40,14 @@ export async function readAt(ctx: SessionContext, request: ReadAt): Promise<Read
   const attrs = await findAttrs(view, needed);
   const inos = attrs.map(({ ino }) => ino);
   if (!needed.every((ino) => inos.includes(ino))) throw lacks(request);
-  const ahead = read.$case === 'getChunks' ? await startsOf(view, read.value.nextFiles) : [];
   // The sweeper keeps a file whose place is not known. A client with a path must not have it.
   const ifUnknown = ctx.rights?.subtree === undefined;
-  for (const attr of [...attrs, ...ahead.map((start) => start.attr!)]) {
+  for (const attr of attrs) {
     if (!(await lead.past.scopes.hasInode(scope, attr, ifUnknown))) throw lacks(request);
+  }
+  const ahead: FileStart[] = [];
+  for (const start of read.$case === 'getChunks' ? await startsOf(view, read.value.nextFiles) : []) {
+    if (await lead.past.scopes.hasInode(scope, start.attr!, ifUnknown)) ahead.push(start);
   }
   const outcome = await outcomeOf(answerFrom(ctx, view, read, ahead));
   // A purge notes itself in the snapshot before it forgets a row.

@@ -9,6 +9,7 @@ import { readHistory } from '../../../../src/core/namespace/history/read.ts';
 import { followed } from '../../../../src/core/namespace/identity.ts';
 import { TABLE, tableRange } from '../../../../src/core/namespace/keys.ts';
 import { LEVEL } from '../../../../src/core/namespace/level.ts';
+import { DIRECTORIES_OF_FILE_MAX } from '../../../../src/core/namespace/limits.ts';
 import { knownBlocks } from '../../../../src/core/namespace/read.ts';
 import type { Op, Snapshot } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import {
@@ -19,6 +20,7 @@ import {
 } from '../../../../src/server/meta/limits.ts';
 import { MetaCluster } from '../../../support/meta/meta-cluster.ts';
 import { leaderFixture } from '../../../support/meta/meta-server-fixture.ts';
+import { inoOf } from '../../../support/meta/stub-meta-client.ts';
 import { namespaceFindings } from '../../../support/namespace/namespace-findings.ts';
 import * as op from '../../../support/namespace/namespace-ops.ts';
 
@@ -268,6 +270,38 @@ describe('a schedule', () => {
 });
 
 describe('a client with a path', () => {
+  it('reads a file of a snapshot although it may not read the next one', async () => {
+    const fixture = await leaderFixture();
+    const admin = await fixture.client();
+    const ino = async (...ops: Op[]) => inoOf(await admin.commit(ops));
+    const home = await ino(op.mkdir(ROOT_INO, 'home'));
+    const [own, next] = [await ino(op.mkfile(home, 'a')), await ino(op.mkfile(home, 'c'))];
+    // The row of this file has no room for its name in /home.
+    const shared = await ino(op.mkfile(ROOT_INO, 'b'));
+    for (let i = 0; i < DIRECTORIES_OF_FILE_MAX; i++) {
+      await ino(op.link(shared, await ino(op.mkdir(ROOT_INO, `d${i}`)), 'b'));
+    }
+    await ino(op.link(shared, home, 'b'));
+    for (const each of [shared, next]) await ino(op.write(each, [op.inline(0, 'text')]));
+    const client = await fixture.clientWith({ subtree: { ino: 0, path: '/home' } });
+    const take = { name: 's', path: '/', strict: false, request: new Uint8Array(16) };
+    const { snapshot } = await admin.ask(
+      { $case: 'changeSnapshots', value: { change: { $case: 'take', value: take } } },
+      'changeSnapshots',
+    );
+    const value = { ino: own, first: 0, count: 1, nextFiles: [shared, next] };
+    const { read } = await client.ask(
+      {
+        $case: 'readAt',
+        value: { name: 's', moment: snapshot!.moment, read: { $case: 'getChunks', value } },
+      },
+      'readAt',
+    );
+    assert.deepEqual(read?.$case === 'getChunks' && read.value.nextFiles.map(({ attr }) => attr?.ino), [
+      next,
+    ]);
+  });
+
   it('reads only what was in its directory, in snapshots that are younger than its key', async () => {
     const fixture = await leaderFixture();
     const admin = await fixture.client();
