@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
 import { blockKey } from '../../../core/namespace/keys.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
 import { listOrphans } from '../../../core/namespace/read.ts';
@@ -33,8 +34,8 @@ const FORMS_POLL_MS = 200;
 
 /**
  * Deletes all that no file and no kept version refers to, and checks that no node has it any more.
- * It needs no memory of a purge, so a new leader simply does it again. Throws what Replica.propose
- * throws.
+ * It needs no memory of a purge, so a new leader simply does it again. Throws FsError EAGAIN, and
+ * what Replica.propose throws.
  */
 export async function eraseGarbage(c: EraseComponents): Promise<ErasedGarbage> {
   const { replica, sweeper, garbage } = c;
@@ -42,8 +43,10 @@ export async function eraseGarbage(c: EraseComponents): Promise<ErasedGarbage> {
   await checkLevel(replica.state, LEVEL.history, 'it needs');
   const orphans = (await listOrphans(replica.state, 0, ORPHANS_MAX)).map(({ ino }) => ino);
   const openFiles = await untilReaped(replica.state, c, orphans);
-  sweeper.deleted();
-  await sweeper.sweepNow();
+  if (!(await sweeper.sweepAll())) {
+    c.signal.throwIfAborted();
+    throw new FsError('EAGAIN', 'the leader could not remove the past that is no longer kept');
+  }
   const packsLeft = await new PackEraser(c).run();
   const index = replica.appliedIndex();
   for (let round = 1; ; round++) {

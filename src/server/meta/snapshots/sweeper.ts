@@ -75,6 +75,13 @@ export class Sweeper {
     this.#waiting--;
   }
 
+  /** Like `sweepNow`, but judges all rows again. Resolves with false if the pass has failed. */
+  async sweepAll(): Promise<boolean> {
+    const deletions = ++this.#deletions;
+    await this.sweepNow();
+    return this.#deletionsSwept >= deletions;
+  }
+
   /** A snapshot was deleted, so all rows must be judged again. */
   deleted(): void {
     this.#deletions++;

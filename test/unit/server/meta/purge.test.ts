@@ -6,10 +6,11 @@ import { CHUNK_SIZE_BYTES } from '../../../../src/base/limits.ts';
 import { isPacked } from '../../../../src/core/namespace/extents.ts';
 import { LEVEL } from '../../../../src/core/namespace/level.ts';
 import { allChunks, extentsInBlocks } from '../../../../src/core/namespace/purge/scans.ts';
-import type { Op, Snapshot } from '../../../../src/gen/ringfs/v1/namespace.ts';
+import { Command, type Op, type Snapshot } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { purge } from '../../../../src/library/purge.ts';
 import { proposeOrFail } from '../../../../src/server/meta/propose.ts';
 import { PackEraser } from '../../../../src/server/meta/purge/pack-eraser.ts';
+import { OverloadedError } from '../../../../src/server/meta/replica.ts';
 import { MemoryBlockService } from '../../../support/blocks/memory-block-service.ts';
 import { MetaCluster } from '../../../support/meta/meta-cluster.ts';
 import { namespaceFindings } from '../../../support/namespace/namespace-findings.ts';
@@ -17,7 +18,13 @@ import * as op from '../../../support/namespace/namespace-ops.ts';
 
 /** A cluster with /d/f, which has the text `secret`. */
 class Site {
-  readonly cluster = new MetaCluster();
+  readonly cluster = new MetaCluster({
+    ring: () => ({
+      blocks: new MemoryBlockService(),
+      garbage: { graceMs: 1_000, deleteCopies: async () => {} },
+      listCopies: async () => [],
+    }),
+  });
   readonly admin = this.cluster.client('admin');
   d = 0;
   f = 0;
@@ -187,6 +194,27 @@ describe('purge', () => {
       await site.moment();
       await site.made(op.write(f, [op.inline(1, 'y')]));
       assert.match((await site.purge('/d/f~')).remains.join(), /overwritten bytes/);
+    }));
+});
+
+describe('an erasure', () => {
+  it('fails if the past that no snapshot needs could not be removed', () =>
+    Site.run(async (site) => {
+      const { server, replica } = site.cluster.leader!;
+      const snapshot = await site.admin.snapshots.take('s', '/', false);
+      await site.made(op.write(site.f, [op.inline(0, 'public')]), op.removeXattr(site.f, 'user.a'));
+      await site.admin.snapshots.changeRetention({ path: '/', keepSeconds: 0, force: true });
+      const propose = replica.propose.bind(replica);
+      replica.propose = (command) =>
+        Command.decode(command).body?.$case === 'forget'
+          ? Promise.reject(new OverloadedError('overloaded'))
+          : propose(command);
+      await site.admin.snapshots.delete(snapshot);
+      await assert.rejects(server.eraseGarbage(), { code: 'EAGAIN' });
+      assert.equal(await site.stores('secret'), true);
+      replica.propose = propose;
+      await server.eraseGarbage();
+      assert.equal(await site.stores('secret'), false);
     }));
 });
 
