@@ -37,15 +37,21 @@ export class ClientRegistry {
   /** Undefined: the client was revoked, or never added. */
   rightsOf(principal: Principal): ClientRights | undefined {
     if (this.#c.timers.nowMs() - this.#readMs > CLIENTS_AGE_MS_MAX) {
-      this.refresh().catch((error: unknown) =>
+      this.#sharedRead().catch((error: unknown) =>
         this.#c.logger.debug({ err: error }, 'the list of clients could not be read'),
       );
     }
     return this.#table.rightsOf(principal);
   }
 
-  /** Reads the table anew. Rejects with the errors of the store. */
-  refresh(): Promise<void> {
+  /** Reads the table as of the call, or later. Rejects with the errors of the store. */
+  async refresh(): Promise<void> {
+    // A read in progress may have begun before the last change.
+    await this.#reading;
+    await this.#sharedRead();
+  }
+
+  #sharedRead(): Promise<void> {
     this.#reading ??= this.#read().finally(() => {
       this.#reading = undefined;
     });

@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { fromHex, toHex } from '../../../../src/base/bytes.ts';
+import { deferred } from '../../../../src/base/async.ts';
+import { equalBytes, fromHex, toHex } from '../../../../src/base/bytes.ts';
 import { ERRNO, FsError } from '../../../../src/base/errno.ts';
+import { CLIENTS_KEY } from '../../../../src/core/namespace/keys.ts';
 import { MetaReply } from '../../../../src/gen/ringfs/v1/meta.ts';
 import { Command, CommitResult, type Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
-import { SESSIONS_PER_CLIENT_MAX } from '../../../../src/server/meta/limits.ts';
+import { CLIENTS_AGE_MS_MAX, SESSIONS_PER_CLIENT_MAX } from '../../../../src/server/meta/limits.ts';
 import { leaderFixture, turn } from '../../../support/meta/meta-server-fixture.ts';
 import { inoOf, type StubMetaClient } from '../../../support/meta/stub-meta-client.ts';
 import {
@@ -284,6 +286,29 @@ describe('a batch with a change that the rights do not allow', () => {
     const command = Command.encode({ body: { $case: 'commit', value } }).finish();
     const later = await client.ask({ $case: 'commit', value: { command } }, 'commit');
     assert.equal(later.body?.$case, 'ok');
+  });
+});
+
+describe('a change of the clients', () => {
+  it('is in its answer, although an earlier read of the clients ends after it', async () => {
+    const fixture = await leaderFixture();
+    const client = await fixture.clientWith({});
+    const { state } = fixture.replica;
+    const get = state.get.bind(state);
+    const slow = deferred();
+    state.get = async (key) => {
+      const value = await get(key);
+      if (equalBytes(key, CLIENTS_KEY)) await slow.promise;
+      return value;
+    };
+    await fixture.timers.advance(CLIENTS_AGE_MS_MAX + 1);
+    await client.ping();
+    const value = { name: 'new', keyId: 'b'.repeat(32), readOnly: false, added: undefined };
+    const answer = fixture.server.clients({ change: { $case: 'add', value } });
+    await turn();
+    slow.resolve();
+    const { result } = await answer;
+    assert.equal(result?.$case === 'clients' && result.value.clients.length, 2);
   });
 });
 
