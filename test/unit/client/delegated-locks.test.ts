@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ROOT_INO } from '../../../src/base/ids.ts';
+import { COSTLY_OPS_PER_BATCH_MAX } from '../../../src/base/limits.ts';
 import { F_RDLCK, F_UNLCK, F_WRLCK } from '../../../src/base/posix.ts';
 import { LOCK_REPORT_MS } from '../../../src/client/limits.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
@@ -97,6 +98,17 @@ describe('locks in a delegated directory', () => {
     assert.equal(f.a.stats().changesPending, 1);
     await f.lock(f.a, F_UNLCK);
     assert.equal(f.a.stats().changesPending, 0);
+  });
+
+  it('stay when releases split one into more ranges than a batch can report', async () => {
+    const f = await Fixture.create();
+    const byte = (at: number): Partial<SetLock> => ({ range: rangeMessage(BigInt(at), BigInt(at)) });
+    assert.equal(await f.lock(f.a, F_WRLCK), GRANTED);
+    for (let i = 0; i < COSTLY_OPS_PER_BATCH_MAX; i++) await f.lock(f.a, F_UNLCK, byte(2 * i + 1));
+    await f.cluster.timers.advance(LOCK_REPORT_MS * 3);
+    assert.equal(await f.lock(f.b, F_WRLCK, byte(0)), REFUSED);
+    assert.equal(await f.lock(f.b, F_WRLCK, byte(1)), GRANTED);
+    assert.ok(f.events.every(({ type }) => type !== 'revoked'));
   });
 
   // What can happen before another client asks for the lock.

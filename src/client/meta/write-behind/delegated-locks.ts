@@ -170,7 +170,7 @@ export class DelegatedLocks {
   #decide(wanted: SetLock): CommitOk | undefined {
     const file = this.#files.get(wanted.ino);
     if (file === undefined || this.#uncovered(file, wanted) !== undefined) return undefined;
-    if (file.held.length >= DELEGATED_LOCKS_MAX && wanted.type !== F_UNLCK) return undefined;
+    if (file.held.length >= DELEGATED_LOCKS_MAX && mayAddRange(file, wanted)) return undefined;
     const ok = this.#grantPlain(file, wanted) ?? this.#runStateMachine(file, wanted);
     if (isUnreported(file)) this.#arm();
     return ok;
@@ -351,6 +351,11 @@ export class DelegatedLocks {
       for (const file of this.#files.values()) this.reports.report(file);
     });
   }
+}
+
+/** A release adds a range if it splits a lock. Throws EINVAL. */
+function mayAddRange({ held }: LockedFile, wanted: SetLock): boolean {
+  return wanted.type !== F_UNLCK || withoutRange(held, lockWanted(wanted, 0)).length > held.length;
 }
 
 /** Whether the owner may give up an exclusive lock. flock(2) always gives up the old lock first. */
