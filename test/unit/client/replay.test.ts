@@ -293,6 +293,26 @@ describe('a conflict', () => {
     await scene.check({ ...START, 'd/f': 'B', 'd/f!': 'Ald!', 'd/next': 'x', elsewhere: 'x' }, 1);
   });
 
+  const TAG = bytes('user.a');
+  const XATTR_REPLACE = 2;
+  const XATTR_CHANGES: Record<string, (vfs: Vfs, ino: Ino) => Promise<unknown>> = {
+    removal: (vfs, ino) => vfs.removexattr(ROOT, ino, TAG),
+    replacement: (vfs, ino) => vfs.setxattr(ROOT, ino, TAG, bytes('new'), { flags: XATTR_REPLACE }),
+  };
+  for (const [what, change] of Object.entries(XATTR_CHANGES)) {
+    it(`keeps what was written after the ${what} of an extended attribute that the copy lacks`, async () => {
+      const scene = await Scene.begin();
+      const { a, b } = scene;
+      const ino = await scene.run(a.ino('d/f'));
+      await scene.run(a.vfs.setxattr(ROOT, ino, TAG, bytes('old'), { flags: 0 }));
+      await scene.run(a.meta.durable());
+      await scene.cutOff(all(append('d/f', 'A'), ({ vfs }) => change(vfs, ino), patch('d/f', 0, 'A')));
+      await scene.run(b.append('d/f', 'B'));
+      await scene.heal();
+      await scene.check({ ...START, 'd/f': 'oldBA', 'd/f!': 'AldA' }, 1);
+    });
+  }
+
   it('in a removed directory is kept where only its owner can look', async () => {
     const scene = await Scene.begin();
     const { a, b } = scene;

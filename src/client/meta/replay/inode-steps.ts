@@ -59,9 +59,22 @@ export class InodeSteps {
     await untilDone(async () => {
       const name = this.#hooks.upcomingName(step.ino);
       if (!(await this.#fill(step, this.#copies.make(base, name)))) return false;
-      for (const earlier of steps) if (!(await this.#apply(earlier, true))) return false;
+      for (const earlier of steps) if (!(await this.#repeat(earlier))) return false;
       return true;
     });
+  }
+
+  /**
+   * Applies a step to a conflict copy. The copy lacks the extended attributes of the original, so a
+   * change of one may fail. The content of later steps must be stored all the same.
+   */
+  async #repeat(step: InodeStep): Promise<boolean> {
+    try {
+      return await this.#apply(step, true);
+    } catch (error) {
+      if (!(error instanceof FsError) || step.ops.some(changesContent)) throw error;
+      return true;
+    }
   }
 
   /** False: another client has got in between, so the content needs a new conflict copy. */
