@@ -125,6 +125,23 @@ for (const ending of ['delegation', 'session']) {
       await scene.check({ ...START, 'd/large': LARGE });
     });
 
+    it('keep the blocks that were written just before a copy whose source was changed', async () => {
+      const scene = await Scene.begin();
+      const { a } = scene;
+      await scene.run(a.put('d/g', LARGE).then(() => a.meta.durable()));
+      const head = 'H'.repeat(LARGE.length);
+      const [source, target] = [await scene.run(a.open('d/g')), await scene.run(a.open('d/f'))];
+      await scene.cutOff(async ({ vfs }) => {
+        await vfs.write(ROOT, target.ino, target.handle, 0, bytes(head));
+        const to = { ...target, offset: head.length };
+        await vfs.copyFileRange(ROOT, { ...source, offset: 0 }, to, LARGE.length);
+      });
+      await end(scene, append('d/g', 'B'));
+      collectGarbage(scene.cluster.machine);
+      await scene.heal();
+      await scene.check({ 'd/f': head + LARGE, 'd/g': `${LARGE}B` });
+    });
+
     it('wait for full block nodes, so that a save does not leave an empty file', async () => {
       const scene = await Scene.begin();
       await scene.cutOff(save('d/f', LARGE));

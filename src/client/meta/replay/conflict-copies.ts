@@ -7,7 +7,7 @@ import { BlocksMissing } from '../../../ports/meta-service.ts';
 import { BATCH_BYTES_MAX, REPLAY_EXTENTS_PER_COMMIT_MAX, REPLAY_TRIES_MAX } from '../../limits.ts';
 import { hasVersion } from './cluster-access.ts';
 import { newNode, type ReplayTree, unknownName, untilDone } from './replay-tree.ts';
-import type { Base, InodeStep, OpBody, Place } from './steps.ts';
+import type { AnsweredChange, Base, InodeStep, OpBody, Place } from './steps.ts';
 
 /** Another client has written or removed the file while it was being filled, or may have. */
 export class CopyDisturbed extends Error {
@@ -84,14 +84,18 @@ export class ConflictCopies {
  * Replays a step with copy_file_range(2) whose source has changed, from the extents that the copy
  * had. Returns false if some of their blocks were deleted. Throws CopyDisturbed.
  */
-export async function copyByExtents(tree: ReplayTree, { change, ino, ops }: InodeStep): Promise<boolean> {
-  const { time, footprint } = change;
+export async function copyByExtents(
+  tree: ReplayTree,
+  { change, ino, ops }: InodeStep,
+  uploadedAt: number | undefined,
+): Promise<boolean> {
+  const { time, footprint, blocks } = change;
   const copied = (footprint.copied ?? []).filter((chunk) => chunk.ino === ino);
   const extents = copied.toSorted((a, b) => a.index - b.index).flatMap((chunk) => chunk.extents);
   let isWhole = true;
   for (const op of ops) {
     if (op.$case !== 'copyRange') {
-      await commitRepeatable(tree, ino, op, time);
+      await commitRepeatable(tree, ino, op, time, { uploadedAt, blocks });
       continue;
     }
     const { offset, length, clearSuidSgid } = op.value;
@@ -129,7 +133,13 @@ async function writeExtents(
 }
 
 /** Commits an operation that may take effect twice. Throws CopyDisturbed. */
-async function commitRepeatable(tree: ReplayTree, ino: number, op: OpBody, time: Time): Promise<void> {
+async function commitRepeatable(
+  tree: ReplayTree,
+  ino: number,
+  op: OpBody,
+  time: Time,
+  upload?: Pick<AnsweredChange, 'uploadedAt' | 'blocks'>,
+): Promise<void> {
   let beforeDoubt: Attr | undefined;
   for (let tries = 0; tries < REPLAY_TRIES_MAX; tries++) {
     const now = await tree.find(ino);
@@ -138,7 +148,8 @@ async function commitRepeatable(tree: ReplayTree, ino: number, op: OpBody, time:
       tree.versions.changed(beforeDoubt, now);
     }
     if (!tree.versions.hasOwnContent(now)) break;
-    const outcome = await tree.commit({ ops: [op], time, preconditions: [hasVersion(now)] });
+    const commit = { ops: [op], time, preconditions: [hasVersion(now)], uploadedAt: upload?.uploadedAt };
+    const outcome = await tree.commit(commit, upload?.blocks);
     if (typeof outcome !== 'string') return;
     beforeDoubt = outcome === 'doubt' ? now : undefined;
   }

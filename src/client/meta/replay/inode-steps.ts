@@ -112,7 +112,7 @@ export class InodeSteps {
       if (now === undefined) return !hasContent;
       if (hasContent && !(await this.#mayWrite(step, now, mayBeApplied))) return false;
       const sources = await this.#sources(step);
-      if (sources === undefined) return await this.#fill(step, copyByExtents(tree, step));
+      if (sources === undefined) return await this.#fill(step, copyByExtents(tree, step, uploadedAt));
       const ops = tree.versions.isUnchanged(now) ? step.ops : await this.#withoutConflicts(step, now);
       if (ops.length === 0) return true;
       const preconditions = [now, ...sources].map(hasVersion);
