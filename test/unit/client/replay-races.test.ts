@@ -10,6 +10,7 @@ import {
   all,
   append,
   CASES,
+  LARGE,
   mv,
   patch,
   put,
@@ -93,6 +94,19 @@ describe('a replay that stalls loses nothing', () => {
         }));
     }
   }
+
+  it('if a conflict copy repeats a copy whose source was rewritten later', async () => {
+    const scene = await Scene.begin();
+    await scene.run(scene.a.put('d/g', LARGE).then(() => scene.a.meta.durable()));
+    await scene.cutOff(
+      all((mount) => mount.cp('d/g', 'd/f'), patch('d/g', 0, 'later'), patch('d/f', 0, 'A')),
+    );
+    await scene.expire();
+    assert.ok(await scene.stallReplay(3, false));
+    await scene.run(scene.b.put('d/f', 'B'));
+    await scene.heal();
+    await scene.check({ 'd/f': 'B', 'd/f!': `A${LARGE.slice(1)}`, 'd/g': `later${LARGE.slice(5)}` }, 1);
+  });
 
   it('if the original of a conflict copy has a chunk that was not in the cache', async () => {
     const begin = async (): Promise<Scene> => {

@@ -44,6 +44,8 @@ export class InodeSteps {
   readonly #hooks: InodeStepsHooks;
   readonly #copies: ConflictCopies;
   readonly #histories = new Map<number, History>();
+  /** The `dataVersion` at which each copy has first found its source. Later steps may change it. */
+  readonly #sourceVersions = new Map<InodeOp, number>();
 
   constructor(tree: ReplayTree, hooks: InodeStepsHooks) {
     this.#tree = tree;
@@ -156,6 +158,8 @@ export class InodeSteps {
       if (op.$case !== 'copyRange') continue;
       const source = await this.#tree.find(op.value.source);
       if (source === undefined || !this.#tree.versions.hasOwnContent(source)) return undefined;
+      if ((this.#sourceVersions.get(op) ?? source.dataVersion) !== source.dataVersion) return undefined;
+      this.#sourceVersions.set(op, source.dataVersion);
       sources.push(source);
     }
     return sources;
