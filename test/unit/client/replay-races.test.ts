@@ -144,6 +144,23 @@ it('a replayed append goes into a conflict copy if other clients have filled the
   await scene.check({ ...START, 'd/f': `old${filling}`, 'd/f!': 'oldA' }, 1);
 });
 
+it('a conflict copy of a large file has the cached chunks that another client has written since', async () => {
+  const scene = await Scene.begin();
+  const { a, b } = scene;
+  await scene.run(all(put('d/big', 'head'), patch('d/big', CHUNK_SIZE_BYTES, 'tail'))(b));
+  // Both chunks come into the cache, and the directory is delegated again.
+  await scene.cluster.timers.advance(5_000);
+  await scene.run(all(put('d/1', ''), put('d/2', ''))(a));
+  await scene.run(a.ino('d/big').then((ino) => a.meta.getChunks(ino, 0, 2)));
+  await scene.run(a.put('d/3', ''));
+  await scene.run(a.meta.durable());
+  await scene.cutOff(patch('d/big', 0, 'A'));
+  await scene.run(b.patch('d/big', 0, 'B'));
+  await scene.heal();
+  assert.deepEqual(Object.values(await scene.run(endsOfCopies(b))), ['Aead tail']);
+  assert.equal(a.meta.stats().changesLost, 0);
+});
+
 /** The first four bytes of both chunks, for each conflict copy. */
 async function endsOfCopies(mount: ClusterMount): Promise<Tree> {
   const ends: Tree = {};

@@ -94,6 +94,12 @@ export class ChunkCache {
     return known.rows().map(({ index }) => index);
   }
 
+  /** The existing rows that are known, in no order. */
+  rows(ino: number, dataVersion: number): Chunk[] {
+    const known = this.#files.peek(ino);
+    return known?.dataVersion === dataVersion ? known.rows() : [];
+  }
+
   put(ino: number, dataVersion: number, first: number, count: number, chunks: readonly Chunk[]): void {
     let known = this.#files.get(ino);
     if (known !== undefined && known.dataVersion > dataVersion) return;

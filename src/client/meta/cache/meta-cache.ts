@@ -322,6 +322,11 @@ export class MetaCache {
     return this.#chunks.get(ino, dataVersion, first, count);
   }
 
+  /** All cached rows of this data version, in no order. The file may have more. */
+  knownChunks({ ino, dataVersion }: Attr): readonly Chunk[] {
+    return this.#chunks.rows(ino, dataVersion);
+  }
+
   xattrs(ino: number): Xattrs | undefined {
     const attr = this.attr(ino);
     return attr && this.#xattrs.get(attr);

@@ -30,9 +30,10 @@ function baseOf(cache: MetaCache, attr: Attr): Base {
   if (attr.size === 0) return { attr, chunks: [], complete: true };
   const last = chunkOf(attr.size - 1);
   const indexes = last === 0 ? [0] : cache.chunkIndexes(attr.ino);
-  const rows = (indexes ?? [last]).map((index) => cache.chunk(attr.ino, index));
+  if (indexes === undefined) return { attr, chunks: cache.knownChunks(attr), complete: false };
+  const rows = indexes.map((index) => cache.chunk(attr.ino, index));
   const chunks = rows.filter((row) => row !== undefined && row !== null);
-  return { attr, chunks, complete: indexes !== undefined && !rows.includes(undefined) };
+  return { attr, chunks, complete: !rows.includes(undefined) };
 }
 
 /** Adds the cached names of `inos`, and of the directories above them, to `places`. */
