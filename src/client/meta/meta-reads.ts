@@ -117,8 +117,9 @@ export class MetaReads {
     const next = isShared ? this.#walk.missed(parent, name) : undefined;
     if (next !== undefined) return this.readdir(parent, next.after, next.limit, true, signal);
     const isSlow = entry === undefined && writeBehind?.log.touchesEntriesOf(parent) === true;
-    // A listing would displace its own attributes.
-    const isInVain = entry !== undefined && (directory?.size ?? 0) > CACHED_ATTRS_MAX;
+    const size = directory?.size ?? 0;
+    // A listing would displace its own attributes, or its own entries.
+    const isInVain = (entry !== undefined && size > CACHED_ATTRS_MAX) || !cache.fitsListing(size);
     if (!isInVain && this.#listing.shouldList(directory, isSlow)) return this.#list(parent, signal);
     if (!entry || writeBehind?.log.touchesEntriesOf(parent) !== true) return undefined;
     // A lookup would first wait for the pending changes of the directory.

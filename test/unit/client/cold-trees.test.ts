@@ -175,3 +175,11 @@ describe('a tree that a client has not seen', () => {
     );
   });
 });
+
+it('lookups do not list a directory that is too large for the cache', async () => {
+  const tree = await ColdTree.of([], 200);
+  const client = await tree.cluster.leased('small', { cache: { dentriesMax: 100 } });
+  const listings = tree.cluster.count('readDir');
+  for (let i = 0; i < 50; i++) await tree.run(client.lookup(tree.top, bytes(`absent ${i}`)));
+  assert.equal(listings(), 0);
+});

@@ -36,12 +36,10 @@ class Directory {
 
 const isListed = ({ complete, knownUpTo }: Directory): boolean => complete || knownUpTo !== undefined;
 
-/**
- * Weight of a directory, in dentries. The constant part limits the number of directories to
- * CACHED_DIRECTORIES_MAX.
- */
-const weigh = (d: Directory): number =>
-  Math.ceil(CACHED_DENTRIES_MAX / CACHED_DIRECTORIES_MAX) + d.entries.size;
+/** Weight of an empty directory, in dentries. It limits them to CACHED_DIRECTORIES_MAX. */
+const DIRECTORY_WEIGHT = Math.ceil(CACHED_DENTRIES_MAX / CACHED_DIRECTORIES_MAX);
+
+const weigh = (d: Directory): number => DIRECTORY_WEIGHT + d.entries.size;
 
 /**
  * LRU cache of directory entries. All cached entries of a directory are of one data version. Names
@@ -51,16 +49,23 @@ const weigh = (d: Directory): number =>
  * finds it. The leader's edits bring it to a later version, and `restore` puts it back.
  */
 export class DirectoryCache {
+  readonly #capacity: number;
   readonly #directories: LruMap<number, Directory>;
   readonly #aside: LruMap<number, Directory>;
 
   constructor(capacity = CACHED_DENTRIES_MAX) {
+    this.#capacity = capacity;
     this.#directories = new LruMap(capacity, weigh);
     this.#aside = new LruMap(capacity / 2, weigh);
   }
 
   get weight(): number {
     return this.#directories.weight;
+  }
+
+  /** A directory with more entries is not kept. */
+  fits(entries: number): boolean {
+    return DIRECTORY_WEIGHT + entries <= this.#capacity;
   }
 
   /** The data version of the cached entries. */

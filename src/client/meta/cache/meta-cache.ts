@@ -229,6 +229,11 @@ export class MetaCache {
     return isCurrent && this.#directories.isListed(directory);
   }
 
+  /** Whether the cache can keep the whole listing of a directory with so many entries. */
+  fitsListing(entries: number): boolean {
+    return this.#directories.fits(entries);
+  }
+
   /** Whether a small directory is listed, and at most `max` of its entries lack attributes. */
   lacksFewAttrs(directory: number, max: number): boolean {
     const list = this.#directories.list(directory, EMPTY_BYTES, SMALL_LISTING_ENTRIES_MAX);
