@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, toHex } from '../base/bytes.ts';
+import { FsError } from '../base/errno.ts';
 import type { BlockId } from '../base/ids.ts';
 import type { Pins } from '../base/pins.ts';
 import type { Extent } from '../gen/ringfs/v1/namespace.ts';
@@ -27,7 +28,16 @@ export function inlineExtent(offset: number, inline: Uint8Array): Extent {
 export const blockOf = ({ blockId }: Extent): BlockId | undefined =>
   blockId.length === 0 ? undefined : (toHex(blockId) as BlockId);
 
-/** The bytes of the extents, as views into their blocks. The blocks are read in parallel. */
+/** Callers take missing bytes for a hole. So a short read must fail. */
+function complete(data: Uint8Array, id: BlockId, length: number): Uint8Array {
+  if (data.length === length) return data;
+  throw new FsError('EIO', `a read of ${length} bytes of block ${id} returned ${data.length}`);
+}
+
+/**
+ * The bytes of the extents, as views into their blocks. The blocks are read in parallel. Throws EIO
+ * if a block lacks bytes of an extent.
+ */
 export async function fetchExtents(
   core: { readonly blocks: BlockService },
   extents: readonly Extent[],
@@ -38,7 +48,8 @@ export async function fetchExtents(
   const onlyBlock = only && blockOf(only);
   if (only !== undefined && onlyBlock !== undefined) {
     const range = { offset: only.blockOffset, length: only.length };
-    return [{ offset: only.offset, data: await core.blocks.read(onlyBlock, range, signal, pins) }];
+    const data = await core.blocks.read(onlyBlock, range, signal, pins);
+    return [{ offset: only.offset, data: complete(data, onlyBlock, only.length) }];
   }
   // One read for each block, from the first needed byte to the last one.
   const blocks = extents.map(blockOf);
@@ -53,7 +64,7 @@ export async function fetchExtents(
   await Promise.all(
     [...needed].map(async ([id, { from, to }]) => {
       const data = await core.blocks.read(id, { offset: from, length: to - from }, signal, pins);
-      content.set(id, { from, data });
+      content.set(id, { from, data: complete(data, id, to - from) });
     }),
   );
   return extents.map(({ offset, length, blockOffset, inline }, at) => {

@@ -71,7 +71,11 @@ export class PartialBlock {
     // Leaves that were fetched together are views of one buffer.
     const apart = tail.byteOffset - head.byteOffset;
     if (tail.buffer === head.buffer && apart === (count - 1) * BLOCK_LEAF_BYTES) {
-      return new Uint8Array(head.buffer, head.byteOffset + from, range.length);
+      // The buffer may have other bytes behind the last leaf.
+      return new Uint8Array(head.buffer, head.byteOffset, apart + tail.length).subarray(
+        from,
+        from + range.length,
+      );
     }
     return concatBytes(leaves).subarray(from, from + range.length);
   }

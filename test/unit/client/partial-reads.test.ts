@@ -136,6 +136,16 @@ describe('reading a part of a block', () => {
     await rig.close();
   });
 
+  it('returns no bytes from behind the end of the block', async () => {
+    const block = testBlock(3, BLOCK_LEAF_BYTES + 1000);
+    const rig = await Rig.make(block);
+    const other = testBlock(4, 3 * BLOCK_LEAF_BYTES - 10);
+    await rig.cluster.put('a', other);
+    await rig.read(block, 0, block.data.length + 5);
+    await rig.read(other, BLOCK_LEAF_BYTES, 2 * BLOCK_LEAF_BYTES);
+    await rig.close();
+  });
+
   it('waits for a block that is fetched ahead', async () => {
     const rig = await Rig.make(large);
     void rig.client.prefetch(large.id);

@@ -134,6 +134,15 @@ describe('reading', () => {
     assert.equal(text(await readAll(vfs, ino, handle)), 'b'.repeat(20) + 'a'.repeat(20));
   });
 
+  it('gives EIO and no zeros if a block has fewer bytes than its extent', async () => {
+    const { vfs, blocks } = new Cluster().mount(SMALL);
+    const { ino, handle } = await createFile(vfs, 'f');
+    await vfs.write(ROOT, ino, handle, 0, new Uint8Array(128).fill(1).fill(2, 64));
+    await vfs.flush(ROOT, ino, handle);
+    for (const [id, data] of blocks.blocks) blocks.blocks.set(id, data.subarray(0, 63));
+    for (const length of [64, 128]) assert.equal(await errnoOf(readAll(vfs, ino, handle, length)), 'EIO');
+  });
+
   it('reports a block that is lost', async () => {
     const { vfs, blocks, logs } = new Cluster().mount(SMALL);
     const { ino, handle } = await createFile(vfs, 'f');
