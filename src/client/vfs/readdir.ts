@@ -55,6 +55,8 @@ export class DirectoryStream {
   #parent: Ino | undefined;
   /** See ListingPosition. */
   #startVersion: number | undefined;
+  /** A listing has begun through this handle. */
+  #hasBegun = false;
 
   constructor(source: DirectorySource, ino: Ino, positions: DirectoryPositions) {
     this.#source = source;
@@ -82,6 +84,7 @@ export class DirectoryStream {
       // (seekdir(3)).
       this.#page = undefined;
       this.#parent = undefined;
+      this.#hasBegun = true;
       this.#startVersion = undefined;
       this.#positions.startVersion = undefined;
     }
@@ -161,12 +164,13 @@ export class DirectoryStream {
     signal: AbortSignal | undefined,
   ): Promise<Listed> {
     // If another handle began this listing, its start counts.
-    this.#startVersion ??= this.#positions.startVersion;
+    if (!this.#hasBegun) this.#startVersion ??= this.#positions.startVersion;
     const from = { after: fromBinary(after), startVersion: this.#startVersion };
     try {
       const part = await listEntries(this.#source.meta, this.#ino, from, limit, withAttrs, signal);
       this.#startVersion = part.next.startVersion;
-      this.#positions.startVersion ??= this.#startVersion;
+      // An older listing must not hand its start to a new one, which would then lack names.
+      if (from.startVersion === undefined) this.#positions.startVersion = this.#startVersion;
       return { entries: part.entries, listedTo: toBinary(part.next.after), end: part.end };
     } catch (thrown) {
       // A removed directory that is still open is empty.

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import type { DirectoryEntry } from '../../../../src/ports/file-system.ts';
-import { bytes, Cluster, errnoOf, ROOT, text } from '../../../support/mount/vfs-fixture.ts';
+import { bytes, Cluster, errnoOf, gate, ROOT, settle, text } from '../../../support/mount/vfs-fixture.ts';
 
 const nameOf = (entry: DirectoryEntry): string => text(entry.name);
 
@@ -151,6 +151,20 @@ describe('readdir', () => {
       }
     }
     assert.equal(new Set(seen).size, 102);
+  });
+
+  it('has all names of its own start while an older listing goes on', async () => {
+    const { cluster, a, ino, handle } = await directoryOf(3);
+    const begun = await a.readdir(ROOT, ino, handle, 0, 3, false);
+    await a.mknod(ROOT, ino, bytes('new'), 0o100644, 0);
+    const later = await a.opendir(ROOT, ino);
+    const parent = gate();
+    cluster.meta.hooks.beforeRead = (_client, method) => (method === 'getattr' ? parent.wait() : undefined);
+    const listed = a.readdir(ROOT, ino, later, 0, 10, false);
+    await settle();
+    await a.readdir(ROOT, ino, handle, begun.at(-1)!.cookie, 1, false);
+    parent.open();
+    assert.deepEqual((await listed).map(nameOf), ['.', '..', 'f0000', 'f0001', 'f0002', 'new']);
   });
 
   it('ends although each entry is renamed when it is read, by either mount', async () => {
