@@ -68,7 +68,8 @@ export class PositionTable {
 
   close(ino: Ino, positions: DirectoryPositions): void {
     if (--positions.handles > 0) return;
-    if (!positions.unfinished) {
+    // Only cookies count against the limit. So a directory without any is not kept.
+    if (!positions.unfinished || positions.size === 0) {
       this.#directories.delete(ino);
       return;
     }
