@@ -36,11 +36,11 @@ export class DirectoryPositions {
     const cookie = this.#firstCookie + this.#names.length;
     this.#names.push(name);
     this.#cookies.set(name, cookie);
-    if (this.#names.length > VFS_READDIR_COOKIES_MAX) this.#forgetOldest(VFS_READDIR_COOKIES_MAX / 2);
+    if (this.#names.length > VFS_READDIR_COOKIES_MAX) this.forgetOldest(VFS_READDIR_COOKIES_MAX / 2);
     return cookie;
   }
 
-  #forgetOldest(count: number): void {
+  forgetOldest(count: number): void {
     for (const name of this.#names.slice(0, count)) this.#cookies.delete(name);
     this.#names = this.#names.slice(count);
     this.#firstCookie += count;
@@ -72,6 +72,10 @@ export class PositionTable {
     if (!positions.unfinished || positions.size === 0) {
       this.#directories.delete(ino);
       return;
+    }
+    // The listing of a huge directory continues at one of its newest cookies.
+    if (positions.size > VFS_CLOSED_COOKIES_MAX) {
+      positions.forgetOldest(positions.size - VFS_CLOSED_COOKIES_MAX / 2);
     }
     this.#closed.add(ino);
     this.#closedCookies += positions.size;
