@@ -216,9 +216,7 @@ export class Flusher {
     const unstored = this.#uploads.hold(state, group);
     const ok = await commitSlices(this.#core, state, { group, unstored, ...rest });
     this.counters.commits++;
-    state.failedAttempts = 0;
-    state.refusedAttempts = 0;
-    state.retryAtMs = 0;
+    state.resetAttempts();
     state.fullChunkAttempts = state.dirty ? Math.min(state.fullChunkAttempts, 1) : 0;
     this.#compactor.wrote(state, group);
     return ok;
@@ -265,7 +263,10 @@ export class Flusher {
     this.counters.failures++;
     state.recordError(error);
     state.failedAttempts++;
-    if (!isOutage(error)) state.refusedAttempts++;
+    if (!isOutage(error)) {
+      if (error.code === 'EIO') state.ioErrorAttempts++;
+      if (state.handles === 0) state.closedAttempts++;
+    }
     const delay = Math.min(VFS_RETRY_DELAY_MS_MAX, options.retryDelayMs * 2 ** (state.failedAttempts - 1));
     state.retryAtMs = timers.nowMs() + delay;
     logger.warn(
@@ -287,8 +288,8 @@ export class Flusher {
   #mustGiveUp(state: InodeState, error: FsError): boolean {
     if (!isRetryable(error)) return true;
     if (isOutage(error)) return false;
-    if (error.code === 'EIO' && state.refusedAttempts >= VFS_FAILED_FLUSH_ATTEMPTS_MAX) return true;
-    return state.handles === 0 && state.refusedAttempts >= VFS_CLOSED_FLUSH_ATTEMPTS_MAX;
+    if (state.ioErrorAttempts >= VFS_FAILED_FLUSH_ATTEMPTS_MAX) return true;
+    return state.handles === 0 && state.closedAttempts >= VFS_CLOSED_FLUSH_ATTEMPTS_MAX;
   }
 }
 

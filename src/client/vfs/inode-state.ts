@@ -50,8 +50,10 @@ export class InodeState {
   errorSequence = 0;
   lastError: FsError | undefined;
   failedAttempts = 0;
-  /** The failed attempts in which the servers answered. Only they lead to giving up. */
-  refusedAttempts = 0;
+  /** The failed attempts that ended with EIO. */
+  ioErrorAttempts = 0;
+  /** The failed attempts without an open handle, in which the servers answered. */
+  closedAttempts = 0;
   retryAtMs = 0;
   /** A background flush is running. */
   flushing = false;
@@ -270,7 +272,16 @@ export class InodeState {
     let bytes = this.removeSlices(new Set(this.slices));
     bytes += this.open?.buffer.bytes ?? 0;
     this.open = undefined;
+    this.resetAttempts();
     return bytes;
+  }
+
+  /** Earlier failures do not count against the data that is flushed next. */
+  resetAttempts(): void {
+    this.failedAttempts = 0;
+    this.ioErrorAttempts = 0;
+    this.closedAttempts = 0;
+    this.retryAtMs = 0;
   }
 
   recordError(error: FsError): void {

@@ -50,7 +50,7 @@ export const VFS_RETRY_DELAY_MS_MIN = 1_000;
 export const VFS_RETRY_DELAY_MS_MAX = 30_000;
 /** Times that the servers may refuse the data of a closed file. Then it is dropped and logged. */
 export const VFS_CLOSED_FLUSH_ATTEMPTS_MAX = 20;
-/** Tries after errors other than ENOSPC and ETIMEDOUT. */
+/** Flushes of a file that may end with EIO. Then its data is dropped and logged. */
 export const VFS_FAILED_FLUSH_ATTEMPTS_MAX = 5;
 /** Blocks that are fetched ahead of a sequential reader. */
 export const VFS_READ_AHEAD_BLOCKS_MAX = 8;
