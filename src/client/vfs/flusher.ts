@@ -44,11 +44,11 @@ const RETRYABLE: ReadonlySet<ErrnoName> = new Set([
   'EIO',
 ]);
 
-const isRetryable = (error: FsError): boolean => RETRYABLE.has(error.code) || error instanceof KeyRefused;
+export const isRetryable = (error: FsError): boolean =>
+  RETRYABLE.has(error.code) || error instanceof KeyRefused;
 
 /** The cluster cannot be used for now. The data is kept for as long as that lasts. */
-export const isOutage = (error: FsError): boolean =>
-  error.code === 'ETIMEDOUT' || error instanceof KeyRefused;
+const isOutage = (error: FsError): boolean => error.code === 'ETIMEDOUT' || error instanceof KeyRefused;
 
 export interface FlusherHooks {
   /** All blocks of a slice are stored. */

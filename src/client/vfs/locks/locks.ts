@@ -13,7 +13,7 @@ import { LockOutcome, type Op, type SetLock } from '../../../gen/ringfs/v1/names
 import type { FileHandle, HeldLock, LockRequest } from '../../../ports/file-system.ts';
 import type { LockEvent } from '../../../ports/meta-service.ts';
 import type { VfsCore } from '../core.ts';
-import { isOutage } from '../flusher.ts';
+import { isRetryable } from '../flusher.ts';
 import { locksLostError, type OpenFile } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import { LOCK_CANCEL_WAIT_MS, LOCK_OWNERS_MAX, LOCK_RELEASE_RETRY_MS } from '../limits.ts';
@@ -332,24 +332,32 @@ export class Locks {
    * Flushes the data of the inode, as far as possible. The next write, fsync or close reports an
    * error. A deleted file is flushed too, because another mount may have it open.
    *
-   * Throws the error of an outage if the owner has an exclusive lock. The data is stored later,
-   * so the lock must stay.
+   * Throws the error if the owner has an exclusive lock and the data is kept. The data is stored
+   * later, so the lock must stay.
    */
   async #flushData(owner: LockOwner, signal?: AbortSignal): Promise<void> {
     if (!owner.state.dirty) return;
     try {
       await interruptible(this.#writeBack.flush(owner.state), signal);
     } catch (error) {
-      if (signal?.aborted === true || (owner.exclusive && isOutage(asFsError(error)))) throw error;
+      const isKept = owner.state.dirty && isRetryable(asFsError(error));
+      if (signal?.aborted === true || (owner.exclusive && isKept)) throw error;
     }
   }
 
-  /** Repeats `#flushData` while an outage lasts. The loss of the locks drops the data. */
-  async #flushDataAfterOutage(owner: LockOwner): Promise<void> {
+  /**
+   * Repeats `#flushData` until the data is stored or dropped. Data that does not fit is dropped at
+   * once. A full cluster may stay full, and no program is left that could release the lock.
+   */
+  async #flushOrDropData(owner: LockOwner): Promise<void> {
     do {
       try {
         return await this.#flushData(owner);
-      } catch {
+      } catch (thrown) {
+        const error = asFsError(thrown);
+        if (error.code === 'ENOSPC' || error.code === 'EDQUOT') {
+          return this.#core.dropUnflushed(owner.state, error);
+        }
         await this.#core.timers.sleep(LOCK_RELEASE_RETRY_MS);
       }
     } while (!this.#closed);
@@ -358,7 +366,7 @@ export class Locks {
   /** Releases all locks of the owner in the inode, even if that takes long. */
   #releaseAll(owner: LockOwner): Promise<void> {
     const release = async (): Promise<void> => {
-      if (owner.state.dirty) await this.#flushDataAfterOutage(owner);
+      if (owner.state.dirty) await this.#flushOrDropData(owner);
       // Cleared before the request is sent, so that a lock granted to another thread after it is
       // kept.
       owner.setHeld([]);

@@ -292,6 +292,30 @@ describe('locks of a mount', () => {
     assert.equal(await read(b), 'of the next holder');
   });
 
+  for (const code of ['ENOSPC', 'EIO'] as const) {
+    for (const [how, release] of Object.entries(RELEASES)) {
+      it(`do not pass on ahead of data that was refused with ${code}: ${how}`, async () => {
+        const { a, b } = await twoMounts({ inlineBytesMax: 0 });
+        await set(a, request('write'));
+        await write(a, 'data');
+        a.mount.blocks.hooks.beforePut = () => Promise.reject(new FsError(code));
+        const released = errnoOf(release(a));
+        await settle();
+        delete a.mount.blocks.hooks.beforePut;
+        const isDropped = code === 'ENOSPC' && how.includes('close');
+        if (!isDropped) await assert.rejects(set(b, request('read')), { code: 'EAGAIN' });
+        a.mount.timers.advance(LOCK_RELEASE_RETRY_MS);
+        assert.equal(await released, how === 'the last close' ? undefined : code);
+        if (!how.includes('close')) await release(a);
+        await set(b, request('read'), true);
+        const seen = await read(b);
+        await a.mount.vfs.quiesce();
+        assert.deepEqual([seen, await read(b)], isDropped ? ['', ''] : ['data', 'data']);
+        assert.equal(a.mount.vfs.lossCounts.files, Number(isDropped));
+      });
+    }
+  }
+
   for (const [how, release] of Object.entries(RELEASES)) {
     it(`are kept while an outage keeps their data here: ${how}`, async () => {
       const { a, b } = await twoMounts({ inlineBytesMax: 0 });
