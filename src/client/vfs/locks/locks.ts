@@ -96,7 +96,7 @@ export class Locks {
       if (request.type !== 'unlock') await this.#waitForReleases(file.state.ino, signal);
       while (owner.releasing !== undefined) await interruptible(owner.releasing, signal);
       if (request.type === 'unlock') await this.#unlock(owner, request, signal);
-      else await this.#lock(file, owner, request, wait, signal);
+      else await this.#lock(handle, file, owner, request, wait, signal);
     } finally {
       owner.callsInProgress--;
       this.#owners.collect(owner);
@@ -164,6 +164,7 @@ export class Locks {
   // Acquiring -------------------------------------------------------------------------------------
 
   async #lock(
+    handle: FileHandle,
     file: OpenFile,
     owner: LockOwner,
     request: LockRequest,
@@ -175,7 +176,7 @@ export class Locks {
     // lock first. So the data written under it is committed before.
     if (owner.exclusive && (!lock.exclusive || lock.flock)) await this.#flushData(owner, signal);
     const before = owner.held;
-    const granting = this.#acquire(file, owner, lock, signal);
+    const granting = this.#acquire(handle, file, owner, lock, signal);
     let outcome: LockOutcome;
     try {
       outcome = await interruptible(granting, signal);
@@ -200,6 +201,7 @@ export class Locks {
    * request is sent again, unless locks of this handle were lost.
    */
   async #acquire(
+    handle: FileHandle,
     file: OpenFile,
     owner: LockOwner,
     lock: Lock,
@@ -224,7 +226,11 @@ export class Locks {
           }
         }
         if (epoch === this.#epoch) {
-          if (outcome === LockOutcome.GRANTED) owner.setHeld(withLock(owner.held, lock));
+          if (outcome === LockOutcome.GRANTED) {
+            owner.setHeld(withLock(owner.held, lock));
+            // A close(2) by another thread may have cleared the handles during the wait.
+            owner.handles.add(handle);
+          }
           return outcome;
         }
       } catch (error) {

@@ -260,6 +260,21 @@ describe('locks of a mount', () => {
     assert.equal(await read(b), '');
   });
 
+  it('that are lost fail a descriptor that was waiting while its process closed another', async () => {
+    const { cluster, a, b } = await twoMounts();
+    const { vfs, meta } = a.mount;
+    await set(b, request('write'));
+    const waiting = set(a, request('write'), true);
+    await settle();
+    const other = await vfs.open(ROOT, a.ino, O_RDWR);
+    await vfs.flush(ROOT, a.ino, other.handle, request('write').owner);
+    await set(b, request('unlock'));
+    await waiting;
+    cluster.meta.expire(meta);
+    meta.noticeSessionLost();
+    await assert.rejects(write(a, 'without the lock'), { code: 'EIO' });
+  });
+
   it('that are lost fail a write that waits for memory', async () => {
     const { cluster, a, b } = await twoMounts(SMALL);
     a.mount.blocks.hooks.beforePut = gate().wait;
