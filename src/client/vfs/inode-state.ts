@@ -69,6 +69,8 @@ export class InodeState {
   #spared = { sequence: 0, count: 0 };
   /** End of the last write. If the next write starts there, it is sequential. */
   #writeEnd = -1;
+  /** Bytes of the sequential writes up to `#writeEnd`, since the last `freezeAll`. */
+  #sequentialBytes = 0;
   #sequence = 0;
   readonly #blockSizeBytes: number;
   readonly #memory: WriteMemory;
@@ -164,7 +166,11 @@ export class InodeState {
   /** Copies `data` into the open slice. Returns by how many bytes the unflushed data has grown. */
   write(offset: number, data: Uint8Array, mtime: Instant, clearSuidSgid: boolean): number {
     const open = this.#openSlice('write', mtime, clearSuidSgid);
-    const streaming = offset === this.#writeEnd && offset >= this.#blockSizeBytes;
+    const sequential = offset === this.#writeEnd;
+    this.#sequentialBytes = (sequential ? this.#sequentialBytes : 0) + data.length;
+    // A stream gets memory for a whole block, and the budget counts only what is written.
+    const streaming =
+      sequential && offset >= this.#blockSizeBytes && this.#sequentialBytes >= this.#blockSizeBytes / 4;
     this.#writeEnd = offset + data.length;
     this.#written += data.length;
     const grown = open.buffer.write(offset, data, streaming);
@@ -199,6 +205,7 @@ export class InodeState {
 
   /** Freezes everything written so far into slices. Later writes go into a new slice. */
   freezeAll(): void {
+    this.#sequentialBytes = 0;
     const open = this.open;
     if (!open) return;
     this.open = undefined;
