@@ -1,5 +1,6 @@
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
+import { LruMap } from '../../base/lru-map.ts';
 import type { Attr, CommitOk, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -53,7 +54,7 @@ export class VfsCore {
   /**
    * Changes that were acknowledged to programs and then lost before the cluster had them, by inode.
    */
-  readonly #losses = new Map<Ino, FsError>();
+  readonly #losses = new LruMap<Ino, FsError>(VFS_LOSSES_MAX);
   readonly lossCounts: LossCounts = { changes: 0, files: 0 };
   #freeSpace = { bytes: 0, untilMs: 0 };
   /** Number of metadata changes that this mount has made or learned of. */
@@ -166,7 +167,7 @@ export class VfsCore {
     this.lossCounts.changes++;
     for (const ino of inos) {
       this.inodes.get(ino)?.recordError(error);
-      if (this.#losses.size < VFS_LOSSES_MAX) this.#losses.set(ino, error);
+      this.#losses.set(ino, error);
     }
   }
 

@@ -35,8 +35,11 @@ export const VFS_STREAM_LOOKS_MAX = 10;
 export const VFS_PUTS_PER_INODE_MAX = 6;
 /** Files that the background write-back flushes at the same time. */
 export const VFS_FLUSHES_MAX = 16;
-/** Lost changes of closed files and of directories, to be told by their next fsync(2). */
-export const VFS_LOSSES_MAX = 4096;
+/**
+ * Closed files and directories with a lost change, to be told by their next fsync(2). One loss can
+ * take all waiting commits, each with several inodes. Beyond it, the oldest are forgotten.
+ */
+export const VFS_LOSSES_MAX = 65_536;
 /** Stored blocks of a streaming writer are committed together once they have this many bytes. */
 export const VFS_COMMIT_BYTES_MIN = 16 * MIB;
 /** Extents in one commit of the write-back. At 70 bytes each, COMMAND_BYTES_MAX has room. */
