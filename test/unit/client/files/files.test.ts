@@ -3,12 +3,13 @@ import { PassThrough, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { beforeEach, describe, it } from 'node:test';
-import type { FsError } from '../../../../src/base/errno.ts';
+import { FsError } from '../../../../src/base/errno.ts';
 import { treeFiles } from '../../../../src/cli/commands/files/cluster-files.ts';
 import { Files, VersionMismatch } from '../../../../src/client/files/files.ts';
 import { rootedPath } from '../../../../src/client/files/tree-path.ts';
 import type { WalkOptions } from '../../../../src/client/files/walk-tree.ts';
-import { bytes, Cluster, text } from '../../../support/mount/vfs-fixture.ts';
+import { VFS_FAILED_FLUSH_ATTEMPTS_MAX } from '../../../../src/client/vfs/limits.ts';
+import { bytes, Cluster, SMALL, text } from '../../../support/mount/vfs-fixture.ts';
 
 const codeOf = async (work: Promise<unknown>): Promise<string> => {
   try {
@@ -20,11 +21,12 @@ const codeOf = async (work: Promise<unknown>): Promise<string> => {
 };
 
 describe('files by path', () => {
+  let cluster: Cluster;
   let files: Files;
   let other: Files;
 
   beforeEach(() => {
-    const cluster = new Cluster();
+    cluster = new Cluster();
     const client = (uid: number): Files => {
       const { meta, vfs } = cluster.mount();
       return new Files({ meta, files: vfs }, { uid, gid: uid });
@@ -274,6 +276,22 @@ describe('files by path', () => {
     const copied: string[] = [];
     for await (const { path } of treeFiles(other, './a//b/.')) copied.push(text(path));
     assert.deepEqual(copied, ['', '/c']);
+  });
+
+  it('keeps the old file if the write-back has dropped a part of the new one', async () => {
+    await files.write('file', 'old');
+    const { meta, vfs, blocks } = cluster.mount(SMALL);
+    const writer = new Files({ meta, files: vfs }, { uid: 0, gid: 0 });
+    async function* slow(): AsyncGenerator<Uint8Array, void> {
+      blocks.hooks.beforePut = () => Promise.reject(new FsError('EIO'));
+      yield new Uint8Array(200).fill(1);
+      // Other writes need the memory, so they try to flush this file too.
+      const pieces = Array.from({ length: 32 }, () => new Uint8Array(64).fill(2));
+      for (let i = 0; i < VFS_FAILED_FLUSH_ATTEMPTS_MAX; i++) await codeOf(writer.write('another', pieces));
+      blocks.hooks.beforePut = () => undefined;
+    }
+    assert.equal(await codeOf(writer.write('file', slow())), 'EIO');
+    assert.equal(await content('file'), 'old');
   });
 
   it('refuses what no path can mean', async () => {
