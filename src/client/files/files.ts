@@ -284,12 +284,19 @@ export class Files {
 
   /** Opens an existing file. With `write`, its content can be changed in place. */
   async open(path: FilePath, options: CallOptions & { readonly write?: boolean } = {}): Promise<OpenFile> {
-    const attr = await this.#find(path, true, options.signal);
-    if (isDirectory(attr)) throw new FsError('EISDIR', undefined, at(path));
-    if (!isRegular(attr)) throw new FsError('EOPNOTSUPP', 'only regular files can be opened', at(path));
     const flags = options.write === true ? O_RDWR : O_RDONLY;
-    const opening = OpenFile.open(this.#tree, this.#ctx(options), attr.ino as Ino, flags);
-    return await opening.catch(failedAt(path, options.signal));
+    for (let tries = 1; ; tries++) {
+      const attr = await this.#find(path, true, options.signal);
+      if (isDirectory(attr)) throw new FsError('EISDIR', undefined, at(path));
+      if (!isRegular(attr)) throw new FsError('EOPNOTSUPP', 'only regular files can be opened', at(path));
+      try {
+        return await OpenFile.open(this.#tree, this.#ctx(options), attr.ino as Ino, flags);
+      } catch (thrown) {
+        // The file was removed after its lookup. The path may lead to another one now.
+        const isRemoved = thrown instanceof FsError && thrown.code === 'ESTALE';
+        if (!isRemoved || tries === REPLACE_TRIES_MAX) failedAt(path, options.signal)(thrown);
+      }
+    }
   }
 
   /**

@@ -294,6 +294,27 @@ describe('files by path', () => {
     assert.equal(await content('file'), 'old');
   });
 
+  it('reads and updates a file that is replaced between its lookup and its opening', async () => {
+    await files.write('file', 'old');
+    const { meta, vfs } = cluster.mount();
+    const reader = new Files({ meta, files: vfs }, { uid: 0, gid: 0 });
+    const open = vfs.open.bind(vfs);
+    const beforeOpen = (change: () => Promise<unknown>): void => {
+      vfs.open = async (...call) => {
+        vfs.open = open;
+        await change();
+        return await open(...call);
+      };
+    };
+    beforeOpen(() => files.write('file', 'new'));
+    assert.equal(await reader.readText('file'), 'new');
+    beforeOpen(() => files.write('file', 'newer'));
+    await reader.update('file', (old) => `${text(old!)} still`);
+    assert.equal(await content('file'), 'newer still');
+    beforeOpen(() => files.remove('file'));
+    assert.equal(await codeOf(reader.readText('file')), 'ENOENT');
+  });
+
   it('refuses what no path can mean', async () => {
     await files.write('file', '');
     assert.equal(await codeOf(files.stat('a/../file')), 'EINVAL');
