@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from '../../base/bytes.ts';
-import { asFsError, type ErrnoName } from '../../base/errno.ts';
+import { asFsError, type ErrnoName, FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { S_IFDIR } from '../../base/posix.ts';
 import type { OpContext } from '../../ports/file-system.ts';
@@ -15,7 +15,8 @@ export interface Removed {
 
 /**
  * Deletes a directory tree like rm -r, depth first. Stops after `budget` entries, so that one
- * request takes seconds and not hours.
+ * request takes seconds and not hours. Throws ENOTEMPTY if another directory with entries takes the
+ * name of `root` meanwhile.
  */
 export async function removeTree(
   ctx: OpContext,
@@ -41,6 +42,11 @@ export async function removeTree(
     } else if (names.length === 0) {
       // The directory stays on the stack if another client has added an entry.
       if (await done(files.rmdir(ctx, top.parent, top.name), 'ENOENT', 'ENOTEMPTY')) stack.pop();
+      else if ((await meta.lookup(top.parent, top.name, ctx.signal))?.ino !== ino) {
+        // Another directory has the name now. The next listing of the parent finds it.
+        if (top === root) throw new FsError('ENOTEMPTY', 'another directory has taken its name');
+        stack.pop();
+      }
       removed++;
     }
   }

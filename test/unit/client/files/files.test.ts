@@ -315,6 +315,29 @@ describe('files by path', () => {
     assert.equal(await codeOf(reader.readText('file')), 'ENOENT');
   });
 
+  it('ends the removal of a tree in which another directory takes the name of one', async () => {
+    const removeWhileSwapping = async (swapped: string): Promise<string> => {
+      await files.write(`${swapped}/old`, '', { parents: true });
+      const { meta, vfs } = cluster.mount();
+      const rmdir = vfs.rmdir.bind(vfs);
+      let calls = 0;
+      vfs.rmdir = async (...call) => {
+        assert.ok(++calls < 20, 'it does not end');
+        if (calls === 1) {
+          await other.rename(swapped, '/moved');
+          await other.write(`${swapped}/new`, '', { parents: true });
+        }
+        await rmdir(...call);
+      };
+      const remover = new Files({ meta, files: vfs }, { uid: 0, gid: 0 });
+      return await codeOf(remover.remove('/top', { recursive: true }));
+    };
+    assert.equal(await removeWhileSwapping('/top/inner'), 'done');
+    assert.deepEqual(await names('/'), ['moved']);
+    assert.equal(await removeWhileSwapping('/top'), 'ENOTEMPTY');
+    assert.deepEqual(await names('/top'), ['new']);
+  });
+
   it('refuses what no path can mean', async () => {
     await files.write('file', '');
     assert.equal(await codeOf(files.stat('a/../file')), 'EINVAL');
