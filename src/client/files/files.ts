@@ -477,7 +477,11 @@ const bytesOf = (text: string | Uint8Array = EMPTY_BYTES): Uint8Array =>
 /** Content in pieces of bytes. */
 function piecesOf(content: Content): NewContent['content'] {
   if (typeof content === 'string') return [encoder.encode(content)];
-  return content instanceof Uint8Array ? [content] : encoded(content);
+  if (content instanceof Uint8Array) return [content];
+  // A stream of node:stream may fail before it is read. Without a listener, that ends the process.
+  // The iteration throws the error later.
+  (content as { on?(event: 'error', listener: () => void): unknown }).on?.('error', () => undefined);
+  return encoded(content);
 }
 
 async function* encoded(content: Exclude<Content, string | Uint8Array>): AsyncGenerator<Uint8Array, void> {

@@ -338,6 +338,17 @@ describe('files by path', () => {
     assert.deepEqual(await names('/top'), ['new']);
   });
 
+  it('throws the error of a stream that fails before it is read', async () => {
+    const source = new PassThrough();
+    const writing = files.write('file', source);
+    // As `createReadStream` of a missing file does. Without a listener, `emit` throws.
+    const error = new Error('the source has failed');
+    source.emit('error', error);
+    source.destroy(error);
+    await assert.rejects(writing, error);
+    assert.deepEqual(await names('/'), []);
+  });
+
   it('refuses what no path can mean', async () => {
     await files.write('file', '');
     assert.equal(await codeOf(files.stat('a/../file')), 'EINVAL');
