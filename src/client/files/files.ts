@@ -311,7 +311,14 @@ export class Files {
       if (attributes !== undefined) await file.setAttributes(attributes);
     };
     try {
-      const source = { content: piecesOf(content), caller: this.#caller, mode, check, prepare, signal };
+      const source = {
+        content: piecesOf(content, signal),
+        caller: this.#caller,
+        mode,
+        check,
+        prepare,
+        signal,
+      };
       return infoOf(
         (await writeFileAt(this.#tree, treePath(path), { ...source, parents, followLinks })).attr,
       );
@@ -475,13 +482,31 @@ const bytesOf = (text: string | Uint8Array = EMPTY_BYTES): Uint8Array =>
   typeof text === 'string' ? encoder.encode(text) : text;
 
 /** Content in pieces of bytes. */
-function piecesOf(content: Content): NewContent['content'] {
+function piecesOf(content: Content, signal: AbortSignal | undefined): NewContent['content'] {
   if (typeof content === 'string') return [encoder.encode(content)];
   if (content instanceof Uint8Array) return [content];
   // A stream of node:stream may fail before it is read. Without a listener, that ends the process.
   // The iteration throws the error later.
   (content as { on?(event: 'error', listener: () => void): unknown }).on?.('error', () => undefined);
-  return encoded(content);
+  return signal === undefined ? encoded(content) : untilAborted(encoded(content), signal);
+}
+
+/** Throws EINTR when `signal` is aborted, also while the source stalls. */
+async function* untilAborted<T>(
+  source: AsyncGenerator<T, void>,
+  signal: AbortSignal,
+): AsyncGenerator<T, void> {
+  const interrupted = (): FsError => new FsError('EINTR');
+  try {
+    for (;;) {
+      const next = await raceAbort(source.next(), signal, interrupted);
+      if (next.done === true) return;
+      yield next.value;
+    }
+  } finally {
+    // A stalled source ends only after its next piece.
+    await raceAbort(source.return(), signal, interrupted);
+  }
 }
 
 async function* encoded(content: Exclude<Content, string | Uint8Array>): AsyncGenerator<Uint8Array, void> {

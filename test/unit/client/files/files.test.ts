@@ -9,7 +9,7 @@ import { Files, VersionMismatch } from '../../../../src/client/files/files.ts';
 import { rootedPath } from '../../../../src/client/files/tree-path.ts';
 import type { WalkOptions } from '../../../../src/client/files/walk-tree.ts';
 import { VFS_FAILED_FLUSH_ATTEMPTS_MAX } from '../../../../src/client/vfs/limits.ts';
-import { bytes, Cluster, SMALL, text } from '../../../support/mount/vfs-fixture.ts';
+import { bytes, Cluster, SMALL, settle, text } from '../../../support/mount/vfs-fixture.ts';
 
 const codeOf = async (work: Promise<unknown>): Promise<string> => {
   try {
@@ -347,6 +347,18 @@ describe('files by path', () => {
     source.destroy(error);
     await assert.rejects(writing, error);
     assert.deepEqual(await names('/'), []);
+  });
+
+  it('a signal ends a write whose source stalls', async () => {
+    await files.write('file', 'old');
+    const controller = new AbortController();
+    const source = new PassThrough();
+    source.write('half');
+    const outcome = files.write('file', source, { signal: controller.signal }).catch(String);
+    await settle();
+    controller.abort(new Error('enough'));
+    assert.equal(await Promise.race([outcome, settle()]), 'Error: enough');
+    assert.equal(await content('file'), 'old');
   });
 
   it('refuses what no path can mean', async () => {
