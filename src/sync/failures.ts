@@ -21,11 +21,12 @@ export function isOvertaken(thrown: unknown): boolean {
  * the cluster does not answer, or if it is no error of a file system.
  */
 export function reasonOfOne(thrown: unknown): string {
-  const { code = '', message } = thrown as Error & { code?: string };
+  const { code = '', message, syscall } = thrown as Error & { code?: string; syscall?: string };
   if (thrown instanceof FsError) {
     if (code === 'ETIMEDOUT' || code === 'EINTR') throw thrown;
     return `${code}: ${thrown.reason} (in the cluster)`;
   }
-  if (!isOvertaken(thrown) && !/^E[A-Z0-9]+$/.test(code)) throw thrown;
+  // Node.js has no name for some errors of system calls, such as EDQUOT and ESTALE.
+  if (!isOvertaken(thrown) && syscall === undefined && !/^E[A-Z0-9]+$/.test(code)) throw thrown;
   return message;
 }

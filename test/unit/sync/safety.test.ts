@@ -122,6 +122,20 @@ describe('a failure in a synced folder', () => {
     assert.deepEqual(await a.run(), ['download replaced', 'upload changed']);
   });
 
+  it('stops only its own file also if Node.js has no name for the errno, as for EDQUOT', async () => {
+    for (const code of ['Unknown system error -122', 'UNKNOWN']) {
+      const [a] = await laptops();
+      a.folder.write('deleted', 'deleted');
+      await a.run();
+      await a.files.remove('/shared/deleted');
+      await a.files.write('/shared/large', 'over the quota');
+      const error = Object.assign(new Error(`${code}, write`), { code, errno: -122, syscall: 'write' });
+      a.folder.stage = () => Promise.reject(error);
+      assert.deepEqual(await problemsOf(a), ['large']);
+      assert.deepEqual(a.folder.tree(), {});
+    }
+  });
+
   it('ends the run if the cluster does not answer', async () => {
     const [a] = await laptops();
     a.folder.mkdir('d');
