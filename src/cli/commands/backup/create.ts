@@ -11,10 +11,10 @@ import type { TreeClient } from '../../../library/tree-client.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
-import { Stopped } from '../../until-signal.ts';
 import { atPath, withFiles } from '../files/session.ts';
 import { sumsText } from '../history/restore.ts';
 import { jsonOf, prunedText, report, textOf } from './report.ts';
+import { onSchedule } from './schedule.ts';
 import { type BackupFlags, markerOf, type Place, withPlace } from './session.ts';
 
 interface CreateFlags extends BackupFlags {
@@ -25,42 +25,31 @@ interface CreateFlags extends BackupFlags {
   readonly keep?: number;
 }
 
-/** After a failure, a schedule tries again so soon. */
-const RETRY_MS = 300_000;
-/** A longer timer would not count the time in which the machine sleeps. */
-const WAIT_STEP_MS = 60_000;
-
 export async function runCreate(typed: string, flags: CreateFlags): Promise<void> {
   const path = textOfNames(await atPath(flags.path, namesOf(flags.path)));
-  const once = (hasBackups = false): Promise<void> =>
+  const once = (hasBackups = false, onMade?: () => void): Promise<void> =>
     withFiles(flags, ({ client }) =>
       withPlace(typed, flags, async (place) => {
         // Otherwise a disk that was unmounted would begin a new repository on its mount point.
         if (hasBackups) await markerOf(place.store);
-        await createAndPrune(place, client, { ...flags, path });
+        await createAndPrune(place, client, { ...flags, path }, onMade);
       }),
     );
   if (flags.every === undefined) return await once();
-  const everyMs = flags.every * 1000;
   // A restart makes no backup before its time, so it cannot push out the old ones.
   const { backups } = await withPlace(typed, flags, ({ store }) => readManifests(store));
   const last = backups.findLast((each) => each.path === path);
-  let dueMs = last === undefined ? 0 : timeOf(last) + everyMs;
-  for (let isProven = last !== undefined; ; isProven = true) {
-    while (Date.now() < dueMs) await new SystemTimers().sleep(Math.min(dueMs - Date.now(), WAIT_STEP_MS));
-    dueMs = Date.now() + everyMs;
-    try {
-      await once(isProven);
-    } catch (error) {
-      if (!isProven || !(error instanceof CliError) || error instanceof Stopped) throw error;
-      dueMs = Math.min(dueMs, Date.now() + RETRY_MS);
-      warn(`the backup has failed, and is tried again: ${error.message}`);
-    }
-  }
+  await onSchedule(new SystemTimers(), flags.every * 1000, last && timeOf(last), once);
 }
 
-async function createAndPrune(place: Place, client: TreeClient, flags: CreateFlags): Promise<void> {
+async function createAndPrune(
+  place: Place,
+  client: TreeClient,
+  flags: CreateFlags,
+  onMade: (() => void) | undefined,
+): Promise<void> {
   const { backup, sent, silentClients } = await create(place, client, flags);
+  onMade?.();
   place.bar.end();
   const made = `made the backup ${textOf(backup)}: ${sumsText(jsonOf(backup))}; sent ${formatBytes(sent.bytes)}`;
   report(flags, { ...jsonOf(backup), sentBlocks: sent.blocks, sentBytes: sent.bytes, silentClients }, [made]);

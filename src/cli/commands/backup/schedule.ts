@@ -1,0 +1,41 @@
+import { msOfInstant } from '../../../base/instant.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import { CliError } from '../../../text/cli-error.ts';
+import { warn } from '../../../text/terminal-text.ts';
+import { Stopped } from '../../until-signal.ts';
+
+/** After a failure, a schedule tries again so soon. */
+const RETRY_MS = 300_000;
+/** A longer timer would not count the time in which the machine sleeps. */
+const WAIT_STEP_MS = 60_000;
+
+/**
+ * Calls `once` in each period after `lastMs`, the Unix time of the last backup. `once` calls
+ * `onMade` between its backup and its prune. Throws Stopped, and a failure of the very first run.
+ */
+export async function onSchedule(
+  timers: Pick<Timers, 'wallTime' | 'sleep'>,
+  everyMs: number,
+  lastMs: number | undefined,
+  once: (hasBackups: boolean, onMade: () => void) => Promise<void>,
+): Promise<never> {
+  const nowMs = (): number => msOfInstant(timers.wallTime());
+  let dueMs = lastMs === undefined ? 0 : lastMs + everyMs;
+  for (let isProven = lastMs !== undefined; ; isProven = true) {
+    for (let leftMs = dueMs - nowMs(); leftMs > 0; leftMs = dueMs - nowMs()) {
+      await timers.sleep(Math.min(leftMs, WAIT_STEP_MS));
+    }
+    dueMs = nowMs() + everyMs;
+    let isMade = false;
+    try {
+      await once(isProven, () => {
+        isMade = true;
+      });
+    } catch (error) {
+      if (!isProven || !(error instanceof CliError) || error instanceof Stopped) throw error;
+      // Backups before their time would push the old ones out, once a prune succeeds.
+      if (!isMade) dueMs = Math.min(dueMs, nowMs() + RETRY_MS);
+      warn(`the ${isMade ? 'prune' : 'backup'} has failed, and is tried again: ${error.message}`);
+    }
+  }
+}
