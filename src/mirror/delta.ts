@@ -99,7 +99,9 @@ export class Delta {
     const { source, target, signal } = this.#io;
     try {
       const root = await source.getattr(ROOT_INO, signal);
-      await this.#compare(root, await target.getattr(ROOT_INO, signal));
+      const found = await target.getattr(ROOT_INO, signal);
+      this.#mover.begin(root, found);
+      await this.#compare(root, found);
       await this.#directories.finish();
       while (this.#moves.length > 0) await this.#moveDirectories(this.#moves.splice(0));
       await this.#mover.deleteParked();
@@ -165,7 +167,7 @@ export class Delta {
     const placed: Attr[] = [];
     for (const [i, { name, wanted, found }] of pairs.entries()) {
       const at = { parent: directory.ino, name };
-      if (found !== undefined && isDirectory(found)) this.#mover.park(found.ino, at);
+      if (found !== undefined && isDirectory(found)) this.#mover.park(found.ino, directory, name);
       else if (found !== undefined) committer.add(op.unlink(at.parent, name));
       if (wanted === undefined) continue;
       if (isMoved[i] === true) this.#moves.push({ ...at, attr: wanted, parentAttr: directory });

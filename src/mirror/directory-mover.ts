@@ -4,8 +4,11 @@ import { RENAME_NOREPLACE, S_IFDIR } from '../base/posix.ts';
 import * as op from '../client/vfs/op.ts';
 import { entriesOf } from '../client/vfs/restore/entries.ts';
 import { PAGE_ENTRIES } from '../client/vfs/restore/source-tree.ts';
+import { LINK_COUNT_MAX } from '../core/namespace/limits.ts';
+import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../ports/meta-service.ts';
 import type { Committer } from './committer.ts';
+import { setAttributes } from './inode-writer.ts';
 
 export interface DirectoryMoverComponents {
   readonly target: MetaService;
@@ -22,11 +25,16 @@ export interface Place {
 
 /**
  * Moves the directories of a standby. One that has lost its name is parked in the root, because it
- * may have got another one. Those that are still parked in the end are deleted.
+ * may have got another one. If the root has no room, it is parked in its parent. Those that are
+ * still parked in the end are deleted.
  */
 export class DirectoryMover {
   readonly #c: DirectoryMoverComponents;
-  readonly #parked = new Map<number, Uint8Array>();
+  readonly #parked = new Map<number, Place>();
+  /** Parents in which directories were parked, as the source has them. */
+  readonly #hosts = new Set<Attr>();
+  /** Directories that may still be parked in the root. */
+  #room = 0;
   /** The subdirectories of the last parent from which one was taken. */
   #listed = { parent: 0, names: new Map<number, Uint8Array>() };
 
@@ -34,23 +42,34 @@ export class DirectoryMover {
     this.#c = components;
   }
 
-  park(ino: number, from: Place): void {
-    // The listing of the root finds those that were parked meanwhile.
+  /** Takes the root of each side. The standby may have the subdirectories of both at one time. */
+  begin(wanted: Attr, found: Attr): void {
+    this.#room = LINK_COUNT_MAX - wanted.nlink - found.nlink;
+  }
+
+  /** `parent` is as the source has it. */
+  park(ino: number, parent: Attr, oldName: Uint8Array): void {
+    // A listing finds those that were parked meanwhile.
     if (this.#parked.has(ino)) return;
     const name = Buffer.from(`.ringfs-mirror-${this.#c.token}-${ino}`);
-    this.#parked.set(ino, name);
-    this.#rename(from, { parent: ROOT_INO, name });
+    const isInRoot = parent.ino === ROOT_INO || this.#room-- > 0;
+    if (!isInRoot) this.#hosts.add(parent);
+    const to = { parent: isInRoot ? ROOT_INO : parent.ino, name };
+    this.#parked.set(ino, to);
+    this.#rename({ parent: parent.ino, name: oldName }, to);
   }
 
   /** All ancestors of `to` must have their final places, so no cycle can form. */
   async move(ino: number, to: Place): Promise<void> {
-    const name = this.#parked.get(ino);
+    const from = this.#parked.get(ino);
     this.#parked.delete(ino);
-    this.#rename(name === undefined ? await this.#placeOf(ino) : { parent: ROOT_INO, name }, to);
+    this.#rename(from ?? (await this.#placeOf(ino)), to);
   }
 
   async deleteParked(): Promise<void> {
-    for (const [ino, name] of this.#parked) await this.#delete(ino, { parent: ROOT_INO, name });
+    for (const [ino, place] of this.#parked) await this.#delete(ino, place);
+    // Their times have changed with each parked directory that has left.
+    for (const attr of this.#hosts) this.#c.committer.add(setAttributes(attr));
     await this.#c.committer.settled();
   }
 

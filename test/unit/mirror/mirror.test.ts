@@ -5,7 +5,10 @@ import { fromHex } from '../../../src/base/bytes.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
+import { inodeKey } from '../../../src/core/namespace/keys.ts';
+import { LINK_COUNT_MAX } from '../../../src/core/namespace/limits.ts';
 import { SHOWN_SNAPSHOT } from '../../../src/core/namespace/mirror/row.ts';
+import { ATTR } from '../../../src/core/namespace/rows.ts';
 import { mirrorMetrics } from '../../../src/daemon/server/mirror-metrics.ts';
 import type { Command, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { Bandwidth } from '../../../src/mirror/bandwidth.ts';
@@ -115,6 +118,27 @@ describe('a delta', () => {
       for (const [i, name] of names.entries()) {
         if (i % 3 === 0) await p.commit(op.rename(ROOT_INO, name, ROOT_INO, `${'az'[i % 2]}${name}`));
         if (i % 3 === 1) await p.commit((name.endsWith('0') ? op.rmdir : op.unlink)(ROOT_INO, name));
+      }
+      await p.round();
+      await p.expectEqual();
+    }),
+  );
+
+  it(
+    'deletes and moves more directories than the root has room for',
+    Pair.test(async (p) => {
+      // As if the root had nearly all subdirectories that it may have.
+      for (const { view, store } of [p.one.cluster.machine, p.two.cluster.machine]) {
+        const root = ATTR.decode(store.getSync(inodeKey(ROOT_INO))!);
+        view.write(inodeKey(ROOT_INO), ATTR, { ...root, nlink: LINK_COUNT_MAX - 5 });
+        store.writeSync(view.takeWrites());
+      }
+      const [a, b] = [await p.commit(op.mkdir(ROOT_INO, 'a')), await p.commit(op.mkdir(ROOT_INO, 'b'))];
+      const names = Array.from({ length: 10 }, (_, i) => `d${i}`);
+      await p.commit(...names.map((name) => op.mkdir(a, name)));
+      await p.round();
+      for (const [i, name] of names.entries()) {
+        await p.commit(i % 2 === 0 ? op.rmdir(a, name) : op.rename(a, name, b, name));
       }
       await p.round();
       await p.expectEqual();
