@@ -61,6 +61,8 @@ export const SESSION_WINDOW_MAX = 256;
 export const READDIR_ENTRIES_MAX = 1024;
 /** Chunk rows in one answer to GetChunks. */
 export const CHUNKS_PER_REPLY_MAX = 16;
+/** Rows that a client asks for at once. Each may have 1.25 MiB, and a message holds 8 MiB. */
+export const CHUNKS_PER_REQUEST = 4;
 
 // Clients -----------------------------------------------------------------------------------------
 /** An operation without progress for this long fails with ETIMEDOUT. Configurable. */

@@ -1,6 +1,6 @@
 import { equalBytes, toBinary } from '../base/bytes.ts';
 import type { Ino } from '../base/ids.ts';
-import { CHUNK_SIZE_BYTES, CHUNKS_PER_REPLY_MAX } from '../base/limits.ts';
+import { CHUNK_SIZE_BYTES, CHUNKS_PER_REQUEST } from '../base/limits.ts';
 import type { Version } from '../client/files/history/compare-files.ts';
 import { endOf, isSameExtent } from '../core/namespace/extents.ts';
 import type { Chunk, Extent } from '../gen/ringfs/v1/namespace.ts';
@@ -18,7 +18,7 @@ export interface Difference {
 async function* chunksOf({ tree, attr }: Version, signal?: AbortSignal): AsyncGenerator<Chunk, undefined> {
   const [ino, end] = [attr.ino as Ino, Math.ceil(attr.size / CHUNK_SIZE_BYTES)];
   for (let first = attr.allocatedBytes === 0 ? end : 0; first < end; ) {
-    const count = Math.min(CHUNKS_PER_REPLY_MAX, end - first);
+    const count = Math.min(CHUNKS_PER_REQUEST, end - first);
     const { chunks } = await tree.getChunks(ino, first, count, signal);
     yield* chunks;
     first += count;

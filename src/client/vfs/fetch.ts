@@ -1,4 +1,4 @@
-import { CHUNKS_PER_REPLY_MAX } from '../../base/limits.ts';
+import { CHUNKS_PER_REPLY_MAX, CHUNKS_PER_REQUEST } from '../../base/limits.ts';
 import { chunkOf, chunkStart, extentsIn } from '../../core/namespace/extents.ts';
 import type { Chunk, Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { VfsCore } from './core.ts';
@@ -51,7 +51,7 @@ export async function loadLayout(
   let { dataVersion } = state.attr;
   let next = first;
   while (next < end && state.attr.dataVersion === dataVersion) {
-    const count = Math.min(end - next, CHUNKS_PER_REPLY_MAX);
+    const count = Math.min(end - next, CHUNKS_PER_REQUEST);
     let some = core.meta.cachedChunks(state.attr, next, count);
     if (some === undefined) {
       const answer = await core.meta.getChunks(state.ino, next, count, signal);

@@ -1,7 +1,7 @@
 import type { Census, FormFinding, FoundCopy, ReferencedBlock } from '../../../admin/fsck/census.ts';
 import { toHex } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
-import { CHUNK_SIZE_BYTES } from '../../../base/limits.ts';
+import { CHUNK_SIZE_BYTES, CHUNKS_PER_REQUEST } from '../../../base/limits.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import { createLogger } from '../../../io/log/pino-logger.ts';
@@ -18,8 +18,6 @@ export interface InfoFlags extends FileFlags {
   readonly all?: boolean;
 }
 
-/** Chunks of one request. */
-const CHUNKS_AT_ONCE = 16;
 /** Extents that are shown without --all. */
 const EXTENTS_SHOWN = 20;
 const HASH_SHOWN = 12;
@@ -77,8 +75,8 @@ export async function runInfo(paths: readonly string[], flags: InfoFlags): Promi
 async function extentsOf(client: TreeClient, { ino, size }: FileInfo): Promise<readonly Extent[]> {
   const extents: Extent[] = [];
   const count = Math.ceil(size / CHUNK_SIZE_BYTES);
-  for (let first = 0; first < count; first += CHUNKS_AT_ONCE) {
-    const { chunks } = await client.tree.getChunks(ino as Ino, first, CHUNKS_AT_ONCE);
+  for (let first = 0; first < count; first += CHUNKS_PER_REQUEST) {
+    const { chunks } = await client.tree.getChunks(ino as Ino, first, CHUNKS_PER_REQUEST);
     extents.push(...chunks.flatMap((chunk) => chunk.extents));
   }
   return extents;

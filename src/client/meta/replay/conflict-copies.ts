@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
-import { CHUNKS_PER_REPLY_MAX, READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
+import { CHUNKS_PER_REQUEST, READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { S_IFREG } from '../../../base/posix.ts';
 import { chunkOf, extentsIn } from '../../../core/namespace/extents.ts';
 import type { Attr, Chunk, Extent, Time } from '../../../gen/ringfs/v1/namespace.ts';
@@ -69,7 +69,7 @@ export class ConflictCopies {
   async #withUncached({ attr, chunks }: Base): Promise<readonly Chunk[]> {
     const all = new Map(chunks.map((chunk) => [chunk.index, chunk]));
     for (let first = 0; first <= chunkOf(attr.size) && !this.#tree.isOldEpoch; ) {
-      const question = { ino: attr.ino, first, count: CHUNKS_PER_REPLY_MAX, skipAbsent: true, nextFiles: [] };
+      const question = { ino: attr.ino, first, count: CHUNKS_PER_REQUEST, skipAbsent: true, nextFiles: [] };
       const found = (await this.#tree.cluster.ask('getChunks', question))?.chunks ?? [];
       for (const chunk of found) {
         if (chunk.version <= attr.version && !all.has(chunk.index)) all.set(chunk.index, chunk);

@@ -1,5 +1,5 @@
 import { FsError } from '../../../base/errno.ts';
-import { CHUNKS_PER_REPLY_MAX } from '../../../base/limits.ts';
+import { CHUNKS_PER_REQUEST } from '../../../base/limits.ts';
 import { chunkOf, chunkStart } from '../../../core/namespace/extents.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from '../context.ts';
@@ -47,7 +47,7 @@ export async function seekHole(ctx: VfsContext, { state }: OpenFile, offset: num
   if (offset < 0 || offset >= state.size()) throw new FsError('ENXIO');
   const layouts = new Layouts(ctx, state);
   for (let at = offset; ; ) {
-    while (!layouts.has(at)) await layouts.load(at, chunkStart(chunkOf(at) + CHUNKS_PER_REPLY_MAX));
+    while (!layouts.has(at)) await layouts.load(at, chunkStart(chunkOf(at) + CHUNKS_PER_REQUEST));
     const size = state.size();
     if (at >= size) return size;
     const to = Math.min(chunkStart(chunkOf(at) + 1), size);
