@@ -82,8 +82,10 @@ export class BlockIndex {
   /** Whether all blocks are still there that were when these were the indexes. */
   isAsGoodAs(names: readonly string[]): boolean {
     const before = new Set(names);
+    // A prune may write several indexes, and only the last one has `replaces`.
+    const areAllRead = this.unreadable.length === 0;
     return (
-      names.every((name) => this.names.has(name) || this.#replaced.has(name)) &&
+      names.every((name) => this.names.has(name) || (areAllRead && this.#replaced.has(name))) &&
       [...this.notesOfDamage].every((name) => before.has(name))
     );
   }

@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import { BlockIndex } from '../../../src/backup/block-index.ts';
 import { LOCK_AGE_MS_MAX } from '../../../src/backup/limits.ts';
 import { Lock } from '../../../src/backup/lock.ts';
 import { chosen, readManifests } from '../../../src/backup/manifests.ts';
+import { reachOf } from '../../../src/backup/reach.ts';
+import { Repository } from '../../../src/backup/repository.ts';
 import { TreeSaver } from '../../../src/backup/tree-saver.ts';
 import { deferred } from '../../../src/base/async.ts';
 import { BackupSite } from '../../support/meta/backup-site.ts';
@@ -103,6 +106,27 @@ describe('a backup', () => {
     }
     const manifests = await readManifests(backups.store);
     assert.throws(() => chosen(manifests, undefined), /is damaged, and may be the newest/);
+  });
+
+  test('is whole after one of several indexes of a prune was damaged', async (backups, site) => {
+    const { backup } = await backups.create();
+    await backups.prune(1);
+    // As a prune of many blocks leaves them: only the last index has `replaces`.
+    const index = await BlockIndex.load(backups.store);
+    const { blocks } = await reachOf(
+      await Repository.open(backups.store, { identity: '', contentKey: '' }, undefined),
+      [backup.page],
+    );
+    await backups.store.delete(named(backups, 'index/'));
+    const [first] = await index.write(index.bundlesOf(backups.ring.keys()));
+    const pages = [...blocks].filter((id) => !backups.ring.has(id));
+    await index.write(index.bundlesOf(pages), { replaces: backup.indexes });
+    assert.equal((await backups.verify()).damagedBlocks, 0);
+
+    backups.store.objects.get(`index/${first}`)![20]! ^= 1;
+    await backups.restore((await backups.create()).backup, '/copy');
+    assert.deepEqual(await site.tree('/copy'), await site.tree('/src'));
+    assert.equal((await backups.create({ fetch: () => assert.fail('no block is new') })).sent.blocks, 0);
   });
 
   test('gives its space back when it is pruned', async (backups, site) => {
