@@ -67,6 +67,8 @@ export class Lock {
 
   /** Throws BackupError if others may have ignored the lock. The wall clock counts sleep too. */
   check(): void {
+    // A put of a failed run may end after the run.
+    if (this.#isReleased) throw new BackupError('the lock was given up');
     if (this.#nowMs() - this.#renewedMs < LOCK_AGE_MS_MAX / 2) return;
     throw new BackupError(
       'the lock has expired: this machine has slept, or the store was away',

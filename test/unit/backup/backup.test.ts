@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { BlockIndex } from '../../../src/backup/block-index.ts';
-import { LOCK_AGE_MS_MAX } from '../../../src/backup/limits.ts';
+import { BUNDLE_BYTES, INDEX_INTERVAL_MS, LOCK_AGE_MS_MAX } from '../../../src/backup/limits.ts';
 import { Lock } from '../../../src/backup/lock.ts';
 import { chosen, readManifests } from '../../../src/backup/manifests.ts';
 import { reachOf } from '../../../src/backup/reach.ts';
@@ -172,6 +172,32 @@ describe('a backup', () => {
       await holding;
     }
     assert.deepEqual(named(backups, 'locks/'), []);
+  });
+
+  test('that has failed lists no bundle after it has given up its lock', async (backups, site) => {
+    const ino = await site.ino('/src/a/f');
+    await site.commit(op.write(ino, [backups.extent(0), backups.extent(100)]));
+    for (const [id, block] of backups.ring) {
+      backups.ring.set(id, { ...block, data: new Uint8Array(BUNDLE_BYTES) });
+    }
+    const { store, timers } = backups.components();
+    const [stored, answered] = [deferred(), deferred()];
+    const put: typeof store.put = async (name, bytes) => {
+      await store.put(name, bytes);
+      if (!name.startsWith('data/')) return;
+      stored.resolve();
+      await answered.promise;
+    };
+    const stop = new AbortController();
+    void stored.promise.then(() => stop.abort(new Error('stopped')));
+    await assert.rejects(backups.create({ store: { ...store, put }, signal: stop.signal }), /stopped/);
+    await backups.prune(1);
+    assert.deepEqual(named(backups, 'data/'), []);
+    await timers.sleep(INDEX_INTERVAL_MS);
+    answered.resolve();
+    await timers.sleep(1);
+    const index = await BlockIndex.load(backups.store);
+    assert.deepEqual(index.bundlesOf(backups.ring.keys()), []);
   });
 
   test('that has slept for longer than its lock holds is not finished', async (backups, site) => {
