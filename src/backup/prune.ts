@@ -4,7 +4,7 @@ import type { ContentKey } from '../ports/transport-keys.ts';
 import { BackupError, DamageError } from './backup-error.ts';
 import { BUNDLE_NAME, INDEXES } from './block-index.ts';
 import { BundleWriter } from './bundle-writer.ts';
-import { LIVE_PART_MIN } from './limits.ts';
+import { LIVE_PART_MIN, REPLACED_INDEXES_MAX } from './limits.ts';
 import { Lock, type LockComponents } from './lock.ts';
 import { type Backup, MANIFESTS, readManifests, shortName, timeOf } from './manifests.ts';
 import type { Marker } from './marker.ts';
@@ -87,7 +87,8 @@ export function prune(c: PruneComponents, keeping: Keeping, dryRun: boolean): Pr
       ...(await repacked(c, needed.filter(isSparse))),
     ];
     const old = [...index.names, ...index.unreadable].filter((name) => !index.notesOfDamage.has(name));
-    const replaces = [...new Set(kept.flatMap(({ indexes }) => indexes))];
+    const newestFirst = new Set(kept.toReversed().flatMap(({ indexes }) => indexes));
+    const replaces = [...newestFirst].slice(0, REPLACED_INDEXES_MAX);
     lock.check();
     const written = await index.write(bundles, { replaces });
     await remove(removed.map(({ id }) => `${MANIFESTS}/${id}`));

@@ -3,11 +3,13 @@ import { describe, it, type TestContext } from 'node:test';
 import { BlockIndex } from '../../../src/backup/block-index.ts';
 import { BUNDLE_BYTES, INDEX_INTERVAL_MS, LOCK_AGE_MS_MAX } from '../../../src/backup/limits.ts';
 import { Lock } from '../../../src/backup/lock.ts';
-import { chosen, readManifests } from '../../../src/backup/manifests.ts';
+import { chosen, MANIFESTS, readManifests } from '../../../src/backup/manifests.ts';
+import { putNamed } from '../../../src/backup/named-objects.ts';
 import { reachOf } from '../../../src/backup/reach.ts';
 import { Repository } from '../../../src/backup/repository.ts';
 import { TreeSaver } from '../../../src/backup/tree-saver.ts';
 import { deferred } from '../../../src/base/async.ts';
+import { BackupManifest } from '../../../src/gen/ringfs/v1/backup.ts';
 import { BackupSite } from '../../support/meta/backup-site.ts';
 import { HistorySite } from '../../support/meta/history-site.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';
@@ -127,6 +129,18 @@ describe('a backup', () => {
     await backups.restore((await backups.create()).backup, '/copy');
     assert.deepEqual(await site.tree('/copy'), await site.tree('/src'));
     assert.equal((await backups.create({ fetch: () => assert.fail('no block is new') })).sent.blocks, 0);
+  });
+
+  test('that lists very many indexes is refused, or is whole after a prune', async (backups) => {
+    const { backup } = await backups.create();
+    const listing = (first: number, length: number): Promise<string> => {
+      const indexes = Array.from({ length }, (_, at) => `${first + at}`.padStart(64, '0'));
+      return putNamed(backups.store, MANIFESTS, BackupManifest.encode({ ...backup, indexes }).finish());
+    };
+    for (const first of [0, 35_000]) await listing(first, 35_000);
+    await backups.prune(3);
+    assert.equal((await backups.verify()).damagedBlocks, 0);
+    await assert.rejects(listing(0, 70_000), /too large/);
   });
 
   test('gives its space back when it is pruned', async (backups, site) => {
