@@ -125,7 +125,7 @@ export async function otherMountsOf({ device, mountPoint }: MountEntry): Promise
   return (await readMounts()).filter((entry) => entry.device === device && entry.mountPoint !== mountPoint);
 }
 
-/** Whether a mount of the device honours setuid bits or device files. Throws the errors of node:fs. */
+/** Whether a mount of the device honours setuid bits or device files. Throws as node:fs does. */
 export function honoursPrivileges(device: string): boolean {
   return readFileSync('/proc/self/mountinfo', 'utf8')
     .split('\n')

@@ -93,7 +93,7 @@ export async function replaceFile(
   try {
     await receive(file, options.content, signal);
     await options.prepare?.(file);
-    // A failed write-back may have dropped data. The link would not report that, and close too late.
+    // A failed write-back may have dropped data. The link would not report that.
     await file.sync();
     const target = (options.placeLate === true ? await options.place?.() : undefined) ?? entry;
     // This step ignores `signal`. Otherwise, a caller that gives up now would not know the outcome.

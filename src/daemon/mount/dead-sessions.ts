@@ -1,6 +1,6 @@
 /**
- * A new mount ends the sessions of the dead mounts of its machine. So its programs need not wait for
- * their locks and delegations to expire.
+ * A new mount ends the sessions of the dead mounts of its machine. So its programs need not wait
+ * for their locks and delegations to expire.
  */
 import {
   type DeadSession,

@@ -93,8 +93,8 @@ export class AnsweredChanges {
   }
 
   /**
-   * Only a revocation or a withdrawn batch ends a delegation that its client still uses. Other checks
-   * excuse the changes of a stranded batch, because they are in doubt until their replay.
+   * Only a revocation or a withdrawn batch ends a delegation that its client still uses. Other
+   * checks excuse the changes of a stranded batch, because they are in doubt until their replay.
    */
   #checkRevoked(client: string, { session, reliesOn }: Batch): void {
     if (reliesOn.some(({ epoch }) => epoch < (this.#revokedAt.get(session) ?? 0))) return;

@@ -77,7 +77,7 @@ export class LockUser {
     this.#lose();
   }
 
-  /** After a revocation or a withdrawn batch, other clients have met the locks that the cluster knew. */
+  /** After a revocation or a withdrawal, other clients have met the locks that the cluster knew. */
   #cameBack(): void {
     const { nowMs, options } = this.#c.world;
     const longAgoMs = options.refusals > 0 ? nowMs : nowMs - DELEGATION_PATIENCE_MS / 2;

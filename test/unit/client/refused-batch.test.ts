@@ -38,7 +38,7 @@ interface Refusal {
   first?(apply: () => Promise<unknown>): Promise<unknown>;
 }
 
-/** Returns how often the leader has refused. Each error follows `first`, which may apply the changes. */
+/** Counts the refusals. Each error follows `first`, which may apply the changes. */
 function refuse(
   t: TestContext,
   isRefused: (changes: Commit | Batch) => boolean,

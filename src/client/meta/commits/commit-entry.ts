@@ -73,7 +73,7 @@ export class Entry {
   onRelease: (() => void) | undefined;
   /** Position among all entries that were ever queued. */
   position = 0;
-  /** An empty commit or batch is sent under its number. The answer tells which of the two was applied. */
+  /** An empty commit or batch is sent under its number. The answer tells which one was applied. */
   withdrawn = false;
   abandoned = false;
   settled = false;

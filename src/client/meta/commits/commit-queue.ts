@@ -60,9 +60,9 @@ const BACKOFF = { minMs: CLIENT_BACKOFF_MS_MIN, maxMs: CLIENT_BACKOFF_MS_MAX };
  * the commit gets a new number, unless its caller has given up. A commit is also withdrawn if a
  * repeated send is refused.
  *
- * A batch is stranded if its delegations or its session have ended, or if the leader has refused it.
- * Ordinary commits then wait until it is replayed, because they may rely on its changes. After a lost
- * connection they also wait for the answers to earlier batches, which may turn out to be stranded.
+ * A batch is stranded if its delegations or its session have ended, or if it was withdrawn.
+ * Ordinary commits then wait until it is replayed, because they may rely on its changes. After a
+ * lost connection they also wait for the answers to earlier batches, which may be stranded too.
  */
 export class CommitQueue {
   readonly #c: CommitQueueComponents;

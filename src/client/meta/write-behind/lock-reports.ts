@@ -10,7 +10,7 @@ import type { ChangeLog } from './change-log.ts';
 import type { HeldDelegations } from './held-delegations.ts';
 import { isCovered } from './lock-covers.ts';
 
-/** A release that the leader refuses so often is at fault itself. Its lock ends with the session. */
+/** A release that fails so often is at fault itself. Its lock ends with the session. */
 const RELEASE_TRIES_MAX = 8;
 
 /** A file in which no other client has locks. */
