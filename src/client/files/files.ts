@@ -9,6 +9,7 @@ import { listAll } from '../vfs/listing.ts';
 import type { CallOptions } from './call-options.ts';
 import { ChangeSignal } from './change-signal.ts';
 import { Changes } from './changes.ts';
+import { bytesOf, type Content, piecesOf } from './content.ts';
 import { failedAt } from './failed-at.ts';
 import { type FileInfo, infoOf, textOf, versionOf } from './file-info.ts';
 import { DIRECTORIES_AHEAD, LIST_ENTRIES, REPLACE_TRIES_MAX, WATCHED_ENTRIES_MAX } from './limits.ts';
@@ -25,6 +26,7 @@ import { type Listing, type NamedFile, type WalkedFile, type WalkOptions, walkTr
 import { Xattrs } from './xattrs.ts';
 
 export type { CallOptions } from './call-options.ts';
+export type { Content } from './content.ts';
 export type { FilePath } from './tree-path.ts';
 
 export type { NamedFile, WalkedFile } from './walk-tree.ts';
@@ -50,13 +52,6 @@ export interface WriteFileOptions extends CallOptions {
   /** Mode, owner and times that the file has from the start, also if it replaces another one. */
   readonly attributes?: SetAttrRequest | undefined;
 }
-
-/** Text becomes UTF-8. A stream of node:stream, a web stream and a generator are iterables. */
-export type Content =
-  | string
-  | Uint8Array
-  | AsyncIterable<string | Uint8Array>
-  | Iterable<string | Uint8Array>;
 
 /** Something below a watched directory may have changed. */
 export interface WatchEvent {
@@ -475,43 +470,6 @@ export class Files {
 }
 
 const at = (path: FilePath): { readonly path: string } => ({ path: pathText(path) });
-
-const encoder = new TextEncoder();
-
-const bytesOf = (text: string | Uint8Array = EMPTY_BYTES): Uint8Array =>
-  typeof text === 'string' ? encoder.encode(text) : text;
-
-/** Content in pieces of bytes. */
-function piecesOf(content: Content, signal: AbortSignal | undefined): NewContent['content'] {
-  if (typeof content === 'string') return [encoder.encode(content)];
-  if (content instanceof Uint8Array) return [content];
-  // A stream of node:stream may fail before it is read. Without a listener, that ends the process.
-  // The iteration throws the error later.
-  (content as { on?(event: 'error', listener: () => void): unknown }).on?.('error', () => undefined);
-  return signal === undefined ? encoded(content) : untilAborted(encoded(content), signal);
-}
-
-/** Throws EINTR when `signal` is aborted, also while the source stalls. */
-async function* untilAborted<T>(
-  source: AsyncGenerator<T, void>,
-  signal: AbortSignal,
-): AsyncGenerator<T, void> {
-  const interrupted = (): FsError => new FsError('EINTR');
-  try {
-    for (;;) {
-      const next = await raceAbort(source.next(), signal, interrupted);
-      if (next.done === true) return;
-      yield next.value;
-    }
-  } finally {
-    // A stalled source ends only after its next piece.
-    await raceAbort(source.return(), signal, interrupted);
-  }
-}
-
-async function* encoded(content: Exclude<Content, string | Uint8Array>): AsyncGenerator<Uint8Array, void> {
-  for await (const piece of content) yield typeof piece === 'string' ? encoder.encode(piece) : piece;
-}
 
 function checkVersion(path: FilePath, wanted: string | null, attr: Attr | undefined): void {
   const version = attr === undefined ? undefined : versionOf(attr);
