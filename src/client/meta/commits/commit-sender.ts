@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import { ERRNO, FsError } from '../../../base/errno.ts';
+import { ERRNO, errnoName, FsError } from '../../../base/errno.ts';
 import type { NotLeader } from '../../../gen/ringfs/v1/meta.ts';
 import type { CommitResult } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
@@ -10,7 +10,6 @@ import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
 import type { MetaPush } from '../connection/leader-search.ts';
 import type { Renumbering } from '../connection/renumbering.ts';
-import { errorOfReply } from '../connection/request-errors.ts';
 import type { BatchBody, CommitBody, Entry } from './commit-entry.ts';
 import type { CommitWindow } from './commit-window.ts';
 
@@ -158,10 +157,12 @@ export class CommitSender {
       case 'notLeader':
         this.#hooks.onNotLeader(link, reply.value);
         return;
-      case 'error':
-        if (reply.value.errno === ERRNO.EAGAIN) this.#refused(entry, link);
-        else this.#onError(entry, link, errorOfReply('commit', reply.value), wasWithdrawal);
+      case 'error': {
+        const { errno, message } = reply.value;
+        if (errno === ERRNO.EAGAIN) this.#refused(entry, link);
+        else this.#onError(entry, link, new FsError(errnoName(errno), message), wasWithdrawal);
         return;
+      }
       default:
         this.#giveUp(entry, link, new FsError('EIO', `a commit answered with ${reply.$case}`));
     }
