@@ -197,10 +197,11 @@ export class CommitSender {
     } else {
       this.#c.logger.error({ err: error }, 'a batch was refused; its changes are sent one by one');
       const { window } = this.#c;
-      // An empty commit needs no place in the order, so it can be applied before the batch.
-      for (const each of [entry, ...window.commitsAfter(entry)]) {
-        if (each !== entry) each.after = 0;
-        window.withdraw(each);
+      window.withdraw(entry);
+      for (const later of window.commitsAfter(entry)) {
+        // An empty commit needs no place in the order, so it can be applied before the batch.
+        later.after = 0;
+        window.withdraw(later);
       }
       this.#hooks.onBroken(link, 'a batch was refused');
     }
