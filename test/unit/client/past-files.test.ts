@@ -30,6 +30,8 @@ class Mount {
   /** The numbers that lookups have given, as the kernel counts them. */
   readonly looked: Ino[] = [];
   inos = { a: 0, d: 0, f: 0 };
+  honoursPrivileges = true;
+  flagReads = 0;
 
   constructor() {
     const { timers, logger } = this.cluster;
@@ -37,7 +39,7 @@ class Mount {
     const present = serve(this.meta);
     this.past = new PastFiles(
       { present, snapshots: this.meta.snapshots, serve, clock: timers },
-      { firstSlot: 7, hidesPrivileges: () => true },
+      { firstSlot: 7, hidesPrivileges: () => ++this.flagReads > 0 && this.honoursPrivileges },
     );
     this.fs = withPast(present, this.past, bytes('.snapshots'));
   }
@@ -164,6 +166,24 @@ describe('.snapshots', () => {
     Mount.run(
       async (mount) => assert.equal((await mount.stat(OLD)).mode & 0o7777, 0o755),
       ({ inos }) => [op.setAttr(inos.f, { mode: 0o6755 })],
+    ));
+
+  it('shows no file capability there, and asks for the flags only if the file has one', () =>
+    Mount.run(
+      async (mount) => {
+        const get = async (path: string, name: string): Promise<string> =>
+          text(await mount.fs.getxattr(ROOT, (await mount.stat(path)).ino as Ino, bytes(name)));
+        await assert.rejects(get('a/d/.snapshots/s', 'security.capability'), { code: 'ENODATA' });
+        assert.equal(await get(OLD, 'user.x'), 'y');
+        assert.equal(mount.flagReads, 0);
+        await assert.rejects(get(OLD, 'security.capability'), { code: 'ENODATA' });
+        mount.honoursPrivileges = false;
+        assert.equal(await get(OLD, 'security.capability'), 'cap');
+      },
+      ({ inos: { f } }) => [
+        op.setXattr(f, 'security.capability', bytes('cap')),
+        op.setXattr(f, 'user.x', bytes('y')),
+      ],
     ));
 
   const list = formatAcl(acl('u::rw-,u:1000:---,g::r--,m::r--,o::r--'));

@@ -137,8 +137,14 @@ export class PastFiles {
     const absent = (): never => {
       throw new FsError('ENODATA');
     };
-    if (toBinary(name) === 'security.capability' && this.#options.hidesPrivileges()) absent();
-    return await this.read(ctx, number, (files, ino) => files.getxattr(ctx, ino, name), absent);
+    const reading = this.read(ctx, number, (files, ino) => files.getxattr(ctx, ino, name), absent);
+    if (toBinary(name) !== 'security.capability') return await reading;
+    // ls(1) asks this for each file, and few have it.
+    const isAbsent = await reading.then(
+      () => false,
+      (error: unknown) => error instanceof FsError && error.code === 'ENODATA',
+    );
+    return !isAbsent && this.#options.hidesPrivileges() ? absent() : await reading;
   }
 
   async open(ctx: OpContext, number: Ino, flags: number): Promise<OpenResult> {
