@@ -1,14 +1,14 @@
 import { momentAfter } from '../history/moments.ts';
 import { View } from '../history/view.ts';
 import { journalRows } from '../journal/read.ts';
-import { DIRECTORIES_OF_FILE_MAX } from '../limits.ts';
+import { hasUnlistedNames } from '../names.ts';
 import { findAttrs } from '../read.ts';
 import type { Reader } from './reader.ts';
 
 /** With more, a comparison of the two trees is about as fast. */
 const DIRECTORIES_MAX = 50_000;
 const EVENTS_MAX = 2_000_000;
-const DIRECTORIES_PER_READ = 256;
+const INODES_PER_READ = 256;
 
 /**
  * The directories of the moment `from` below which something was changed before `to`. All others
@@ -29,7 +29,7 @@ export async function changedDirectories(
   const view = new View(source, from);
   const found: number[] = [];
   for (const todo = [...changed]; todo.length > 0; await reader.pause()) {
-    for (const attr of await findAttrs(view, todo.splice(-DIRECTORIES_PER_READ))) {
+    for (const attr of await findAttrs(view, todo.splice(-INODES_PER_READ))) {
       if (await scopes.hasInode({ moment: from, root }, attr, false)) found.push(attr.ino);
       if (!changed.has(attr.parent)) todo.push(attr.parent);
       changed.add(attr.parent);
@@ -46,11 +46,11 @@ async function directoriesOfEvents(
   to: number,
 ): Promise<Set<number> | undefined> {
   const changed = new Set<number>();
+  const linkedFiles = new Set<number>();
   let count = 0;
   for await (const { events } of journalRows(reader.source, from, to)) {
-    for (const { parent, fromParent, directories } of events) {
-      // The row of a file does not list more directories.
-      if (parent === 0 && directories.length % DIRECTORIES_OF_FILE_MAX === 0) return undefined;
+    for (const { ino: file, parent, fromParent, directories } of events) {
+      if (parent === 0) linkedFiles.add(file);
       changed.add(parent).add(fromParent);
       for (const { ino } of directories) changed.add(ino);
     }
@@ -59,5 +59,17 @@ async function directoriesOfEvents(
     await reader.pause();
   }
   changed.delete(0);
-  return changed;
+  return (await areAllNamesListed(reader, [...linkedFiles], to)) ? changed : undefined;
+}
+
+/**
+ * An event has only the directories that the row of its file lists, and even a short list may lack
+ * some. A directory joins the list only by an event of its own. So the row at `to` tells.
+ */
+async function areAllNamesListed(reader: Reader, files: number[], to: number): Promise<boolean> {
+  const view = new View(reader.source, to);
+  for (; files.length > 0; await reader.pause()) {
+    if ((await findAttrs(view, files.splice(-INODES_PER_READ))).some(hasUnlistedNames)) return false;
+  }
+  return true;
 }
