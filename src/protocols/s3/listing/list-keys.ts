@@ -8,6 +8,7 @@ import type { TreeMeta } from '../../../client/files/tree.ts';
 import { isDots, splitNames } from '../../../client/files/tree-path.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { isFolderObject } from '../objects/directories.ts';
+import { ifRemoved } from '../objects/removed.ts';
 import { directoryKeys, type KeyPart, SLASH, startsWith } from './directory-keys.ts';
 
 export interface KeyQuery {
@@ -119,7 +120,7 @@ async function* keysFrom(
   if (base.length > 0 && (await isKey(base, top))) yield { key: base, attr: top };
   const stack = [open(base, top)];
   for (let last = stack.at(-1); last !== undefined; last = stack.at(-1)) {
-    const next = await last.parts.next();
+    const next = await last.parts.next().catch(ifRemoved({ done: true }));
     if (next.done === true) {
       stack.pop();
       continue;

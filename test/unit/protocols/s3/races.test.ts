@@ -1,0 +1,71 @@
+import assert from 'node:assert/strict';
+import { after, before, type TestContext, test } from 'node:test';
+import type { S3 } from '@aws-sdk/client-s3';
+import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
+import { S3Fixture } from '../../../support/mount/s3-fixture.ts';
+import { bytes } from '../../../support/mount/vfs-fixture.ts';
+
+let fixture: S3Fixture;
+let s3: S3;
+let buckets = 0;
+
+before(async () => {
+  fixture = await S3Fixture.start();
+  s3 = fixture.client();
+});
+after(() => fixture.close());
+
+async function newBucket(): Promise<string> {
+  const Bucket = `bucket-${buckets++}`;
+  await s3.createBucket({ Bucket });
+  return Bucket;
+}
+
+const keysOf = async (Bucket: string): Promise<unknown[]> =>
+  ((await s3.listObjectsV2({ Bucket })).Contents ?? []).map(({ Key }) => Key);
+
+async function inoOf(...names: readonly string[]): Promise<Ino> {
+  let ino = ROOT_INO;
+  for (const name of names) ino = (await fixture.http.other.meta.lookup(ino, bytes(name)))!.ino as Ino;
+  return ino;
+}
+
+/**
+ * Runs `other` before the next `times` calls of a method for which `when` holds. The inodes that it
+ * has removed are reaped before the call, as they can be in a cluster.
+ */
+function overtake<Name extends string>(
+  t: TestContext,
+  target: Record<Name, (...args: never[]) => Promise<unknown>>,
+  method: Name,
+  other: () => Promise<unknown>,
+  { times = 1, when = (_args: readonly unknown[]): boolean => true } = {},
+): void {
+  const original = target[method];
+  let left = times;
+  let running = false;
+  target[method] = async (...args) => {
+    if (left > 0 && !running && when(args)) {
+      left--;
+      running = true;
+      await other();
+      await fixture.http.cluster.meta.reapOrphans();
+      running = false;
+    }
+    return await original.apply(target, args);
+  };
+  t.after(() => {
+    target[method] = original;
+    assert.ok(left < times, `${method} was not called`);
+  });
+}
+
+test('a listing goes on if a directory is removed before its entries are read', async (t) => {
+  const Bucket = await newBucket();
+  for (const Key of ['a', 'gone/file', 'z']) await s3.putObject({ Bucket, Key, Body: 'x' });
+  const gone = await inoOf(Bucket, 'gone');
+  overtake(t, fixture.http.own.meta, 'readdir', () => s3.deleteObject({ Bucket, Key: 'gone/file' }), {
+    when: ([ino]) => ino === gone,
+  });
+  assert.deepEqual(await keysOf(Bucket), ['a', 'z']);
+});
