@@ -39,9 +39,10 @@ export async function storeObject(
   const nearest = found.slice(0, parents.length).at(-1)?.attr ?? bucket;
   if (!isDirectory(nearest)) throw new FsError('ENOTDIR');
   const old = found[parents.length]?.attr;
-  // The directory goes with its last object, so it may have to be made again.
+  // The key is resolved again for the commit. During the upload, a mount may have moved one of its
+  // directories, or the directory may have gone with its last object.
   const place = async (): Promise<Entry> => {
-    const directory = await repeatingRemoved(() => makeImplicit(call, bucket, parents));
+    const directory = await repeatingRemoved(async () => makeImplicit(call, await call.bucket(), parents));
     return { parent: directory.ino as Ino, name };
   };
   return await withoutRests(call, bucket, parents, () =>
@@ -50,7 +51,7 @@ export async function storeObject(
       caller: ctx.caller,
       check: changeCheck(call),
       place,
-      placeLate: found.length < parents.length,
+      placeLate: true,
       signal: ctx.signal,
     }),
   );

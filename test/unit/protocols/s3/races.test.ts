@@ -3,7 +3,7 @@ import { after, before, type TestContext, test } from 'node:test';
 import type { S3 } from '@aws-sdk/client-s3';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { S3Fixture } from '../../../support/mount/s3-fixture.ts';
-import { bytes } from '../../../support/mount/vfs-fixture.ts';
+import { bytes, ROOT } from '../../../support/mount/vfs-fixture.ts';
 
 let fixture: S3Fixture;
 let s3: S3;
@@ -68,4 +68,23 @@ test('a listing goes on if a directory is removed before its entries are read', 
     when: ([ino]) => ino === gone,
   });
   assert.deepEqual(await keysOf(Bucket), ['a', 'z']);
+});
+
+test('an upload is stored at its key, although a mount has moved the directory meanwhile', async (t) => {
+  const Bucket = await newBucket();
+  await s3.putObject({ Bucket, Key: 'current/report', Body: 'old' });
+  const { own, other } = fixture.http;
+  const bucket = await inoOf(Bucket);
+  overtake(t, own.vfs, 'write', () =>
+    other.vfs.rename(ROOT, bucket, bytes('current'), bucket, bytes('archive'), 0),
+  );
+  await s3.putObject({ Bucket, Key: 'current/report', Body: 'new' });
+  assert.equal(await fixture.http.otherReads(`${Bucket}/archive/report`), 'old');
+  assert.equal(await fixture.http.otherReads(`${Bucket}/current/report`), 'new');
+});
+
+test('an upload whose bucket is deleted meanwhile gets NoSuchBucket', async (t) => {
+  const Bucket = await newBucket();
+  overtake(t, fixture.http.own.vfs, 'write', () => s3.deleteBucket({ Bucket }));
+  await assert.rejects(s3.putObject({ Bucket, Key: 'late', Body: 'x' }), { name: 'NoSuchBucket' });
 });
