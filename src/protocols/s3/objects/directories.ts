@@ -71,7 +71,10 @@ export async function makeImplicit(work: Work, bucket: Attr, names: readonly Uin
   let directory = bucket;
   for (const name of names) {
     const { attr, created } = await ensureDirectory(ctx, tree, { parent: directory.ino as Ino, name });
-    if (created) await writeXattrs({ tree, ctx }, attr, { [IMPLICIT]: '' });
+    if (created) {
+      await writeXattrs({ tree, ctx }, attr, { [IMPLICIT]: '' });
+      await preferFolder({ tree, ctx }, attr);
+    }
     if (!isDirectory(attr)) throw new FsError('ENOTDIR');
     directory = attr;
   }
@@ -85,6 +88,16 @@ export async function markFolder(work: Work, { ino }: Attr, described: TextXattr
   const names = await xattrNames(tree.meta, attr, ctx.signal);
   const old = names.filter((name) => name === IMPLICIT || (isDescription(name) && !(name in described)));
   await Promise.all([removeXattrs(work, attr, old), writeXattrs(work, attr, { ...described, [FOLDER]: '' })]);
+  await preferFolder(work, attr);
+}
+
+/**
+ * Uploads of `dir/` and of `dir/file` can mark a new directory at the same time. Each calls this
+ * after it has set its mark, so at least one of them sees both marks.
+ */
+async function preferFolder(work: Work, attr: Attr): Promise<void> {
+  const names = await xattrNames(work.tree.meta, { ...attr, hasXattrs: true }, work.ctx.signal);
+  if (names.includes(FOLDER) && names.includes(IMPLICIT)) await removeXattrs(work, attr, [IMPLICIT]);
 }
 
 /** Deletes the object `dir/` of a directory with entries. The directory goes with the last one. */

@@ -88,3 +88,15 @@ test('an upload whose bucket is deleted meanwhile gets NoSuchBucket', async (t) 
   overtake(t, fixture.http.own.vfs, 'write', () => s3.deleteBucket({ Bucket }));
   await assert.rejects(s3.putObject({ Bucket, Key: 'late', Body: 'x' }), { name: 'NoSuchBucket' });
 });
+
+test('a folder object stays if an upload below it has just made its directory', async (t) => {
+  const Bucket = await newBucket();
+  const folder = () => s3.putObject({ Bucket, Key: 'dir/', Body: Buffer.alloc(0) });
+  overtake(t, fixture.http.own.vfs, 'setxattr', folder, {
+    when: ([, , name]) => Buffer.from(name as Uint8Array).toString() === 'user.s3.implicit',
+  });
+  await s3.putObject({ Bucket, Key: 'dir/file', Body: 'x' });
+  assert.deepEqual(await keysOf(Bucket), ['dir/', 'dir/file']);
+  await s3.deleteObject({ Bucket, Key: 'dir/file' });
+  assert.deepEqual(await keysOf(Bucket), ['dir/']);
+});
