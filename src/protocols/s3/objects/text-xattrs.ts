@@ -12,7 +12,7 @@ export async function xattrNames(meta: TreeMeta, attr: Attr, signal?: AbortSigna
   return attr.hasXattrs ? (await meta.listxattr(attr.ino as Ino, signal)).map(textOf) : [];
 }
 
-/** Undefined if the attribute or its inode does not exist. */
+/** Undefined if the attribute does not exist. Throws ESTALE if its inode does not. */
 export async function readXattr(
   meta: TreeMeta,
   attr: Attr,
@@ -23,8 +23,7 @@ export async function readXattr(
   try {
     return Buffer.from(await meta.getxattr(attr.ino as Ino, Buffer.from(name), signal)).toString('latin1');
   } catch (thrown) {
-    const { code } = asFsError(thrown);
-    if (code === 'ENODATA' || code === 'ESTALE') return undefined;
+    if (asFsError(thrown).code === 'ENODATA') return undefined;
     throw thrown;
   }
 }

@@ -16,6 +16,7 @@ import { S3_KEYS_PER_PAGE_MAX, UPLOAD_RANDOM_BYTES } from '../limits.ts';
 import { percentDecoded } from '../request/query-bytes.ts';
 import { bucketsRoot } from './bucket.ts';
 import { type StoredContent, storedContents } from './content.ts';
+import { ifRemoved } from './removed.ts';
 import { readXattr, type TextXattrs, writeXattrs } from './text-xattrs.ts';
 import { checksumIn, UPLOAD_CHECKSUM, type UploadChecksum } from './upload-checksum.ts';
 
@@ -67,7 +68,7 @@ export async function findUpload(call: S3Call): Promise<Upload> {
   const { entry, attr } = await resolveBelow(tree.meta, all, [Buffer.from(id)], ctx.signal);
   if (entry === undefined || attr === undefined || !isDirectory(attr)) throw noUpload();
   // Clients differ in which characters they encode, and several clients may share an upload.
-  const key = keyIn(call, await readXattr(tree.meta, attr, TARGET, ctx.signal));
+  const key = keyIn(call, await readXattr(tree.meta, attr, TARGET, ctx.signal).catch(ifRemoved(undefined)));
   if (key === undefined || !key.equals(percentDecoded(call.key))) throw noUpload();
   return { id, key, entry, attr };
 }
@@ -99,7 +100,7 @@ export const checksumOfUpload = async (
   { tree, ctx }: S3Call,
   { attr }: Upload,
 ): Promise<UploadChecksum | undefined> =>
-  checksumIn(await readXattr(tree.meta, attr, UPLOAD_CHECKSUM, ctx.signal));
+  checksumIn(await readXattr(tree.meta, attr, UPLOAD_CHECKSUM, ctx.signal).catch(ifRemoved(undefined)));
 
 /** Names sort like numbers. */
 export const partName = (number: number): Uint8Array => Buffer.from(String(number).padStart(5, '0'));

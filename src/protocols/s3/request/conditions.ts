@@ -3,7 +3,8 @@ import type { HttpRequest } from '../../../ports/http.ts';
 import { type Conditions, checkChange, conditionsOf, isConditional } from '../../http/conditions.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
-import { objectEtag } from '../objects/content.ts';
+import { etagFrom, objectEtag } from '../objects/content.ts';
+import { ifRemoved } from '../objects/removed.ts';
 
 type Headers = HttpRequest['headers'];
 
@@ -34,7 +35,8 @@ export function changeCheck(
       }
       return;
     }
-    const etag = await objectEtag(call.tree.meta, old, call.http.signal);
+    // If the file was replaced meanwhile, the commit notices that and checks again.
+    const etag = await objectEtag(call.tree.meta, old, call.http.signal).catch(ifRemoved(etagFrom(old, {})));
     checkChange(conditions, { etag, mtimeSec: old.mtimeSec });
   };
 }

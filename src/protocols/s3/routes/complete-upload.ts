@@ -10,6 +10,7 @@ import { describeFile, type StoredContent, storedContent } from '../objects/cont
 import { readDescribed } from '../objects/description.ts';
 import { layoutXattrs } from '../objects/part-layout.ts';
 import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
+import { ifRemoved } from '../objects/removed.ts';
 import { storeObject } from '../objects/store-object.ts';
 import { objectChecksum, type UploadChecksum, uploadChecksum } from '../objects/upload-checksum.ts';
 import {
@@ -64,7 +65,8 @@ export async function completeMultipart(call: S3Call): Promise<HttpReply> {
 /** Clients repeat this request if its answer was lost. By then the object exists. */
 async function completedBefore(call: S3Call): Promise<StoredContent | undefined> {
   const found = await call.object(await call.bucket(), call.path());
-  const stored = found && (await storedContent(call.tree.meta, found.attr, call.http.signal));
+  const stored =
+    found && (await storedContent(call.tree.meta, found.attr, call.http.signal).catch(ifRemoved(undefined)));
   return stored?.upload === (call.http.query['uploadId'] ?? '') ? stored : undefined;
 }
 

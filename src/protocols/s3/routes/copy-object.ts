@@ -4,13 +4,13 @@ import type { HttpReply } from '../../../ports/http.ts';
 import { isNotModified } from '../../http/conditions.ts';
 import { copyRange } from '../../http/parts.ts';
 import { encodeName } from '../../http/path.ts';
-import { repeatingStale } from '../../http/send-file.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
 import { describeFile, etagFrom, objectEtag, type StoredContent, storedContent } from '../objects/content.ts';
 import { describedBy, readDescribed } from '../objects/description.ts';
 import { isLayout } from '../objects/part-layout.ts';
 import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
+import { repeatingReplaced } from '../objects/removed.ts';
 import { storeDirectory, storeObject } from '../objects/store-object.ts';
 import { TAGS } from '../objects/tags.ts';
 import { readXattrs, type TextXattrs } from '../objects/text-xattrs.ts';
@@ -56,7 +56,7 @@ export async function copySource(call: S3Call): Promise<{ readonly attr: Attr; r
 }
 
 /** CopyObject. The copy shares the stored blocks, so its size does not matter. */
-export const copyObject = (call: S3Call): Promise<HttpReply> => repeatingStale(() => copyOnce(call));
+export const copyObject = (call: S3Call): Promise<HttpReply> => repeatingReplaced(() => copyOnce(call));
 
 async function copyOnce(call: S3Call): Promise<HttpReply> {
   const path = call.path();

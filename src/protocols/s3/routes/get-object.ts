@@ -7,7 +7,7 @@ import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
 import { type ContentReply, contentReply } from '../../http/content-reply.ts';
 import { SANDBOX_HEADERS } from '../../http/replies.ts';
 import { typeOf } from '../../http/routes/read.ts';
-import { repeatingStale, sendFile } from '../../http/send-file.ts';
+import { sendFile } from '../../http/send-file.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
 import { S3_PARTS_MAX } from '../limits.ts';
@@ -15,6 +15,7 @@ import { afterChange, wantsMd5 } from '../objects/changed-content.ts';
 import { etagFrom, type StoredContent, storedContent } from '../objects/content.ts';
 import { describedHeaders, isHeader, readDescribed, STORED_HEADERS } from '../objects/description.ts';
 import { type ObjectPart, readParts } from '../objects/part-layout.ts';
+import { repeatingReplaced } from '../objects/removed.ts';
 import type { TextXattrs } from '../objects/text-xattrs.ts';
 import { checksumHeaders, checksumType } from '../request/checksums.ts';
 import { quotedConditions } from '../request/conditions.ts';
@@ -22,7 +23,7 @@ import { queryBytes } from '../request/query-bytes.ts';
 import { queryNumber } from '../request/query-number.ts';
 
 /** GetObject and HeadObject. */
-export const getObject = (call: S3Call): Promise<HttpReply> => repeatingStale(() => getOnce(call));
+export const getObject = (call: S3Call): Promise<HttpReply> => repeatingReplaced(() => getOnce(call));
 
 async function getOnce(call: S3Call): Promise<HttpReply> {
   const { http, context } = call;

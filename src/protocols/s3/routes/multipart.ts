@@ -11,6 +11,7 @@ import { S3_PARTS_MAX } from '../limits.ts';
 import { describeFile } from '../objects/content.ts';
 import { describedBy } from '../objects/description.ts';
 import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
+import { repeatingReplaced } from '../objects/removed.ts';
 import { askedChecksum, checksumXattr } from '../objects/upload-checksum.ts';
 import {
   checksumOfUpload,
@@ -51,7 +52,9 @@ export async function uploadPart(call: S3Call): Promise<HttpReply> {
   const { http, context } = call;
   const number = queryNumber(http, 'partNumber', S3_PARTS_MAX);
   const upload = await findUpload(call);
-  if (http.headers['x-amz-copy-source'] !== undefined) return await copyPart(call, upload, number);
+  if (http.headers['x-amz-copy-source'] !== undefined) {
+    return await repeatingReplaced(() => copyPart(call, upload, number));
+  }
   const body = new ObjectBody(http, call.signer, (await checksumOfUpload(call, upload))?.algorithm);
   const release = context.gateway.uploads.take();
   try {

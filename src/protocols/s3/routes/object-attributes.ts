@@ -6,6 +6,7 @@ import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
 import { etagFrom, type StoredContent, storedContent } from '../objects/content.ts';
 import { readParts } from '../objects/part-layout.ts';
+import { repeatingReplaced } from '../objects/removed.ts';
 import { checksumElements, checksumType } from '../request/checksums.ts';
 import { quotedConditions } from '../request/conditions.ts';
 import { pageSize, wholeNumber } from '../request/query-number.ts';
@@ -14,7 +15,10 @@ import { xml } from '../xml.ts';
 const ATTRIBUTES: readonly string[] = ['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'ObjectSize'];
 
 /** GetObjectAttributes. */
-export async function objectAttributes(call: S3Call): Promise<HttpReply> {
+export const objectAttributes = (call: S3Call): Promise<HttpReply> =>
+  repeatingReplaced(() => attributesOnce(call));
+
+async function attributesOnce(call: S3Call): Promise<HttpReply> {
   const { headers, signal } = call.http;
   const asked = (headers['x-amz-object-attributes'] ?? '').split(',').map((name) => name.trim());
   if (!asked.every((name) => ATTRIBUTES.includes(name))) {

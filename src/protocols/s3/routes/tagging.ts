@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../ports/http.ts';
-import { repeatingStale } from '../../http/send-file.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
 import { S3_BUCKET_TAGS_MAX, S3_OBJECT_TAGS_MAX } from '../limits.ts';
+import { repeatingReplaced } from '../objects/removed.ts';
 import { TAGS, tagsIn, tagsXattr } from '../objects/tags.ts';
 import { readXattr, removeXattrs, type TextXattrs, writeXattrs } from '../objects/text-xattrs.ts';
 import { readXml } from '../request/xml-body.ts';
@@ -26,7 +26,9 @@ const tagged = (call: S3Call): Promise<Attr> => (isOfBucket(call) ? call.bucket(
 
 /** GetObjectTagging and GetBucketTagging. */
 export async function getTagging(call: S3Call): Promise<HttpReply> {
-  const tags = tagsIn(await readXattr(call.tree.meta, await tagged(call), TAGS, call.http.signal));
+  const tags = await repeatingReplaced(async () =>
+    tagsIn(await readXattr(call.tree.meta, await tagged(call), TAGS, call.http.signal)),
+  );
   if (tags.length === 0 && isOfBucket(call)) throw new S3Error('NoSuchTagSet', 'the bucket has no tags');
   return xml(200, 'Tagging', { TagSet: { Tag: tags } });
 }
@@ -50,7 +52,7 @@ export async function deleteTagging(call: S3Call): Promise<HttpReply> {
 }
 
 const setTags = (call: S3Call, xattrs: TextXattrs): Promise<void> =>
-  repeatingStale(async () => {
+  repeatingReplaced(async () => {
     const attr = await tagged(call);
     await (TAGS in xattrs ? writeXattrs(call, attr, xattrs) : removeXattrs(call, attr, [TAGS]));
   });

@@ -100,3 +100,42 @@ test('a folder object stays if an upload below it has just made its directory', 
   await s3.deleteObject({ Bucket, Key: 'dir/file' });
   assert.deepEqual(await keysOf(Bucket), ['dir/']);
 });
+
+/** An object, and a function that replaces it by an equal one. */
+async function replaceable() {
+  const object = { Bucket: await newBucket(), Key: 'state' };
+  const replace = () => s3.putObject({ ...object, Body: 'x', Metadata: { m: '1' }, Tagging: 'a=1' });
+  return { object, replace, ETag: (await replace()).ETag };
+}
+
+test('HeadObject has the ETag of an object that is replaced meanwhile', async (t) => {
+  const { object, replace, ETag } = await replaceable();
+  overtake(t, fixture.http.own.meta, 'getxattr', replace);
+  const head = await s3.headObject(object);
+  assert.deepEqual([head.ETag, head.Metadata], [ETag, { m: '1' }]);
+});
+
+test('GetObjectAttributes has the ETag of an object that is replaced meanwhile', async (t) => {
+  const { object, replace, ETag } = await replaceable();
+  overtake(t, fixture.http.own.meta, 'getxattr', replace);
+  assert.equal(`"${(await s3.getObjectAttributes({ ...object, ObjectAttributes: ['ETag'] })).ETag}"`, ETag);
+});
+
+test('GetObjectTagging has the tags of an object that is replaced meanwhile', async (t) => {
+  const { object, replace } = await replaceable();
+  overtake(t, fixture.http.own.meta, 'getxattr', replace);
+  assert.deepEqual((await s3.getObjectTagging(object)).TagSet, [{ Key: 'a', Value: '1' }]);
+});
+
+test('a part is copied from a source that is replaced meanwhile', async (t) => {
+  const { object, replace } = await replaceable();
+  const { UploadId } = await s3.createMultipartUpload(object);
+  overtake(t, fixture.http.own.vfs, 'open', replace);
+  await s3.uploadPartCopy({ ...object, UploadId, PartNumber: 1, CopySource: `${object.Bucket}/state` });
+});
+
+test('an object that is replaced again and again is not said to be missing', async (t) => {
+  const { object, replace } = await replaceable();
+  overtake(t, fixture.http.own.vfs, 'open', replace, { times: 100 });
+  await assert.rejects(s3.getObject(object), { name: 'SlowDown' });
+});
