@@ -10,7 +10,7 @@ import { describeFile, type StoredContent, storedContent } from '../objects/cont
 import { readDescribed } from '../objects/description.ts';
 import { layoutXattrs } from '../objects/part-layout.ts';
 import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
-import { ifRemoved } from '../objects/removed.ts';
+import { ifRemoved, repeatingReplaced } from '../objects/removed.ts';
 import { storeObject } from '../objects/store-object.ts';
 import { objectChecksum, type UploadChecksum, uploadChecksum } from '../objects/upload-checksum.ts';
 import {
@@ -73,7 +73,8 @@ async function completedBefore(call: S3Call): Promise<StoredContent | undefined>
 /** A repeated request can overlap the first one, which removes the parts when it is done. */
 async function completeOnce(call: S3Call, wanted: readonly WantedPart[]): Promise<StoredContent> {
   try {
-    return await complete(call, await findUpload(call), wanted);
+    // A late request can replace a part, with the same content if its client has repeated it.
+    return await repeatingReplaced(async () => complete(call, await findUpload(call), wanted));
   } catch (thrown) {
     const done = await completedBefore(call);
     if (done === undefined) throw thrown;

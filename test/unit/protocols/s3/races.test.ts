@@ -139,3 +139,27 @@ test('an object that is replaced again and again is not said to be missing', asy
   overtake(t, fixture.http.own.vfs, 'open', replace, { times: 100 });
   await assert.rejects(s3.getObject(object), { name: 'SlowDown' });
 });
+
+/** An upload with one part. */
+async function begun() {
+  const object = { Bucket: await newBucket(), Key: 'parts' };
+  const upload = { ...object, UploadId: (await s3.createMultipartUpload(object)).UploadId };
+  const sendPart = () => s3.uploadPart({ ...upload, PartNumber: 1, Body: 'x' });
+  const Parts = [{ PartNumber: 1, ETag: (await sendPart()).ETag }];
+  const complete = () => s3.completeMultipartUpload({ ...upload, MultipartUpload: { Parts } });
+  return { upload, sendPart, complete };
+}
+
+test('an upload is completed although a late request stores one of its parts again', async (t) => {
+  const { upload, sendPart, complete } = await begun();
+  overtake(t, fixture.http.own.vfs, 'open', sendPart);
+  await complete();
+  assert.equal(await fixture.http.otherReads(`${upload.Bucket}/parts`), 'x');
+});
+
+test('an upload that is aborted while it is completed gets NoSuchUpload', async (t) => {
+  const { upload, complete } = await begun();
+  overtake(t, fixture.http.own.vfs, 'open', () => s3.abortMultipartUpload(upload));
+  await assert.rejects(complete(), { name: 'NoSuchUpload' });
+  assert.deepEqual(await keysOf(upload.Bucket), []);
+});
