@@ -128,7 +128,7 @@ export async function listParts(
 /** The ETag of an object that was made of parts: the MD5 of their MD5s, and their number. */
 export function multipartEtag(parts: readonly string[]): string {
   const hash = createHash('md5');
-  for (const md5 of parts) hash.update(md5, 'hex');
+  for (const md5 of parts) hash.update(Buffer.from(md5, 'hex'));
   return `${hash.digest('hex')}-${parts.length}`;
 }
 

@@ -49,7 +49,7 @@ export async function completeMultipart(call: S3Call): Promise<HttpReply> {
     const others = Object.entries(http.headers).filter(([name]) => !name.startsWith(CHECKSUM_PREFIX));
     const request = { ...http, headers: Object.fromEntries(others) };
     const { Part } = await readXml(request, call.signer, 'CompleteMultipartUpload', completeSchema);
-    const { etag, checksums = {} } = (await completedBefore(call)) ?? (await completeOnce(call, Part));
+    const { etag, checksums = {} } = (await completedBefore(call, Part)) ?? (await completeOnce(call, Part));
     return xml(200, 'CompleteMultipartUploadResult', {
       Location: `/${call.bucketName}/${call.key}`,
       Bucket: call.bucketName,
@@ -62,12 +62,21 @@ export async function completeMultipart(call: S3Call): Promise<HttpReply> {
   }
 }
 
-/** Clients repeat this request if its answer was lost. By then the object exists. */
-async function completedBefore(call: S3Call): Promise<StoredContent | undefined> {
+const etagOfPart = ({ ETag }: WantedPart): string => ETag.trim().replaceAll('"', '');
+
+/**
+ * Clients repeat this request if its answer was lost. By then the object exists. A request that
+ * names other parts is no repetition.
+ */
+async function completedBefore(
+  call: S3Call,
+  wanted: readonly WantedPart[],
+): Promise<StoredContent | undefined> {
   const found = await call.object(await call.bucket(), call.path());
   const stored =
     found && (await storedContent(call.tree.meta, found.attr, call.http.signal).catch(ifRemoved(undefined)));
-  return stored?.upload === (call.http.query['uploadId'] ?? '') ? stored : undefined;
+  if (stored?.upload !== (call.http.query['uploadId'] ?? '')) return undefined;
+  return stored.etag === multipartEtag(wanted.map(etagOfPart)) ? stored : undefined;
 }
 
 /** A repeated request can overlap the first one, which removes the parts when it is done. */
@@ -76,7 +85,7 @@ async function completeOnce(call: S3Call, wanted: readonly WantedPart[]): Promis
     // A late request can replace a part, with the same content if its client has repeated it.
     return await repeatingReplaced(async () => complete(call, await findUpload(call), wanted));
   } catch (thrown) {
-    const done = await completedBefore(call);
+    const done = await completedBefore(call, wanted);
     if (done === undefined) throw thrown;
     return done;
   }
@@ -169,7 +178,7 @@ async function chosenParts(
   return wanted.map((asked, i) => {
     const number = numbers[i]!;
     const part = byNumber.get(number);
-    if (part === undefined || part.content.etag !== asked.ETag.trim().replaceAll('"', '')) {
+    if (part === undefined || part.content.etag !== etagOfPart(asked)) {
       throw new S3Error('InvalidPart', `part ${number} is missing, or has another ETag`);
     }
     for (const [name, value] of Object.entries(part.content.checksums ?? {})) {

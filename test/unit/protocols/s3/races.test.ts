@@ -163,3 +163,14 @@ test('an upload that is aborted while it is completed gets NoSuchUpload', async 
   await assert.rejects(complete(), { name: 'NoSuchUpload' });
   assert.deepEqual(await keysOf(upload.Bucket), []);
 });
+
+test('a completed upload is not confirmed to a request that names other parts', async () => {
+  const { upload, complete } = await begun();
+  const { ETag } = await s3.uploadPart({ ...upload, PartNumber: 2, Body: 'other' });
+  const first = await complete();
+  for (const named of [ETag, 'odd']) {
+    const other = { ...upload, MultipartUpload: { Parts: [{ PartNumber: 2, ETag: named }] } };
+    await assert.rejects(s3.completeMultipartUpload(other), { name: 'NoSuchUpload' });
+  }
+  assert.equal((await complete()).ETag, first.ETag);
+});
