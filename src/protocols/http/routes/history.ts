@@ -18,7 +18,11 @@ import type { Slots } from '../slots.ts';
 /** Throws BUSY. */
 async function inSlot<T>(slots: Slots, work: () => Promise<T>): Promise<T> {
   const release = slots.take();
-  return await work().finally(release);
+  try {
+    return await work();
+  } finally {
+    release();
+  }
 }
 
 /** The first `limit` items that fit, and whether these are all. */

@@ -408,6 +408,15 @@ describe('mkdir and rename', () => {
   });
 });
 
+describe('a restore before the cluster is found', () => {
+  it('keeps no slot of the uploads', async () => {
+    fixture.gateway.serve(undefined);
+    assert.equal(await status('/v1/restore/file?at=-1h', 'POST'), 503);
+    assert.equal(await status('/v1/undelete/file', 'POST'), 503);
+    assert.equal(fixture.gateway.context.uploads.used, 0);
+  });
+});
+
 describe('pages of other origins', () => {
   let shared: GatewayFixture;
   before(async () => {
