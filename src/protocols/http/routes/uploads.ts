@@ -44,6 +44,7 @@ export async function joinParts(
   if (parts.length > UPLOAD_PARTS_MAX) {
     throw new GatewayError('TOO_LARGE', `the upload has more than ${UPLOAD_PARTS_MAX} parts`);
   }
+  if (parts[0]?.offset !== 0) throw new GatewayError('INCOMPLETE', 'the upload has no part at 0');
   let end = 0;
   for (const { offset, attr } of parts) {
     if (offset !== end) break;

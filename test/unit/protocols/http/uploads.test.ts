@@ -49,6 +49,19 @@ describe('an upload in parts', () => {
     assert.equal(await fixture.otherReads('gap'), 'headtail');
   });
 
+  it('never empties a file if the size is left out', async () => {
+    await fixture.put('kept', 'old');
+    const id = newId();
+    const withoutSize = (): Promise<Answer> => fixture.ask(`/v1/files/kept?upload=${id}`, { method: 'PUT' });
+    assert.equal((await withoutSize()).status, 400);
+    await send(id, 4, 'tail');
+    assert.equal((await withoutSize()).status, 400);
+    assert.equal(await fixture.otherReads('kept'), 'old');
+    await fixture.ask(`/v1/uploads/${id}`, { method: 'DELETE' });
+    await send(id, 0, '');
+    assert.equal((await withoutSize()).status, 204);
+  });
+
   it('keeps nothing of a part whose connection breaks', async () => {
     const id = newId();
     await send(id, 0, 'head');
