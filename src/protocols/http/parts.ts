@@ -2,6 +2,7 @@ import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { isDirectory, isRegular } from '../../base/posix.ts';
+import { textOf } from '../../client/files/file-info.ts';
 import { ensureDirectory } from '../../client/files/make-directory.ts';
 import { OpenFile } from '../../client/files/open-file.ts';
 import { removeTree } from '../../client/files/remove-tree.ts';
@@ -60,8 +61,15 @@ export async function removeUpload({ tree, ctx }: Work, entry: Entry, ino: Ino):
   while (!(await removeTree(ctx, tree, { ...entry, ino }, READDIR_ENTRIES_MAX)).done);
 }
 
-/** Removes uploads of this directory that have had no new part for a week. Returns their number. */
-export async function removeIdleUploads(work: Work, parent: Ino): Promise<number> {
+/**
+ * Removes uploads of this directory that have had no new part for a week. Returns their number.
+ * Users may have put other directories there, which `isUpload` tells by their names.
+ */
+export async function removeIdleUploads(
+  work: Work,
+  parent: Ino,
+  isUpload: (name: string) => boolean = () => true,
+): Promise<number> {
   const { tree, ctx } = work;
   const oldest = tree.meta.now().sec - UPLOAD_IDLE_SECONDS_MAX;
   let removed = 0;
@@ -69,7 +77,7 @@ export async function removeIdleUploads(work: Work, parent: Ino): Promise<number
   for await (const part of listing) {
     for (const { name, attr } of part) {
       // A new part changes the directory of its upload.
-      if (!isDirectory(attr) || attr.mtimeSec >= oldest) continue;
+      if (!isDirectory(attr) || attr.mtimeSec >= oldest || !isUpload(textOf(name))) continue;
       await removeUpload(work, { parent, name }, attr.ino as Ino);
       removed++;
     }

@@ -61,8 +61,10 @@ const workOf = ({ tree, caller }: GatewayContext, signal?: AbortSignal): Work =>
   ctx: { caller, signal },
 });
 
+const isId = (id: string): boolean => /^[0-9a-f]{32}$/.test(id);
+
 export function checkId(id: string): void {
-  if (!/^[0-9a-f]{32}$/.test(id)) {
+  if (!isId(id)) {
     throw new GatewayError('BAD_REQUEST', 'the id of an upload has 32 hexadecimal digits');
   }
 }
@@ -154,7 +156,7 @@ export async function removeIdle(context: GatewayContext, signal: AbortSignal): 
   const work = workOf(context, signal);
   const all = await work.tree.meta.lookup(clientRoot(work.tree.meta), UPLOADS, signal);
   if (all === undefined) return 0;
-  const removed = await removeIdleUploads(work, all.ino as Ino);
+  const removed = await removeIdleUploads(work, all.ino as Ino, isId);
   await removeEmptyDirectory(work);
   return removed;
 }

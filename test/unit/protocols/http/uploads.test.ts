@@ -102,6 +102,14 @@ describe('an upload in parts', () => {
     assert.deepEqual([(await partsOf(old)).length, (await partsOf(recent)).length], [0, 1]);
   });
 
+  it('is not confused with an old directory of a user', async () => {
+    await fixture.put('.uploads/2019/photo?parents', 'mine');
+    const { ino } = await fixture.json<{ ino: Ino }>('/v1/stat/.uploads/2019');
+    await fixture.other.vfs.setattr(ROOT, ino, { mtime: { sec: 1, nsec: 0 } });
+    assert.equal(await removeIdle(fixture.gateway.context, new AbortController().signal), 0);
+    assert.equal(await fixture.otherReads('.uploads/2019/photo'), 'mine');
+  });
+
   it('needs a proper id and offset', async () => {
     assert.equal((await send('../../etc', 0, '')).status, 400);
     assert.equal((await send(newId(), -1, '')).status, 400);
