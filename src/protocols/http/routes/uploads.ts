@@ -13,7 +13,7 @@ import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
 import type { GatewayContext } from '../context.ts';
 import { DigestCheck } from '../digest.ts';
 import { GatewayError } from '../errors.ts';
-import { UPLOAD_PARTS_MAX } from '../limits.ts';
+import { GATEWAY_LOOKUPS_MAX, UPLOAD_PARTS_MAX } from '../limits.ts';
 import {
   copyRange,
   listPartFiles,
@@ -81,6 +81,20 @@ async function findUpload(
   return found && isDirectory(found) ? { entry, ino: found.ino as Ino } : undefined;
 }
 
+/** The directory of an upload. The end of another upload may remove its parent meanwhile. */
+async function ensureUpload(work: Work, id: string): Promise<Ino> {
+  const asRoot = { ...work, ctx: { ...work.ctx, caller: ROOT } };
+  for (let attempt = 1; ; attempt++) {
+    try {
+      const all = await privateDirectory(asRoot, clientRoot(work.tree.meta), UPLOADS);
+      return (await privateDirectory(work, all.ino as Ino, Buffer.from(id))).ino as Ino;
+    } catch (thrown) {
+      const { code } = asFsError(thrown);
+      if ((code !== 'ENOENT' && code !== 'ESTALE') || attempt === GATEWAY_LOOKUPS_MAX) throw thrown;
+    }
+  }
+}
+
 async function partsOf(work: Work, id: string): Promise<{ readonly offset: number; readonly attr: Attr }[]> {
   const upload = await findUpload(work, id);
   const files = upload === undefined ? [] : await listPartFiles(work, upload.ino);
@@ -100,11 +114,7 @@ export async function putPart(context: GatewayContext, request: HttpRequest): Pr
   const digest = new DigestCheck(request.headers['content-digest']);
   const work = workOf(context, request.signal);
   const name = Buffer.from(offset.padStart(OFFSET_DIGITS, '0'));
-  const place = async (): Promise<Entry> => {
-    const asRoot = { ...work, ctx: { ...work.ctx, caller: ROOT } };
-    const all = await privateDirectory(asRoot, clientRoot(work.tree.meta), UPLOADS);
-    return { parent: (await privateDirectory(work, all.ino as Ino, Buffer.from(id))).ino as Ino, name };
-  };
+  const place = async (): Promise<Entry> => ({ parent: await ensureUpload(work, id), name });
   const release = context.uploads.take();
   try {
     await replaceFile(context.tree, await place(), undefined, {

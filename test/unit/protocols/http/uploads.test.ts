@@ -79,6 +79,20 @@ describe('an upload in parts', () => {
     assert.ok(!(await fixture.names()).includes('.uploads'));
   });
 
+  it('begins while the end of another one removes their directory', async (t) => {
+    const [ending, id] = [newId(), newId()];
+    await send(ending, 0, 'x');
+    const { vfs } = fixture.own;
+    const mkdir = vfs.mkdir.bind(vfs);
+    t.mock.method(vfs, 'mkdir').mock.mockImplementationOnce(async (...args) => {
+      await fixture.ask(`/v1/uploads/${ending}`, { method: 'DELETE' });
+      return await mkdir(...args);
+    });
+    const sent = await send(id, 0, 'head');
+    assert.equal(sent.status, 204, String(sent.body));
+    assert.equal((await finish('raced', id, 4)).status, 201);
+  });
+
   it('checks the conditions of the request at its end', async () => {
     await fixture.put('taken', 'old');
     const id = newId();
