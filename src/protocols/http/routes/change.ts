@@ -33,6 +33,20 @@ const described = (status: number, { names }: TreePath, attr: Attr): HttpReply =
   json(status, { path: encodePath(names), ...describe(names.at(-1) ?? new Uint8Array(0), attr) });
 
 /**
+ * The name to remove or to move. A slash at its end requires a directory, and does not follow a
+ * symbolic link (rmdir(2), rename(2)).
+ */
+async function findName(
+  { tree }: GatewayContext,
+  path: TreePath,
+  signal: AbortSignal,
+): Promise<Place & { readonly attr: Attr }> {
+  const found = await find(tree, { ...path, directory: false }, { followLast: false }, signal);
+  if (path.directory && !isDirectory(found.attr)) throw new FsError('ENOTDIR');
+  return found;
+}
+
+/**
  * DELETE /v1/files/PATH: deletes a file, a symbolic link, an empty directory, or with `recursive` a
  * directory tree.
  */
@@ -42,7 +56,7 @@ export async function deleteFile(context: GatewayContext, request: HttpRequest):
   const ctx = { caller, signal };
   const path = parsePath(request.rest);
   const conditions = conditionsOf(request.headers);
-  const { entry, attr } = await find(tree, path, { followLast: false }, signal);
+  const { entry, attr } = await findName(context, path, signal);
   if (entry === undefined) throw new FsError('EBUSY');
   if (!isDirectory(attr)) {
     if (!isConditional(conditions)) await tree.files.unlink(ctx, entry.parent, entry.name);
@@ -72,7 +86,7 @@ export async function renameFile(context: GatewayContext, request: HttpRequest):
     );
   }
   const { from, to, noReplace } = wanted.data;
-  const source = await find(context.tree, parseRooted(from), { followLast: false }, signal);
+  const source = await findName(context, parseRooted(from), signal);
   const [old, target] = [entryOf(source), entryOf(await newPlace(context, to, source.attr, signal))];
   const flags = noReplace === true ? RENAME_NOREPLACE : 0;
   const ctx = { caller: context.caller, signal };

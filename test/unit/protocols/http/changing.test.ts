@@ -391,6 +391,14 @@ describe('mkdir and rename', () => {
     assert.equal(await fixture.otherReads('e/two'), '1');
   });
 
+  it('rename and DELETE leave the target of a link alone, also with a slash', async () => {
+    await fixture.put('d/x?parents', 'x');
+    await fixture.other.vfs.symlink(ROOT, ROOT_INO, bytes('link'), bytes('d'));
+    assert.equal(await status('/v1/files/link/?recursive', 'DELETE'), 409);
+    assert.equal((await rename({ from: 'link/', to: 'e' })).status, 409);
+    assert.equal(await fixture.otherReads('d/x'), 'x');
+  });
+
   it('rename refuses invalid requests', async () => {
     await fixture.put('d/x?parents', 'x');
     const code = async (body: unknown): Promise<string> => errorOf(await rename(body)).code;
