@@ -10,17 +10,14 @@ export async function* checkedBody(
   { body }: HttpRequest,
   digest: DigestCheck,
 ): AsyncGenerator<Uint8Array, void> {
-  const parts = body[Symbol.asyncIterator]();
-  for (;;) {
-    let next: IteratorResult<Uint8Array>;
-    try {
-      next = await parts.next();
-    } catch (error) {
-      throw new GatewayError('INCOMPLETE', `the body ended early: ${(error as Error).message}`);
+  try {
+    // A caller that stops early ends this loop too. Only then can the server drop the rest.
+    for await (const data of body) {
+      digest.update(data);
+      yield data;
     }
-    if (next.done === true) break;
-    digest.update(next.value);
-    yield next.value;
+  } catch (error) {
+    throw new GatewayError('INCOMPLETE', `the body ended early: ${(error as Error).message}`);
   }
   digest.check();
 }

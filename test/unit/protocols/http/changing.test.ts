@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test';
+import { FsError } from '../../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { GATEWAY_DELETE_ENTRIES_MAX, GATEWAY_JSON_BYTES_MAX } from '../../../../src/protocols/http/limits.ts';
 import { answerOf, errorOf, GatewayFixture } from '../../../support/mount/gateway-fixture.ts';
@@ -181,6 +183,20 @@ describe('PUT', () => {
     for (let i = 0; i < 5; i++) {
       assert.equal((await fixture.ask('/v1/rename', { method: 'POST', body })).status, 413);
     }
+  });
+
+  it('can send its whole body before it reads that the disks are full', async (t) => {
+    t.mock.method(fixture.own.vfs, 'write', () => Promise.reject(new FsError('ENOSPC')));
+    const request = fixture.open('/v1/files/file', { method: 'PUT', headers: { connection: 'keep-alive' } });
+    const answer = answerOf(request);
+    const [socket] = await once(request, 'socket');
+    const sent = new Promise((resolve) => {
+      request.write(Buffer.alloc(48 << 20), resolve);
+      socket.once('error', resolve);
+    });
+    assert.equal((await answer).status, 507);
+    assert.ifError(await sent);
+    request.destroy();
   });
 
   it('accepts any content type', async () => {
