@@ -103,6 +103,7 @@ export class HttpServer {
       const path = pathOf(request.raw);
       this.#send(reply, this.#service.notFound(path, this.#methodsOf(path)));
     });
+    this.#app.addHook('onRequest', (_request, reply, done) => inTurn(reply.raw, done));
     this.#app.addHook('onRequest', (request, reply, done) => {
       this.#count(request, reply);
       // fastify refuses malformed content types. `headersDistinct` still has this one.
@@ -271,6 +272,15 @@ export class HttpServer {
       (route.path.endsWith('/') && route.path !== '/' && path.startsWith(route.path));
     return [...new Set(this.#service.routes.filter(matches).flatMap(({ methods }) => methods))];
   }
+}
+
+/**
+ * Delays a pipelined request until the reply before it is sent (RFC 9112, 9.3.2). Until then its
+ * reply has no socket, and Node 20 would not tell it that the client is gone.
+ */
+function inTurn(response: ServerResponse, handle: () => void): void {
+  if (response.socket === null) response.once('socket', () => queueMicrotask(handle));
+  else handle();
 }
 
 /** Maps fastify's refusal of a request to EINVAL. */

@@ -1,4 +1,7 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
 import { after, before, describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { answerOf, errorOf, GatewayFixture } from '../../../support/mount/gateway-fixture.ts';
@@ -131,6 +134,33 @@ describe('GET of a file', () => {
       ['BUSY', 503, '1'],
     );
     await small.close();
+  });
+});
+
+describe('pipelined requests', () => {
+  const head = (line: string, more = ''): string => `${line} HTTP/1.1\r\nhost: localhost\r\n${more}\r\n`;
+
+  it('take effect in their order', async (t) => {
+    const fixture = await GatewayFixture.start();
+    t.after(() => fixture.close());
+    const socket = connect(fixture.port, '127.0.0.1');
+    const put = `${head('PUT /v1/files/a', 'content-length: 3\r\n')}new`;
+    socket.write(put + head('GET /absent') + head('GET /v1/files/a', 'connection: close\r\n'));
+    assert.match(await text(socket), /^HTTP\/1.1 201 .*HTTP\/1.1 404 .*HTTP\/1.1 200 .*new$/s);
+  });
+
+  it('keep no file and no slot if the client disconnects', async (t) => {
+    const fixture = await GatewayFixture.start();
+    t.after(() => fixture.close());
+    await fixture.put('big', Buffer.alloc(24 << 20, 7));
+    const socket = connect(fixture.port, '127.0.0.1');
+    socket.write(head('GET /v1/files/big').repeat(3));
+    await once(socket, 'data');
+    socket.destroy();
+    const { downloads } = fixture.gateway.context;
+    const before = downloads.used;
+    while (downloads.used === before) await settle();
+    assert.deepEqual([downloads.used, fixture.own.vfs.stats().handles], [0, 0]);
   });
 });
 
