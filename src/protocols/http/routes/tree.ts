@@ -90,7 +90,16 @@ export async function archiveTree(context: GatewayContext, request: HttpRequest)
   };
   const files = new Files(tree, caller);
   const members = archived(files, bytesOfNames(names), asked.length === 0 ? [[]] : asked, signal);
-  return streamed(context, headers, makeZip(members));
+  return streamed(context, headers, zipped(members));
+}
+
+/** client-zip begins to read at once, and does not always end `members`. They have an open file. */
+async function* zipped(members: AsyncGenerator<Member, void>): AsyncGenerator<Uint8Array, void> {
+  try {
+    yield* makeZip(members);
+  } finally {
+    await members.return();
+  }
 }
 
 /** A file or a directory of a ZIP file, as client-zip takes it. */
@@ -102,13 +111,15 @@ async function* archived(
   asked: readonly (readonly Uint8Array[])[],
   signal: AbortSignal,
 ): AsyncGenerator<Member, void> {
-  const members = (path: Uint8Array, info: FileInfo): Member[] => {
+  async function* members(path: Uint8Array, info: FileInfo): AsyncGenerator<Member, void> {
     const name = path.subarray(root.length + 1);
-    const lastModified = info.modified;
-    if (info.type === 'directory') return [{ name: concatBytes([name, SLASH]), lastModified }];
-    if (info.type !== 'file') return [];
-    return [{ name, lastModified, size: info.size, input: files.read(path, { signal }) }];
-  };
+    if (info.type === 'directory') yield { name: concatBytes([name, SLASH]), lastModified: info.modified };
+    if (info.type !== 'file') return;
+    // client-zip asks for the next member when it has read this one.
+    await using file = await files.open(path, { signal });
+    const { size, modified } = await file.stat();
+    yield { name, lastModified: modified, size, input: file.stream(0, size) };
+  }
   for (const names of asked) {
     const path = concatBytes([root, bytesOfNames(names)]);
     const info = await files.stat(path, { signal, followLinks: names.length === 0 });

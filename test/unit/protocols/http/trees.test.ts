@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { GatewayFixture } from '../../../support/mount/gateway-fixture.ts';
+import { settle } from '../../../support/mount/vfs-fixture.ts';
 
 let fixture: GatewayFixture;
 before(async () => {
@@ -70,6 +72,19 @@ describe('GET /v1/archive', () => {
     const read = await unpacked('docs');
     assert.equal(read('Report.txt'), 'content of docs/Report.txt');
     assert.equal(read('old/café'), 'content of docs/old/caf%C3%A9');
+  });
+
+  it('closes its file if the client disconnects', async () => {
+    await fixture.put('large/file?parents', Buffer.alloc(24 << 20, 7));
+    const request = fixture.open('/v1/archive/large');
+    request.on('error', () => undefined).end();
+    await once(request, 'response');
+    const handles = (): number => fixture.own.vfs.stats().handles;
+    while (handles() === 0) await settle();
+    request.destroy();
+    while (fixture.gateway.context.downloads.used > 0) await settle();
+    await settle();
+    assert.equal(handles(), 0);
   });
 
   it('gives only the chosen entries', async () => {
