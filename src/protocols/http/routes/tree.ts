@@ -1,10 +1,13 @@
 import { makeZip } from 'client-zip';
 import { concatBytes } from '../../../base/bytes.ts';
+import { asFsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { type FileInfo, nameTest } from '../../../client/files/file-info.ts';
 import { Files } from '../../../client/files/files.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
 import { find } from '../../../client/files/resolve.ts';
+import type { Tree } from '../../../client/files/tree.ts';
 import { splitNames } from '../../../client/files/tree-path.ts';
 import type { WalkedFile } from '../../../client/files/walk-tree.ts';
 import type { HttpReply, HttpRequest, HttpStream } from '../../../ports/http.ts';
@@ -80,7 +83,7 @@ async function* found(
 export async function archiveTree(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
   const { signal, search } = request;
   const { names } = parsePath(request.rest);
-  const { tree, caller } = context;
+  const { tree } = context;
   const asked = new URLSearchParams(search).getAll('path').map((path) => parsePath(path).names);
   await find(tree, { names, directory: true }, { followLast: true }, signal);
   const title = [names.at(-1) ?? context.top.at(-1) ?? encoder.encode('files'), encoder.encode('.zip')];
@@ -88,8 +91,7 @@ export async function archiveTree(context: GatewayContext, request: HttpRequest)
     'content-type': 'application/zip',
     'content-disposition': disposition(concatBytes(title)),
   };
-  const files = new Files(tree, caller);
-  const members = archived(files, bytesOfNames(names), asked.length === 0 ? [[]] : asked, signal);
+  const members = archived(context, bytesOfNames(names), asked.length === 0 ? [[]] : asked, signal);
   return streamed(context, headers, zipped(members));
 }
 
@@ -105,18 +107,33 @@ async function* zipped(members: AsyncGenerator<Member, void>): AsyncGenerator<Ui
 /** A file or a directory of a ZIP file, as client-zip takes it. */
 type Member = Parameters<typeof makeZip>[0] extends AsyncIterable<infer M> | Iterable<unknown> ? M : never;
 
+/** Whether a listed file has no name any more. One that was moved must not be left out silently. */
+async function isDeleted({ meta }: Tree, { ino }: FileInfo, signal: AbortSignal): Promise<boolean> {
+  if (meta.isPast === true) return false;
+  return await meta.getattr(ino as Ino, signal).then(
+    ({ nlink }) => nlink === 0,
+    (thrown: unknown) => asFsError(thrown).code === 'ESTALE',
+  );
+}
+
 async function* archived(
-  files: Files,
+  { tree, caller }: GatewayContext,
   root: Uint8Array,
   asked: readonly (readonly Uint8Array[])[],
   signal: AbortSignal,
 ): AsyncGenerator<Member, void> {
+  const files = new Files(tree, caller);
   async function* members(path: Uint8Array, info: FileInfo): AsyncGenerator<Member, void> {
     const name = path.subarray(root.length + 1);
     if (info.type === 'directory') yield { name: concatBytes([name, SLASH]), lastModified: info.modified };
     if (info.type !== 'file') return;
     // client-zip asks for the next member when it has read this one.
-    await using file = await files.open(path, { signal });
+    await using file = await files
+      .open(path, { signal })
+      .catch(async (thrown: unknown): Promise<undefined> => {
+        if (asFsError(thrown).code !== 'ENOENT' || !(await isDeleted(tree, info, signal))) throw thrown;
+      });
+    if (file === undefined) return;
     const { size, modified } = await file.stat();
     yield { name, lastModified: modified, size, input: file.stream(0, size) };
   }

@@ -87,6 +87,30 @@ describe('GET /v1/archive', () => {
     assert.equal(handles(), 0);
   });
 
+  it('leaves out a file that is deleted after the listing', async (t) => {
+    for (const name of ['a', 'b', 'c']) await fixture.put(`busy/docs/${name}?parents`, name);
+    const { vfs } = fixture.own;
+    const open = vfs.open.bind(vfs);
+    t.mock.method(vfs, 'open').mock.mockImplementationOnce(async (...args) => {
+      await fixture.ask('/v1/files/busy/docs/b', { method: 'DELETE' });
+      return await open(...args);
+    });
+    const read = await unpacked('busy/docs');
+    assert.deepEqual([read('a'), read('c')], ['a', 'c']);
+    assert.throws(() => read('b'), /ENOENT/);
+  });
+
+  it('does not pass for complete if its folder is moved', async (t) => {
+    for (const name of ['a', 'b']) await fixture.put(`moving/${name}?parents`, name);
+    const { vfs } = fixture.own;
+    const open = vfs.open.bind(vfs);
+    t.mock.method(vfs, 'open').mock.mockImplementationOnce(async (...args) => {
+      await fixture.ask('/v1/rename', { method: 'POST', body: '{"from": "moving", "to": "moved"}' });
+      return await open(...args);
+    });
+    await assert.rejects(fixture.ask('/v1/archive/moving'));
+  });
+
   it('gives only the chosen entries', async () => {
     const read = await unpacked(`docs?path=old/${encodeURIComponent('caf%C3%A9')}`);
     assert.equal(read('old/café'), 'content of docs/old/caf%C3%A9');
