@@ -97,6 +97,8 @@ export class HttpServer {
     this.#app.removeAllContentTypeParsers();
     this.#app.addContentTypeParser('*', (_request, _payload, done) => done(null));
     this.#app.setErrorHandler((error, request, reply) => {
+      // A body that fails before its first byte leaves its headers behind.
+      for (const name of reply.raw.getHeaderNames()) void reply.removeHeader(name);
       this.#send(reply, this.#service.failure(refusedOr(error), pathOf(request.raw)));
     });
     this.#app.setNotFoundHandler((request, reply) => {

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { after, before, describe, it } from 'node:test';
+import { FsError } from '../../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { answerOf, errorOf, GatewayFixture } from '../../../support/mount/gateway-fixture.ts';
 import { bytes, ROOT, settle } from '../../../support/mount/vfs-fixture.ts';
@@ -123,6 +124,14 @@ describe('GET of a file', () => {
     while (fixture.own.vfs.stats().handles > 0 || fixture.server.stats().inFlight > 0) await settle();
     assert.equal(fixture.gateway.context.downloads.used, 0);
     assert.equal(fixture.own.vfs.stats().knownInodes, 0);
+  });
+
+  it('answers a failure of the first read without the headers of the file', async (t) => {
+    t.mock.method(fixture.own.vfs, 'read', () => Promise.reject(new FsError('ETIMEDOUT')));
+    const answer = await fixture.ask('/v1/files/fox.txt?download', { headers: { range: 'bytes=1-2' } });
+    assert.deepEqual([answer.status, errorOf(answer).code], [504, 'ETIMEDOUT']);
+    const left = ['etag', 'content-range', 'content-disposition'].filter((name) => name in answer.headers);
+    assert.deepEqual(left, []);
   });
 
   it('is refused above the limit of simultaneous downloads', async () => {
