@@ -228,7 +228,7 @@ export class HttpServer {
     };
     if (raw.closed || raw.destroyed) close();
     else raw.once('close', close);
-    void reply.send(Readable.from(this.#sent(body), { objectMode: false, highWaterMark: 0 }));
+    void reply.send(Readable.from(this.#sent(body, raw), { objectMode: false, highWaterMark: 0 }));
   }
 
   /**
@@ -250,10 +250,18 @@ export class HttpServer {
     request.resume();
   }
 
-  async *#sent(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
-    for await (const data of body) {
-      this.#sentBytes += data.length;
-      yield data;
+  async *#sent(body: AsyncIterable<Uint8Array>, response: ServerResponse): AsyncGenerator<Uint8Array, void> {
+    try {
+      for await (const data of body) {
+        this.#sentBytes += data.length;
+        yield data;
+      }
+    } catch (error) {
+      // Before the first byte, the service answers the failure and logs it.
+      if (response.headersSent && !response.destroyed) {
+        this.#logger.warn({ path: pathOf(response.req), err: error }, 'a reply was cut off');
+      }
+      throw error;
     }
   }
 

@@ -134,6 +134,17 @@ describe('GET of a file', () => {
     assert.deepEqual(left, []);
   });
 
+  it('logs a failure in the middle of the file', async (t) => {
+    const { mock } = t.mock.method(fixture.own.vfs, 'read', () => Promise.reject(new FsError('EIO')));
+    mock.mockImplementationOnce(() => Promise.resolve([bytes('The')]));
+    await assert.rejects(fixture.ask('/v1/files/fox.txt'));
+    const lines = fixture.logger.lines.filter(({ message }) => message === 'a reply was cut off');
+    assert.deepEqual(
+      lines.map(({ fields }) => (fields as { path: string }).path),
+      ['/v1/files/fox.txt'],
+    );
+  });
+
   it('is refused above the limit of simultaneous downloads', async () => {
     const small = await GatewayFixture.start({ downloadsMax: 0 });
     await small.otherWrites('a', 'a');
