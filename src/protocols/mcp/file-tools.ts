@@ -2,7 +2,7 @@ import type { McpServer } from '@modelcontextprotocol/server';
 import { z } from 'zod';
 import { concatBytes } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
-import type { Files } from '../../client/files/files.ts';
+import type { Files, NamedFile } from '../../client/files/files.ts';
 import { answering, described } from './answers.ts';
 import {
   LIST_ENTRIES_MAX,
@@ -164,13 +164,20 @@ async function listPage(
 ): Promise<object> {
   const entries: object[] = [];
   let last: string | undefined;
-  for await (const file of files.list(path, { after, signal })) {
+  for await (const file of files.list(path, { after: after && nameAt(after), signal })) {
     if (entries.length === limit) return { entries, next: last };
     entries.push({ name: file.name, ...described(file) });
-    last = file.name;
+    last = cursorOf(file);
   }
   return { entries };
 }
+
+/** A name that is not UTF-8 is given by its bytes, after a slash. No name has one. */
+const cursorOf = ({ name, rawName }: NamedFile): string =>
+  Buffer.from(name).equals(rawName) ? name : `/${Buffer.from(rawName).toString('hex')}`;
+
+const nameAt = (cursor: string): string | Uint8Array =>
+  cursor.startsWith('/') ? Buffer.from(cursor.slice(1), 'hex') : cursor;
 
 interface Range {
   readonly path: string;

@@ -103,6 +103,22 @@ describe('MCP tools over a folder of a cluster', () => {
     assert.deepEqual([rest.entries[0]?.name, rest.next], ['c', undefined]);
   });
 
+  it('lists each name once, also one that is not UTF-8', async () => {
+    const names = ['a\xe4', 'a\xe9', 'a\xfc', 'b'];
+    for (const [size, name] of names.entries()) {
+      await files.write(Buffer.from(`/projects/d/${name}`, 'latin1'), 'x'.repeat(size), { parents: true });
+    }
+    type Page = { entries: { size: number }[]; next?: string };
+    const sizes: number[] = [];
+    let after: string | undefined;
+    do {
+      const page: Page = await ask('list_files', { path: 'd', limit: 1, after });
+      sizes.push(...page.entries.map(({ size }) => size));
+      after = page.next;
+    } while (after !== undefined && sizes.length <= names.length);
+    assert.deepEqual(sizes, [0, 1, 2, 3]);
+  });
+
   it('searches names and content', async () => {
     const { found } = await ask<{ found: unknown }>('search_files', { text: 'two RINGS' });
     assert.deepEqual(found, [{ path: '/ring/notes.md', type: 'file', line: 2, excerpt: 'Two rings' }]);
