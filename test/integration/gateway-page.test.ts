@@ -152,6 +152,25 @@ describe('the web page', () => {
     assert.equal((await fixture.ask('/v1/files/notes')).headers.etag, headers.etag);
   });
 
+  it('does not take the answer to one question for another', async () => {
+    await fixture.put('notes', 'old');
+    await fixture.put('precious', 'kept');
+    await show();
+    await row('precious').getByRole('checkbox').check();
+    await page.click('#delete');
+    const looked = page.waitForResponse(/\/v1\/stat\/notes/);
+    await page.setInputFiles('#upload-files-input', local('notes', 'new'));
+    await looked;
+    await page.locator('#transfers').waitFor({ state: 'hidden' });
+    assert.equal(await page.textContent('#ask-title'), 'Delete?');
+    await page.click('#ask-cancel');
+    const replaced = page.waitForResponse((response) => response.request().method() === 'PUT');
+    await page.getByRole('button', { name: 'Replace' }).click();
+    await replaced;
+    assert.equal(await fixture.otherReads('notes'), 'new');
+    assert.equal(await fixture.otherReads('precious'), 'kept');
+  });
+
   it('works by keyboard alone', async () => {
     for (const name of ['a', 'b', 'c', 'd']) await fixture.put(name, name);
     await fixture.ask('/v1/mkdir/target', { method: 'POST' });

@@ -165,15 +165,31 @@ async function askForToken() {
 }
 
 /**
- * Opens the dialog. Resolves with the typed name, or with `true` if the question has no name.
- * Undefined if the user cancels.
- * @param {{
+ * @typedef {{
  *   title: string, text?: string, confirm: string, name?: string, danger?: boolean, secret?: boolean,
  *   label?: string, options?: string[]
- * }} question
+ * }} Question
+ */
+
+/** The answer to the newest question. @type {Promise<unknown>} */
+let answered = Promise.resolve();
+
+/**
+ * Opens the dialog. Resolves with the typed name, or with `true` if the question has no name.
+ * Undefined if the user cancels. Questions share the dialog, so each waits for the one before it.
+ * @param {Question} wanted
+ */
+export function question(wanted) {
+  const answer = answered.then(() => showQuestion(wanted));
+  answered = answer;
+  return answer;
+}
+
+/**
+ * @param {Question} question
  * @returns {Promise<string | true | undefined>}
  */
-export function question({ title, text = '', confirm, name, danger = false, secret = false, ...more }) {
+function showQuestion({ title, text = '', confirm, name, danger = false, secret = false, ...more }) {
   const dialog = byId('ask', HTMLDialogElement);
   const input = byId('ask-input', HTMLInputElement);
   const button = byId('ask-confirm');
