@@ -293,6 +293,17 @@ describe('the web page', () => {
     await see('This folder is empty');
   });
 
+  it('previews no refusal as the text of a file', async () => {
+    await fixture.put('notes.txt', 'text');
+    await show();
+    await page.route('**/v1/files/notes.txt', (route) =>
+      route.request().method() === 'GET' ? route.fulfill({ status: 503, body: 'busy' }) : route.continue(),
+    );
+    await page.getByRole('link', { name: 'notes.txt' }).click();
+    const shown = await page.locator('#preview-content > :not(.note)').textContent();
+    assert.equal(shown, 'the file cannot be read (503)');
+  });
+
   it('previews pictures, texts and PDFs, and runs no script of the tree', async () => {
     const script = '<script>document.documentElement.dataset.ran = "yes"</script>';
     await fixture.put(

@@ -101,6 +101,7 @@ function mediaOf(url, type, asText) {
 async function textOf(url, size, signal) {
   const range = size > TEXT_BYTES_MAX ? { range: `bytes=0-${TEXT_BYTES_MAX - 1}` } : undefined;
   const response = await fetch(url, { signal, ...(range && { headers: range }) });
+  if (!response.ok) throw new Error(`the file cannot be read (${response.status})`);
   const text = new TextDecoder().decode(await response.arrayBuffer());
   if (text.includes('\0')) return make('p', {}, 'There is no preview for this type of file.');
   const cut =
