@@ -12,6 +12,7 @@ import {
   withLock,
   withoutRange,
 } from '../../../core/namespace/locks/ranges.ts';
+import { lockBucket } from '../../../core/namespace/locks/session-locks.ts';
 import { hasSubject, nodeMadeBy } from '../../../core/namespace/operations.ts';
 import { conflictingLock, lockWanted, requestOf } from '../../../core/namespace/ops/lock.ts';
 import { LOCK } from '../../../core/namespace/rows.ts';
@@ -137,6 +138,7 @@ export class DelegatedLocks {
     if (earlier !== undefined) return earlier.then(() => this.prepare(wanted));
     const cover = coverFor(file.held, lock);
     if (cover === undefined) return undefined;
+    this.#makeRoom(file);
     const covering = this.reports.cover(file, cover).finally(() => this.#covering.delete(ino));
     this.#covering.set(ino, covering);
     this.#arm();
@@ -341,14 +343,30 @@ export class DelegatedLocks {
   #leave(ino: number): void {
     const file = this.#files.get(ino);
     if (file === undefined) return;
-    this.reports.report(file);
+    this.#report(file);
     this.#files.delete(ino);
+  }
+
+  #report(file: LockedFile): void {
+    if (file.held.length > 0) this.#makeRoom(file);
+    this.reports.report(file);
+  }
+
+  /**
+   * The cluster limits the locked inodes in each bucket. So before it gets the first lock of a
+   * file, it gets the releases that free other inodes of that bucket.
+   */
+  #makeRoom({ ino, reported }: LockedFile): void {
+    if (reported.length > 0) return;
+    for (const other of this.#files.values()) {
+      if (other.held.length === 0 && lockBucket(other.ino) === lockBucket(ino)) this.reports.report(other);
+    }
   }
 
   #arm(): void {
     this.#timer ??= this.#c.timers.after(LOCK_REPORT_MS, () => {
       this.#timer = undefined;
-      for (const file of this.#files.values()) this.reports.report(file);
+      for (const file of this.#files.values()) this.#report(file);
     });
   }
 }

@@ -1,6 +1,9 @@
+import { count } from '../../../base/counts.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
+import { LOCKED_INODES_PER_BUCKET_MAX } from '../../../core/namespace/limits.ts';
 import type { Lock } from '../../../core/namespace/locks/ranges.ts';
+import { lockBucket } from '../../../core/namespace/locks/session-locks.ts';
 import type { FileHandle, LockRequest } from '../../../ports/file-system.ts';
 import type { InodeState } from '../inode-state.ts';
 import { LOCK_OWNERS_MAX } from '../limits.ts';
@@ -81,11 +84,23 @@ export class LockOwners {
   readonly #inodes = new Map<Ino, Map<string, LockOwner>>();
   /** Numbers within the session, with the number of inodes in which each is used. */
   readonly #ids = new Map<string, { readonly id: number; inodes: number }>();
+  /** Number of inodes with an owner, by their bucket in the cluster. */
+  readonly #buckets = new Map<number, number>();
   readonly numbers = new OwnerNumbers();
   #count = 0;
 
   get(ino: Ino, flock: boolean, owner: bigint): LockOwner | undefined {
     return this.#inodes.get(ino)?.get(keyOf(flock, owner));
+  }
+
+  /**
+   * Throws ENOLCK if the cluster has no room for locks of this mount in one more inode. Under a
+   * delegation, its refusal would come after the lock was granted.
+   */
+  checkRoom(ino: Ino): void {
+    if ((this.#buckets.get(lockBucket(ino)) ?? 0) >= LOCKED_INODES_PER_BUCKET_MAX && !this.#inodes.has(ino)) {
+      throw new FsError('ENOLCK', 'too many locked inodes');
+    }
   }
 
   /** Returns the owner, and creates it if necessary. Throws ENOLCK if there are too many. */
@@ -101,6 +116,7 @@ export class LockOwners {
     this.#count++;
     const made = new LockOwner(state, name.id, flock, key);
     const ofInode = this.#inodes.get(state.ino) ?? new Map<string, LockOwner>();
+    if (ofInode.size === 0) count(this.#buckets, lockBucket(state.ino), 1);
     this.#inodes.set(state.ino, ofInode.set(key, made));
     return made;
   }
@@ -114,7 +130,10 @@ export class LockOwners {
     const ofInode = this.#inodes.get(owner.ino);
     if (ofInode?.get(owner.key) !== owner) return;
     ofInode.delete(owner.key);
-    if (ofInode.size === 0) this.#inodes.delete(owner.ino);
+    if (ofInode.size === 0) {
+      this.#inodes.delete(owner.ino);
+      count(this.#buckets, lockBucket(owner.ino), -1);
+    }
     this.#count--;
     const name = this.#ids.get(owner.key);
     if (name === undefined || --name.inodes > 0) return;

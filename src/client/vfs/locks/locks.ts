@@ -88,6 +88,7 @@ export class Locks {
 
   async #set(handle: FileHandle, request: LockRequest, wait: boolean, signal?: AbortSignal): Promise<void> {
     const file = this.#usable(handle);
+    if (request.type !== 'unlock') this.#owners.checkRoom(file.state.ino);
     const owner = this.#owners.ensure(file.state, request);
     owner.handles.add(handle);
     this.#noteLocked(file.state.ino);
