@@ -190,6 +190,19 @@ describe('locks in a delegated directory', () => {
     assert.equal(await f.lock(f.b, F_WRLCK), REFUSED, 'owner 9 has had its lock all the time');
   });
 
+  it('go back to this client after a request was interrupted before it was sent', async () => {
+    const f = await Fixture.create();
+    await f.lock(f.a, F_WRLCK);
+    // This request has to wait, so it follows a report of the first lock to the cluster.
+    const value = wanted(f.file, F_WRLCK, { owner: 2, ticket: 1 });
+    const waiting = f.a.commit([{ body: { $case: 'setLock', value } }], { signal: AbortSignal.abort() });
+    await f.cluster.timers.resolve(assert.rejects(waiting, { code: 'EINTR' }));
+    await f.lock(f.a, F_UNLCK);
+    const sent = f.cluster.count('commit');
+    assert.equal(await f.lock(f.a, F_WRLCK), GRANTED);
+    assert.equal(sent(), 0);
+  });
+
   describe('of a client that is cut off', () => {
     async function cutOff(ageMs: number): Promise<Fixture> {
       const f = await Fixture.create();

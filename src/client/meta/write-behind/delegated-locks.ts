@@ -160,7 +160,7 @@ export class DelegatedLocks {
     return root !== undefined && this.#c.turns.isShared(root);
   }
 
-  /** Undefined: the cluster has to decide. `answered` must be called then. Throws FsError. */
+  /** Undefined: the cluster has to decide. `settled` must be called then. Throws FsError. */
   decide(wanted: SetLock): CommitOk | undefined {
     const { ino } = wanted;
     const ok = this.#decide(wanted);
@@ -211,10 +211,11 @@ export class DelegatedLocks {
   }
 
   /**
-   * The cluster has answered a request that `decide` has left to it. A request without an answer
-   * may take effect at any time, so the cluster decides about its inode until the session ends.
+   * A request that `decide` has left to the cluster was answered, or will never be sent. A sent
+   * request without an answer may take effect at any time. So the cluster decides about its inode
+   * until the session ends.
    */
-  answered({ ino }: SetLock): void {
+  settled({ ino }: SetLock): void {
     const left = (this.#asked.get(ino) ?? 0) - 1;
     if (left > 0) this.#asked.set(ino, left);
     else this.#asked.delete(ino);

@@ -142,10 +142,15 @@ export class WriteBehind {
     if (ok) return { index: this.#hooks.seenIndex(), body: { $case: 'ok', value: ok } };
     const unstored = options.blocks?.unstored;
     if (unstored !== undefined) await unstored.store().finally(() => unstored.release());
-    await race(this.#prepare(ops));
-    if (lock === undefined && options.sameSession === true) await race(locks.reports.confirmed(ops));
-    const reporting = lock && locks.reports.done(lock.ino);
-    if (reporting !== undefined) await race(reporting);
+    try {
+      await race(this.#prepare(ops));
+      if (lock === undefined && options.sameSession === true) await race(locks.reports.confirmed(ops));
+      const reporting = lock && locks.reports.done(lock.ino);
+      if (reporting !== undefined) await race(reporting);
+    } catch (error) {
+      if (lock !== undefined) locks.settled(lock);
+      throw error;
+    }
     void this.#giveBack([...new Set(this.#moves.queuing(ops))]);
     // A batch is sent now anyway, so giving files back costs no further one.
     void this.#giveBack(this.delegations.files.surplus());
@@ -155,7 +160,7 @@ export class WriteBehind {
     this.awaitedCommits++;
     const result = await route.submit().finally(() => this.awaitedCommits--);
     this.lending.sparing.waited(startMs);
-    if (lock !== undefined) locks.answered(lock);
+    if (lock !== undefined) locks.settled(lock);
     return result;
   }
 
