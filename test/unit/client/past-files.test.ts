@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { concatBytes } from '../../../src/base/bytes.ts';
+import { FsError } from '../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { CHUNK_SIZE_BYTES } from '../../../src/base/limits.ts';
 import { O_RDWR, O_TRUNC } from '../../../src/base/posix.ts';
@@ -111,6 +112,16 @@ describe('.snapshots', () => {
       ]) {
         await assert.rejects(change, { code: 'EROFS' });
       }
+    }));
+
+  it('closes a snapshot whose lookup finds no free number', (t) =>
+    Mount.run(async (mount) => {
+      const list = (await mount.stat('a/d/.snapshots')).ino as Ino;
+      t.mock.method(PastNumbers.prototype, 'numberOf', () => {
+        throw new FsError('ENFILE');
+      });
+      await assert.rejects(mount.fs.lookup(ROOT, list, bytes('s')), { code: 'ENFILE' });
+      assert.equal(mount.past.openSnapshots, 0);
     }));
 
   it('is absent where no snapshot is, and gives way to a real entry', () =>

@@ -13,7 +13,7 @@ import {
   S_ISGID,
   S_ISUID,
 } from '../../../base/posix.ts';
-import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type {
   DirectoryEntry,
@@ -217,16 +217,15 @@ export class PastFiles {
     const open = this.#open.acquire(snapshot);
     try {
       const attr = await open.files.lookupInode(ctx, snapshots.numberOf(directory));
-      const place = this.#placeIn(snapshot, directory);
-      return this.#referred(place, this.#shown(place, attr));
+      const key = `${directory}@${snapshot.moment}`;
+      const place = this.#places.get(key) ?? { key, directory, snapshot: open };
+      const shown = this.#shown(place, attr);
+      // A new place holds the snapshot only once it has a number, which can fail with ENFILE.
+      if (!this.#places.has(key)) this.#open.acquire(snapshot);
+      return this.#referred(place, shown);
     } finally {
       this.#open.release(open);
     }
-  }
-
-  #placeIn(snapshot: Snapshot, directory: Ino): Place {
-    const key = `${directory}@${snapshot.moment}`;
-    return this.#places.get(key) ?? { key, directory, snapshot: this.#open.acquire(snapshot) };
   }
 
   /**
