@@ -159,6 +159,7 @@ export class Flusher {
       const uncertain = group.find((slice) => slice.uncertainFrom !== undefined);
       if (uncertain) {
         await commitAppendAgain(this.#core, state, uncertain);
+        state.resetAttempts();
         return undefined;
       }
       return await this.#commitNow(state, group, {});

@@ -16,11 +16,11 @@ import {
   text,
 } from '../../../support/mount/vfs-fixture.ts';
 
-async function writtenFile() {
+async function writtenFile(append = false) {
   const cluster = new Cluster();
   const { vfs, meta } = cluster.mount();
   const { ino, handle } = await createFile(vfs, 'f');
-  const write = (data: string): Promise<number> => vfs.write(ROOT, ino, handle, 0, bytes(data));
+  const write = (data: string): Promise<number> => vfs.write(ROOT, ino, handle, 0, bytes(data), { append });
   await write('data');
   const fail = async (code: ErrnoName, times: number): Promise<void> => {
     for (let i = 0; i < times; i++) {
@@ -49,6 +49,15 @@ describe('unflushed data', () => {
     await write('new');
     await fail('EIO', 1);
     assert.equal(await stored(), 'new');
+  });
+
+  it('survives one EIO after an earlier append was sent again', async () => {
+    const { write, fail, stored } = await writtenFile(true);
+    await fail('EIO', VFS_FAILED_FLUSH_ATTEMPTS_MAX - 1);
+    assert.equal(await stored(), 'data');
+    await write('new');
+    await fail('EIO', 1);
+    assert.equal(await stored(), 'datanew');
   });
 
   it('is tried again after the last close, however often it was refused before', async () => {
