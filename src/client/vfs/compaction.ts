@@ -150,7 +150,7 @@ export class Compactor {
         const state = this.#core.inodes.get(part.ino);
         const compact = async (): Promise<void> => {
           // An append without an answer is looked for by its extents, which must stay as they are.
-          if (state?.slices.some((slice) => slice.uncertainFrom !== undefined)) return;
+          if (state?.uncertainAppend !== undefined) return;
           await this.#compact(part, false);
         };
         // The next line of a log would always come in between, and its tail is stored quickly.

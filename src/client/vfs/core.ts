@@ -16,6 +16,7 @@ import { InodeTable } from './inode-table.ts';
 import { KernelCache } from './kernel-cache.ts';
 import { VFS_FREE_SPACE_MS, VFS_LOSSES_MAX } from './limits.ts';
 import type { VfsOptions } from './options.ts';
+import { removeAppliedAppends } from './uncertain-appends.ts';
 import { interruptible } from './wait.ts';
 
 export type Committed = CommitOk & { readonly index: number };
@@ -116,7 +117,8 @@ export class VfsCore {
       if (attr === undefined) continue;
       const state = this.inodes.get(attr.ino);
       this.onCommitted(ops, state?.attr, attr);
-      if (state && !isAmbiguous(state, attr)) state.adopt(attr);
+      // `applied` has taken slices out of the overlay. Only the new attributes show their bytes.
+      if (state && (request.applied !== undefined || !isAmbiguous(state, attr))) state.adopt(attr);
     }
     this.kernel.committed(ok);
     return ok;
@@ -180,10 +182,18 @@ export class VfsCore {
    * Adopts attributes that were read from the servers, and returns the newest known ones.
    *
    * While an append is being committed, the attributes may or may not include it. So this method
-   * waits for the answer of the commit. Otherwise the appended bytes could count twice.
+   * waits for the answer of the commit. Otherwise the appended bytes could count twice. If the
+   * commit got no answer, it takes the commit lock and looks for the append in the file.
    */
   async adoptFetched(state: InodeState, attr: Attr, signal?: AbortSignal): Promise<Attr> {
-    while (isAmbiguous(state, attr)) await interruptible(state.appending!.settled, signal);
+    while (state.appending && isAmbiguous(state, attr)) await interruptible(state.appending.settled, signal);
+    if (isAmbiguous(state, attr)) {
+      const search = state.commitLock.run(() => removeAppliedAppends(this, state));
+      await interruptible(
+        search.finally(() => this.inodes.collect(state)),
+        signal,
+      );
+    }
     state.adopt(attr);
     return state.attr;
   }
@@ -224,11 +234,9 @@ export class VfsCore {
   }
 }
 
-/** Whether `attr` may or may not include the append that is being committed. */
+/** Whether `attr` may or may not include an append that is being committed, or got no answer. */
 function isAmbiguous(state: InodeState, attr: Attr): boolean {
-  return (
-    state.appending !== undefined &&
-    attr.version > state.attr.version &&
-    attr.dataVersion !== state.appending.dataVersion
-  );
+  if (attr.version <= state.attr.version) return false;
+  if (state.appending !== undefined) return attr.dataVersion !== state.appending.dataVersion;
+  return attr.dataVersion !== state.attr.dataVersion && state.uncertainAppend !== undefined;
 }

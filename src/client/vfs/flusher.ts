@@ -181,8 +181,10 @@ export class Flusher {
   async #compactFullChunks(state: InodeState, group: readonly WriteSlice[]): Promise<void> {
     state.fullChunkAttempts++;
     try {
-      // Other mounts may have moved the end of the file into another chunk.
-      if (group.some(({ kind }) => kind === 'append')) await this.#core.freshAttr(state);
+      // Other mounts may have moved the end of the file into another chunk. The search for an
+      // uncertain append has just read that end, and `freshAttr` could wait for the commit lock.
+      const appends = group.some(({ kind }) => kind === 'append');
+      if (appends && state.uncertainAppend === undefined) await this.#core.freshAttr(state);
       for (const index of chunksOf(state, group)) await this.#compactor.compactChunk(state.ino, index);
       for (const slice of group) state.divideSlice(slice, VFS_FULL_CHUNK_EXTENTS_MAX);
     } catch (thrown) {

@@ -92,6 +92,11 @@ export class InodeState {
     return this.attr.nlink === 0;
   }
 
+  /** The oldest append whose commit got no answer. */
+  get uncertainAppend(): WriteSlice | undefined {
+    return this.slices.find((slice) => slice.uncertainFrom !== undefined);
+  }
+
   /** Sequence number of the newest slice. */
   get lastSequence(): number {
     return this.#sequence;

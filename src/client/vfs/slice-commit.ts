@@ -1,6 +1,4 @@
 import { asFsError, FsError } from '../../base/errno.ts';
-import { CHUNKS_PER_REPLY_MAX } from '../../base/limits.ts';
-import { chunkOf } from '../../core/namespace/extents.ts';
 import { needsQuota } from '../../core/space/admission.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
 import { KeyRefused } from '../../ports/key-refused.ts';
@@ -10,7 +8,8 @@ import type { Committed, VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
 import { VFS_APPEND_ATTEMPTS_MAX } from './limits.ts';
 import { sizeWithLayers } from './overlay.ts';
-import { findAppended, sliceExtents, sliceOp } from './slice-ops.ts';
+import { sliceExtents, sliceOp } from './slice-ops.ts';
+import { removeAppliedAppends, searchFrom } from './uncertain-appends.ts';
 import type { WriteSlice } from './write-slice.ts';
 
 export interface SliceCommit {
@@ -106,22 +105,9 @@ function applyAnswer(core: VfsCore, state: InodeState, commit: SliceCommit, ok: 
  */
 export async function commitAppendAgain(core: VfsCore, state: InodeState, slice: WriteSlice): Promise<void> {
   for (let attempt = 0; attempt < VFS_APPEND_ATTEMPTS_MAX; attempt++) {
-    const from = slice.uncertainFrom ?? 0;
-    const first = chunkOf(from);
-    const { chunks, attr } = await core.meta.getChunks(state.ino, first, CHUNKS_PER_REPLY_MAX);
-    // The slice may have been dropped meanwhile, because its lock was lost.
-    if (!state.slices.includes(slice)) return;
-    const tail = chunks.flatMap((chunk) => chunk.extents).filter((e) => e.offset + e.length > from);
-    const offset = findAppended(slice, tail, from);
-    if (offset !== undefined) {
-      searchFrom(state, offset + slice.bytes);
-      core.budget.release(state.removeSlices(new Set([slice])));
-      state.adopt(attr);
-      core.kernel.dropPages(state.ino);
-      return;
-    }
+    const attr = await removeAppliedAppends(core, state);
+    if (attr === undefined || !state.slices.includes(slice)) return;
     try {
-      state.adopt(attr);
       await commitSlices(core, state, { group: [slice], ifVersion: attr.version });
       searchFrom(state, attr.size + slice.bytes);
       return;
@@ -133,11 +119,4 @@ export async function commitAppendAgain(core: VfsCore, state: InodeState, slice:
     'ETIMEDOUT',
     `the file changes too often to repeat an append of ${sliceExtents(slice).length} extents`,
   );
-}
-
-/** An append ends at `end`. Later ones may have equal bytes, so they are looked for behind it. */
-function searchFrom(state: InodeState, end: number): void {
-  for (const slice of state.slices) {
-    if (slice.uncertainFrom !== undefined) slice.uncertainFrom = Math.max(slice.uncertainFrom, end);
-  }
 }

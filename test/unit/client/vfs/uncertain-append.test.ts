@@ -45,6 +45,28 @@ describe('an append without an answer', () => {
     });
   }
 
+  for (const isApplied of [true, false]) {
+    it(`shows once on its own mount before it is tried again: ${isApplied ? '' : 'not '}applied`, async () => {
+      const cluster = new Cluster();
+      const [{ vfs, meta }, other] = [cluster.mount(SMALL), cluster.mount(SMALL).vfs];
+      const { ino, handle } = await createFile(vfs, 'log', O_RDWR | O_APPEND);
+      const block = 'x'.repeat(SMALL.blockSizeBytes!);
+      for (let i = 0; i < 3; i++) await vfs.write(ROOT, ino, handle, 0, bytes(block));
+      if (isApplied) loseNextAnswer(cluster);
+      else meta.failNextCommit(new FsError('ETIMEDOUT'));
+      assert.equal(await errnoOf(vfs.fsync(ROOT, ino, handle, false)), 'ETIMEDOUT');
+      const opened = await other.open(ROOT, ino, O_RDWR | O_APPEND);
+      await other.write(ROOT, ino, opened.handle, 0, bytes('y'));
+      await other.fsync(ROOT, ino, opened.handle, false);
+      const expected = isApplied ? `${block.repeat(3)}y` : `y${block.repeat(3)}`;
+      assert.equal((await vfs.setattr(ROOT, ino, { mode: 0o600 })).size, expected.length);
+      assert.equal((await vfs.getattr(ROOT, ino)).size, expected.length);
+      assert.equal(text(await readAll(vfs, ino, handle)), expected);
+      await vfs.fsync(ROOT, ino, handle, false);
+      assert.equal(text(await readPath(other, 'log')), expected);
+    });
+  }
+
   it('is not taken for a write of the same commit', async () => {
     const { vfs, meta } = new Cluster().mount();
     const { ino, handle } = await createFile(vfs, 'log');
