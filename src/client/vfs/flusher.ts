@@ -1,4 +1,4 @@
-import { asFsError, type ErrnoName, type FsError } from '../../base/errno.ts';
+import { asFsError, type ErrnoName, FsError } from '../../base/errno.ts';
 import { chunkOf } from '../../core/namespace/extents.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
 import { KeyRefused } from '../../ports/key-refused.ts';
@@ -27,6 +27,8 @@ export interface FlushRequest {
   readonly extra?: readonly Op[];
   /** The size that `extra` sets. Data beyond it is not written. */
   readonly truncateTo?: number;
+  /** Withdraws `extra` with EINTR, unless it is already in one commit with data. */
+  readonly signal?: AbortSignal | undefined;
   /** The commit may be answered while its blocks are being put. It is durable only later anyway. */
   readonly ahead?: boolean;
 }
@@ -108,7 +110,7 @@ export class Flusher {
     through: number,
     request: FlushRequest,
   ): Promise<Committed | undefined> {
-    const { extra = [], truncateTo } = request;
+    const { extra = [], truncateTo, signal } = request;
     let last: Committed | undefined;
     let separately = false;
     let uploadAttempts = 0;
@@ -119,8 +121,14 @@ export class Flusher {
       const isLast = !state.slices.some((slice) => slice.sequence <= through && !taken.has(slice));
       const together = isLast && !separately && !group.some((slice) => slice.uncertainFrom !== undefined);
       if (extra.length > 0 && (together || group.length === 0)) {
+        if (signal?.aborted === true) throw new FsError('EINTR');
         try {
-          return await this.#commitNow(state, group, { extra, truncated });
+          // The outcome of a commit that takes slices must be known, or they would be sent twice.
+          return await this.#commitNow(state, group, {
+            extra,
+            truncated,
+            ...(taken.size === 0 && { signal }),
+          });
         } catch (thrown) {
           const error = asFsError(thrown);
           if (error instanceof BlocksMissing && uploadAttempts++ < COMMIT_MISSING_TRIES_MAX) {
@@ -213,7 +221,7 @@ export class Flusher {
   async #commitNow(
     state: InodeState,
     group: readonly WriteSlice[],
-    rest: Pick<SliceCommit, 'extra' | 'truncated'>,
+    rest: Pick<SliceCommit, 'extra' | 'truncated' | 'signal'>,
   ): Promise<Committed> {
     if (state.stale) throw staleError();
     const unstored = this.#uploads.hold(state, group);

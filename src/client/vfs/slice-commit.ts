@@ -19,6 +19,7 @@ export interface SliceCommit {
   readonly truncated?: ReadonlySet<WriteSlice> | undefined;
   /** The commit takes effect only if the inode still has this version. */
   readonly ifVersion?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
   /** Of the slices that are not stored yet. */
   readonly unstored?: UnstoredBlocks | undefined;
 }
@@ -48,6 +49,7 @@ export async function commitSlices(
       sameSession: state.exclusiveLocks > 0,
       ...(!needsQuota(extra) && { credited: true }),
       uid: state.writer,
+      signal: commit.signal,
       ...content.options(commit.unstored),
       ...(commit.ifVersion === undefined
         ? {}

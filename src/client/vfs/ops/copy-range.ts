@@ -61,7 +61,7 @@ export async function copyRange(
     // The leader may make the copy wait for a recall of credit, which needs the commit lock.
     const flushed = needsCredit(ctx.core)
       ? writeBack.flush(target).then(() => ctx.core.commit([change], { signal }))
-      : writeBack.flush(target, { extra: [change] });
+      : writeBack.flush(target, { extra: [change], signal });
     const ok = await interruptible(flushed, signal);
     return ok?.results.at(-1)?.length ?? 0;
   } catch (thrown) {

@@ -55,5 +55,5 @@ export async function fallocate(
   const clearSuidSgid = caller.uid !== 0;
   const change = op.fallocate({ ino: state.ino, offset, length, punch, keepSize, clearSuidSgid });
   state.writer = caller.uid;
-  await interruptible(writeBack.flush(state, { extra: [change] }), signal);
+  await interruptible(writeBack.flush(state, { extra: [change], signal }), signal);
 }

@@ -41,7 +41,11 @@ export async function setattr(
   else if (state && (mustFollowData(state, request) || savesRoundTrip(core, state, request))) {
     state.writer = caller.uid;
     const extra = [op.setAttr(change)];
-    const flushed = writeBack.flush(state, { extra, ...(size === undefined ? {} : { truncateTo: size }) });
+    const flushed = writeBack.flush(state, {
+      extra,
+      signal,
+      ...(size === undefined ? {} : { truncateTo: size }),
+    });
     await interruptible(flushed, signal);
     return state.view();
   }
