@@ -37,7 +37,7 @@ export interface FrontEnd {
   readonly allowOther: boolean;
   /**
    * Unmounts. Throws MountError `busy` if files are open and neither `lazy` nor `force` is set; the
-   * mount then stays.
+   * mount then stays. devfuse also throws it if another program has detached such a mount.
    */
   stop(options?: StopOptions): Promise<void>;
   /** Mount points that still show the file system. `stop` ends only one of them. */

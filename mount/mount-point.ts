@@ -120,6 +120,11 @@ export async function mountPointsOf(device: string): Promise<string[]> {
   return whole.map((entry) => entry.mountPoint);
 }
 
+/** Whether any mount shows the file system of this device, or a part of it. */
+export async function isDeviceMounted(device: string): Promise<boolean> {
+  return (await readMounts()).some((entry) => entry.device === device);
+}
+
 /** The other mounts of the same file system, including those of a part of it. */
 export async function otherMountsOf({ device, mountPoint }: MountEntry): Promise<MountEntry[]> {
   return (await readMounts()).filter((entry) => entry.device === device && entry.mountPoint !== mountPoint);

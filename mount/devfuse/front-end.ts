@@ -9,6 +9,7 @@ import {
   checkMountPoint,
   findMount,
   isDead,
+  isDeviceMounted,
   MountError,
   mountPointsOf,
   runCommand,
@@ -27,6 +28,7 @@ import { mountKernel, raiseReadahead } from './kernel-mount.ts';
 import { KernelNames } from './kernel-names.ts';
 import {
   CONGESTION_THRESHOLD,
+  CONNECTION_END_MS_MAX,
   FIRST_STAT_MS_MAX,
   MAX_BACKGROUND,
   MAX_READAHEAD_BYTES,
@@ -248,7 +250,26 @@ export class DevfuseFrontEnd implements FrontEnd {
     // With `lazy`, the connection ends when the last open file is closed. `unmounted` resolves
     // then.
     if (options.lazy === true) return;
-    if (options.force === true || (await this.mountPoints()).length === 0) await this.unmounted;
+    if (options.force !== true) {
+      if ((await this.mountPoints()).length > 0) return;
+      if (await this.#isDetached()) {
+        throw new MountError('busy', `${this.#directory} is detached, but in use`);
+      }
+    }
+    await this.unmounted;
+  }
+
+  /** Whether the connection outlives the last mount, as after `umount -l` with open files. */
+  async #isDetached(): Promise<boolean> {
+    await new Promise<void>((resolve) => {
+      const timer = this.#components.timers.after(CONNECTION_END_MS_MAX, resolve);
+      void this.unmounted.then(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
+    if (this.#ended || this.#deviceNumber === undefined) return false;
+    return !(await isDeviceMounted(this.#deviceNumber));
   }
 
   /** After an unmount by another program, the directory may already show a later mount. */

@@ -78,3 +78,5 @@ export const NAMES_FUSE_MINOR_MIN = 32;
 
 /** A new mount waits this long for the attributes of its root. Then it is ready without them. */
 export const FIRST_STAT_MS_MAX = 2_000;
+/** A connection that outlives its last mount for this long is kept by open files. */
+export const CONNECTION_END_MS_MAX = 2_000;

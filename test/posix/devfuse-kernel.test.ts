@@ -193,6 +193,18 @@ describe('unmounting devfuse lazily', { skip }, () => {
     await rmdir(mounted.directory);
   });
 
+  it('reports a mount as busy that another program has detached', { timeout: 15_000 }, async (t) => {
+    const mounted = await mountMemoryFs('devfuse');
+    const file = await open(join(mounted.directory, 'f'), 'w+');
+    t.after(() => file.close());
+    await umountPath(mounted.directory, { lazy: true });
+    assert.equal(await mounted.ask({ command: 'stop', options: {} }), 'busy');
+    await file.close();
+    assert.equal(await mounted.nextLine(), 'unmounted');
+    assert.equal(await mounted.exited, 0);
+    await rmdir(mounted.directory);
+  });
+
   it('unmounts by force even during an unanswered request', async () => {
     const mounted = await mountMemoryFs('devfuse');
     const waiting = execute('stat', [join(mounted.directory, 'stalled')]);
