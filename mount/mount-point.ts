@@ -38,6 +38,8 @@ export interface MountEntry {
    */
   readonly root: string;
   readonly mountPoint: string;
+  /** Flags of this mount, such as `nosuid`. */
+  readonly flags: readonly string[];
   readonly fsType: string;
   readonly source: string;
   /** The user who made a FUSE mount, unless that is root. */
@@ -71,6 +73,7 @@ export function parseMountInfo(text: string): MountEntry[] {
       device,
       root: unescapeOctal(root),
       mountPoint: unescapeOctal(mountPoint),
+      flags: fields[5]?.split(',') ?? [],
       fsType,
       source: unescapeOctal(source ?? ''),
       ...(ownerUid !== 0 && { ownerUid }),
@@ -132,11 +135,9 @@ export async function otherMountsOf({ device, mountPoint }: MountEntry): Promise
 
 /** Whether a mount of the device honours setuid bits or device files. Throws as node:fs does. */
 export function honoursPrivileges(device: string): boolean {
-  return readFileSync('/proc/self/mountinfo', 'utf8')
-    .split('\n')
-    .map((line) => line.split(' '))
-    .filter((fields) => fields[2] === device)
-    .some((fields) => !['nosuid', 'nodev'].every((flag) => fields[5]?.split(',').includes(flag)));
+  return parseMountInfo(readFileSync('/proc/self/mountinfo', 'utf8'))
+    .filter((entry) => entry.device === device)
+    .some(({ flags }) => !(flags.includes('nosuid') && flags.includes('nodev')));
 }
 
 /** True for a RingFS of either front end. */

@@ -15,9 +15,23 @@ describe('parseMountInfo', () => {
       '',
     ].join('\n');
     assert.deepEqual(parseMountInfo(text), [
-      { device: '0:21', root: '/', mountPoint: '/proc', fsType: 'proc', source: 'proc' },
-      { device: '0:45', root: '/', mountPoint: '/mnt/a b\\cä', fsType: 'fuse.ringfs', source: 'ringfs' },
-      { device: '8:1', root: '/sub', mountPoint: '/mnt', fsType: 'ext4', source: '/dev/sda1' },
+      {
+        device: '0:21',
+        root: '/',
+        mountPoint: '/proc',
+        flags: ['rw', 'nosuid'],
+        fsType: 'proc',
+        source: 'proc',
+      },
+      {
+        device: '0:45',
+        root: '/',
+        mountPoint: '/mnt/a b\\cä',
+        flags: ['rw'],
+        fsType: 'fuse.ringfs',
+        source: 'ringfs',
+      },
+      { device: '8:1', root: '/sub', mountPoint: '/mnt', flags: ['rw'], fsType: 'ext4', source: '/dev/sda1' },
     ]);
   });
 });
