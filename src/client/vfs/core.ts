@@ -159,10 +159,15 @@ export class VfsCore {
 
   /** Gives up the unflushed data of a file. The caller records `error` for its handles. */
   dropUnflushed(state: InodeState, error: FsError): void {
+    this.logLoss(state, this.dropSilently(state), error);
+  }
+
+  /** Like `dropUnflushed`, but logs no loss. Returns the number of dropped bytes. */
+  dropSilently(state: InodeState): number {
     const bytes = state.dropAll();
     this.budget.release(bytes);
     this.kernel.dropPages(state.ino);
-    this.logLoss(state, bytes, error);
+    return bytes;
   }
 
   #lost(inos: readonly Ino[], error: FsError): void {

@@ -285,9 +285,7 @@ export class Flusher {
       'write-back failed',
     );
     if (this.#mustGiveUp(state, error)) {
-      const bytes = state.dropAll();
-      this.#core.budget.release(bytes);
-      this.#core.kernel.dropPages(state.ino);
+      const bytes = this.#core.dropSilently(state);
       if (!(state.unnamed || error.code === 'ESTALE')) this.#core.logLoss(state, bytes, error);
       this.counters.bytesLost += bytes;
     } else {
