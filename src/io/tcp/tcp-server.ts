@@ -149,7 +149,8 @@ export class TcpServer {
   /** Closes the connection. Replies that were written still arrive, if the client reads them. */
   async #end(socket: Socket): Promise<void> {
     if (socket.destroyed) return;
-    const closed = once(socket, 'close');
+    // `once` of node:events would reject if the socket fails first.
+    const closed = new Promise((resolve) => socket.once('close', resolve));
     const limit = this.#timers.after(TCP_UNREAD_TIMEOUT_MS, () => socket.destroy());
     socket.end(() => socket.destroy());
     await closed;

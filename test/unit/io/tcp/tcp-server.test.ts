@@ -4,6 +4,7 @@ import { connect as connectPlain } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { it } from 'node:test';
 import { connect } from 'node:tls';
+import { deferred } from '../../../../src/base/async.ts';
 import { SystemTimers } from '../../../../src/io/os/system-timers.ts';
 import { TcpServer } from '../../../../src/io/tcp/tcp-server.ts';
 import type { ByteConnection } from '../../../../src/ports/tcp.ts';
@@ -29,4 +30,21 @@ it('a server with TLS takes a new certificate, serves no plain client, and ends 
   await once(connectPlain(port, '127.0.0.1').end('PING\r\n').resume(), 'close');
   assert.equal(served, 2);
   await Promise.all([server.close(), once(silent, 'close')]);
+});
+
+it('a client that has gone before the last reply fails nothing but its connection', async () => {
+  const ended = deferred<void>();
+  const handler = async ({ input, write }: ByteConnection): Promise<void> => {
+    for await (const _ of input);
+    // The client's system answers the first write with a reset. So the second one fails.
+    await write([Buffer.from('first')]);
+    await write([Buffer.from('second')]).finally(ended.resolve);
+  };
+  const components = { logger: new RecordingLogger(), timers: new SystemTimers() };
+  const server = new TcpServer(components, handler, { connectionsMax: 10 });
+  const client = connectPlain(await server.listen('127.0.0.1:0'), '127.0.0.1');
+  client.write('request', () => client.destroy());
+  await ended.promise;
+  await server.close();
+  assert.equal(server.connections, 0);
 });
