@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
-import { GATEWAY_STOP_TIMEOUT_MS } from '../../base/limits.ts';
+import { GATEWAY_STOP_TIMEOUT_MS, KIB } from '../../base/limits.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { ConnectionHandler } from '../../ports/tcp.ts';
@@ -12,6 +12,8 @@ import type { UserGate } from './user-gate.ts';
 
 /** A client of TLS that has not finished its handshake by then is disconnected. */
 const HANDSHAKE_TIMEOUT_MS = 15_000;
+/** Replies are written in pieces, because a socket shows progress only at the end of a write. */
+const PIECE_BYTES = 256 * KIB;
 
 interface TcpServerComponents {
   readonly logger: Logger;
@@ -159,24 +161,30 @@ export class TcpServer {
 
   async #write(socket: Socket, data: readonly Uint8Array[]): Promise<void> {
     socket.cork();
-    let room = true;
-    for (const part of data) room = socket.write(part);
+    for (const part of data) {
+      for (let at = 0; at < part.length; at += PIECE_BYTES) {
+        if (socket.writableLength >= PIECE_BYTES) {
+          await this.#flush(socket);
+          socket.cork();
+        }
+        socket.write(part.subarray(at, at + PIECE_BYTES));
+      }
+    }
+    await this.#flush(socket);
+  }
+
+  async #flush(socket: Socket): Promise<void> {
     socket.uncork();
     if (socket.destroyed) throw new Error('the client has disconnected');
-    if (!room && socket.writableNeedDrain) await this.#drain(socket);
+    if (socket.writableNeedDrain) await this.#drain(socket);
   }
 
   async #drain(socket: Socket): Promise<void> {
     const gone = new AbortController();
     const close = (): void => gone.abort(new Error('the client has disconnected'));
-    let sent = socket.bytesWritten - socket.writableLength;
-    const watch = (): void => {
-      const now = socket.bytesWritten - socket.writableLength;
-      if (now === sent) socket.destroy(new Error('the client does not read its replies'));
-      sent = now;
-      limit = this.#timers.after(TCP_UNREAD_TIMEOUT_MS, watch);
-    };
-    let limit = this.#timers.after(TCP_UNREAD_TIMEOUT_MS, watch);
+    const limit = this.#timers.after(TCP_UNREAD_TIMEOUT_MS, () =>
+      socket.destroy(new Error('the client does not read its replies')),
+    );
     socket.once('close', close);
     try {
       await once(socket, 'drain', { signal: gone.signal });

@@ -2,12 +2,15 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect as connectPlain } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { it } from 'node:test';
+import { describe, it } from 'node:test';
 import { connect } from 'node:tls';
 import { deferred } from '../../../../src/base/async.ts';
+import { MIB } from '../../../../src/base/limits.ts';
+import { TCP_UNREAD_TIMEOUT_MS } from '../../../../src/io/limits.ts';
 import { SystemTimers } from '../../../../src/io/os/system-timers.ts';
 import { TcpServer } from '../../../../src/io/tcp/tcp-server.ts';
 import type { ByteConnection } from '../../../../src/ports/tcp.ts';
+import { HandTimers } from '../../../support/mount/vfs-fixture.ts';
 import { certificateFor } from '../../../support/net/test-certificate.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 
@@ -47,4 +50,31 @@ it('a client that has gone before the last reply fails nothing but its connectio
   await ended.promise;
   await server.close();
   assert.equal(server.connections, 0);
+});
+
+describe('a large reply', () => {
+  const REPLY_BYTES = 64 * MIB;
+  const STEP_BYTES = REPLY_BYTES / 4;
+
+  /** The bytes that arrive at a client which takes `stepMs` for each quarter of the reply. */
+  async function received(stepMs: number): Promise<number> {
+    const timers = new HandTimers();
+    const handler = ({ write }: ByteConnection): Promise<void> => write([new Uint8Array(REPLY_BYTES)]);
+    const server = new TcpServer({ logger: new RecordingLogger(), timers }, handler, { connectionsMax: 1 });
+    let bytes = 0;
+    for await (const { length } of connectPlain(await server.listen('127.0.0.1:0'), '127.0.0.1')) {
+      if ((bytes % STEP_BYTES) + length >= STEP_BYTES) timers.advance(stepMs);
+      bytes += length;
+    }
+    await server.close();
+    return bytes;
+  }
+
+  it('reaches a slow client', async () => {
+    assert.equal(await received(TCP_UNREAD_TIMEOUT_MS / 2), REPLY_BYTES);
+  });
+
+  it('ends if the client stops reading', async () => {
+    assert.ok((await received(TCP_UNREAD_TIMEOUT_MS)) < REPLY_BYTES);
+  });
 });
