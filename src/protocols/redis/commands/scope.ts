@@ -1,5 +1,5 @@
 import type { Counters } from '../info.ts';
-import { type Reply, ReplyError } from '../resp/reply.ts';
+import type { Reply } from '../resp/reply.ts';
 import type { ScriptCache } from '../scripts/script-cache.ts';
 import type { Value, View } from '../store/view.ts';
 
@@ -29,14 +29,7 @@ export class Scope {
 
   /** Runs a command of a script. A ReplyError is returned, and undoes the command's changes. */
   async attempt(command: () => Promise<Reply>): Promise<Reply> {
-    const mark = this.#view.mark();
-    try {
-      return await command();
-    } catch (thrown) {
-      if (!(thrown instanceof ReplyError)) throw thrown;
-      this.#view.undo(mark);
-      return thrown;
-    }
+    return await this.#view.attempt(command);
   }
 
   /** See View. */

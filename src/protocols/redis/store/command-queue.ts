@@ -198,12 +198,10 @@ async function runAll(view: View, works: readonly Work[]): Promise<Reply[]> {
 
 /** Runs one command. An error becomes its reply, and undoes its changes. Throws FileChanged. */
 export async function attempt(view: View, command: () => Promise<Reply>): Promise<Reply> {
-  const mark = view.mark();
   try {
-    return await command();
+    return await view.attempt(command);
   } catch (thrown) {
     if (thrown instanceof FileChanged) throw thrown;
-    view.undo(mark);
     return replyOf(thrown);
   }
 }

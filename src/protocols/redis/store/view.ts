@@ -7,7 +7,7 @@ import type { WholeContent } from '../../../ports/whole-files.ts';
 import type { Eviction } from '../eviction.ts';
 import { nameOfKey } from '../key-name.ts';
 import { READ_BYTES_MAX, VALUE_BYTES_MAX } from '../limits.ts';
-import { ReplyError } from '../resp/reply.ts';
+import { type Reply, ReplyError } from '../resp/reply.ts';
 import type { Databases, Directory } from './databases.ts';
 import { deadlineOf } from './expiry.ts';
 import type { OwnChanges } from './own-changes.ts';
@@ -37,6 +37,8 @@ export interface KeyState {
   written: boolean;
 }
 
+type Before = Pick<KeyState, 'value' | 'changed' | 'written'>;
+
 export interface ViewComponents {
   readonly tree: Tree;
   readonly databases: Databases;
@@ -55,12 +57,8 @@ export class View {
   readonly #directories = new Map<number, Promise<Directory | undefined>>();
   readonly #loading = new Map<string, Promise<KeyState>>();
   readonly #states: KeyState[] = [];
-  readonly #undo: {
-    readonly state: KeyState;
-    readonly value: Value | undefined;
-    readonly changed: boolean;
-    readonly written: boolean;
-  }[] = [];
+  /** For each running `attempt`: the keys that it has changed, as they were at its start. */
+  readonly #undo: Map<KeyState, Before>[] = [];
   readonly #pinned = new Set<number>();
   #heldBytes = 0;
   /** All commands of a view run at this moment of the cluster's time. */
@@ -157,21 +155,28 @@ export class View {
     if (value !== undefined && value.content.size > VALUE_BYTES_MAX) {
       throw new ReplyError(`ERR string exceeds maximum allowed size (${VALUE_BYTES_MAX} bytes)`);
     }
-    this.#undo.push({ state, value: state.value, changed: state.changed, written: state.written });
+    const before = { value: state.value, changed: state.changed, written: state.written };
+    for (const undo of this.#undo) if (!undo.has(state)) undo.set(state, before);
     state.value = isPast(value?.deadlineMs, this.nowMs) ? undefined : value;
     state.changed = true;
     state.written ||= value !== undefined;
   }
 
-  /** A point to which `undo` can return. */
-  mark(): number {
-    return this.#undo.length;
-  }
-
-  /** Undoes all changes after `mark`, because their command has failed. */
-  undo(mark: number): void {
-    for (const { state, ...before } of this.#undo.splice(mark).reverse()) {
-      Object.assign(state, before);
+  /**
+   * Runs a command, which may run others in turn. A failure undoes its changes. A ReplyError is
+   * returned, and every other failure is thrown.
+   */
+  async attempt(command: () => Promise<Reply>): Promise<Reply> {
+    const undo = new Map<KeyState, Before>();
+    this.#undo.push(undo);
+    try {
+      return await command();
+    } catch (thrown) {
+      for (const [state, before] of undo) Object.assign(state, before);
+      if (thrown instanceof ReplyError) return thrown;
+      throw thrown;
+    } finally {
+      this.#undo.pop();
     }
   }
 

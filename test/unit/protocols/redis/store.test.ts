@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import type { Ino } from '../../../../src/base/ids.ts';
+import { MIB } from '../../../../src/base/limits.ts';
 import { ContentCipher } from '../../../../src/client/blocks/content-cipher.ts';
 import type { Instant } from '../../../../src/ports/clock.ts';
 import { sharedMemoryMeta } from '../../../support/meta/memory-meta-service.ts';
@@ -198,5 +201,28 @@ describe('values in an encrypted cluster', () => {
       layouts.map(({ chunks }) => chunks[0]?.extents.map(({ inline }) => inline.length)),
       [[0], [0]],
     );
+  });
+});
+
+describe('a batch', () => {
+  it('does not keep every state of a value in memory', async () => {
+    setFlagsFromString('--expose-gc');
+    const collect = runInNewContext('gc') as () => void;
+    const heldBytes = (): number => {
+      // The second collection waits until the buffers of the first one are freed.
+      collect();
+      collect();
+      return process.memoryUsage().arrayBuffers;
+    };
+    const fixture = new RedisFixture();
+    const client = fixture.client();
+    await client.ask(['SET', 'log', new Uint8Array(MIB)]);
+    const before = heldBytes();
+    let growth = Number.NaN;
+    fixture.cluster.meta.hooks.beforeCommit = () => {
+      growth = heldBytes() - before;
+    };
+    await client.pipeline(...Array.from({ length: 200 }, () => 'APPEND log line'));
+    assert.ok(growth < 20 * MIB, `${growth} bytes`);
   });
 });
