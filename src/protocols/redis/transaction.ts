@@ -4,7 +4,7 @@ import type { ConnectionState, ServerFacts } from './commands/connection.ts';
 import type { Command, TransactionWord } from './commands/table.ts';
 import { QUEUED_COMMANDS_MAX } from './limits.ts';
 import { NullArray, type Reply, ReplyError } from './resp/reply.ts';
-import { attempt, type CommandQueue, replyOf, type Work } from './store/command-queue.ts';
+import { type CommandQueue, replyOf, type Work } from './store/command-queue.ts';
 import type { OwnChanges } from './store/own-changes.ts';
 import type { View } from './store/view.ts';
 import { Watches } from './watches.ts';
@@ -135,10 +135,11 @@ export class Transaction {
   }
 }
 
+/** A wrong command fails alone, as in Redis. A failure of the cluster fails all steps. */
 async function runSteps(view: View, steps: readonly Step[]): Promise<Reply> {
   const replies: Reply[] = [];
   for (const step of steps) {
-    replies.push('reply' in step ? step.reply : await attempt(view, () => step.work.run(view)));
+    replies.push('reply' in step ? step.reply : await view.attempt(() => step.work.run(view)));
   }
   return replies;
 }

@@ -197,7 +197,7 @@ async function runAll(view: View, works: readonly Work[]): Promise<Reply[]> {
 }
 
 /** Runs one command. An error becomes its reply, and undoes its changes. Throws FileChanged. */
-export async function attempt(view: View, command: () => Promise<Reply>): Promise<Reply> {
+async function attempt(view: View, command: () => Promise<Reply>): Promise<Reply> {
   try {
     return await view.attempt(command);
   } catch (thrown) {

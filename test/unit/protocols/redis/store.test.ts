@@ -2,12 +2,13 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { FsError } from '../../../../src/base/errno.ts';
 import type { Ino } from '../../../../src/base/ids.ts';
 import { MIB } from '../../../../src/base/limits.ts';
 import { ContentCipher } from '../../../../src/client/blocks/content-cipher.ts';
 import type { Instant } from '../../../../src/ports/clock.ts';
 import { sharedMemoryMeta } from '../../../support/meta/memory-meta-service.ts';
-import { Cluster, createFile, ROOT, readPath } from '../../../support/mount/vfs-fixture.ts';
+import { Cluster, createFile, ROOT, readPath, text } from '../../../support/mount/vfs-fixture.ts';
 import { RedisFixture } from '../../../support/redis/redis-fixture.ts';
 
 /** A fixture whose cluster time stands still until it is moved. */
@@ -224,5 +225,23 @@ describe('a batch', () => {
     };
     await client.pipeline(...Array.from({ length: 200 }, () => 'APPEND log line'));
     assert.ok(growth < 20 * MIB, `${growth} bytes`);
+  });
+});
+
+describe('a transaction', () => {
+  it('changes nothing if the cluster cannot read one of its keys', async (t) => {
+    const fixture = new RedisFixture();
+    const client = fixture.client();
+    await client.ask('MSET from 100 to 0');
+    const { meta } = fixture.own;
+    const lookup = meta.lookup.bind(meta);
+    const failing = t.mock.method(meta, 'lookup', async (parent: Ino, name: Uint8Array) => {
+      if (text(name) === 'to') throw new FsError('ETIMEDOUT');
+      return await lookup(parent, name);
+    });
+    const replies = await client.pipeline('MULTI', 'DECRBY from 30', 'INCRBY to 30', 'EXEC');
+    failing.mock.restore();
+    assert.deepEqual(await client.ask('MGET from to'), ['100', '0']);
+    assert.match(String(replies[3]), /^-ERR/);
   });
 });
