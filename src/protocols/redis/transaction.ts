@@ -107,7 +107,9 @@ export class Transaction {
     const watches = this.#watches;
     if (this.#spoiled) throw new ReplyError('EXECABORT Transaction discarded because of previous errors.');
     const steps: Step[] = [];
-    for (const each of queued) steps.push(await this.#step(each));
+    // SELECT and the like change the connection only if the transaction takes effect.
+    const state = { ...this.#state };
+    for (const each of queued) steps.push(await this.#step(state, each));
     const works = steps.flatMap((step) => ('work' in step ? [step.work] : []));
     const work: Work = {
       keys: [...watches.keys, ...works.flatMap(({ keys }) => keys)],
@@ -116,19 +118,22 @@ export class Transaction {
         (await watches.areUnchanged(view)) ? await runSteps(view, steps) : new NullArray(),
     };
     const writes = steps.some((step) => 'command' in step && step.command.writes);
-    if (writes || watches.hasAbsent) return await this.#c.queue.submit(work);
-    return (await this.#c.queue.read([work]))[0] ?? null;
+    const { queue } = this.#c;
+    const [reply = null] =
+      writes || watches.hasAbsent ? [await queue.submit(work)] : await queue.read([work]);
+    if (Array.isArray(reply)) Object.assign(this.#state, state);
+    return reply;
   }
 
-  async #step({ command, args }: Queued): Promise<Step> {
+  async #step(state: ConnectionState, { command, args }: Queued): Promise<Step> {
     if (command.kind === 'keys') {
       return {
-        work: commandWork(this.#c, command.command, this.#state.database, args),
+        work: commandWork(this.#c, command.command, state.database, args),
         command: command.command,
       };
     }
     try {
-      return { reply: await command.command.run(this.#state, this.#c.server, args) };
+      return { reply: await command.command.run(state, this.#c.server, args) };
     } catch (thrown) {
       return { reply: replyOf(thrown) };
     }

@@ -229,6 +229,16 @@ describe('a batch', () => {
 });
 
 describe('a transaction', () => {
+  it('that is aborted does not select another database', async () => {
+    const fixture = new RedisFixture();
+    const client = fixture.client();
+    await client.pipeline('SET a zero', 'WATCH a');
+    await fixture.client().ask('APPEND a !');
+    const transaction = ['MULTI', 'SELECT 1', 'SET a one', 'EXEC', 'GET a'];
+    assert.deepEqual((await client.pipeline(...transaction)).slice(3), [null, 'zero!']);
+    assert.deepEqual((await client.pipeline(...transaction)).slice(3), [['OK', 'OK'], 'one']);
+  });
+
   it('changes nothing if the cluster cannot read one of its keys', async (t) => {
     const fixture = new RedisFixture();
     const client = fixture.client();
