@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { EMPTY_BYTES, toBinary } from '../../base/bytes.ts';
 import type { KeyCommand } from './commands/command.ts';
 import type { ConnectionState, ServerFacts } from './commands/connection.ts';
 import type { Command, TransactionWord } from './commands/table.ts';
@@ -112,7 +112,7 @@ export class Transaction {
     for (const each of queued) steps.push(await this.#step(state, each));
     const works = steps.flatMap((step) => ('work' in step ? [step.work] : []));
     const work: Work = {
-      keys: [...watches.keys, ...works.flatMap(({ keys }) => keys)],
+      keys: distinct([...watches.keys, ...works.flatMap(({ keys }) => keys)]),
       bytes: works.reduce((sum, { bytes }) => sum + bytes, 0),
       run: async (view) =>
         (await watches.areUnchanged(view)) ? await runSteps(view, steps) : new NullArray(),
@@ -139,6 +139,10 @@ export class Transaction {
     }
   }
 }
+
+const distinct = (keys: Work['keys']): Work['keys'] => [
+  ...new Map(keys.map((each) => [`${each.database}/${toBinary(each.key)}`, each])).values(),
+];
 
 /** A wrong command fails alone, as in Redis. A failure of the cluster fails all steps. */
 async function runSteps(view: View, steps: readonly Step[]): Promise<Reply> {

@@ -229,6 +229,16 @@ describe('a batch', () => {
 });
 
 describe('a transaction', () => {
+  it('counts a key once, however many of its commands use it', async () => {
+    const client = new RedisFixture().client();
+    const commands = Array.from({ length: 250 }, (_, i) => [`INCR k${i}`, `EXPIRE k${i} 100`]).flat();
+    const replies = await client.pipeline('WATCH k0', 'MULTI', ...commands, 'EXEC');
+    assert.deepEqual(
+      replies.at(-1),
+      commands.map(() => 1),
+    );
+  });
+
   it('that is aborted does not select another database', async () => {
     const fixture = new RedisFixture();
     const client = fixture.client();
