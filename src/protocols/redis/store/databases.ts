@@ -29,6 +29,8 @@ const FLUSHED_MAX = 256;
 
 /** Names of flushed databases begin with it. */
 export const FLUSHED_PREFIX = new TextEncoder().encode('flushed-');
+/** The names that `Listings.flush` gives. The root may also have directories of users. */
+const FLUSHED_NAME = /^flushed-[0-9a-f]{32}$/;
 
 export interface Owner {
   readonly uid: number;
@@ -71,7 +73,7 @@ export class Databases {
     const parent = attr.ino as Ino;
     const { entries } = await this.#tree.meta.readdir(parent, FLUSHED_PREFIX, FLUSHED_MAX, false);
     return entries
-      .filter(({ name, type }) => type === S_IFDIR && toBinary(name).startsWith(toBinary(FLUSHED_PREFIX)))
+      .filter(({ name, type }) => type === S_IFDIR && FLUSHED_NAME.test(toBinary(name)))
       .map(({ name, ino }) => ({ parent, name, ino: ino as Ino }));
   }
 

@@ -3,12 +3,12 @@ import { describe, it } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { FsError } from '../../../../src/base/errno.ts';
-import type { Ino } from '../../../../src/base/ids.ts';
+import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { MIB } from '../../../../src/base/limits.ts';
 import { ContentCipher } from '../../../../src/client/blocks/content-cipher.ts';
 import type { Instant } from '../../../../src/ports/clock.ts';
 import { sharedMemoryMeta } from '../../../support/meta/memory-meta-service.ts';
-import { Cluster, createFile, ROOT, readPath, text } from '../../../support/mount/vfs-fixture.ts';
+import { bytes, Cluster, createFile, ROOT, readPath, text } from '../../../support/mount/vfs-fixture.ts';
 import { RedisFixture } from '../../../support/redis/redis-fixture.ts';
 
 /** A fixture whose cluster time stands still until it is moved. */
@@ -160,6 +160,18 @@ describe('a deadline', () => {
     await fixture.sweep().pass();
     assert.equal(await client.ask('DBSIZE'), 1);
     assert.equal((await store.databases.flushed()).length, 0);
+  });
+});
+
+describe('the search for flushed databases', () => {
+  it('leaves other directories with a similar name', async () => {
+    const fixture = new RedisFixture();
+    await fixture.client().ask('SET a 1');
+    const { vfs } = fixture.cluster.mount();
+    const root = (await vfs.lookup(ROOT, ROOT_INO, bytes('.redis'))).ino as Ino;
+    const { ino } = await vfs.mkdir(ROOT, root, bytes('flushed-logs'), 0o755);
+    await fixture.sweep().pass();
+    assert.equal((await fixture.own.meta.lookup(root, bytes('flushed-logs')))?.ino, ino);
   });
 });
 
