@@ -14,6 +14,7 @@ import {
   LIST_ENTRIES,
   SWEEP_INTERVAL_MS,
   SWEEP_PAUSE_MS,
+  VALUE_BYTES_MAX,
 } from './limits.ts';
 import type { Listings } from './listings.ts';
 import type { CommandQueue } from './store/command-queue.ts';
@@ -81,7 +82,9 @@ export class Sweep {
     const census = new Census();
     const count = eviction?.count();
     for (let after: Uint8Array | undefined = EMPTY_BYTES; after !== undefined; ) {
-      const { keys, next } = await listings.page(database, after, LIST_ENTRIES);
+      const { keys: listed, next } = await listings.page(database, after, LIST_ENTRIES);
+      // A view refuses a larger file. That would fail the removal of all keys in its commit.
+      const keys = listed.filter(({ file }) => file.size <= VALUE_BYTES_MAX);
       const living = keys.filter((key) => !key.expired);
       census.add(living);
       for (const key of living) count?.add(key);

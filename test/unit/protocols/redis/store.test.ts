@@ -7,6 +7,7 @@ import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { MIB } from '../../../../src/base/limits.ts';
 import { ContentCipher } from '../../../../src/client/blocks/content-cipher.ts';
 import type { Instant } from '../../../../src/ports/clock.ts';
+import { VALUE_BYTES_MAX } from '../../../../src/protocols/redis/limits.ts';
 import { sharedMemoryMeta } from '../../../support/meta/memory-meta-service.ts';
 import { bytes, Cluster, createFile, ROOT, readPath, text } from '../../../support/mount/vfs-fixture.ts';
 import { RedisFixture } from '../../../support/redis/redis-fixture.ts';
@@ -187,6 +188,17 @@ describe('a limit of memory', () => {
     await client.pipeline('SELECT 1', ['SET', 'e', 'x'.repeat(900)], 'SELECT 0', 'GET a');
     await fixture.sweep().pass();
     assert.deepEqual(await client.pipeline('KEYS *', 'SELECT 1', 'KEYS *'), [['a', 'c', 'd'], 'OK', ['e']]);
+  });
+
+  it('passes over a file that is too large for a value', async () => {
+    const fixture = new RedisFixture(undefined, undefined, 1000);
+    const client = fixture.client();
+    await client.ask('SET huge 1');
+    const { keys } = await fixture.service.listings.page(0, new Uint8Array(0), 1);
+    await fixture.cluster.mount().vfs.setattr(ROOT, keys[0]?.file.ino as Ino, { size: VALUE_BYTES_MAX + 1 });
+    for (const key of ['a', 'b']) await client.ask(['SET', key, 'x'.repeat(600)]);
+    await fixture.sweep().pass();
+    assert.deepEqual(await client.ask('KEYS *'), ['b', 'huge']);
   });
 
   it('does not exist by default', async () => {
