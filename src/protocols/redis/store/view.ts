@@ -182,26 +182,33 @@ export class View {
 
   /**
    * Whether there was a moment at which all keys were as this view saw them. Reads all of them
-   * again. An inode never has a version twice, so an unchanged key kept its state in between. Of
-   * absent keys, only the version of their directory tells.
+   * again. An inode never has a version twice, so an unchanged key kept its state in between. One
+   * absent key gives the moment: it is read again before the others are. Of several absent keys,
+   * only the version of their directory tells.
    */
   async isSnapshot(): Promise<boolean> {
     if (this.#states.length < 2 && this.#pinned.size === 0) return true;
+    const absent = this.#states.filter(({ file }) => file === undefined);
+    const present = this.#states.filter(({ file }) => file !== undefined);
+    if (!(await this.#areSame(absent)) || !(await this.#areSame(present))) return false;
+    for (const [database, before] of this.#directories) {
+      const [was, now] = await Promise.all([before, this.#c.databases.find(database)]);
+      const sameNames = was?.dataVersion === now?.dataVersion;
+      if (was?.ino !== now?.ino) return false;
+      if (!sameNames && (absent.length > 1 || this.isPinned(database))) return false;
+    }
+    return true;
+  }
+
+  async #areSame(states: readonly KeyState[]): Promise<boolean> {
     const same = await Promise.all(
-      this.#states.map(async ({ directory, name, file }) => {
+      states.map(async ({ directory, name, file }) => {
         if (directory === undefined) return true;
         const now = await this.#c.tree.meta.lookup(directory.ino, name);
         return now?.ino === file?.ino && now?.version === file?.version;
       }),
     );
-    if (same.includes(false)) return false;
-    const absent = this.#states.filter(({ file }) => file === undefined).length;
-    for (const [database, before] of this.#directories) {
-      const [was, now] = await Promise.all([before, this.#c.databases.find(database)]);
-      const sameNames = was?.dataVersion === now?.dataVersion;
-      if (was?.ino !== now?.ino || (!sameNames && (absent > 1 || this.isPinned(database)))) return false;
-    }
-    return true;
+    return !same.includes(false);
   }
 }
 

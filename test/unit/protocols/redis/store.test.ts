@@ -9,7 +9,15 @@ import { ContentCipher } from '../../../../src/client/blocks/content-cipher.ts';
 import type { Instant } from '../../../../src/ports/clock.ts';
 import { VALUE_BYTES_MAX } from '../../../../src/protocols/redis/limits.ts';
 import { sharedMemoryMeta } from '../../../support/meta/memory-meta-service.ts';
-import { bytes, Cluster, createFile, ROOT, readPath, text } from '../../../support/mount/vfs-fixture.ts';
+import {
+  bytes,
+  Cluster,
+  createFile,
+  ROOT,
+  readPath,
+  settle,
+  text,
+} from '../../../support/mount/vfs-fixture.ts';
 import { RedisFixture } from '../../../support/redis/redis-fixture.ts';
 
 /** A fixture whose cluster time stands still until it is moved. */
@@ -287,5 +295,26 @@ describe('a transaction', () => {
     failing.mock.restore();
     assert.deepEqual(await client.ask('MGET from to'), ['100', '0']);
     assert.match(String(replies[3]), /^-ERR/);
+  });
+});
+
+describe('a key that another gateway changes', () => {
+  it('is read at one moment with an absent key', async (t) => {
+    const fixture = new RedisFixture();
+    const other = new RedisFixture(undefined, fixture.cluster).client();
+    await other.ask('SET value 0');
+    const { meta } = fixture.own;
+    const lookup = meta.lookup.bind(meta);
+    // The value is 1 only while the flag exists. These changes come before delayed lookups.
+    const changes: Record<string, string[][]> = {
+      value: [['MSET flag 1 value 1']],
+      flag: [[], ['MULTI', 'DEL flag', 'SET value 2', 'EXEC']],
+    };
+    t.mock.method(meta, 'lookup', async (parent: Ino, name: Uint8Array) => {
+      const commands = changes[text(name)]?.shift() ?? [];
+      if (commands.length > 0) await settle().then(() => other.pipeline(...commands));
+      return await lookup(parent, name);
+    });
+    assert.deepEqual(await fixture.client().ask('MGET flag value'), [null, '2']);
   });
 });
