@@ -1,9 +1,10 @@
+import { asFsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { msOfInstant } from '../../../base/instant.ts';
 import { isRegular } from '../../../base/posix.ts';
 import type { Tree } from '../../../client/files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { WholeContent } from '../../../ports/whole-files.ts';
+import { FileChanged, type WholeContent } from '../../../ports/whole-files.ts';
 import type { Eviction } from '../eviction.ts';
 import { nameOfKey } from '../key-name.ts';
 import { READ_BYTES_MAX, VALUE_BYTES_MAX } from '../limits.ts';
@@ -129,7 +130,7 @@ export class View {
   /** Throws ReplyError if the commands of this view read too much. */
   async read({ content }: Value): Promise<Uint8Array> {
     if (content.bytes === undefined) this.hold(content.size);
-    return await this.#c.tree.files.readWhole(content, this.#reads);
+    return await this.#c.tree.files.readWhole(content, this.#reads).catch(goneIsChanged);
   }
 
   /** Counts bytes that stay in memory until the commit. Throws ReplyError if they are too many. */
@@ -210,6 +211,11 @@ export class View {
     );
     return !same.includes(false);
   }
+}
+
+/** Rethrows. A file that was deleted after its lookup gives ESTALE, and its key has changed. */
+export function goneIsChanged(thrown: unknown): never {
+  throw asFsError(thrown).code === 'ESTALE' ? new FileChanged({ cause: thrown }) : thrown;
 }
 
 const idOfName = (database: number, name: Uint8Array): string =>

@@ -4,7 +4,7 @@ import type { Ino } from '../../../base/ids.ts';
 import { type Expectation, type FileChange, FileChanged } from '../../../ports/whole-files.ts';
 import { KEYS_PER_COMMIT_MAX } from '../limits.ts';
 import { deadlineOf, marksOf } from './expiry.ts';
-import type { KeyState, View, ViewComponents } from './view.ts';
+import { goneIsChanged, type KeyState, type View, type ViewComponents } from './view.ts';
 
 /** Only the owner reads values through a mount, until an administrator changes the mode. */
 const FILE_MODE = 0o600;
@@ -50,7 +50,7 @@ async function commit(
     assert(directory !== undefined, 'all databases of the view exist');
     expected.push({ parent: directory.ino, name, ino: (file?.ino ?? 0) as Ino, version: file?.version });
   }
-  return await tree.files.transact(databases.ctx, expected, changes);
+  return await tree.files.transact(databases.ctx, expected, changes).catch(goneIsChanged);
 }
 
 /** Without a directory, the change is not used: the database is made, and the batch runs again. */

@@ -299,6 +299,27 @@ describe('a transaction', () => {
 });
 
 describe('a key that another gateway changes', () => {
+  for (const [command, reply] of [
+    ['GET a', '9'],
+    ['INCR a', 10],
+    ['RENAME a b', 'OK'],
+  ] as const) {
+    it(`is looked up again by ${command} if its old file is deleted`, async () => {
+      const fixture = new RedisFixture();
+      const { meta } = fixture.cluster;
+      const other = new RedisFixture(undefined, fixture.cluster).client();
+      await other.ask('SET a 10');
+      let replaced = false;
+      meta.hooks.beforeRead = async (_client, method) => {
+        if (method !== 'getChunks' || replaced) return;
+        replaced = true;
+        await other.ask('SET a 9');
+        assert.equal(await meta.reapOrphans(), 1);
+      };
+      assert.equal(await fixture.client().ask(command), reply);
+    });
+  }
+
   it('is read at one moment with an absent key', async (t) => {
     const fixture = new RedisFixture();
     const other = new RedisFixture(undefined, fixture.cluster).client();
