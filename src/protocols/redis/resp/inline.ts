@@ -1,7 +1,10 @@
 const ESCAPES: Readonly<Record<string, number>> = { n: 0x0a, r: 0x0d, t: 0x09, b: 0x08, a: 0x07 };
 
 /** A word: a quoted text, or bytes without space. In double quotes, a backslash escapes. */
-const WORD = /"((?:[^"\\]|\\[\s\S])*)"(?=\s|$)|'((?:[^'\\]|\\[\s\S])*)'(?=\s|$)|([^\s"']\S*)/y;
+const WORD =
+  /"((?:[^"\\]|\\[\s\S])*)"(?=[ \t-\r]|$)|'((?:[^'\\]|\\[\s\S])*)'(?=[ \t-\r]|$)|([^ \t-\r"'][^ \t-\r]*)/y;
+/** Not `\s`, which also matches 0xA0. That byte is part of many letters in UTF-8. */
+const SPACE = /[ \t-\r]/;
 
 /**
  * Splits a line that a person typed, as redis-cli and the server do. Undefined if a quote is not
@@ -11,7 +14,7 @@ export function splitInline(line: Uint8Array): Uint8Array[] | undefined {
   const text = Buffer.from(line).toString('latin1');
   const words: Uint8Array[] = [];
   for (let at = 0; ; ) {
-    while (/\s/.test(text.charAt(at))) at++;
+    while (SPACE.test(text.charAt(at))) at++;
     if (at >= text.length) return words;
     WORD.lastIndex = at;
     const found = WORD.exec(text);

@@ -64,6 +64,15 @@ describe('the parser of requests', () => {
     assert.throws(() => parseIn([bytes('GET "a\r\n')]), /unbalanced quotes/);
   });
 
+  it('keeps the bytes of UTF-8 in such lines', () => {
+    const words = ['SET', 'là-bas', 'Рим'];
+    const [request = []] = parseIn([Buffer.from(`${words.join(' ')}\r\n`)]);
+    assert.deepEqual(
+      request.map((word) => Buffer.from(word).toString()),
+      words,
+    );
+  });
+
   it('refuses what is too large before it arrives', () => {
     assert.throws(() => parseIn([bytes('*2\r\n$3\r\nGET\r\n$1048576\r\n')]), /invalid bulk length/);
     assert.throws(() => parseIn([bytes('*65537\r\n')]), /invalid multibulk length/);
