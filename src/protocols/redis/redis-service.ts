@@ -1,3 +1,4 @@
+import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { msOfInstant } from '../../base/instant.ts';
 import type { Random } from '../../base/random.ts';
 import type { Tree } from '../../client/files/tree.ts';
@@ -104,8 +105,7 @@ export class RedisService {
     this.#connections++;
     let buffered = 0;
     try {
-      for await (const data of connection.input) {
-        const requests = parser.push(data, session.allowed ? REQUEST_BYTES_MAX : REQUEST_BYTES_MAX_UNKNOWN);
+      for await (const requests of requestsOf(connection, parser, session)) {
         this.#bufferedBytes += parser.bufferedBytes - buffered;
         buffered = parser.bufferedBytes;
         if (this.#bufferedBytes > BUFFERED_BYTES_MAX && buffered > REQUEST_BYTES_MAX_UNKNOWN) {
@@ -180,6 +180,19 @@ export class RedisService {
       settings: () => settings,
       commands: () => commands,
     };
+  }
+}
+
+/** The requests that arrive together. An AUTH among them raises the limit of the next ones. */
+async function* requestsOf(
+  { input }: ByteConnection,
+  parser: RequestParser,
+  session: Session,
+): AsyncGenerator<Request[], void> {
+  const bytesMax = (): number => (session.allowed ? REQUEST_BYTES_MAX : REQUEST_BYTES_MAX_UNKNOWN);
+  for await (const data of input) {
+    yield parser.push(data, bytesMax());
+    while (parser.stopped) yield parser.push(EMPTY_BYTES, bytesMax());
   }
 }
 

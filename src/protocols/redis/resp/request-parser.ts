@@ -28,6 +28,12 @@ export class RequestParser {
   #argumentsLeft = 0;
   /** Length of the next argument; undefined if its header has not arrived. */
   #bulkLength: number | undefined;
+  #stopped = false;
+
+  /** The last `push` ended before bytes that it refuses. The next one tries them again. */
+  get stopped(): boolean {
+    return this.#stopped;
+  }
 
   /** Bytes that wait for the rest of a request. */
   get bufferedBytes(): number {
@@ -36,7 +42,7 @@ export class RequestParser {
 
   /**
    * Returns the requests that `data` completes. `requestBytesMax` limits the arguments of one
-   * request. Throws ProtocolError.
+   * request. Throws ProtocolError, unless requests come before the error: see `stopped`.
    */
   push(data: Uint8Array, requestBytesMax: number): Request[] {
     this.#parts.push(data);
@@ -46,8 +52,15 @@ export class RequestParser {
     this.#at = 0;
     this.#wanted = 1;
     const requests: Request[] = [];
-    while (this.#step(requests, requestBytesMax)) {
+    let at = 0;
+    this.#stopped = false;
+    try {
       // Each step consumes a line or an argument.
+      while (this.#step(requests, requestBytesMax)) at = this.#at;
+    } catch (thrown) {
+      if (requests.length === 0) throw thrown;
+      this.#at = at;
+      this.#stopped = true;
     }
     const rest = this.#buffer.subarray(this.#at);
     this.#parts = rest.length === 0 ? [] : [rest];

@@ -155,6 +155,16 @@ describe('a connection', () => {
     assert.match(await talk('*2\r\n$4\r\nAUTH\r\n$20000\r\n'), /invalid bulk length/);
   });
 
+  it('may send a large value right behind the password', async () => {
+    const set = `*3\r\n$3\r\nSET\r\n$5\r\nlarge\r\n$20000\r\n${'x'.repeat(20_000)}\r\n`;
+    assert.equal(await talk(`AUTH secret\r\n${set}`), '+OK\r\n+OK\r\n');
+    assert.match(await talk(`AUTH wrong\r\n${set}`), /^-WRONGPASS.*\r\n.*invalid bulk length\r\n$/);
+  });
+
+  it('gets the replies of the commands before broken input', async () => {
+    assert.match(await talk('AUTH secret\r\nPING\r\nGET "a\r\n'), /^\+OK\r\n\+PONG\r\n-ERR Protocol error/);
+  });
+
   it('frees its memory when the client disconnects half way', async () => {
     await talk('AUTH secret\r\n*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1000000\r\nhalf');
     assert.deepEqual([fixture.service.stats().connections, fixture.service.stats().bufferedBytes], [0, 0]);
