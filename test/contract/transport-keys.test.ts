@@ -267,6 +267,10 @@ describe('the keys of a cluster', () => {
     keys.refresh(logger);
     assert.equal(keys.identity(), second);
     assert.match(keys.problem ?? '', /base64url/);
+    sec += 31 * DAY_SEC;
+    keys.refresh(logger);
+    assert.ok(keys.identity().expiresMs > second.expiresMs, 'the earlier key renews the certificate');
+    assert.match(keys.problem ?? '', /base64url/);
   });
 
   it('can be given to a running cluster: one port takes both kinds, and counts the plain ones', async () => {

@@ -105,22 +105,30 @@ export class KeyRing implements TransportKeys {
   }
 
   refresh(logger: Logger): void {
+    const { renewMs, fingerprint, text } = this.#loaded;
+    const leftMs = renewMs === undefined ? undefined : renewMs - this.#nowMs();
+    const due = leftMs !== undefined && (leftMs <= 0 || leftMs > RENEWAL_AGE_MS + SET_BACK_MS_MAX);
+    const next = this.#loadChanged(logger) ?? (due ? this.#load(text) : undefined);
+    if (next === undefined) return;
+    this.#loaded = next;
+    logger.info({ before: fingerprint, now: this.fingerprint }, 'the keys of this process were renewed');
+    for (const listener of this.#listeners) listener();
+  }
+
+  /** Undefined if the key file is unchanged, or cannot be used. */
+  #loadChanged(logger: Logger): Loaded | undefined {
     try {
       const text = readKeyFile(this.#file);
-      const { renewMs, fingerprint } = this.#loaded;
-      const leftMs = renewMs === undefined ? undefined : renewMs - this.#nowMs();
-      const due = leftMs !== undefined && (leftMs <= 0 || leftMs > RENEWAL_AGE_MS + SET_BACK_MS_MAX);
+      const loaded = text === this.#loaded.text ? undefined : this.#load(text);
       this.#problem = undefined;
-      if (text === this.#loaded.text && !due) return;
-      this.#loaded = this.#load(text);
-      logger.info({ before: fingerprint, now: this.fingerprint }, 'the keys of this process were renewed');
-      for (const listener of this.#listeners) listener();
+      return loaded;
     } catch (error) {
       if (!(error instanceof KeyError)) throw error;
       if (this.#problem !== error.message) {
         logger.error({ err: error, file: this.#file }, 'the key file cannot be used; the earlier keys stay');
       }
       this.#problem = error.message;
+      return undefined;
     }
   }
 
