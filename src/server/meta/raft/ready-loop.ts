@@ -10,6 +10,7 @@ import {
 } from '../../../gen/ringfs/v1/raft.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import { COMMIT_MARK_LAG_MAX } from '../limits.ts';
+import { carriesCommand } from './applier.ts';
 import type { ApplyLoop } from './apply-loop.ts';
 import type { Failpoint } from './failpoint.ts';
 import type { Leadership } from './leadership.ts';
@@ -41,7 +42,6 @@ export interface ReadyLoopComponents {
  */
 export const DISK_WAIT_MS_MAX = 5_000;
 
-const isEmpty = ({ type, data }: RaftEntry): boolean => type === EntryType.NORMAL && data.length === 0;
 const isOtherVote = (a: HardState, b: HardState): boolean => a.term !== b.term || a.votedFor !== b.votedFor;
 
 /**
@@ -189,11 +189,12 @@ export class ReadyLoop {
   async #persist(entries: readonly RaftEntry[], hardState: HardState): Promise<void> {
     const { log, faults, timers, counters, messenger } = this.#c;
     // The commit index on disk is only a hint, because a restarted replica learns it anyway. So it
-    // is not written with every entry. It is always written with an empty entry. Then a majority
-    // that has stored the empty entry also knows, even after a power loss, that all earlier
-    // configuration changes are committed.
+    // is not written with every entry. It is always written with an empty entry and with a
+    // configuration change. A replica that has stored one then knows, even after a power loss, that
+    // all earlier changes are committed. A candidate that is two changes behind could win with a
+    // majority that does not overlap the present one.
     const behind = hardState.commit - log.hardState.commit;
-    const due = behind >= COMMIT_MARK_LAG_MAX || (behind > 0 && entries.some(isEmpty));
+    const due = behind >= COMMIT_MARK_LAG_MAX || (behind > 0 && !entries.every(carriesCommand));
     const write = due || isOtherVote(hardState, log.hardState) ? hardState : undefined;
     const mayBlock = messenger.permit.permits(entries.at(-1)?.index ?? -1);
     await faults.writeUntilSpace('log', async () => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ServerId } from '../../../../../src/base/ids.ts';
+import { listSessions } from '../../../../../src/core/namespace/read.ts';
 import { type ConfChange, decodeConfChange } from '../../../../../src/core/raft/conf-change.ts';
 import type {
   PeerProgress,
@@ -19,7 +20,7 @@ import type { RaftReplica } from '../../../../../src/server/meta/raft/raft-repli
 import { RecordingLogger } from '../../../../support/output/recording-logger.ts';
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
 import { confState, message } from '../../../../support/raft/raft-cluster.ts';
-import { CLUSTER_ID, ReplicaCluster } from '../../../../support/raft/replica-cluster.ts';
+import { CLUSTER_ID, openSessionCommand, ReplicaCluster } from '../../../../support/raft/replica-cluster.ts';
 
 const peer = (id: string, change: Partial<PeerProgress> = {}): PeerProgress => ({
   id: id as ServerId,
@@ -273,6 +274,35 @@ describe('a cluster of drivers', () => {
     }
     const again = await servers.start(id);
     await servers.until(() => again.isLeader(), 'the remaining server leads');
+    await servers.stopAll();
+  });
+
+  it('two of five voters elect no leader after a power failure that follows two promotions', async () => {
+    const disks = new Map<ServerId, MemoryMetaStorage>();
+    const servers = cluster(disks);
+    await servers.startAll();
+    const leader = await servers.elect();
+    const two: string[] = servers.followers().map(({ id }) => id);
+    const added = [s4, 's5' as ServerId];
+    for (const id of added) await servers.during(leader.changeMembers(add(id, `${id}:1`)), 'it is added');
+    for (const id of added) await servers.start(id);
+    await servers.until(() => leader.status().voters.length === 5, 'both vote');
+    await servers.untilCaughtUp();
+    for (const id of two as ServerId[]) {
+      disks.get(id)!.losePower();
+      servers.abandon(id);
+    }
+    await servers.during(leader.propose(openSessionCommand(1)), 'three of five commit');
+    servers.network.filter = ({ from, to }) => two.includes(from) === two.includes(to);
+    for (const id of two as ServerId[]) await servers.start(id);
+    await servers.wait(5_000);
+    assert.deepEqual(
+      servers.roles.filter(({ id }) => two.includes(id)),
+      [],
+    );
+    servers.network.filter = () => true;
+    await servers.untilCaughtUp();
+    for (const { state } of servers.replicas.values()) assert.equal((await listSessions(state)).length, 1);
     await servers.stopAll();
   });
 
