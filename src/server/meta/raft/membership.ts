@@ -172,6 +172,12 @@ function removeStep(
     voter === self || progress.some((p) => p.id === voter && p.recentActive);
   const refusal = removalRefusal(removal, confState.voters, answers);
   if (refusal !== undefined) throw new MemberChangeRefusedError(refusal);
+  // A new leader takes all members for active during its first election timeout, also dead ones.
+  const follows = (voter: string): boolean =>
+    voter === self || progress.some((p) => p.id === voter && p.recentActive && p.match > 0);
+  if (removalRefusal(removal, confState.voters, follows) !== undefined) {
+    throw new MemberChangeLaterError(`without ${id}, no majority has acknowledged entries of ${self} yet`);
+  }
   return { kind: 'remove', id: id as ServerId, address: '' };
 }
 

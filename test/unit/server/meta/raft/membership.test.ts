@@ -306,6 +306,22 @@ describe('a cluster of drivers', () => {
     await servers.stopAll();
   });
 
+  it('a new leader does not count a dead voter for the majority after a removal', async () => {
+    const servers = cluster();
+    await servers.startAll();
+    const dead = await servers.elect();
+    await servers.untilCaughtUp();
+    await servers.stop(dead.id);
+    const leader = await servers.elect();
+    const removal = () =>
+      servers.during(leader.changeMembers(remove(servers.followers()[0]!.id)), 'an answer');
+    await assert.rejects(removal(), MemberChangeLaterError);
+    await servers.wait(1_000);
+    await assert.rejects(removal(), /only 1 of 2 voters answer/);
+    await servers.during(leader.changeMembers(remove(dead.id)), 'the dead voter is removed');
+    await servers.stopAll();
+  });
+
   it('accepts only one of two simultaneous changes', async () => {
     const servers = cluster();
     await servers.startAll();
