@@ -2,6 +2,7 @@ import type { ServerId } from '../../base/ids.ts';
 import { type RaftMessage, RaftMessageType } from '../../gen/ringfs/v1/raft.ts';
 import { attachReminder, heedReminder } from './lost-entries.ts';
 import type { RaftState } from './state.ts';
+import { targetMayWin } from './transfer.ts';
 
 /** Messages are sent and received between ticks, so up to one tick is lost at each end. */
 const LEASE_PHASE_TICKS = 2;
@@ -48,7 +49,7 @@ export function handleHeartbeat(s: RaftState, message: RaftMessage): void {
  * than a twentieth.
  */
 export function leaseValid(s: RaftState): boolean {
-  if (s.role !== 'leader' || s.timeoutNowSent.size > 0 || !s.committedInTerm) return false;
+  if (s.role !== 'leader' || targetMayWin(s) || !s.committedInTerm) return false;
   const { electionTicks } = s.config;
   const leaseTicks = electionTicks - LEASE_PHASE_TICKS - Math.ceil(electionTicks / LEASE_DRIFT_TICKS);
   return s.ticks - s.rounds.quorumTick <= leaseTicks;

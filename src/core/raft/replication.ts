@@ -61,6 +61,7 @@ export function flushAppends(s: RaftState): void {
   s.commitIndexDue = false;
   if (s.role !== 'leader') return;
   for (const peer of s.tracker.peers) {
+    if (s.timeoutNowSent.has(peer.id)) continue;
     while (!peer.paused && peer.next <= s.log.lastIndex) {
       if (!sendAppend(s, peer)) break;
     }
@@ -73,6 +74,7 @@ export function flushAppends(s: RaftState): void {
 export function hasAppends(s: RaftState): boolean {
   if (!s.appendsDue || s.role !== 'leader') return false;
   for (const peer of s.tracker.peers) {
+    if (s.timeoutNowSent.has(peer.id)) continue;
     if (!peer.paused && (peer.state === 'probe' || peer.next <= s.log.lastIndex)) return true;
     if (s.commitIndexDue && needsCommitIndex(s, peer)) return true;
   }
@@ -120,7 +122,7 @@ function fillAppend(s: RaftState, peer: Progress, prevTerm: number, entries: Raf
 function sendSnapshot(s: RaftState, peer: Progress): boolean {
   // A snapshot for a peer that does not answer would fail. The next answer of the peer leads here
   // again.
-  if (s.ticks - peer.activeTick >= s.config.electionTicks) return false;
+  if (s.ticks - peer.activeTick >= s.config.electionTicks || s.timeoutNowSent.has(peer.id)) return false;
   const index = s.log.applied;
   if (index === 0) return false;
   s.send(RaftMessageType.SNAPSHOT, peer.id).snapshot = {

@@ -56,11 +56,11 @@ export class RaftState {
   transferee: ServerId | undefined = undefined;
   transferElapsed = 0;
   /**
-   * Leader: members that were sent TIMEOUT_NOW, with the heartbeat round at that time. The leader's
-   * lease is void while one of them may still campaign, because voters ignore their own lease for
-   * such a candidate.
+   * Leader: members that were sent TIMEOUT_NOW, with the heartbeat round and the last index at that
+   * time. The leader's lease is void while one of them may still win, because voters ignore their
+   * own lease for such a candidate. These members get no entries; see transfer.ts.
    */
-  readonly timeoutNowSent = new Map<ServerId, number>();
+  readonly timeoutNowSent = new Map<ServerId, { readonly round: number; readonly index: number }>();
 
   /** Messages for the next Ready. */
   outbox: RaftMessage[] = [];

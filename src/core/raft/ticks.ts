@@ -1,8 +1,11 @@
+import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { EntryType } from '../../gen/ringfs/v1/raft.ts';
 import { campaign, requestVotes } from './election.ts';
 import { sendRound } from './heartbeat.ts';
 import { TERMS_PER_TICK_MAX } from './limits.ts';
 import { leaveJointWhenDue } from './membership.ts';
 import { confirmRounds, expireReads } from './reads.ts';
+import { appendToOwnLog } from './replication.ts';
 import { becomeFollower } from './roles.ts';
 import type { RaftState } from './state.ts';
 import { abandonTransfer } from './transfer.ts';
@@ -20,7 +23,11 @@ function tickLeader(s: RaftState): void {
   if (s.tracker.self !== undefined) s.tracker.self.activeTick = s.ticks;
   if (s.transferee !== undefined) {
     s.transferElapsed += 1;
-    if (s.transferElapsed >= electionTicks) abandonTransfer(s);
+    if (s.transferElapsed >= electionTicks) {
+      abandonTransfer(s);
+      // The lease returns with a later entry (see targetMayWin), also in an idle cluster.
+      if (s.timeoutNowSent.size > 0) appendToOwnLog(s, EntryType.NORMAL, EMPTY_BYTES);
+    }
   }
   // CheckQuorum (thesis, 6.2): a leader without a quorum steps down, so that its clients look for
   // another one.

@@ -21,7 +21,7 @@ export function sendTimeoutNowIfReady(s: RaftState, target: Progress): void {
   // The target campaigns only if it has seen no later heartbeat round. So its answer to a later
   // round proves that it will not campaign any more.
   message.context = s.rounds.latest;
-  s.timeoutNowSent.set(target.id, s.rounds.latest);
+  s.timeoutNowSent.set(target.id, { round: s.rounds.latest, index: s.log.lastIndex });
 }
 
 /**
@@ -29,10 +29,20 @@ export function sendTimeoutNowIfReady(s: RaftState, target: Progress): void {
  * the peer will not campaign on it any more, and the lease can be valid again.
  */
 export function clearTimeoutNow(s: RaftState, peer: Progress, round: number): void {
-  const sentAtRound = s.timeoutNowSent.get(peer.id);
-  if (sentAtRound !== undefined && round > sentAtRound && s.transferee !== peer.id) {
+  const sent = s.timeoutNowSent.get(peer.id);
+  if (sent !== undefined && round > sent.round && s.transferee !== peer.id) {
     s.timeoutNowSent.delete(peer.id);
+    s.appendsDue = true;
   }
+}
+
+/**
+ * Whether a member may still win an election by a TIMEOUT_NOW. It gets no further entries before
+ * clearTimeoutNow, so it cannot win once a later entry is committed. A dead target needs that rule.
+ */
+export function targetMayWin(s: RaftState): boolean {
+  for (const { index } of s.timeoutNowSent.values()) if (s.log.commit <= index) return true;
+  return false;
 }
 
 export function abandonTransfer(s: RaftState): void {

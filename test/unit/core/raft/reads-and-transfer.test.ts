@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ServerId } from '../../../../src/base/ids.ts';
-import { RaftMessageType as T } from '../../../../src/gen/ringfs/v1/raft.ts';
+import { type RaftMessage, RaftMessageType as T } from '../../../../src/gen/ringfs/v1/raft.ts';
 import {
   confState,
   createNode,
@@ -186,6 +186,40 @@ describe('leadership transfer (thesis, 3.10)', () => {
     assert.equal(leader.propose(bytes('x')).ok, false);
     cluster.tick();
     assert.equal(leader.propose(bytes('x')).ok, true);
+  });
+
+  it('the lease returns if the target has died', () => {
+    const cluster = new TestCluster(['a', 'b', 'c']);
+    const leader = cluster.elect('a');
+    cluster.isolate('b');
+    leader.transferLeadership('b' as ServerId);
+    cluster.tick(ELECTION_TICKS + HEARTBEAT_TICKS);
+    assert.equal(leader.leaseValid(), true);
+    cluster.drop = () => false;
+    leader.propose(bytes('x'));
+    cluster.tick(3 * HEARTBEAT_TICKS);
+    assert.deepEqual(cluster.texts('b'), ['x']);
+  });
+
+  it('a silent target cannot win by a late TimeoutNow message once the lease is back', () => {
+    const cluster = new TestCluster(['a', 'b', 'c']);
+    const leader = cluster.elect('a');
+    const late: RaftMessage[] = [];
+    cluster.drop = (m) => {
+      if (m.type === T.TIMEOUT_NOW) late.push(m);
+      return m.from === 'b' || (m.to === 'b' && m.type !== T.APPEND);
+    };
+    leader.transferLeadership('b' as ServerId);
+    for (let i = 0; i < ELECTION_TICKS + HEARTBEAT_TICKS; i++) {
+      leader.tick();
+      cluster.settle();
+    }
+    assert.equal(leader.leaseValid(), true);
+    cluster.isolate('a');
+    cluster.node('b').step(late[0]!);
+    assert.equal(cluster.node('b').status().role, 'candidate');
+    cluster.settle();
+    assert.notEqual(cluster.node('b').status().role, 'leader');
   });
 
   it('a late TimeoutNow message is ignored after the leader has continued', () => {
