@@ -2,6 +2,7 @@ import { hostname } from 'node:os';
 import { isAddress } from '../base/address.ts';
 import { Files } from '../client/files/files.ts';
 import type { History } from '../client/files/history/history.ts';
+import type { OpenFile } from '../client/files/open-file.ts';
 import type { ClusterStamp } from '../gen/ringfs/v1/namespace.ts';
 import { createLogger, type LogLevel } from '../io/log/pino-logger.ts';
 import { keepAlive } from '../io/os/keep-alive.ts';
@@ -102,6 +103,7 @@ export class RingFs extends Files {
   readonly quotas: Quotas;
   readonly #client: TreeClient;
   readonly #release: () => void;
+  readonly #writers: ReadonlySet<OpenFile>;
   #closed: Promise<void> | undefined;
 
   /** @internal */
@@ -110,7 +112,9 @@ export class RingFs extends Files {
     owner: { readonly uid: number; readonly gid: number },
     release: () => void,
   ) {
-    super({ meta: client.tree, files: client.files }, owner);
+    const writers = new Set<OpenFile>();
+    super({ meta: client.tree, files: client.files, writers }, owner);
+    this.#writers = writers;
     this.snapshots = new Snapshots(client, owner);
     this.history = historyOf(client, owner);
     this.quotas = new Quotas(client.meta);
@@ -142,10 +146,19 @@ export class RingFs extends Files {
   /**
    * Flushes what was written to open files, and closes the connection. Until then, the connection
    * keeps this process alive. Later calls throw EIO. Idempotent.
+   *
+   * Throws as `OpenFile.close` does for a file that is still open. The connection is closed anyway.
    */
   close(): Promise<void> {
-    this.#closed ??= this.#client.close().finally(this.#release);
+    this.#closed ??= this.#close().finally(this.#release);
     return this.#closed;
+  }
+
+  async #close(): Promise<void> {
+    // The client would only log what it cannot store.
+    const closes = await Promise.allSettled([...this.#writers].map((file) => file.close()));
+    await this.#client.close();
+    for (const close of closes) if (close.status === 'rejected') throw close.reason;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -29,7 +29,9 @@ export class OpenFile {
   /** `flags`: as open(2), without O_CREAT. */
   static async open(tree: Tree, ctx: OpContext, ino: Ino, flags = O_RDONLY): Promise<OpenFile> {
     const { handle } = await tree.files.open(ctx, ino, flags);
-    return new OpenFile(tree, ctx, ino, handle, (flags & O_ACCMODE) !== O_RDONLY);
+    const file = new OpenFile(tree, ctx, ino, handle, (flags & O_ACCMODE) !== O_RDONLY);
+    if (file.#writable) tree.writers?.add(file);
+    return file;
   }
 
   /**
@@ -147,6 +149,7 @@ export class OpenFile {
       const { caller } = this.#ctx;
       if (this.#writable) await this.#tree.files.flush({ caller }, this.#ino, this.#handle);
     } finally {
+      this.#tree.writers?.delete(this);
       await this.#tree.files.release(this.#ino, this.#handle);
     }
   }

@@ -34,6 +34,8 @@ export interface Tree {
   readonly root?: Ino;
   /** If false, no path leads through a symbolic link. Default: true. */
   readonly followLinks?: boolean;
+  /** If set, files that are opened for writing are in it until they are closed. */
+  readonly writers?: Set<{ close(): Promise<void> }>;
 }
 
 /** The top directory of a client. If its key has a path, that is not the root of the cluster. */
