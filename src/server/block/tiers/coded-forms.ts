@@ -76,7 +76,8 @@ export class CodedForms implements FormStore {
     const down = nodes.find((node) => this.#c.calls.isDown(node));
     if (down !== undefined) throw new ObjectStoreError(`node ${down} does not answer`);
     try {
-      await this.put(id, form, bytes, [...nodes.keys()]);
+      const [failure] = (await this.put(id, form, bytes, [...nodes.keys()])).values();
+      if (failure !== undefined) throw failure;
     } catch (error) {
       // No row will name it. The sweep comes late, and each further try would take space until
       // then.
@@ -86,18 +87,25 @@ export class CodedForms implements FormStore {
     return form;
   }
 
-  /** Stores the fragments at these positions. Settles when all puts have. */
-  async put(id: BlockId, form: Form, bytes: Uint8Array, positions: readonly number[]): Promise<void> {
+  /** Stores the fragments at these positions. Resolves with the errors of failed puts, by node. */
+  async put(
+    id: BlockId,
+    form: Form,
+    bytes: Uint8Array,
+    positions: readonly number[],
+  ): Promise<Map<string, Error>> {
     const fragments = fragmentsOf(bytes, codeOf(form));
-    const puts = await Promise.allSettled(
-      positions.map((at) =>
-        this.#c.calls.call(form.fragments[at]!.node, {
-          $case: 'put',
-          value: { name: fragmentName(id, form, at), data: fragments[at]! },
-        }),
-      ),
+    const failures = new Map<string, Error>();
+    await Promise.all(
+      positions.map((at) => {
+        const { node } = form.fragments[at]!;
+        const value = { name: fragmentName(id, form, at), data: fragments[at]! };
+        return this.#c.calls
+          .call(node, { $case: 'put', value })
+          .catch((error: Error) => failures.set(node, error));
+      }),
     );
-    for (const put of puts) if (put.status === 'rejected') throw put.reason;
+    return failures;
   }
 
   async read(id: BlockId, form: Form, range?: ByteRange): Promise<Uint8Array | undefined> {

@@ -2,6 +2,8 @@ import { MIB } from '../../../base/limits.ts';
 
 /** Forms that a node writes, moves or rebuilds at a time. */
 export const FORMS_IN_FLIGHT_MAX = 4;
+/** Choices of nodes for one form in one round of the rebuild. Each may wait for a silent node. */
+export const REBUILD_TRIES_MAX = 4;
 /** Forms that a node reads at a time. Each takes up to 8 MiB. */
 export const FORM_READS_IN_FLIGHT_MAX = 32;
 /**

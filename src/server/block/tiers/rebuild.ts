@@ -5,7 +5,9 @@ import { takesBlocks } from '../../../core/namespace/block-nodes.ts';
 import { candidateOf, chooseMembers } from '../../../core/tiers/members.ts';
 import { codeOf, isSameForm } from '../../../core/tiers/tier.ts';
 import { type Form, FormState } from '../../../gen/ringfs/v1/tiers.ts';
+import { ObjectStoreError } from '../../../ports/object-store.ts';
 import { type Presence, stateOf } from './coded-forms.ts';
+import { REBUILD_TRIES_MAX } from './limits.ts';
 import type { TierParts } from './parts.ts';
 import { Round, type TaskPlan } from './task.ts';
 
@@ -78,7 +80,7 @@ export class Rebuild implements TaskPlan {
   }
 
   async #mend(round: Round, id: BlockId, form: Form, presence: Presence, hurries = false): Promise<void> {
-    const { view, rows, forms, coded, rateLimiter, counts, signal } = this.#parts;
+    const { view, rows, forms, rateLimiter, counts, signal } = this.#parts;
     const state = stateOf(form, presence);
     const positions = this.#positionsToReplace(form, presence, hurries);
     // A node that the registry calls alive has not answered, so no change of the registry will
@@ -100,14 +102,40 @@ export class Rebuild implements TaskPlan {
     const { form: now, index } = await rows.read(id);
     if (!isSameForm(now, form)) return void round.left++;
     if (block === undefined) return void round.lost++;
-    const fragments = form.fragments.map((old, at) =>
-      nodes.has(at) ? { node: nodes.get(at)!, index } : old,
-    );
-    const after = { ...form, fragments };
-    await coded.put(id, after, formOf(block), [...nodes.keys()]);
+    const { after, stored, failure } = await this.#store(id, form, formOf(block), { positions, index });
     if (!isSameForm((await rows.change(id, { before: form, after })).form, after)) return void round.left++;
-    counts.rebuilt += nodes.size;
-    if (presence.some((there, at) => there !== true && !nodes.has(at))) round.thin++;
+    counts.rebuilt += stored.size;
+    if (presence.some((there, at) => there !== true && !stored.has(at))) round.thin++;
+    if (failure !== undefined && stored.size < nodes.size) {
+      round.left++;
+      round.problem = failure.message;
+    }
+  }
+
+  /**
+   * Stores new fragments, and returns the form that names them. If a put fails, the nodes are
+   * chosen again without that one: the registry does not know of a disk that refuses all writes.
+   * Throws ObjectStoreError if that leaves no node.
+   */
+  async #store(
+    id: BlockId,
+    form: Form,
+    bytes: Uint8Array,
+    { positions, index }: { readonly positions: readonly number[]; readonly index: number },
+  ): Promise<{ after: Form; stored: ReadonlyMap<number, string>; failure: Error | undefined }> {
+    const refused = new Map<string, Error>();
+    for (let tries = 0; tries < REBUILD_TRIES_MAX; tries++) {
+      const nodes = this.#newNodes(id, form, positions, refused);
+      if (nodes.size === 0) break;
+      const fragments = form.fragments.map((old, at) =>
+        nodes.has(at) ? { node: nodes.get(at)!, index } : old,
+      );
+      const after = { ...form, fragments };
+      const failures = await this.#parts.coded.put(id, after, bytes, [...nodes.keys()]);
+      if (failures.size === 0) return { after, stored: nodes, failure: [...refused.values()][0] };
+      for (const [node, error] of failures) refused.set(node, error);
+    }
+    throw [...refused.values()][0] ?? new ObjectStoreError('no node takes the fragments');
   }
 
   /**
@@ -131,9 +159,15 @@ export class Rebuild implements TaskPlan {
   /**
    * By position. A position without a new node keeps its old one, which no other position may get.
    */
-  #newNodes(id: BlockId, form: Form, positions: readonly number[]): Map<number, string> {
+  #newNodes(
+    id: BlockId,
+    form: Form,
+    positions: readonly number[],
+    refused?: ReadonlyMap<string, Error>,
+  ): Map<number, string> {
     const { view, coded } = this.#parts;
-    const candidates = positions.length === 0 ? [] : coded.candidates(form);
+    const candidates =
+      positions.length === 0 ? [] : coded.candidates(form).filter((each) => !refused?.has(each.id));
     const members = form.fragments.map(({ node }) => node);
     const nodes = new Map<number, string>();
     for (const at of positions) {
