@@ -173,10 +173,17 @@ export class Compaction {
   /** Deletes segments without live records, except those that a start would read. */
   async #removeDead(eager: boolean): Promise<void> {
     const { writer, usage } = this.#c;
+    // Sealing begins a new file. A full disk has room for it only after these deletions.
+    await this.#removeSealed();
     const active = writer.active;
     if (active !== undefined && usage.live(active) === 0 && this.#isWorthSealing(active, eager)) {
       await writer.seal();
+      await this.#removeSealed();
     }
+  }
+
+  async #removeSealed(): Promise<void> {
+    const { writer, usage } = this.#c;
     const dead = [...writer.sizes.keys()].filter(
       (n) => !writer.inUse(n) && usage.live(n) === 0 && !this.#c.store.damaged(n),
     );

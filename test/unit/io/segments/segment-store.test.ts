@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
 import { open, readFile, stat, truncate, unlink, writeFile } from 'node:fs/promises';
 import { describe, it } from 'node:test';
 import { deferred } from '../../../../src/base/async.ts';
@@ -384,6 +385,26 @@ describe('segment store with failing disks', () => {
       store = await fixture.open();
       await assertHolds(store, blocks);
       assert.equal((await store.stats()).blocks, 30);
+      await store.close();
+    }));
+
+  it('deletes dead segments on a disk that has no room for a new one', () =>
+    withFixture(async (fixture) => {
+      const store = await fixture.open(SMALL);
+      const blocks = [1, 2, 3].map((seed) => testBlock(seed, 10_000));
+      for (const block of blocks) await store.put(block);
+      fixture.onWrite = (_, offset) => {
+        if (offset === 0 && existsSync(fixture.path(2))) throw ioError('ENOSPC');
+      };
+      // The first pass of compaction has run, and the clock stands still. So none runs in between.
+      await store.reclaim();
+      for (const { id } of blocks.slice(1)) await store.delete(id);
+      await store.reclaim();
+      assert.deepEqual(
+        [2, 3].filter((segment) => existsSync(fixture.path(segment))),
+        [],
+      );
+      await assertHolds(store, blocks.slice(0, 1));
       await store.close();
     }));
 
