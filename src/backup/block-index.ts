@@ -24,6 +24,8 @@ export class BlockIndex {
   readonly unreadable: string[] = [];
   /** Of those that list damage. */
   readonly notesOfDamage = new Set<string>();
+  /** Of all bundles that these indexes list. */
+  readonly bundleNames = new Set<string>();
   readonly #replaced = new Set<string>();
   readonly #locations = new Map<BlockId, Location>();
   readonly #store: ObjectStore;
@@ -57,6 +59,7 @@ export class BlockIndex {
   /** A good location wins over a damaged one. */
   add({ name, size, blocks }: Bundle, damaged?: ReadonlySet<string>): void {
     if (!BUNDLE_NAME.test(name)) return;
+    this.bundleNames.add(name);
     const bundle = { name, size };
     for (const block of blocks) {
       const id = toHex(block.id) as BlockId;

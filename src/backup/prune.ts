@@ -1,5 +1,6 @@
 import { blockOfForm, formOf } from '../content/block-form.ts';
 import type { Bundle } from '../gen/ringfs/v1/backup.ts';
+import { type ObjectStore, ObjectStoreError } from '../ports/object-store.ts';
 import type { ContentKey } from '../ports/transport-keys.ts';
 import { BackupError, DamageError } from './backup-error.ts';
 import { BUNDLE_NAME, INDEXES } from './block-index.ts';
@@ -76,31 +77,49 @@ export function prune(c: PruneComponents, keeping: Keeping, dryRun: boolean): Pr
     );
     if (dryRun) return { removed, kept: kept.length, bytes };
 
-    const remove = async (names: string[]): Promise<void> => {
-      while (names.length > 0) {
-        lock.check();
-        await store.delete(names.splice(0, DELETES_PER_CHECK));
-      }
-    };
-    const bundles = [
-      ...needed.filter((bundle) => !isSparse(bundle)),
-      ...(await repacked(c, needed.filter(isSparse))),
-    ];
+    const bundles = await repacked(c, needed.filter(isSparse)).then(
+      (packed) => [...needed.filter((bundle) => !isSparse(bundle)), ...packed],
+      async (error: unknown) => {
+        if (!(error instanceof ObjectStoreError)) throw error;
+        // The store may be full, so the sparse bundles stay until the next prune. The new index
+        // gets the room of those that no index lists.
+        await removeBundlesBut(store, lock, index.bundleNames);
+        return needed;
+      },
+    );
     const old = [...index.names, ...index.unreadable].filter((name) => !index.notesOfDamage.has(name));
     const newestFirst = new Set(kept.toReversed().flatMap(({ indexes }) => indexes));
     const replaces = [...newestFirst].slice(0, REPLACED_INDEXES_MAX);
     lock.check();
     const written = await index.write(bundles, { replaces });
-    await remove(removed.map(({ id }) => `${MANIFESTS}/${id}`));
-    await remove(old.filter((name) => !written.includes(name)).map((name) => `${INDEXES}/${name}`));
-    const stays = new Set(bundles.map(({ name }) => name));
-    const unused: string[] = [];
-    for await (const name of store.list('data/')) {
-      if (BUNDLE_NAME.test(name) && !stays.has(name)) unused.push(name);
-    }
-    await remove(unused);
-    return { removed, kept: kept.length, bytes };
+    await remove(
+      store,
+      lock,
+      removed.map(({ id }) => `${MANIFESTS}/${id}`),
+    );
+    await remove(
+      store,
+      lock,
+      old.filter((name) => !written.includes(name)).map((name) => `${INDEXES}/${name}`),
+    );
+    await removeBundlesBut(store, lock, new Set(bundles.map(({ name }) => name)));
+    return { removed, kept: kept.length, bytes: bundles.reduce((sum, { size }) => sum + size, 0) };
   });
+}
+
+async function remove(store: ObjectStore, lock: Lock, names: string[]): Promise<void> {
+  while (names.length > 0) {
+    lock.check();
+    await store.delete(names.splice(0, DELETES_PER_CHECK));
+  }
+}
+
+async function removeBundlesBut(store: ObjectStore, lock: Lock, stays: ReadonlySet<string>): Promise<void> {
+  const unused: string[] = [];
+  for await (const name of store.list('data/')) {
+    if (BUNDLE_NAME.test(name) && !stays.has(name)) unused.push(name);
+  }
+  await remove(store, lock, unused);
 }
 
 function isKept(

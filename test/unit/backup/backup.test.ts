@@ -10,6 +10,7 @@ import { Repository } from '../../../src/backup/repository.ts';
 import { TreeSaver } from '../../../src/backup/tree-saver.ts';
 import { deferred } from '../../../src/base/async.ts';
 import { BackupManifest } from '../../../src/gen/ringfs/v1/backup.ts';
+import { ObjectStoreError } from '../../../src/ports/object-store.ts';
 import { BackupSite } from '../../support/meta/backup-site.ts';
 import { HistorySite } from '../../support/meta/history-site.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';
@@ -153,6 +154,34 @@ describe('a backup', () => {
       0,
     );
     assert.ok(removed.length === 1 && stored === bytes && bytes < 2_000, `${stored}`);
+  });
+
+  test('is pruned on a disk that has no room to repack', async (backups, site) => {
+    await site.commit(op.write(await site.ino('/src/b/g'), [backups.extent(0, 50_000)]));
+    await backups.create();
+    await site.make('/src/large');
+    await site.commit(op.write(await site.ino('/src/large'), [backups.extent(0, 200_000)]));
+    await backups.create();
+    await site.remove('/src/large');
+    await site.remove('/src/a');
+    const { backup } = await backups.create();
+    // A failed backup has left a bundle without an index, and room for only a lock.
+    await backups.store.put(`data/00/${'0'.repeat(30)}`, new Uint8Array(10_000));
+    const used = (): number =>
+      [...backups.store.objects.values()].reduce((sum, { length }) => sum + length, 0);
+    const capacity = used() + 200;
+    const { store } = backups.components();
+    const put: typeof store.put = (name, bytes) =>
+      used() + bytes.length > capacity
+        ? Promise.reject(new ObjectStoreError('ENOSPC'))
+        : store.put(name, bytes);
+    for (const bytesMax of [110_000, 60_000]) {
+      const { bytes } = await backups.prune(1, { store: { ...store, put } });
+      assert.ok(used() < bytesMax && used() - bytes < 2_000, `${bytes} of ${used()}`);
+      assert.equal((await backups.verify()).damagedBlocks, 0);
+    }
+    await backups.restore(backup, '/copy');
+    assert.deepEqual(await site.tree('/copy'), await site.tree('/src'));
   });
 
   test('keeps a new hard link of a file in a directory that has not changed', async (backups, site) => {
