@@ -1,11 +1,12 @@
 import { forEachLimited } from '../base/async.ts';
+import { fromHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
 import { pathBelow } from '../base/path-bytes.ts';
 import { blockOfForm } from '../content/block-form.ts';
 import type { Bundle } from '../gen/ringfs/v1/backup.ts';
 import { ObjectStoreError } from '../ports/object-store.ts';
 import { DamageError } from './backup-error.ts';
-import { BUNDLES_IN_FLIGHT_MAX } from './limits.ts';
+import { BUNDLE_BLOCKS_MAX, BUNDLES_IN_FLIGHT_MAX } from './limits.ts';
 import type { Backup } from './manifests.ts';
 import { reachOf } from './reach.ts';
 import { type Entry, idOf, type Repository } from './repository.ts';
@@ -61,7 +62,10 @@ export async function verify(
   for (const backup of damaged.size === 0 ? [] : backups) {
     affected.push({ backup, ...(await affectedOf(repository, backup, damaged)) });
   }
-  const fresh = index.bundlesOf([...damaged].filter((id) => index.has(id)));
+  const fresh = [
+    ...index.bundlesOf([...damaged].filter((id) => index.has(id))),
+    ...withoutBundle([...damaged].filter((id) => index.find(id) === undefined)),
+  ];
   const isNoted =
     fresh.length === 0 ||
     (await index.write(fresh, { damaged: true }).then(Boolean, (error: unknown) => {
@@ -77,6 +81,16 @@ export async function verify(
     affected: affected.filter(({ count }) => count > 0),
     isNoted,
   };
+}
+
+/**
+ * For a note of blocks that no index has. Some of them are enough: any new note makes the next
+ * backup look at all files. They are sorted, so that the same damage gives the same note.
+ */
+function withoutBundle(ids: readonly BlockId[]): Bundle[] {
+  const some = ids.toSorted().slice(0, BUNDLE_BLOCKS_MAX);
+  const blocks = some.map((id) => ({ id: fromHex(id), offset: 0, size: 0 }));
+  return blocks.length === 0 ? [] : [{ name: '', size: 0, blocks }];
 }
 
 async function damagedIn(

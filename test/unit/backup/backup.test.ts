@@ -34,6 +34,24 @@ function test(
 const named = ({ store }: BackupSite, prefix: string): string[] =>
   [...store.objects.keys()].filter((name) => name.startsWith(prefix));
 
+/** Makes a backup with two indexes, and returns the object that lists its content. */
+async function prunedToTwoIndexes(backups: BackupSite): Promise<string> {
+  const { backup } = await backups.create();
+  await backups.prune(1);
+  // As a prune of many blocks leaves them: only the last index has `replaces`.
+  const index = await BlockIndex.load(backups.store);
+  const { blocks } = await reachOf(
+    await Repository.open(backups.store, { identity: '', contentKey: '' }, undefined),
+    [backup.page],
+  );
+  await backups.store.delete(named(backups, 'index/'));
+  const [first] = await index.write(index.bundlesOf(backups.ring.keys()));
+  const pages = [...blocks].filter((id) => !backups.ring.has(id));
+  await index.write(index.bundlesOf(pages), { replaces: backup.indexes });
+  assert.equal((await backups.verify()).damagedBlocks, 0);
+  return `index/${first}`;
+}
+
 describe('a backup', () => {
   test('sends only new blocks, and does not enter what has not changed or was only moved', async (backups, site, t) => {
     await backups.create();
@@ -112,24 +130,20 @@ describe('a backup', () => {
   });
 
   test('is whole after one of several indexes of a prune was damaged', async (backups, site) => {
-    const { backup } = await backups.create();
-    await backups.prune(1);
-    // As a prune of many blocks leaves them: only the last index has `replaces`.
-    const index = await BlockIndex.load(backups.store);
-    const { blocks } = await reachOf(
-      await Repository.open(backups.store, { identity: '', contentKey: '' }, undefined),
-      [backup.page],
-    );
-    await backups.store.delete(named(backups, 'index/'));
-    const [first] = await index.write(index.bundlesOf(backups.ring.keys()));
-    const pages = [...blocks].filter((id) => !backups.ring.has(id));
-    await index.write(index.bundlesOf(pages), { replaces: backup.indexes });
-    assert.equal((await backups.verify()).damagedBlocks, 0);
-
-    backups.store.objects.get(`index/${first}`)![20]! ^= 1;
+    const first = await prunedToTwoIndexes(backups);
+    backups.store.objects.get(first)![20]! ^= 1;
     await backups.restore((await backups.create()).backup, '/copy');
     assert.deepEqual(await site.tree('/copy'), await site.tree('/src'));
     assert.equal((await backups.create({ fetch: () => assert.fail('no block is new') })).sent.blocks, 0);
+  });
+
+  test('is healed after one of several indexes of a prune was deleted', async (backups, site) => {
+    await backups.store.delete([await prunedToTwoIndexes(backups)]);
+    const { damagedBlocks, isNoted } = await backups.verify();
+    assert.deepEqual([damagedBlocks, isNoted], [1, true]);
+    await backups.restore((await backups.create()).backup, '/copy');
+    assert.deepEqual(await site.tree('/copy'), await site.tree('/src'));
+    assert.equal((await backups.verify()).damagedBlocks, 0);
   });
 
   test('that lists very many indexes is refused, or is whole after a prune', async (backups) => {
