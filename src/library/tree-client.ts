@@ -56,21 +56,26 @@ export class NoServersError extends Error {
 
 /**
  * The cipher for a cluster whose content key is `wanted`. Undefined: the cluster is not encrypted.
+ * Throws KeyError.
  */
-function cipherFor(
-  wanted: string | undefined,
-  found: ContentKey | undefined,
-): ContentCipher | KeyError | undefined {
+function cipherFor(wanted: string | undefined, found: ContentKey | undefined): ContentCipher | undefined {
   if (wanted === undefined) return undefined;
   if (found?.id === wanted) return new ContentCipher(found.secret);
   const problem = found === undefined ? 'has no content key' : 'has the content key of another cluster';
-  return new KeyError(`the files of this cluster are encrypted, and the key file ${problem}`);
+  throw new KeyError(`the files of this cluster are encrypted, and the key file ${problem}`);
 }
 
-/** Closes the client and throws FsError if there is no such snapshot. */
-async function treeAt(meta: MetaClient, at: string | undefined): Promise<MetaService> {
+/** What a client must know before its first operation. Closes `meta` if it throws. */
+async function learnCluster(
+  meta: MetaClient,
+  keys: TransportKeys | undefined,
+  at: string | undefined,
+): Promise<{ topology: Topology; cipher: ContentCipher | undefined; tree: MetaService }> {
   try {
-    return at === undefined ? meta : meta.snapshots.open(await meta.snapshots.find(at));
+    const topology = await meta.topology();
+    const cipher = cipherFor(topology.contentKey, (keys ?? processKeys())?.contentKey);
+    const tree = at === undefined ? meta : meta.snapshots.open(await meta.snapshots.find(at));
+    return { topology, cipher, tree };
   } catch (error) {
     await meta.close();
     throw error;
@@ -156,14 +161,8 @@ export class TreeClient {
       await meta.close();
       throw new NoServersError(failure.message, { refused: failure.refused });
     }
-    const topology = await meta.topology();
+    const { topology, cipher, tree } = await learnCluster(meta, keys, options.at);
     const { replicas, clusterId } = topology;
-    const cipher = cipherFor(topology.contentKey, (keys ?? processKeys())?.contentKey);
-    if (cipher instanceof KeyError) {
-      await meta.close();
-      throw cipher;
-    }
-    const tree = await treeAt(meta, options.at);
     const leafCache = options.diskCache && new DiskCache({ timers, logger }, options.diskCache);
     hashInLanes();
     const blocks = new BlockClient(
