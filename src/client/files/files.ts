@@ -18,7 +18,7 @@ import { OpenFile } from './open-file.ts';
 import { removeChecked } from './remove-file.ts';
 import { removeTree } from './remove-tree.ts';
 import { type NewContent, writeFileAt } from './replace-file.ts';
-import { attrAt, type Entry, type Place, resolve } from './resolve.ts';
+import { atPath, attrAt, type Entry, type Place, resolve, withAttrAt } from './resolve.ts';
 import type { Tree } from './tree.ts';
 import { type FilePath, pathText, rootedPath, treePath } from './tree-path.ts';
 import { type UsageInfo, type UsageOptions, usagesBelow } from './usage.ts';
@@ -139,13 +139,11 @@ export class Files {
 
   /** The place of a name that may not exist yet. */
   async #place(path: FilePath, followLast: boolean, signal?: AbortSignal): Promise<Place & { entry: Entry }> {
-    try {
+    return await atPath(path, signal, async () => {
       const { entry, attr } = await resolve(this.#tree, treePath(path), { followLast }, signal);
       if (entry === undefined) throw new FsError('EBUSY', 'the root cannot be changed');
       return { entry, attr };
-    } catch (thrown) {
-      return failedAt(path, signal)(thrown);
-    }
+    });
   }
 
   /** The entries of a directory, in the byte order of their names. `after`: only later names. */
@@ -280,18 +278,11 @@ export class Files {
   /** Opens an existing file. With `write`, its content can be changed in place. */
   async open(path: FilePath, options: CallOptions & { readonly write?: boolean } = {}): Promise<OpenFile> {
     const flags = options.write === true ? O_RDWR : O_RDONLY;
-    for (let tries = 1; ; tries++) {
-      const attr = await this.#find(path, true, options.signal);
-      if (isDirectory(attr)) throw new FsError('EISDIR', undefined, at(path));
-      if (!isRegular(attr)) throw new FsError('EOPNOTSUPP', 'only regular files can be opened', at(path));
-      try {
-        return await OpenFile.open(this.#tree, this.#ctx(options), attr.ino as Ino, flags);
-      } catch (thrown) {
-        // The file was removed after its lookup. The path may lead to another one now.
-        const isRemoved = thrown instanceof FsError && thrown.code === 'ESTALE';
-        if (!isRemoved || tries === REPLACE_TRIES_MAX) failedAt(path, options.signal)(thrown);
-      }
-    }
+    return await withAttrAt(this.#tree, path, { followLast: true, signal: options.signal }, (attr) => {
+      if (isDirectory(attr)) throw new FsError('EISDIR');
+      if (!isRegular(attr)) throw new FsError('EOPNOTSUPP', 'only regular files can be opened');
+      return OpenFile.open(this.#tree, this.#ctx(options), attr.ino as Ino, flags);
+    });
   }
 
   /**
@@ -463,10 +454,11 @@ export class Files {
     request: SetAttrRequest,
     options: CallOptions & { readonly followLinks?: boolean } = {},
   ): Promise<FileInfo> {
-    const attr = await this.#find(path, options.followLinks ?? true, options.signal);
-    if (isSymlink(attr) && request.mode !== undefined) throw new FsError('EOPNOTSUPP', undefined, at(path));
-    const changing = this.#tree.files.setattr(this.#ctx(options), attr.ino as Ino, request);
-    return infoOf(await changing.catch(failedAt(path, options.signal)));
+    const { followLinks: followLast = true, signal } = options;
+    return await withAttrAt(this.#tree, path, { followLast, signal }, async (attr) => {
+      if (isSymlink(attr) && request.mode !== undefined) throw new FsError('EOPNOTSUPP');
+      return infoOf(await this.#tree.files.setattr(this.#ctx(options), attr.ino as Ino, request));
+    });
   }
 }
 

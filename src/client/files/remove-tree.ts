@@ -30,27 +30,49 @@ export async function removeTree(
   for (let top = stack.at(-1); top !== undefined; top = stack.at(-1)) {
     if (removed >= budget) return { removed, done: false };
     const { ino } = top;
-    const page = Math.min(LIST_ENTRIES, budget - removed);
-    const { entries } = await meta.readdir(ino, EMPTY_BYTES, page, false, ctx.signal);
-    const directory = entries.find((entry) => entry.type === S_IFDIR);
-    const names = entries.filter((entry) => entry.type !== S_IFDIR).map((entry) => entry.name);
-    await inParallel(names, (name) => done(files.unlink(ctx, ino, name), 'ENOENT', 'EISDIR'));
-    removed += names.length;
-    onProgress?.(removed);
-    if (directory !== undefined) {
-      stack.push({ parent: ino, name: directory.name, ino: directory.ino as Ino });
-    } else if (names.length === 0) {
-      // The directory stays on the stack if another client has added an entry.
-      if (await done(files.rmdir(ctx, top.parent, top.name), 'ENOENT', 'ENOTEMPTY')) stack.pop();
-      else if ((await meta.lookup(top.parent, top.name, ctx.signal))?.ino !== ino) {
-        // Another directory has the name now. The next listing of the parent finds it.
-        if (top === root) throw new FsError('ENOTEMPTY', 'another directory has taken its name');
-        stack.pop();
+    try {
+      const page = Math.min(LIST_ENTRIES, budget - removed);
+      const { entries } = await meta.readdir(ino, EMPTY_BYTES, page, false, ctx.signal);
+      const directory = entries.find((entry) => entry.type === S_IFDIR);
+      const names = entries.filter((entry) => entry.type !== S_IFDIR).map((entry) => entry.name);
+      await inParallel(names, (name) => done(files.unlink(ctx, ino, name), 'ENOENT', 'EISDIR'));
+      removed += names.length;
+      onProgress?.(removed);
+      if (directory !== undefined) {
+        stack.push({ parent: ino, name: directory.name, ino: directory.ino as Ino });
+      } else if (names.length === 0) {
+        // The directory stays on the stack if another client has added an entry.
+        if (await done(files.rmdir(ctx, top.parent, top.name), 'ENOENT', 'ENOTEMPTY')) stack.pop();
+        else if (!(await hasItsName(meta, top, ctx.signal))) {
+          // Another directory has the name now. The next listing of the parent finds it.
+          if (top === root) throw new FsError('ENOTEMPTY', 'another directory has taken its name');
+          stack.pop();
+        }
+        removed++;
       }
-      removed++;
+    } catch (thrown) {
+      // Another client has deleted the directory, or has put a file in its place.
+      const { code } = asFsError(thrown);
+      const mayBeGone = code === 'ESTALE' || (code === 'ENOTDIR' && top !== root);
+      if (!mayBeGone || (await hasItsName(meta, top, ctx.signal))) throw thrown;
+      stack.pop();
     }
   }
   return { removed, done: true };
+}
+
+async function hasItsName(
+  meta: Tree['meta'],
+  { parent, name, ino }: Entry & { readonly ino: Ino },
+  signal: AbortSignal | undefined,
+): Promise<boolean> {
+  try {
+    return (await meta.lookup(parent, name, signal))?.ino === ino;
+  } catch (thrown) {
+    // The parent is gone too.
+    if (asFsError(thrown).code === 'ESTALE') return false;
+    throw thrown;
+  }
 }
 
 /** Returns true if the entry is gone. Changes by other clients are no failure. */

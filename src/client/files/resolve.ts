@@ -4,7 +4,7 @@ import { isDirectory, isSymlink } from '../../base/posix.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Entry } from '../../ports/file-system.ts';
 import { failedAt } from './failed-at.ts';
-import { SYMLINKS_FOLLOWED_MAX } from './limits.ts';
+import { REPLACE_TRIES_MAX, SYMLINKS_FOLLOWED_MAX } from './limits.ts';
 import { clientRoot, type Tree, type TreeMeta } from './tree.ts';
 import { type FilePath, isDots, splitNames, type TreePath, treePath } from './tree-path.ts';
 
@@ -118,16 +118,45 @@ export async function find(
   return { entry, attr };
 }
 
+/**
+ * Runs `work`, which resolves a caller's path. It runs again after ESTALE: an inode was removed
+ * after its lookup, and the path may lead to another one now. Errors name the path.
+ */
+export async function atPath<T>(
+  path: FilePath,
+  signal: AbortSignal | undefined,
+  work: () => Promise<T>,
+): Promise<T> {
+  for (let tries = 1; ; tries++) {
+    try {
+      return await work();
+    } catch (thrown) {
+      const isRemoved = thrown instanceof FsError && thrown.code === 'ESTALE';
+      if (!isRemoved || tries === REPLACE_TRIES_MAX) failedAt(path, signal)(thrown);
+    }
+  }
+}
+
+/** Runs `work` on what a caller's path leads to, as `atPath` does. */
+export function withAttrAt<T>(
+  tree: TreeNames,
+  path: FilePath,
+  { followLast, signal }: { readonly followLast: boolean; readonly signal: AbortSignal | undefined },
+  work: (attr: Attr) => T | Promise<T>,
+): Promise<T> {
+  return atPath(
+    path,
+    signal,
+    async () => await work((await find(tree, treePath(path), { followLast }, signal)).attr),
+  );
+}
+
 /** The attributes of what a caller's path leads to. Errors name the path. */
-export async function attrAt(
+export function attrAt(
   tree: TreeNames,
   path: FilePath,
   followLast: boolean,
   signal?: AbortSignal,
 ): Promise<Attr> {
-  try {
-    return (await find(tree, treePath(path), { followLast }, signal)).attr;
-  } catch (thrown) {
-    return failedAt(path, signal)(thrown);
-  }
+  return withAttrAt(tree, path, { followLast, signal }, (attr) => attr);
 }

@@ -1,10 +1,9 @@
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
-import type { Caller } from '../../ports/file-system.ts';
+import type { Caller, OpContext } from '../../ports/file-system.ts';
 import type { CallOptions } from './call-options.ts';
-import { failedAt } from './failed-at.ts';
 import { textOf } from './file-info.ts';
-import { attrAt } from './resolve.ts';
+import { withAttrAt } from './resolve.ts';
 import type { Tree } from './tree.ts';
 import type { FilePath } from './tree-path.ts';
 
@@ -26,21 +25,19 @@ export class Xattrs {
 
   /** Undefined if there is no such attribute. */
   async get(path: FilePath, name: string, { signal }: CallOptions = {}): Promise<Uint8Array | undefined> {
-    const ino = await this.#ino(path, signal);
-    const ctx = { caller: this.#caller, signal };
-    try {
-      // A copy, because the caller may change it.
-      return new Uint8Array(await this.#tree.files.getxattr(ctx, ino, encoder.encode(name)));
-    } catch (thrown) {
-      if (thrown instanceof FsError && thrown.code === 'ENODATA') return undefined;
-      return failedAt(path, signal)(thrown);
-    }
+    return await this.#at(path, signal, async (ctx, ino) => {
+      try {
+        // A copy, because the caller may change it.
+        return new Uint8Array(await this.#tree.files.getxattr(ctx, ino, encoder.encode(name)));
+      } catch (thrown) {
+        if (thrown instanceof FsError && thrown.code === 'ENODATA') return undefined;
+        throw thrown;
+      }
+    });
   }
 
   async list(path: FilePath, { signal }: CallOptions = {}): Promise<string[]> {
-    const ino = await this.#ino(path, signal);
-    const ctx = { caller: this.#caller, signal };
-    const names = await this.#tree.files.listxattr(ctx, ino).catch(failedAt(path, signal));
+    const names = await this.#at(path, signal, (ctx, ino) => this.#tree.files.listxattr(ctx, ino));
     return names.map(textOf);
   }
 
@@ -51,22 +48,23 @@ export class Xattrs {
     value: string | Uint8Array,
     { signal }: CallOptions = {},
   ): Promise<void> {
-    const ino = await this.#ino(path, signal);
-    const ctx = { caller: this.#caller, signal };
     const bytes = typeof value === 'string' ? encoder.encode(value) : value;
-    await this.#tree.files
-      .setxattr(ctx, ino, encoder.encode(name), bytes, { flags: 0 })
-      .catch(failedAt(path, signal));
+    await this.#at(path, signal, (ctx, ino) =>
+      this.#tree.files.setxattr(ctx, ino, encoder.encode(name), bytes, { flags: 0 }),
+    );
   }
 
   /** Throws ENODATA if there is no such attribute. */
   async remove(path: FilePath, name: string, { signal }: CallOptions = {}): Promise<void> {
-    const ino = await this.#ino(path, signal);
-    const ctx = { caller: this.#caller, signal };
-    await this.#tree.files.removexattr(ctx, ino, encoder.encode(name)).catch(failedAt(path, signal));
+    await this.#at(path, signal, (ctx, ino) => this.#tree.files.removexattr(ctx, ino, encoder.encode(name)));
   }
 
-  async #ino(path: FilePath, signal: AbortSignal | undefined): Promise<Ino> {
-    return (await attrAt(this.#tree, path, true, signal)).ino as Ino;
+  #at<T>(
+    path: FilePath,
+    signal: AbortSignal | undefined,
+    work: (ctx: OpContext, ino: Ino) => Promise<T>,
+  ): Promise<T> {
+    const ctx = { caller: this.#caller, signal };
+    return withAttrAt(this.#tree, path, { followLast: true, signal }, ({ ino }) => work(ctx, ino as Ino));
   }
 }
