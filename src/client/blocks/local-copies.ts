@@ -1,6 +1,6 @@
 import { fromHex } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
-import { BLOCK_SIZE_BYTES_MAX, LOCATE_BLOCKS_PER_CALL_MAX } from '../../base/limits.ts';
+import { BLOCK_SIZE_BYTES_MAX, CALL_SILENCE_MS, LOCATE_BLOCKS_PER_CALL_MAX } from '../../base/limits.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import type { GetReply } from '../../gen/ringfs/v1/block.ts';
@@ -92,12 +92,21 @@ export class LocalCopies {
     }
   }
 
-  /** Reads a block whose place is known. Otherwise, or if it has moved, returns undefined. */
+  /** Reads a block whose place is known. Undefined if it is not, has moved, or takes too long. */
   async readAgain<T>(question: Question<T>): Promise<T | undefined> {
     if (!this.#copies.has(question.id)) await this.#locating.get(question.id);
     const copy = this.#copies.get(question.id);
     if (copy === undefined) return undefined;
-    const content = await this.#read(copy, question);
+    const content = await new Promise<T | undefined>((resolve, reject) => {
+      // The disk may hang. Without known places, reads ask nodes, and a slow one is passed over.
+      const timer = this.#c.timers.after(CALL_SILENCE_MS, () => {
+        this.#copies.clear();
+        resolve(undefined);
+      });
+      void this.#read(copy, question)
+        .then(resolve, reject)
+        .then(() => timer.cancel());
+    });
     if (content === undefined) this.#copies.delete(question.id);
     return content;
   }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { BlockId } from '../../../src/base/ids.ts';
-import { BLOCK_LEAF_BYTES, BLOCK_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
+import { BLOCK_LEAF_BYTES, BLOCK_SIZE_BYTES_MAX, CALL_SILENCE_MS } from '../../../src/base/limits.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { BlockClient } from '../../../src/client/blocks/block-client.ts';
 import { HEDGE_DELAY_MS_DEFAULT } from '../../../src/client/limits.ts';
@@ -26,6 +26,7 @@ class Rig {
   closed = 0;
   here = [HERE];
   losesLocates = false;
+  diskHangs = false;
 
   constructor() {
     const { timers, network, nodes } = this.cluster;
@@ -44,7 +45,9 @@ class Rig {
           const close = async (): Promise<void> => {
             this.closed++;
           };
-          return { ...reader, close };
+          const get: typeof reader.get = (...call) =>
+            this.diskHangs ? new Promise(() => undefined) : reader.get(...call);
+          return { ...reader, get, close };
         },
       },
       { clientName: 'client', clusterId: 'test', cacheBytes: 0 },
@@ -166,6 +169,18 @@ describe('copies in the files of a node on the same machine', () => {
     rig.store.move(plain.id);
     await rig.readPart(plain, 7);
     assert.deepEqual(rig.asked(), [`place ${HERE}`, `place ${HERE}`]);
+    await rig.close();
+  });
+
+  it('are read at other nodes if their disk hangs', async () => {
+    const rig = await Rig.make(plain, compressed);
+    await rig.findFiles();
+    for (const block of [plain, compressed]) await rig.read(block);
+    rig.diskHangs = true;
+    await rig.read(plain);
+    const startMs = rig.cluster.timers.nowMs();
+    await rig.read(compressed);
+    assert.ok(rig.cluster.timers.nowMs() - startMs < CALL_SILENCE_MS, 'only the first read waits long');
     await rig.close();
   });
 
