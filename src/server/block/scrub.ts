@@ -122,15 +122,24 @@ export class Scrub {
     }
   }
 
-  /** Tries again to heal known bad copies, then heals blocks that were lost with their files. */
   async #inspectIfDue(): Promise<void> {
-    const { local, timers, joined } = this.#c;
+    const { timers, joined } = this.#c;
     if (timers.nowMs() < this.#inspectDueMs) return;
-    this.#inspectDueMs = timers.nowMs() + SCRUB_INSPECT_INTERVAL_MS;
     if (!joined()) {
       this.#inspectDueMs = timers.nowMs() + SCRUB_START_DELAY_MS;
       return;
     }
+    try {
+      await this.#inspect();
+    } finally {
+      // Counted from the end. Otherwise a long inspection would follow each block of a pass.
+      this.#inspectDueMs = timers.nowMs() + SCRUB_INSPECT_INTERVAL_MS;
+    }
+  }
+
+  /** Tries again to heal known bad copies, then heals blocks that were lost with their files. */
+  async #inspect(): Promise<void> {
+    const { local, timers } = this.#c;
     for (const id of local.badIds()) {
       await this.#c.repair.heal(id);
       this.#abort.signal.throwIfAborted();

@@ -43,6 +43,16 @@ describe('scrubber', () => {
     await cluster.stop();
   });
 
+  it('goes on with its pass if an inspection takes longer than their interval', async () => {
+    const [cluster] = await filled(40, 60_000);
+    const { store } = cluster.node('b');
+    const inspect = store.inspect.bind(store);
+    store.inspect = (...call) => cluster.timers.sleep(61_000).then(() => inspect(...call));
+    await cluster.timers.advance(140_000);
+    assert.ok((await infoOf(cluster, 'b')).scrub!.passes > 0);
+    await cluster.stop();
+  });
+
   it('keeps a bad copy without a replacement, does not count it, and tries again', async () => {
     const [cluster, [block]] = (await filled(1, 5_000)) as [BlockCluster, [TestBlock]];
     let asked = 0;
