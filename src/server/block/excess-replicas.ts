@@ -22,6 +22,7 @@ import type { RateLimiter } from './rate-limiter.ts';
 import type { RegistryView } from './registry-view.ts';
 import type { RingDriver } from './ring-driver.ts';
 import { Sleeper } from './sleeper.ts';
+import { pauseAfterWalkMs } from './walk-pause.ts';
 import { blockIdToWire } from './wire.ts';
 
 export interface ExcessReplicasComponents {
@@ -133,8 +134,7 @@ export class ExcessReplicas {
       const startMs = timers.nowMs();
       try {
         const droppingMs = await this.#walk();
-        // The next walk will not make the same drops again, so their time does not count.
-        this.#schedule(Math.max(EXCESS_INTERVAL_MS, 10 * (timers.nowMs() - startMs - droppingMs)));
+        this.#schedule(pauseAfterWalkMs(timers.nowMs() - startMs - droppingMs, EXCESS_INTERVAL_MS));
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof Interrupted) {

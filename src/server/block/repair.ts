@@ -17,6 +17,7 @@ import {
 import { OwnersInOrder } from './owners-in-order.ts';
 import { type Presence, type RepairComponents, RepairCopies, type RepairOptions } from './repair-copies.ts';
 import { Sleeper } from './sleeper.ts';
+import { pauseAfterWalkMs } from './walk-pause.ts';
 
 interface Copy {
   readonly id: BlockId;
@@ -301,13 +302,12 @@ export class Repair {
     const tookMs = timers.nowMs() - startMs;
     const repaired = this.#copies.repaired - repairedBefore;
     logger.info({ blocks, repaired, failed: failedBlocks, tookMs }, 'walked over all blocks');
-    // Walks take at most a tenth of the time, or half of it while this node drains. Pages with
-    // copies do not count, because the next walk will not make these again.
     const comparingMs = tookMs - copyingMs;
+    // While this node drains, walks may take half of the time.
     const watched = this.#progress.draining && !this.#progress.done;
     const delayMs = watched
       ? Math.max(DRAIN_WALK_INTERVAL_MS, comparingMs)
-      : Math.max(REPAIR_INTERVAL_MS, 10 * comparingMs);
+      : pauseAfterWalkMs(comparingMs, REPAIR_INTERVAL_MS);
     this.#walkDueMs = Math.min(this.#walkDueMs, timers.nowMs() + delayMs);
   }
 
