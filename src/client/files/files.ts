@@ -18,7 +18,7 @@ import { OpenFile } from './open-file.ts';
 import { removeChecked } from './remove-file.ts';
 import { removeTree } from './remove-tree.ts';
 import { type NewContent, writeFileAt } from './replace-file.ts';
-import { atPath, attrAt, type Entry, type Place, resolve, withAttrAt } from './resolve.ts';
+import { atPath, attrAt, type Entry, type Place, resolveName, withAttrAt } from './resolve.ts';
 import type { Tree } from './tree.ts';
 import { type FilePath, pathText, rootedPath, treePath } from './tree-path.ts';
 import { type UsageInfo, type UsageOptions, usagesBelow } from './usage.ts';
@@ -138,9 +138,9 @@ export class Files {
   }
 
   /** The place of a name that may not exist yet. */
-  async #place(path: FilePath, followLast: boolean, signal?: AbortSignal): Promise<Place & { entry: Entry }> {
+  async #place(path: FilePath, signal?: AbortSignal): Promise<Place & { entry: Entry }> {
     return await atPath(path, signal, async () => {
-      const { entry, attr } = await resolve(this.#tree, treePath(path), { followLast }, signal);
+      const { entry, attr } = await resolveName(this.#tree, treePath(path), signal);
       if (entry === undefined) throw new FsError('EBUSY', 'the root cannot be changed');
       return { entry, attr };
     });
@@ -385,10 +385,10 @@ export class Files {
     to: FilePath,
     options: CallOptions & { readonly noReplace?: boolean } = {},
   ): Promise<void> {
-    const source = await this.#place(from, false, options.signal);
+    const source = await this.#place(from, options.signal);
     if (source.attr === undefined) throw new FsError('ENOENT', undefined, at(from));
     const { entry: old } = source;
-    const { entry } = await this.#place(to, false, options.signal);
+    const { entry } = await this.#place(to, options.signal);
     const flags = options.noReplace === true ? RENAME_NOREPLACE : 0;
     await this.#tree.files
       .rename(this.#ctx(options), old.parent, old.name, entry.parent, entry.name, flags)
@@ -409,7 +409,7 @@ export class Files {
   ): Promise<void> {
     const { signal, ifVersion, recursive = false, directory = false, onProgress } = options;
     const ctx = this.#ctx(options);
-    const { entry, attr } = await this.#place(path, false, signal);
+    const { entry, attr } = await this.#place(path, signal);
     if (attr === undefined) throw new FsError('ENOENT', undefined, at(path));
     const failed = failedAt(path, signal);
     if (ifVersion !== undefined) {
@@ -427,7 +427,7 @@ export class Files {
 
   /** Creates a symbolic link at `path`. Its target is stored as it is. */
   async symlink(target: FilePath, path: FilePath, options: CallOptions = {}): Promise<void> {
-    const { entry } = await this.#place(path, false, options.signal);
+    const { entry } = await this.#place(path, options.signal);
     const bytes = typeof target === 'string' ? new TextEncoder().encode(target) : target;
     const { ino } = await this.#tree.files
       .symlink(this.#ctx(options), entry.parent, entry.name, bytes)
@@ -438,7 +438,7 @@ export class Files {
   /** Gives an existing file another name (link(2)). */
   async link(existing: FilePath, path: FilePath, options: CallOptions = {}): Promise<void> {
     const { ino } = await this.#find(existing, false, options.signal);
-    const { entry } = await this.#place(path, false, options.signal);
+    const { entry } = await this.#place(path, options.signal);
     await this.#tree.files
       .link(this.#ctx(options), ino as Ino, entry.parent, entry.name)
       .catch(failedAt(path, options.signal));

@@ -87,6 +87,15 @@ function ending(path: TreePath, entry: Entry, attr: Attr | undefined): Place {
 }
 
 /**
+ * Resolves a name that is to be removed, moved or made. A slash at its end requires a directory,
+ * and does not follow a symbolic link (rmdir(2), rename(2)).
+ */
+export async function resolveName(tree: TreeNames, path: TreePath, signal?: AbortSignal): Promise<Place> {
+  const { entry, attr } = await resolve(tree, { ...path, directory: false }, { followLast: false }, signal);
+  return entry === undefined ? { entry, attr } : ending(path, entry, attr);
+}
+
+/**
  * Resolves names from `directory` on, without following symbolic links. So the path cannot leave
  * the directory. Throws ENOENT or ENOTDIR if a name before the last one leads to no directory.
  */

@@ -6,7 +6,7 @@ import { isDirectory, RENAME_NOREPLACE } from '../../../base/posix.ts';
 import { makeDirectoryAt } from '../../../client/files/make-directory.ts';
 import { removeChecked } from '../../../client/files/remove-file.ts';
 import { removeTree } from '../../../client/files/remove-tree.ts';
-import { type Entry, find, type Place, resolve } from '../../../client/files/resolve.ts';
+import { type Entry, type Place, resolveName } from '../../../client/files/resolve.ts';
 import type { TreePath } from '../../../client/files/tree-path.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
@@ -32,18 +32,15 @@ export async function makeDirectory(context: GatewayContext, request: HttpReques
 const described = (status: number, { names }: TreePath, attr: Attr): HttpReply =>
   json(status, { path: encodePath(names), ...describe(names.at(-1) ?? new Uint8Array(0), attr) });
 
-/**
- * The name to remove or to move. A slash at its end requires a directory, and does not follow a
- * symbolic link (rmdir(2), rename(2)).
- */
+/** The name to remove or to move. Throws ENOENT. */
 async function findName(
   { tree }: GatewayContext,
   path: TreePath,
   signal: AbortSignal,
 ): Promise<Place & { readonly attr: Attr }> {
-  const found = await find(tree, { ...path, directory: false }, { followLast: false }, signal);
-  if (path.directory && !isDirectory(found.attr)) throw new FsError('ENOTDIR');
-  return found;
+  const { entry, attr } = await resolveName(tree, path, signal);
+  if (attr === undefined) throw new FsError('ENOENT');
+  return { entry, attr };
 }
 
 /**
@@ -106,7 +103,7 @@ async function newPlace(
 ): Promise<Place> {
   const path = parseRooted(to);
   if (path.directory && !isDirectory(moved)) throw new FsError('ENOTDIR');
-  return await resolve(context.tree, { ...path, directory: false }, { followLast: false }, signal);
+  return await resolveName(context.tree, path, signal);
 }
 
 function entryOf({ entry }: Pick<Place, 'entry'>): Entry {

@@ -54,6 +54,21 @@ describe('files by path', () => {
     assert.deepEqual(await both('/dangling', { mayExist: true }), ['EEXIST', 'EEXIST']);
   });
 
+  it('neither removes nor moves the target of a link whose path ends with a slash', async () => {
+    await files.write('/dir/file', 'content', { parents: true });
+    await files.mkdir('/empty');
+    await files.symlink('dir', '/link');
+    await files.symlink('empty', '/other');
+    assert.equal(await codeOf(files.remove('/link/', { recursive: true })), 'ENOTDIR');
+    assert.equal(await codeOf(files.remove('/other/')), 'ENOTDIR');
+    assert.equal(await codeOf(files.rename('/link/', '/moved')), 'ENOTDIR');
+    assert.equal(await codeOf(files.rename('/dir', '/other/')), 'ENOTDIR');
+    assert.deepEqual(await names('/'), ['dir', 'empty', 'link', 'other']);
+    await files.rename('/dir/', '/moved/');
+    assert.equal(await content('/moved/file'), 'content');
+    await files.remove('/moved/', { recursive: true });
+  });
+
   it('writes a file that other clients read, with its version', async () => {
     const written = await files.write('/a/b/file', 'content', { parents: true, mode: 0o600 });
     assert.equal(await content('a//b/./file'), 'content');
