@@ -61,15 +61,14 @@ export async function removeUpload({ tree, ctx }: Work, entry: Entry, ino: Ino):
   while (!(await removeTree(ctx, tree, { ...entry, ino }, READDIR_ENTRIES_MAX)).done);
 }
 
+/** The id of an upload is also the name of its directory. */
+export const isUploadId = (id: string): boolean => /^[0-9a-f]{32}$/.test(id);
+
 /**
  * Removes uploads of this directory that have had no new part for a week. Returns their number.
- * Users may have put other directories there, which `isUpload` tells by their names.
+ * Directories with other names belong to users, and stay.
  */
-export async function removeIdleUploads(
-  work: Work,
-  parent: Ino,
-  isUpload: (name: string) => boolean = () => true,
-): Promise<number> {
+export async function removeIdleUploads(work: Work, parent: Ino): Promise<number> {
   const { tree, ctx } = work;
   const oldest = tree.meta.now().sec - UPLOAD_IDLE_SECONDS_MAX;
   let removed = 0;
@@ -77,7 +76,7 @@ export async function removeIdleUploads(
   for await (const part of listing) {
     for (const { name, attr } of part) {
       // A new part changes the directory of its upload.
-      if (!isDirectory(attr) || attr.mtimeSec >= oldest || !isUpload(textOf(name))) continue;
+      if (!isDirectory(attr) || attr.mtimeSec >= oldest || !isUploadId(textOf(name))) continue;
       await removeUpload(work, { parent, name }, attr.ino as Ino);
       removed++;
     }

@@ -16,6 +16,7 @@ import { GatewayError } from '../errors.ts';
 import { GATEWAY_LOOKUPS_MAX, UPLOAD_PARTS_MAX } from '../limits.ts';
 import {
   copyRange,
+  isUploadId,
   listPartFiles,
   privateDirectory,
   removeIdleUploads,
@@ -61,10 +62,8 @@ const workOf = ({ tree, caller }: GatewayContext, signal?: AbortSignal): Work =>
   ctx: { caller, signal },
 });
 
-const isId = (id: string): boolean => /^[0-9a-f]{32}$/.test(id);
-
 export function checkId(id: string): void {
-  if (!isId(id)) {
+  if (!isUploadId(id)) {
     throw new GatewayError('BAD_REQUEST', 'the id of an upload has 32 hexadecimal digits');
   }
 }
@@ -166,7 +165,7 @@ export async function removeIdle(context: GatewayContext, signal: AbortSignal): 
   const work = workOf(context, signal);
   const all = await work.tree.meta.lookup(clientRoot(work.tree.meta), UPLOADS, signal);
   if (all === undefined) return 0;
-  const removed = await removeIdleUploads(work, all.ino as Ino, isId);
+  const removed = await removeIdleUploads(work, all.ino as Ino);
   await removeEmptyDirectory(work);
   return removed;
 }

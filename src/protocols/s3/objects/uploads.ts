@@ -9,7 +9,7 @@ import type { Tree } from '../../../client/files/tree.ts';
 import { listAll } from '../../../client/vfs/listing.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { OpContext } from '../../../ports/file-system.ts';
-import { listPartFiles, privateDirectory, removeIdleUploads } from '../../http/parts.ts';
+import { isUploadId, listPartFiles, privateDirectory, removeIdleUploads } from '../../http/parts.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
 import { S3_KEYS_PER_PAGE_MAX, UPLOAD_RANDOM_BYTES } from '../limits.ts';
@@ -63,7 +63,7 @@ export async function createUpload(call: S3Call, xattrs: TextXattrs): Promise<st
 export async function findUpload(call: S3Call): Promise<Upload> {
   const { tree, ctx, context, http } = call;
   const id = http.query['uploadId'] ?? '';
-  const all = /^[0-9a-f]{32}$/.test(id) ? await uploadsDirectory(tree, context.root, ctx.signal) : undefined;
+  const all = isUploadId(id) ? await uploadsDirectory(tree, context.root, ctx.signal) : undefined;
   if (all === undefined) throw noUpload();
   const { entry, attr } = await resolveBelow(tree.meta, all, [Buffer.from(id)], ctx.signal);
   if (entry === undefined || attr === undefined || !isDirectory(attr)) throw noUpload();

@@ -120,6 +120,8 @@ test('an upload without a new part for a week is removed', async () => {
   const upload = await meta.lookup(uploads!.ino as Ino, bytes(old.UploadId));
   const mtime = { sec: meta.now().sec - 8 * 24 * 3600, nsec: 0 };
   await vfs.setattr(ROOT, upload!.ino as Ino, { mtime });
+  const own = await vfs.mkdir(ROOT, uploads!.ino as Ino, bytes('of a user'), 0o755);
+  await vfs.setattr(ROOT, own.ino as Ino, { mtime });
   const { caller, tree } = fixture.http.gateway.context;
   assert.equal(await removeAbandoned({ caller }, tree, '/'), 1);
   const { Uploads } = await s3.send(new ListMultipartUploadsCommand({ Bucket }));
