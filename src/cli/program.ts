@@ -33,7 +33,7 @@ import { addVersion } from './usage/version.ts';
 import { addWatch } from './usage/watch.ts';
 
 /** As if SIGPIPE had ended the process, like other programs in a pipeline. */
-const OUTPUT_CLOSED = 141;
+export const OUTPUT_CLOSED = 141;
 
 const withoutPrefix = (message: string): string => message.replace(/^error: /, '');
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type ChildProcessByStdio, spawn } from 'node:child_process';
+import { type ChildProcessByStdio, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import net from 'node:net';
@@ -71,6 +71,14 @@ describe('ringfs processes', () => {
     ...['--data', path.join(dir, 's1'), '--log-format', 'json'],
   ];
 
+  /** Runs a script in which "$@" is the ringfs command. */
+  const inShell = (script: string): { status: number | null; stdout: string; stderr: string } =>
+    spawnSync('sh', ['-c', script, 'sh', process.execPath, RINGFS_MAIN], {
+      cwd: dir,
+      encoding: 'utf8',
+      env: { ...environment(), NODE_DISABLE_COMPILE_CACHE: '1' },
+    });
+
   it('a command ends after its answer, even if it still connects to a machine that drops all packets', async () => {
     // A listener that never accepts. When its queue is full, the kernel drops further connections,
     // as if the machine were gone.
@@ -97,6 +105,20 @@ describe('ringfs processes', () => {
       deaf.kill('SIGKILL');
       for (const socket of sockets) socket.destroy();
     }
+  });
+
+  it('a command fails if the disk has no room for its output', () => {
+    const { status, stderr } = inShell('"$@" key new > /dev/full');
+    assert.equal(status, 1);
+    assert.match(stderr, /^ringfs: the output is incomplete: ENOSPC/);
+  });
+
+  it('a command fails if the disk takes only a part of its last write', () => {
+    // The limit is 512 bytes.
+    writeFileSync(path.join(dir, 'out'), Buffer.alloc(500));
+    const { status, stderr } = inShell('ulimit -f 1; "$@" key new >> out');
+    assert.equal(status, 1);
+    assert.match(stderr, /^ringfs: the output is incomplete: EFBIG/);
   });
 
   it('a server prints one line when it is ready, listens on the given address only, and ends on SIGTERM', async () => {
