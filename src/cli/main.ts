@@ -43,6 +43,6 @@ void main(process.argv.slice(2)).then((returned) => {
   release();
   const status = withOutputError(returned);
   // grpc-js cannot abort a connection attempt. To a dead machine, one would keep this process alive
-  // for two minutes, hence exit(). The empty write waits until a full pipe has taken all output.
-  stdout.write('', () => process.exit(status));
+  // for two minutes, hence exit(). An empty write waits until a full pipe has taken all output.
+  stdout.write('', () => stderr.write('', () => process.exit(status)));
 });

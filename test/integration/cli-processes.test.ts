@@ -121,6 +121,13 @@ describe('ringfs processes', () => {
     assert.match(stderr, /^ringfs: the output is incomplete: EFBIG/);
   });
 
+  it('a command waits until a slow pipe has taken its messages', () => {
+    // The error quotes the argument, which is larger than a pipe. The shell reads byte by byte.
+    const reader = 'while read -r line; do last=$line; done; echo "$last"';
+    const { stdout } = inShell(`"$@" ls --$(printf %0100000d 0) 2>&1 | { ${reader}; }`);
+    assert.equal(stdout, 'add --help to see the usage\n');
+  });
+
   it('a server prints one line when it is ready, listens on the given address only, and ends on SIGTERM', async () => {
     const port = await freePorts(1);
     const server = start(...serverArgs(port));
