@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { unmountDead } from '../../../mount/mount-point.ts';
 import { servesOnlyOthers } from '../../../mount/shared-mount.ts';
 import { maySignal, signalAll, waitForExit } from '../../daemon/local-cluster/processes.ts';
 import {
@@ -55,9 +56,11 @@ export async function runDown(flags: { data: string; force?: boolean; json?: boo
   await mounts.store();
   // The servers stop last, because the mount and the gateway flush to them.
   await stop('client', STOP_TIMEOUT_MS / 3);
-  for (const mountPoint of new Set([run?.mount, ...running.map((each) => each.mountPoint)])) {
+  for (const { mountPoint } of running) {
     if (mountPoint !== undefined) await unmountStale(mountPoint);
   }
+  // If run.json is old, another cluster may be mounted there by now.
+  if (run !== undefined) await unmountDead(run.mount);
   await stop('server', STOP_TIMEOUT_MS / 3);
   const left = (await runningIn(data, run)).map(({ pid }) => pid).join(', ');
   if (left !== '') {

@@ -299,7 +299,8 @@ async function checkBeforeStart(options: UpOptions): Promise<void> {
         `stop them with: ringfs down --data ${data}`,
       );
     }
-    await unmountStale(run.mount);
+    // Another cluster may be mounted there by now.
+    await unmountDead(run.mount);
   }
   await unmountDead(mount);
   if (options.mountIsDefault) mkdirSync(mount, { recursive: true });
