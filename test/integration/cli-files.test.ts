@@ -139,6 +139,25 @@ describe('the commands for files', () => {
     assert.ok(output('ls', '-l', '/odd').includes(`link -> ${name}`));
   });
 
+  it('do not overwrite a source with a later one of the same name', () => {
+    for (const root of [cluster.mount, local]) {
+      for (const name of ['first', 'second']) {
+        mkdirSync(path.join(root, name));
+        writeFileSync(path.join(root, name, 'same'), name);
+      }
+      mkdirSync(path.join(root, 'into'));
+    }
+    const ends = { get: ['/', local], put: [local, '/'], cp: ['/', '/'], mv: ['/', '/'] } as const;
+    for (const [command, [from, to]] of Object.entries(ends)) {
+      const sources = ['first', 'second'].map((name) => path.join(from, name, 'same'));
+      fails(/second\/same: .*first\/same has the same name/, command, ...sources, path.join(to, 'into'));
+      const target = path.join(to === '/' ? cluster.mount : local, 'into', 'same');
+      assert.equal(readFileSync(target, 'utf8'), 'first', command);
+      rmSync(target);
+    }
+    assert.equal(output('cat', '/second/same'), 'second');
+  });
+
   it('say what to do when the cluster is stopped', async () => {
     await cluster.stop();
     fails(/no server answers.*\n {2}start the cluster with: ringfs up/, 'ls', '/');

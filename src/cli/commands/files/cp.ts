@@ -24,7 +24,7 @@ export async function runCp(paths: readonly string[], flags: CpFlags): Promise<v
     try {
       for (const { from, to } of errands) {
         await checkSource(session, { from, to }, flags.recursive === true);
-        await transfer.copy(from, new ClusterCopy(files, from, to));
+        await transfer.copy({ from, to }, new ClusterCopy(files, from, to));
       }
       transfer.report();
     } finally {

@@ -26,7 +26,7 @@ export async function runGet(paths: readonly string[], flags: TransferFlags): Pr
     );
     try {
       for (const { from, to } of errandsOf(sources, target, isDirectory)) {
-        await transfer.copy(from, new Download(files, client.clusterId, from, to));
+        await transfer.copy({ from, to }, new Download(files, client.clusterId, from, to));
       }
       transfer.report();
     } finally {

@@ -1,6 +1,7 @@
 import { CliError } from '../../../text/cli-error.ts';
+import { printable } from '../../../text/terminal-text.ts';
 import { isDirectory } from './cluster-files.ts';
-import { errandsOf } from './paths.ts';
+import { errandsOf, nameTaken } from './paths.ts';
 import { atPath, type FileFlags, forEachPath, withFiles } from './session.ts';
 
 export interface MvFlags extends FileFlags {
@@ -14,10 +15,14 @@ export async function runMv(paths: readonly string[], flags: MvFlags): Promise<v
   await withFiles(flags, async ({ files }) => {
     const errands = errandsOf(paths.slice(0, -1), target, await atPath(target, isDirectory(files, target)));
     const targets = new Map(errands.map(({ from, to }) => [from, to]));
+    const movedTo = new Map<string, string>();
     await forEachPath([...targets.keys()], async (from) => {
       const to = targets.get(from)!;
       if (to === '') throw new CliError(`${from} is the root of the tree, which cannot be moved`);
+      const earlier = movedTo.get(to);
+      if (earlier !== undefined) throw new CliError(printable(`${from}: ${nameTaken(earlier)}`));
       await files.rename(from, to, { noReplace: !flags.clobber });
+      movedTo.set(to, from);
     });
   });
 }

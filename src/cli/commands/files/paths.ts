@@ -23,6 +23,9 @@ export interface Errand {
   readonly to: string;
 }
 
+/** Why a source must not replace what `earlier`, a source of the same command, has become. */
+export const nameTaken = (earlier: string): string => `${earlier} has the same name, and would be replaced`;
+
 /**
  * The exact target of each source, as cp(1) chooses it: a source goes into an existing directory,
  * and otherwise gets the name of the target. `nameOf` is the name of a source in a directory.

@@ -33,7 +33,7 @@ export async function runPut(paths: readonly string[], flags: TransferFlags): Pr
     try {
       for (const { from, to } of errands) {
         if (from === '-') await atPath(to, files.write(to, process.stdin));
-        else await transfer.copy(from, new Upload(files, from, to));
+        else await transfer.copy({ from, to }, new Upload(files, from, to));
       }
       transfer.report();
     } finally {

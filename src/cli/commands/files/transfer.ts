@@ -4,6 +4,7 @@ import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered, printJson } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
+import { type Errand, nameTaken } from './paths.ts';
 import { atPath, type FileFlags, reasonOf } from './session.ts';
 
 export interface TransferFlags extends FileFlags {
@@ -34,6 +35,8 @@ export class Transfer {
   readonly #flags: TransferFlags;
   readonly #bar: ProgressBar;
   readonly #startMs = performance.now();
+  /** The sources that were single files, by their targets. Directories of one name are merged. */
+  readonly #copiedTo = new Map<string, string>();
   #sums: Readonly<CopySums> = NO_SUMS;
 
   constructor(flags: TransferFlags) {
@@ -42,17 +45,27 @@ export class Transfer {
   }
 
   /** `from` is the root of the tree, as the user wrote it. */
-  async copy<E extends SourceEntry>(from: string, ends: CopyEnds<E>): Promise<void> {
+  async copy<E extends SourceEntry>({ from, to }: Errand, ends: CopyEnds<E>): Promise<void> {
     const before = this.#sums;
+    const earlier = this.#copiedTo.get(to);
+    if (earlier !== undefined && earlier !== from) {
+      this.#tellFailure(from, nameTaken(earlier));
+      this.#sums = { ...before, failed: before.failed + 1 };
+      return;
+    }
     const copying = copyTree(ends, {
       filesAtOnce: this.#flags.jobs,
       onProgress: (now) => this.#bar.show(0, 0, this.#text(add(before, now))),
-      onFailure: (entry, error) => {
-        this.#bar.end();
-        process.stderr.write(`ringfs: ${printable(`${from}${textOf(entry.path)}: ${reasonOf(error)}`)}\n`);
-      },
+      onFailure: (entry, error) => this.#tellFailure(`${from}${textOf(entry.path)}`, reasonOf(error)),
     });
-    this.#sums = add(before, await atPath(from, copying));
+    const sums = await atPath(from, copying);
+    if (sums.directories === 0 && sums.files === 1) this.#copiedTo.set(to, from);
+    this.#sums = add(before, sums);
+  }
+
+  #tellFailure(path: string, reason: string): void {
+    this.#bar.end();
+    process.stderr.write(`ringfs: ${printable(`${path}: ${reason}`)}\n`);
   }
 
   /** Prints the sums. Throws CliError if files failed. */
