@@ -7,6 +7,7 @@ import {
   readFileSync,
   rmSync,
   symlinkSync,
+  unlinkSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs';
@@ -156,6 +157,39 @@ describe('the commands for files', () => {
       rmSync(target);
     }
     assert.equal(output('cat', '/second/same'), 'second');
+  });
+
+  it('do not write through a link that an earlier copy has left in the target', () => {
+    const source = path.join(local, 'app');
+    const copies = [
+      ['put', source, '/'],
+      ['cp', '-r', '/app', '/into'],
+      ['get', '/app', path.join(local, 'into')],
+    ];
+    const targets = [cluster.path('app'), cluster.path('into', 'app'), path.join(local, 'into', 'app')];
+    const contents = (name: string): string[] =>
+      targets.map((target) => readFileSync(path.join(target, name), 'utf8'));
+    mkdirSync(path.join(source, 'v1'), { recursive: true });
+    writeFileSync(path.join(source, 'v1', 'conf'), 'old');
+    symlinkSync('v1/conf', path.join(source, 'conf'));
+    symlinkSync('v1', path.join(source, 'work'));
+    for (const args of copies) output(...args);
+
+    rmSync(path.join(source, 'conf'));
+    writeFileSync(path.join(source, 'conf'), 'newer');
+    for (const args of copies) output(...args);
+    assert.deepEqual(contents('v1/conf'), ['old', 'old', 'old']);
+    assert.deepEqual(contents('conf'), ['newer', 'newer', 'newer']);
+
+    unlinkSync(path.join(source, 'work'));
+    mkdirSync(path.join(source, 'work'));
+    writeFileSync(path.join(source, 'work', 'conf'), 'newest');
+    for (const [i, args] of copies.entries()) {
+      fails(/app\/work is a symbolic link/, ...args);
+      unlinkSync(path.join(targets[i]!, 'work'));
+      output(...args);
+    }
+    assert.deepEqual(contents('v1/conf'), ['old', 'old', 'old']);
   });
 
   it('say what to do when the cluster is stopped', async () => {

@@ -5,6 +5,7 @@ import type { FilePath, Files } from '../../../client/files/files.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
 import { rootedPath } from '../../../client/files/tree-path.ts';
 import type { Instant } from '../../../ports/clock.ts';
+import { joinPath, linkInTheWay } from './paths.ts';
 
 /** The cluster as an end of a copy. */
 
@@ -44,6 +45,30 @@ export async function infoOrNothing(
 /** False if nothing has this path. */
 export async function isDirectory(files: Files, target: FilePath): Promise<boolean> {
   return (await infoOrNothing(files, target, true))?.type === 'directory';
+}
+
+/** Makes a directory of a copy, or accepts one that exists. Only `root` may be a link to one. */
+export async function makeTargetDirectory(files: Files, root: string, below: Uint8Array): Promise<void> {
+  const target = joinPath(root, below);
+  const old = await infoOrNothing(files, target, below.length === 0);
+  if (old?.type === 'symlink') throw linkInTheWay(target);
+  await files.mkdir(target, { mayExist: true });
+}
+
+/**
+ * What a file of a copy is about to replace. A link below `root` is removed, because a write would
+ * replace the file that it leads to.
+ */
+export async function prepareTargetFile(
+  files: Files,
+  root: string,
+  below: Uint8Array,
+): Promise<FileInfo | undefined> {
+  const target = joinPath(root, below);
+  const old = await infoOrNothing(files, target, below.length === 0);
+  if (old?.type !== 'symlink') return old;
+  await files.remove(target);
+  return undefined;
 }
 
 /** Makes a symbolic link, or lets the one that exists lead to `content`. */

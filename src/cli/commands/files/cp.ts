@@ -5,7 +5,15 @@ import type { CopyEnds } from '../../../client/files/copy-tree.ts';
 import type { Files } from '../../../client/files/files.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
-import { infoOrNothing, isDirectory, replaceLink, type TreeFile, treeFiles } from './cluster-files.ts';
+import {
+  infoOrNothing,
+  isDirectory,
+  makeTargetDirectory,
+  prepareTargetFile,
+  replaceLink,
+  type TreeFile,
+  treeFiles,
+} from './cluster-files.ts';
 import { type Errand, errandsOf, joinPath } from './paths.ts';
 import { atPath, type Session, withFiles } from './session.ts';
 import { Transfer, type TransferFlags } from './transfer.ts';
@@ -73,7 +81,7 @@ class ClusterCopy implements CopyEnds<TreeFile> {
   }
 
   async makeDirectory({ path: below }: TreeFile): Promise<void> {
-    await this.#files.mkdir(joinPath(this.#to, below), { mayExist: true });
+    await makeTargetDirectory(this.#files, this.#to, below);
   }
 
   async finishDirectory({ path: below, mode, modified }: TreeFile): Promise<void> {
@@ -82,6 +90,7 @@ class ClusterCopy implements CopyEnds<TreeFile> {
   }
 
   async copyFile({ path: below, size }: TreeFile, onBytes: (count: number) => void): Promise<boolean> {
+    await prepareTargetFile(this.#files, this.#to, below);
     await this.#files.copy(joinPath(this.#from, below), joinPath(this.#to, below), { preserve: true });
     onBytes(size);
     return true;

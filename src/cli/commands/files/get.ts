@@ -1,4 +1,4 @@
-import { chmod, mkdir, open, rename, rm, stat, symlink, utimes } from 'node:fs/promises';
+import { chmod, lstat, mkdir, open, rename, rm, stat, symlink, utimes } from 'node:fs/promises';
 import { utimesSeconds } from '../../../base/instant.ts';
 import type { CopyEnds } from '../../../client/files/copy-tree.ts';
 import type { Files } from '../../../client/files/files.ts';
@@ -6,7 +6,7 @@ import { crc32 } from '../../../content/checksum.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { type TreeFile, treeFiles } from './cluster-files.ts';
-import { errandsOf, joinPath } from './paths.ts';
+import { errandsOf, joinPath, linkInTheWay } from './paths.ts';
 import { reasonOf, withFiles } from './session.ts';
 import { counted, sameTime, Transfer, type TransferFlags } from './transfer.ts';
 
@@ -64,6 +64,7 @@ class Download implements CopyEnds<TreeFile> {
     } catch (error) {
       const exists = (error as NodeJS.ErrnoException).code === 'EEXIST' && (await stat(target)).isDirectory();
       if (!exists) throw new CliError(printable(`${target.toString()}: ${reasonOf(error)}`));
+      if (below.length > 0 && (await lstat(target)).isSymbolicLink()) throw linkInTheWay(target);
     }
   }
 
@@ -76,7 +77,7 @@ class Download implements CopyEnds<TreeFile> {
 
   async copyFile(file: TreeFile, onBytes: (count: number) => void): Promise<boolean> {
     const target = this.#local(file.path);
-    const old = await stat(target).catch(() => undefined);
+    const old = await (file.path.length === 0 ? stat : lstat)(target).catch(() => undefined);
     if (old?.isFile() === true && old.size === file.size && sameTime(old.mtimeMs, file.modified.getTime())) {
       return false;
     }

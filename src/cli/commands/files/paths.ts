@@ -23,6 +23,13 @@ export interface Errand {
   readonly to: string;
 }
 
+/** A directory below the root of a copy meets a symbolic link, which may lead anywhere. */
+export const linkInTheWay = (target: Uint8Array): CliError =>
+  new CliError(
+    printable(`${textOf(target)} is a symbolic link, but its source is a directory`),
+    'remove the link, and run the command again',
+  );
+
 /** Why a source must not replace what `earlier`, a source of the same command, has become. */
 export const nameTaken = (earlier: string): string => `${earlier} has the same name, and would be replaced`;
 

@@ -8,7 +8,13 @@ import type { Files } from '../../../client/files/files.ts';
 import type { Instant } from '../../../ports/clock.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
-import { infoOrNothing, instantOf, isDirectory, replaceLink } from './cluster-files.ts';
+import {
+  instantOf,
+  isDirectory,
+  makeTargetDirectory,
+  prepareTargetFile,
+  replaceLink,
+} from './cluster-files.ts';
 import { errandsOf, joinPath } from './paths.ts';
 import { atPath, reasonOf, withFiles } from './session.ts';
 import { counted, sameTime, Transfer, type TransferFlags } from './transfer.ts';
@@ -78,7 +84,7 @@ class Upload implements CopyEnds<LocalEntry> {
   }
 
   async makeDirectory({ path: below }: LocalEntry): Promise<void> {
-    await this.#files.mkdir(joinPath(this.#to, below), { mayExist: true });
+    await makeTargetDirectory(this.#files, this.#to, below);
   }
 
   async finishDirectory({ path: below, mode, mtime }: LocalEntry): Promise<void> {
@@ -88,7 +94,7 @@ class Upload implements CopyEnds<LocalEntry> {
   async copyFile(entry: LocalEntry, onBytes: (count: number) => void): Promise<boolean> {
     const target = joinPath(this.#to, entry.path);
     const { mode, mtime } = entry;
-    const old = await infoOrNothing(this.#files, target, true);
+    const old = await prepareTargetFile(this.#files, this.#to, entry.path);
     if (
       old?.type === 'file' &&
       old.size === entry.size &&
