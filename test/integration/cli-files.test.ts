@@ -6,6 +6,7 @@ import {
   mkdtempSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
   unlinkSync,
   utimesSync,
@@ -190,6 +191,13 @@ describe('the commands for files', () => {
       output(...args);
     }
     assert.deepEqual(contents('v1/conf'), ['old', 'old', 'old']);
+  });
+
+  it('do not replace a local pipe or device by a file', () => {
+    const pipe = path.join(local, 'target-pipe');
+    execFileSync('mkfifo', [pipe]);
+    fails(/the target is no regular file/, 'get', '/f', pipe);
+    assert.ok(statSync(pipe).isFIFO());
   });
 
   it('say what to do when the cluster is stopped', async () => {

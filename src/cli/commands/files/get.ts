@@ -82,6 +82,10 @@ class Download implements CopyEnds<TreeFile> {
       return false;
     }
     if (old?.isDirectory() === true) throw new CliError('the target is a directory');
+    // The rename would remove a device such as /dev/null.
+    if (old?.isFile() === false && !old.isSymbolicLink()) {
+      throw new CliError('the target is no regular file; use ringfs cat');
+    }
     // A killed command leaves this file. The next one with the same files replaces it.
     const part = Buffer.concat([
       target.subarray(0, target.lastIndexOf('/') + 1),
