@@ -200,6 +200,12 @@ describe('the commands for files', () => {
     assert.ok(statSync(pipe).isFIFO());
   });
 
+  it('fail if the only source is a pipe, which is not copied', () => {
+    const pipe = path.join(local, 'source-pipe');
+    execFileSync('mkfifo', [pipe]);
+    fails(/nothing was copied\n {2}.*ringfs put - PATH/, 'put', pipe, '/piped');
+  });
+
   it('say what to do when the cluster is stopped', async () => {
     await cluster.stop();
     fails(/no server answers.*\n {2}start the cluster with: ringfs up/, 'ls', '/');

@@ -68,10 +68,10 @@ export class Transfer {
     process.stderr.write(`ringfs: ${printable(`${path}: ${reason}`)}\n`);
   }
 
-  /** Prints the sums. Throws CliError if files failed. */
+  /** Prints the sums. Throws CliError if files failed, or if all sources were left out. */
   report(): void {
     this.#bar.end();
-    const { failed, special } = this.#sums;
+    const { files, directories, failed, special } = this.#sums;
     if (this.#flags.json === true) {
       printJson({ ...this.#sums, seconds: Number(this.#seconds().toFixed(3)) });
     } else {
@@ -84,6 +84,9 @@ export class Transfer {
     }
     if (failed > 0) {
       throw new CliError(`${numbered(failed, 'file')} not copied`, 'the same command goes on with them');
+    }
+    if (special > 0 && files + directories === 0) {
+      throw new CliError('nothing was copied', 'to store the content of a pipe, use: ringfs put - PATH');
     }
   }
 
