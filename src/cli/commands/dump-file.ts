@@ -1,6 +1,6 @@
 import { once } from 'node:events';
-import { createReadStream, existsSync } from 'node:fs';
-import { type FileHandle, open, rename, rm } from 'node:fs/promises';
+import { createReadStream, existsSync, fstatSync, renameSync, statSync } from 'node:fs';
+import { type FileHandle, open, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { refusingOldDump } from '../../daemon/old-release.ts';
 import type { SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
@@ -31,17 +31,21 @@ export async function writeDumpFile(file: string, pieces: AsyncIterable<Uint8Arr
   if (file === '-') return await writeOut(pieces);
   if (existsSync(file)) throw new CliError(`${file} exists`, 'a dump is not overwritten: name another file');
   const temporary = `${file}.part`;
-  const handle = await open(temporary, 'w', 0o600);
+  // A killed command leaves this file. A command that still runs notices that it was replaced.
+  await rm(temporary, { force: true });
+  await using handle = await open(temporary, 'wx', 0o600);
+  const isOwn = (): boolean =>
+    statSync(temporary, { bigint: true, throwIfNoEntry: false })?.ino ===
+    fstatSync(handle.fd, { bigint: true }).ino;
   try {
     const bytes = await fill(handle, pieces);
     await handle.sync();
-    await handle.close();
-    await rename(temporary, file);
+    if (!isOwn()) throw new CliError(`another command writes ${file} too`, 'name another file');
+    renameSync(temporary, file);
     await syncDirectory(path.dirname(file));
     return bytes;
   } catch (error) {
-    await handle.close();
-    await rm(temporary, { force: true });
+    if (isOwn()) await rm(temporary, { force: true });
     throw error;
   }
 }
