@@ -1,6 +1,6 @@
 import { CliError } from '../text/cli-error.ts';
 
-const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+export const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** A signal has ended a command that can be resumed. */
 export class Stopped extends CliError {

@@ -1,13 +1,21 @@
 import assert from 'node:assert/strict';
 import { type ChildProcessByStdio, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import net from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import { environment, freePorts, RINGFS_MAIN, ringfs } from '../support/processes/test-cluster.ts';
+import { environment, freePorts, RINGFS_MAIN, ringfs, until } from '../support/processes/test-cluster.ts';
 
 /** A ringfs process with its output and its exit status. */
 class Running {
@@ -126,6 +134,17 @@ describe('ringfs processes', () => {
     const reader = 'while read -r line; do last=$line; done; echo "$last"';
     const { stdout } = inShell(`"$@" ls --$(printf %0100000d 0) 2>&1 | { ${reader}; }`);
     assert.equal(stdout, 'add --help to see the usage\n');
+  });
+
+  it('a check that is interrupted removes its copy of the metadata', async (t) => {
+    const args = [RINGFS_MAIN, 'meta', 'check', '--dump', '-', '--scratch', dir];
+    const check = spawn(process.execPath, args, { stdio: ['pipe', 'ignore', 'inherit'] });
+    t.after(() => check.kill('SIGKILL'));
+    const ended = once(check, 'exit');
+    await until('it has a folder', () => readdirSync(dir).length > 0);
+    check.kill('SIGINT');
+    assert.deepEqual(await ended, [null, 'SIGINT']);
+    assert.deepEqual(readdirSync(dir), []);
   });
 
   it('a server prints one line when it is ready, listens on the given address only, and ends on SIGTERM', async () => {
