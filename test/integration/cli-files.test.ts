@@ -198,6 +198,10 @@ describe('the commands for files', () => {
     execFileSync('mkfifo', [pipe]);
     fails(/the target is no regular file/, 'get', '/f', pipe);
     assert.ok(statSync(pipe).isFIFO());
+    // Like /dev/stdout, whatever that descriptor is.
+    const link = path.join(local, 'target-descriptor');
+    symlinkSync('/proc/self/fd/999', link);
+    fails(/the target is no regular file/, 'get', '/f', link);
   });
 
   it('fail if the only source is a pipe, which is not copied', () => {

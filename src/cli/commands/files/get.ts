@@ -1,4 +1,4 @@
-import { chmod, lstat, mkdir, open, rename, rm, stat, symlink, utimes } from 'node:fs/promises';
+import { chmod, lstat, mkdir, open, readlink, rename, rm, stat, symlink, utimes } from 'node:fs/promises';
 import { utimesSeconds } from '../../../base/instant.ts';
 import type { CopyEnds } from '../../../client/files/copy-tree.ts';
 import type { Files } from '../../../client/files/files.ts';
@@ -33,6 +33,10 @@ export async function runGet(paths: readonly string[], flags: TransferFlags): Pr
       transfer.end();
     }
   });
+}
+
+async function leadsToDescriptor(link: Buffer): Promise<boolean> {
+  return (await readlink(link).catch(() => '')).startsWith('/proc/self/fd/');
 }
 
 class Download implements CopyEnds<TreeFile> {
@@ -82,8 +86,9 @@ class Download implements CopyEnds<TreeFile> {
       return false;
     }
     if (old?.isDirectory() === true) throw new CliError('the target is a directory');
-    // The rename would remove a device such as /dev/null.
-    if (old?.isFile() === false && !old.isSymbolicLink()) {
+    // The rename would remove a device such as /dev/null, or the link /dev/stdout.
+    const isSpecial = old?.isFile() === false && !old.isSymbolicLink();
+    if (isSpecial || (file.path.length === 0 && (await leadsToDescriptor(target)))) {
       throw new CliError('the target is no regular file; use ringfs cat');
     }
     // A killed command leaves this file. The next one with the same files replaces it.
