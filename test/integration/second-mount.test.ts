@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import {
   closeSync,
   fsyncSync,
+  mkdirSync,
   mkdtempSync,
   openSync,
   readdirSync,
@@ -74,6 +75,22 @@ describe('a second mount with its own process, as on another machine', () => {
     rmSync(other, { recursive: true });
     await cluster.remove();
     assert.equal(done.status, 0, done.stderr);
+  });
+
+  it('mounts at a path that is longer than a file name and the name of a client', (t) => {
+    const top = mkdtempSync(path.join(tmpdir(), 'ringfs-long-'));
+    const long = path.join(top, ...Array(10).fill('ä'.repeat(120)));
+    mkdirSync(long, { recursive: true });
+    const mounted = ringfs('mount', cluster.addresses.join(','), long, '-o', 'nosharecache');
+    t.after(() => {
+      if (mounted.status === 0) assert.equal(ringfs('umount', long).status, 0);
+      rmSync(top, { recursive: true });
+    });
+    assert.equal(mounted.status, 0, mounted.stderr);
+    rmSync(/log (\S+)$/m.exec(mounted.stdout)![1]!);
+    writeFileSync(path.join(long, 'from-far'), 'content');
+    assert.equal(readFileSync(path.join(other, 'from-far'), 'utf8'), 'content');
+    unlinkSync(path.join(other, 'from-far'));
   });
 
   it('sees each file that the first mount closed, and the reverse', () => {

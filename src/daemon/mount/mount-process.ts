@@ -19,6 +19,7 @@ import {
 import { ownUid } from '../../../mount/user-folder.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
 import type { MetaClientComponents } from '../../client/meta/options.ts';
+import { CLIENT_NAME_BYTES_MAX } from '../../core/rules/limits.ts';
 import { metaConnector } from '../../io/grpc/connectors.ts';
 import { limitHeapGrowth } from '../../io/os/heap-growth.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
@@ -160,7 +161,8 @@ export async function startMount(
   }
 }
 
-const clientNameOf = (mountPoint: string): string => `${hostname()}:${process.pid}:${mountPoint}`;
+const clientNameOf = (mountPoint: string): string =>
+  `${hostname()}:${process.pid}:${mountPoint}`.slice(0, CLIENT_NAME_BYTES_MAX);
 
 /** A mount that this process serves. */
 async function serveMount(
