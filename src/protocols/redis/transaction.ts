@@ -106,6 +106,8 @@ export class Transaction {
   async #execute(queued: readonly Queued[]): Promise<Reply> {
     const watches = this.#watches;
     if (this.#spoiled) throw new ReplyError('EXECABORT Transaction discarded because of previous errors.');
+    // The client may have sent EXEC before it had the reply of WATCH.
+    if (watches.failed) throw new ReplyError('EXECABORT Transaction discarded because WATCH failed.');
     const steps: Step[] = [];
     // SELECT and the like change the connection only if the transaction takes effect.
     const state = { ...this.#state };

@@ -1,6 +1,6 @@
 import { WATCH_TRIES_MAX, WATCHED_KEYS_MAX } from './limits.ts';
 import { type Reply, ReplyError } from './resp/reply.ts';
-import type { CommandQueue, Work } from './store/command-queue.ts';
+import { type CommandQueue, replyOf, type Work } from './store/command-queue.ts';
 import type { NameCounts, OwnChanges } from './store/own-changes.ts';
 import { idOfKey, type KeyState, type View } from './store/view.ts';
 
@@ -24,6 +24,7 @@ export class Watches {
   readonly #watched: Watched[] = [];
   /** Views in which other clients had changed the directory of an absent key, by its version. */
   readonly #disturbed = new Set<number>();
+  #failed = false;
 
   constructor(queue: CommandQueue, own: OwnChanges) {
     this.#queue = queue;
@@ -39,8 +40,18 @@ export class Watches {
     return this.#watched.some(({ existed }) => !existed);
   }
 
-  /** Throws ReplyError. */
+  /** A WATCH has failed, so `areUnchanged` does not cover all keys that the client has named. */
+  get failed(): boolean {
+    return this.#failed;
+  }
+
   async add(database: number, keys: readonly Uint8Array[]): Promise<Reply> {
+    const reply = await this.#add(database, keys).catch(replyOf);
+    if (reply !== 'OK') this.#failed = true;
+    return reply;
+  }
+
+  async #add(database: number, keys: readonly Uint8Array[]): Promise<Reply> {
     if (this.#watched.length + keys.length > WATCHED_KEYS_MAX) {
       throw new ReplyError(`ERR a connection can watch at most ${WATCHED_KEYS_MAX} keys`);
     }
@@ -78,6 +89,7 @@ export class Watches {
   end(): void {
     for (const { seen } of this.#watched.splice(0)) this.#own.unfollow(seen.id);
     this.#disturbed.clear();
+    this.#failed = false;
   }
 
   async areUnchanged(view: View): Promise<boolean> {

@@ -70,3 +70,36 @@ describe('WATCH of an absent key', () => {
     assert.equal(await runs(new RedisFixture(undefined, cluster).client(), arm), false);
   });
 });
+
+describe('a WATCH that fails', () => {
+  const TRANSACTION = ['MULTI', 'SET done 1', 'EXEC'];
+  const failing = {
+    'too many keys': `WATCH ${Array.from({ length: 129 }, (_, i) => `k${i}`).join(' ')}`,
+    'a key that is too long': `WATCH k ${'x'.repeat(256)}`,
+    'a read that fails': 'WATCH unreadable',
+  };
+
+  for (const [cause, watch] of Object.entries(failing)) {
+    it(`stops the next transaction, after ${cause}`, async (t) => {
+      const gateway = new RedisFixture();
+      const client = gateway.client();
+      await client.ask('SET k 1');
+      if (watch.endsWith('unreadable')) {
+        t.mock
+          .method(gateway.own.meta, 'lookup')
+          .mock.mockImplementationOnce(() => Promise.reject(new Error('lost')));
+      }
+      const replies = await client.pipeline(watch, ...TRANSACTION, 'GET done');
+      assert.match(String(replies[0]), /^-ERR/);
+      assert.match(String(replies[3]), /^-EXECABORT/);
+      assert.equal(replies[4], null);
+      assert.deepEqual((await client.pipeline(...TRANSACTION))[2], ['OK']);
+    });
+  }
+
+  it('is forgotten after UNWATCH', async () => {
+    const client = new RedisFixture().client();
+    const replies = await client.pipeline(failing['too many keys'], 'UNWATCH', ...TRANSACTION);
+    assert.deepEqual(replies.at(-1), ['OK']);
+  });
+});
