@@ -15,7 +15,7 @@ const FILE_MODE = 0o600;
  * view has read.
  */
 export async function writeView(components: ViewComponents, view: View): Promise<void> {
-  const changes = view.states.map(changeOf);
+  const changes = view.states.map((state) => changeOf(state, components.databases.ctx.caller.gid));
   const some = changes.filter((change) => change !== undefined);
   const made =
     some.length > 0 || !(await view.isSnapshot()) ? await commit(components, view, some) : undefined;
@@ -54,7 +54,10 @@ async function commit(
 }
 
 /** Without a directory, the change is not used: the database is made, and the batch runs again. */
-function changeOf({ directory, name, file: old, found, value, changed }: KeyState): FileChange | undefined {
+function changeOf(
+  { directory, name, file: old, found, value, changed }: KeyState,
+  gid: number,
+): FileChange | undefined {
   if (!changed) return undefined;
   const entry = { parent: (directory?.ino ?? 0) as Ino, name };
   if (value === undefined) return old && { type: 'remove', entry };
@@ -64,5 +67,7 @@ function changeOf({ directory, name, file: old, found, value, changed }: KeyStat
   if (old !== undefined && content === found?.content) {
     return oldMarks && { type: 'mark', entry, old, marks: oldMarks };
   }
-  return { type: 'write', entry, old, content, oldMarks, newMarks: marksOf(FILE_MODE, deadlineMs) };
+  // A new file belongs to the group `gid`, which must not get the permissions of another group.
+  const mode = old === undefined ? FILE_MODE : old.mode & (old.gid === gid ? 0o777 : 0o707);
+  return { type: 'write', entry, old, content, oldMarks, newMarks: marksOf(mode, deadlineMs) };
 }

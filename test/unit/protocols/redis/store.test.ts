@@ -51,6 +51,23 @@ describe('keys as files', () => {
     assert.deepEqual(await client.ask('KEYS *'), ['from-mount', 'user/1']);
   });
 
+  it('keep their mode when the value changes', async () => {
+    const fixture = new RedisFixture();
+    const client = fixture.client();
+    const { vfs } = fixture.cluster.mount();
+    const file = async () => (await fixture.service.listings.page(0, new Uint8Array(0), 1)).keys[0]!.file;
+    await client.ask('SET a long EX 100');
+    await vfs.setattr(ROOT, (await file()).ino as Ino, { mode: 0o1664 });
+    for (const value of ['longer', 's', 'x'.repeat(100_000)]) {
+      await client.ask(['SET', 'a', value]);
+      assert.equal((await file()).mode & 0o7777, 0o664);
+    }
+    await vfs.setattr(ROOT, (await file()).ino as Ino, { gid: 7 });
+    await client.ask('SET a 1');
+    const { gid, mode } = await file();
+    assert.deepEqual([gid, mode & 0o7777], [0, 0o604], 'another group gains nothing');
+  });
+
   it('refuse a key that makes no file name, and say why', async () => {
     const reply = await new RedisFixture().client().ask(['SET', 'x'.repeat(256), '1']);
     assert.match(String(reply), /^-ERR the key takes 256 bytes as a file name, and 255 are possible/);
