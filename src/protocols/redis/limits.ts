@@ -11,7 +11,7 @@ export const REQUEST_BYTES_MAX = 2 * VALUE_BYTES_MAX;
 export const REQUEST_BYTES_MAX_UNKNOWN = 16 * KIB;
 /** Bytes of a line: an inline command, or the length of an argument. As in Redis. */
 export const LINE_BYTES_MAX = 64 * KIB;
-/** Bytes of unfinished commands of all connections. */
+/** Bytes of unfinished commands and open transactions of all connections. */
 export const BUFFERED_BYTES_MAX = 512 * MIB;
 /** Open connections. Each costs a socket and the buffers of one request. */
 export const REDIS_CONNECTIONS_MAX = 10_000;

@@ -104,15 +104,20 @@ export class RedisService {
     const parser = new RequestParser();
     this.#connections++;
     let buffered = 0;
+    const count = (): void => {
+      const now = parser.bufferedBytes + session.queuedBytes;
+      this.#bufferedBytes += now - buffered;
+      buffered = now;
+    };
     try {
       for await (const requests of requestsOf(connection, parser, session)) {
-        this.#bufferedBytes += parser.bufferedBytes - buffered;
-        buffered = parser.bufferedBytes;
+        count();
         if (this.#bufferedBytes > BUFFERED_BYTES_MAX && buffered > REQUEST_BYTES_MAX_UNKNOWN) {
           throw new ProtocolError('the gateway has no memory for more large requests; try again later');
         }
         const http = requests.findIndex(isHttp);
         await this.#answer(connection, session, http < 0 ? requests : requests.slice(0, http));
+        count();
         if (session.ended) return;
         if (http >= 0) return this.#warnOfHttp(connection);
       }

@@ -56,6 +56,11 @@ export class Session {
     return this.#state.ended;
   }
 
+  /** Bytes of the arguments that wait for EXEC. */
+  get queuedBytes(): number {
+    return this.#transaction.queuedBytes;
+  }
+
   /** The connection has ended. */
   close(): void {
     this.#transaction.end();

@@ -36,6 +36,7 @@ export class Transaction {
   readonly #c: TransactionComponents;
   readonly #state: ConnectionState;
   #queued: Queued[] | undefined;
+  #queuedBytes = 0;
   #spoiled = false;
   readonly #watches: Watches;
 
@@ -47,6 +48,11 @@ export class Transaction {
 
   get isOpen(): boolean {
     return this.#queued !== undefined;
+  }
+
+  /** Bytes of the arguments that wait for EXEC. */
+  get queuedBytes(): number {
+    return this.#queuedBytes;
   }
 
   /** A command was refused, so EXEC must not execute the others. */
@@ -62,6 +68,7 @@ export class Transaction {
       throw new ReplyError(`ERR ${what} cannot be part of a transaction`);
     }
     this.#queued?.push({ command, args });
+    for (const { length } of args) this.#queuedBytes += length;
     return 'QUEUED';
   }
 
@@ -100,6 +107,7 @@ export class Transaction {
   /** Forgets the queued commands and the watched keys. */
   end(): void {
     this.#queued = undefined;
+    this.#queuedBytes = 0;
     this.#watches.end();
   }
 

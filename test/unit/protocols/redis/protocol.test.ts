@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { after, before, describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -11,6 +12,7 @@ import {
   type Request,
   RequestParser,
 } from '../../../../src/protocols/redis/resp/request-parser.ts';
+import { settle } from '../../../support/mount/vfs-fixture.ts';
 import { RedisFixture } from '../../../support/redis/redis-fixture.ts';
 
 const BYTES_MAX = 1 << 20;
@@ -163,6 +165,23 @@ describe('a connection', () => {
 
   it('gets the replies of the commands before broken input', async () => {
     assert.match(await talk('AUTH secret\r\nPING\r\nGET "a\r\n'), /^\+OK\r\n\+PONG\r\n-ERR Protocol error/);
+  });
+
+  it('has its queued commands counted as buffered, until the transaction ends', async () => {
+    const socket = connect(port, '127.0.0.1');
+    const bufferedAfter = async (commands: string): Promise<number> => {
+      socket.write(commands);
+      await once(socket, 'data');
+      await settle();
+      return fixture.service.stats().bufferedBytes;
+    };
+    const counts = [await bufferedAfter('AUTH secret\r\n')];
+    for (const end of ['EXEC', 'DISCARD']) {
+      counts.push(await bufferedAfter(`MULTI\r\nSET q ${'x'.repeat(999)}\r\n`));
+      counts.push(await bufferedAfter(`${end}\r\n`));
+    }
+    await once(socket.end().resume(), 'close');
+    assert.deepEqual(counts, [0, 1000, 0, 1000, 0]);
   });
 
   it('frees its memory when the client disconnects half way', async () => {
