@@ -17,6 +17,7 @@ import {
   VALUE_BYTES_MAX,
 } from './limits.ts';
 import type { Listings } from './listings.ts';
+import { ReplyError } from './resp/reply.ts';
 import type { CommandQueue } from './store/command-queue.ts';
 import type { Databases } from './store/databases.ts';
 
@@ -68,12 +69,19 @@ export class Sweep {
     }
   }
 
-  /** One pass over all databases. Throws FsError. */
+  /** One pass over all databases. Throws FsError, and ReplyError if one of them is no directory. */
   async pass(): Promise<void> {
     await this.#removeFlushed();
+    let refusal: ReplyError | undefined;
     for (let database = 0; database < DATABASES; database++) {
-      for (let more = true; more; ) more = await this.#search(database);
+      try {
+        for (let more = true; more; ) more = await this.#search(database);
+      } catch (thrown) {
+        if (!(thrown instanceof ReplyError)) throw thrown;
+        refusal ??= thrown;
+      }
     }
+    if (refusal !== undefined) throw refusal;
   }
 
   /** Returns true if the database still has too many bytes. */

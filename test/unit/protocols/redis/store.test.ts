@@ -356,3 +356,16 @@ describe('a key that another gateway changes', () => {
     assert.deepEqual(await fixture.client().ask('MGET flag value'), [null, '2']);
   });
 });
+
+describe('a database whose path is no directory', () => {
+  it('does not stop the sweep of later databases', async () => {
+    const { fixture, pass } = withClock();
+    const client = fixture.client();
+    await client.pipeline('SELECT 1', 'SET a 1 PX 10');
+    const root = await fixture.own.meta.lookup(ROOT_INO, bytes('.redis'));
+    await createFile(fixture.cluster.mount().vfs, '0', 2, root?.ino as Ino);
+    pass(20);
+    await assert.rejects(fixture.sweep().pass(), /is not a directory/);
+    assert.equal(await client.ask('DBSIZE'), 0);
+  });
+});
