@@ -95,6 +95,8 @@ export class Session {
       }
       if (command.kind === 'keys') return await this.#onKeys(command, args);
       if (command.kind === 'connection') {
+        // Reads that came before must not be answered from the past.
+        if (command.name === 'READONLY') await this.#settle();
         return { done: Promise.resolve(await command.command.run(this.#state, this.#c.server, args)) };
       }
       await this.#settle();

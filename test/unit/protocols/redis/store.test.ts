@@ -369,3 +369,13 @@ describe('a database whose path is no directory', () => {
     assert.equal(await client.ask('DBSIZE'), 0);
   });
 });
+
+describe('READONLY', () => {
+  it('holds only for the reads after it in a pipeline', async (t) => {
+    const fixture = new RedisFixture();
+    const client = fixture.client();
+    await client.ask('SET a new');
+    t.mock.method(fixture.service.queue, 'readStale', (works: unknown[]) => works.map(() => 'old'));
+    assert.deepEqual(await client.pipeline('GET a', 'READONLY', 'GET a'), ['new', 'OK', 'old']);
+  });
+});
