@@ -172,6 +172,13 @@ export class HttpServer {
   ): Promise<HttpReply> {
     const gone = new AbortController();
     reply.raw.once('close', () => gone.abort());
+    // With this listener, Node leaves an idle socket open. A complete request waits for the server.
+    const idle = (): void => {
+      const { complete, socket } = request.raw;
+      if (complete) socket.setTimeout(GATEWAY_IDLE_TIMEOUT_MS);
+      else socket.destroy();
+    };
+    reply.raw.on('timeout', idle);
     try {
       const asked = this.#requestOf(request, gone.signal);
       if (this.#gate !== undefined && !forEverybody) {
@@ -182,6 +189,8 @@ export class HttpServer {
       return await handle(asked);
     } catch (thrown) {
       return this.#service.failure(thrown, pathOf(request.raw));
+    } finally {
+      reply.raw.off('timeout', idle);
     }
   }
 
