@@ -53,15 +53,20 @@ function preparationOf(context: GatewayContext, request: HttpRequest): (file: Op
   const { headers, query, signal } = request;
   const { upload, size, modified } = query;
   if (upload !== undefined) checkId(upload);
-  if (upload !== undefined && Number(headers['content-length'] ?? 0) > 0) {
-    throw new GatewayError('BAD_REQUEST', 'a file that is made of an upload has no body');
-  }
+  if (upload !== undefined && Number(headers['content-length'] ?? 0) > 0) throw unwantedBody();
   const length = numberOf(size, 'size', 0, FILE_SIZE_BYTES_MAX);
   const ms = numberOf(modified, 'modified', 0, Number.MAX_SAFE_INTEGER);
   return async (file) => {
-    if (upload !== undefined) await joinParts(context, upload, length, file, signal);
+    if (upload !== undefined) {
+      // A chunked body has no Content-Length.
+      if ((await file.attributes()).size > 0) throw unwantedBody();
+      await joinParts(context, upload, length, file, signal);
+    }
     if (ms > 0) {
       await file.setAttributes({ mtime: { sec: Math.floor(ms / 1000), nsec: (ms % 1000) * 1e6 } });
     }
   };
 }
+
+const unwantedBody = (): GatewayError =>
+  new GatewayError('BAD_REQUEST', 'a file that is made of an upload has no body');

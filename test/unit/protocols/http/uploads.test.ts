@@ -49,6 +49,17 @@ describe('an upload in parts', () => {
     assert.equal(await fixture.otherReads('gap'), 'headtail');
   });
 
+  it('is refused with a chunked body, unless that is empty', async () => {
+    const id = newId();
+    await send(id, 0, 'part');
+    const headers = { 'transfer-encoding': 'chunked' };
+    const url = `/v1/files/chunked?upload=${id}&size=4`;
+    const refused = await fixture.ask(url, { method: 'PUT', headers, body: 'a longer body' });
+    assert.equal(refused.status, 400);
+    assert.equal((await finish('chunked', id, 4, headers)).status, 201);
+    assert.equal(await fixture.otherReads('chunked'), 'part');
+  });
+
   it('never empties a file if the size is left out', async () => {
     await fixture.put('kept', 'old');
     const id = newId();
