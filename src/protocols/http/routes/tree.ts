@@ -107,6 +107,12 @@ async function* zipped(members: AsyncGenerator<Member, void>): AsyncGenerator<Ui
 /** A file or a directory of a ZIP file, as client-zip takes it. */
 type Member = Parameters<typeof makeZip>[0] extends AsyncIterable<infer M> | Iterable<unknown> ? M : never;
 
+/** ZIP has the years 1980 to 2107, in local time. client-zip would wrap others round. */
+function zipTime(time: Date): Date {
+  if (time.getFullYear() < 1980) return new Date(1980, 0, 1);
+  return time.getFullYear() > 2107 ? new Date(2107, 11, 31) : time;
+}
+
 /** Whether a listed file has no name any more. One that was moved must not be left out silently. */
 async function isDeleted({ meta }: Tree, { ino }: FileInfo, signal: AbortSignal): Promise<boolean> {
   if (meta.isPast === true) return false;
@@ -125,7 +131,9 @@ async function* archived(
   const files = new Files(tree, caller);
   async function* members(path: Uint8Array, info: FileInfo): AsyncGenerator<Member, void> {
     const name = path.subarray(root.length + 1);
-    if (info.type === 'directory') yield { name: concatBytes([name, SLASH]), lastModified: info.modified };
+    if (info.type === 'directory') {
+      yield { name: concatBytes([name, SLASH]), lastModified: zipTime(info.modified) };
+    }
     if (info.type !== 'file') return;
     // client-zip asks for the next member when it has read this one.
     await using file = await files
@@ -135,7 +143,7 @@ async function* archived(
       });
     if (file === undefined) return;
     const { size, modified } = await file.stat();
-    yield { name, lastModified: modified, size, input: file.stream(0, size) };
+    yield { name, lastModified: zipTime(modified), size, input: file.stream(0, size) };
   }
   for (const names of asked) {
     const path = concatBytes([root, bytesOfNames(names)]);

@@ -111,6 +111,19 @@ describe('GET /v1/archive', () => {
     await assert.rejects(fixture.ask('/v1/archive/moving'));
   });
 
+  it('gives the nearest year to a time that ZIP cannot hold', async () => {
+    for (const [year, expected] of [
+      [1970, 1980],
+      [2001, 2001],
+      [2200, 2107],
+    ] as const) {
+      await fixture.put(`times/file?parents&modified=${Date.UTC(year, 5)}`, 'x');
+      const { body } = await fixture.ask('/v1/archive/times');
+      // The date of the first local header has the year in its upper seven bits.
+      assert.equal(1980 + (body.readUInt16LE(12) >> 9), expected);
+    }
+  });
+
   it('gives only the chosen entries', async () => {
     const read = await unpacked(`docs?path=old/${encodeURIComponent('caf%C3%A9')}`);
     assert.equal(read('old/café'), 'content of docs/old/caf%C3%A9');
