@@ -223,6 +223,8 @@ function textIn(bytes: Uint8Array, cut: boolean): string | undefined {
 }
 
 function fromBase64(content: string): Uint8Array {
-  if (!/^[A-Za-z0-9+/\s]*={0,2}\s*$/.test(content)) throw new FsError('EINVAL', 'the content is not base64');
+  if (!/^[A-Za-z0-9+/\s]*={0,2}$/.test(content.trimEnd())) {
+    throw new FsError('EINVAL', 'the content is not base64');
+  }
   return Buffer.from(content, 'base64');
 }

@@ -147,6 +147,15 @@ describe('MCP tools over a folder of a cluster', () => {
     assert.match(await refusal('list_files', { limit: -1 }), /limit/);
   });
 
+  it('checks base64 with much white space quickly', async () => {
+    const content = `${' '.repeat(200_000)}%`;
+    const before = process.cpuUsage();
+    assert.match(await refusal('write_file', { path: 'a', content, encoding: 'base64' }), /not base64/);
+    assert.ok(process.cpuUsage(before).user < 2e6, 'less than 2 s of processor time');
+    await ask('write_file', { path: 'a', content: ' YW\nJjZA== \n', encoding: 'base64' });
+    assert.equal(await files.readText('/projects/a'), 'abcd');
+  });
+
   it('marks what destroys, and has only readers with readOnly', async () => {
     const { tools } = await client.listTools();
     const destructive = tools.filter(({ annotations }) => annotations?.destructiveHint === true);
