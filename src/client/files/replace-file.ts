@@ -103,8 +103,7 @@ export async function replaceFile(
     lookups++;
     return replaced;
   } finally {
-    await file.close();
-    tree.files.forget(file.ino, lookups);
+    await file.close().finally(() => tree.files.forget(file.ino, lookups));
   }
 }
 
