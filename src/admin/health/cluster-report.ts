@@ -1,6 +1,6 @@
 import type { ServerStatus } from '../../gen/ringfs/v1/admin.ts';
-import { fetchServerStatus, requestBlockNodes } from '../../io/grpc/admin-client.ts';
-import type { Finding } from './finding.ts';
+import { CallDenied, fetchServerStatus, requestBlockNodes } from '../../io/grpc/admin-client.ts';
+import { type Finding, warning } from './finding.ts';
 import { type LackingCopies, lackingCopies, withAbsentPositions, withTrueShares } from './ring-state.ts';
 import { mayFailOf, risksOf } from './risks.ts';
 import { type Registry, registryOf, reportOf, type ServerReport } from './server-report.ts';
@@ -40,6 +40,8 @@ interface Answer {
   readonly others: readonly Target[];
   /** Only of a leader. */
   readonly registry?: Registry | undefined;
+  /** The leader should have told the registry, and has not. */
+  readonly registryFailed?: boolean;
   readonly members?: readonly Target[];
 }
 
@@ -60,16 +62,24 @@ export async function clusterReport(targets: readonly Target[]): Promise<Cluster
     )
     .map(({ report }) => report.address)
     .filter((address) => !servers.some((server) => server.address === address));
+  const lacking = lackingCopies(servers, lead?.registry);
   const rest = {
-    lackingCopies: lackingCopies(servers, lead?.registry),
+    lackingCopies: { ...lacking, complete: lacking.complete && lead?.registryFailed !== true },
     registry: lead?.registry === undefined ? null : withAbsentPositions(lead.registry, servers),
     unusedAddresses,
   };
   if (lead === undefined) return { health: 'down', leader: null, servers, risks: [], mayFail: 0, ...rest };
   const seen = { servers, leader: lead.report, registry: lead.registry };
-  const risks = risksOf(seen);
+  const risks = [...risksOf(seen), ...registryRisks(lead)];
   const health = risks.length === 0 && servers.every((server) => server.health === 'ok') ? 'ok' : 'degraded';
   return { health, leader: lead.report.id, servers, risks, mayFail: mayFailOf(seen), ...rest };
+}
+
+/** Without the registry, a block node may be down unnoticed. */
+function registryRisks({ report, registryFailed }: Answer): readonly Finding[] {
+  if (registryFailed !== true) return [];
+  const what = `the leader ${report.id} has not listed the block nodes, so some may be down`;
+  return [warning(what, 'if that lasts, see its log')];
 }
 
 /** Asks `targets` and all servers that they name, each once. */
@@ -131,8 +141,8 @@ function downReport({ id, address }: Target, detail: string): ServerReport {
 async function ask(target: Target): Promise<Answer> {
   try {
     const status = await fetchServerStatus(target.address, STATUS_TIMEOUT_MS);
-    const registry = status.raft?.role === 'leader' ? await askForRegistry(target.address) : undefined;
-    const answer = { report: reportOf(status), others: [], registry, members: status.metaMembers };
+    const told = status.raft?.role === 'leader' ? await askForRegistry(target.address) : {};
+    const answer = { report: reportOf(status), others: [], ...told, members: status.metaMembers };
     const others = [...expectedBy(answer), ...ringOf(status)];
     return {
       ...answer,
@@ -147,11 +157,12 @@ const ringOf = ({ block }: ServerStatus): readonly Target[] =>
   (block?.ring ?? []).map(({ nodeId, address }) => ({ id: nodeId, address }));
 
 /** Only the registry names a block node that has no metadata and is down. */
-async function askForRegistry(leader: string): Promise<Registry | undefined> {
+async function askForRegistry(leader: string): Promise<Pick<Answer, 'registry' | 'registryFailed'>> {
   try {
     const { result } = await requestBlockNodes(leader, undefined, STATUS_TIMEOUT_MS);
-    return result?.$case === 'nodes' ? registryOf(result.value) : undefined;
-  } catch {
-    return undefined; // the report of the leader itself is still shown
+    return result?.$case === 'nodes' ? { registry: registryOf(result.value) } : { registryFailed: true };
+  } catch (error) {
+    // The key of a client never gets the registry. That says nothing about the cluster.
+    return { registryFailed: !(error instanceof CallDenied) };
   }
 }

@@ -111,6 +111,25 @@ describe('the servers that status shows', () => {
   });
 });
 
+describe('the health of a cluster whose leader does not list the block nodes', () => {
+  const failures: Record<string, () => Promise<BlockNodesReply>> = {
+    fails: () => Promise.reject(new Error('the disk hangs')),
+    'says to retry': async () => ({ result: { $case: 'retry', value: 'busy' } }),
+    'says that it does not lead': async () => ({
+      result: { $case: 'notLeader', value: { id: '', address: '' } },
+    }),
+  };
+  for (const [name, blockNodes] of Object.entries(failures)) {
+    it(`is not ok if the leader ${name}`, async () => {
+      const address = await serve(leader, blockNodes);
+      const report = await clusterReport([{ id: address, address }]);
+      assert.equal(report.health, 'degraded');
+      assert.match(report.risks[0]!.what, /m1 has not listed the block nodes/);
+      assert.equal(report.lackingCopies.complete, false);
+    });
+  }
+});
+
 describe('the note on the cluster level', () => {
   const at = (level: number, levelMax: number) => ({
     levelMax,
