@@ -7,7 +7,7 @@ import { CallDenied, requestGarbage } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { formatDuration } from '../../text/duration.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
-import { printable } from '../../text/terminal-text.ts';
+import { printable, warn } from '../../text/terminal-text.ts';
 import { findServers } from '../find-servers.ts';
 import { withAddresses } from './status.ts';
 
@@ -66,6 +66,10 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
   // Such a leader cannot run at a level with history, so there is none to delete.
   if (historyMs !== undefined && cluster.history === undefined) {
     process.stderr.write('The leader is of a release without history, so there was none to delete.\n');
+  }
+  const down = servers.filter((server) => server.health === 'down').map(({ id }) => id);
+  if (down.length > 0) {
+    warn(`servers that do not answer were left out: ${down.join(', ')}; see: ringfs status`);
   }
   nodes.sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }));
   if (flags.json === true) {
