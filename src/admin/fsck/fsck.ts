@@ -186,6 +186,7 @@ export class Fsck {
     this.#components.census.forget(blocks);
     const before = await this.#look(blocks, verify ? 'verify' : 'presence');
     const after = repair ? await this.#look(blocks, 'heal') : before;
+    const damaged: DamagedBlock[] = [];
     for (const [i, block] of blocks.entries()) {
       if (this.#verdict(before[i]!) === undefined) {
         // The ring has repaired the block meanwhile.
@@ -194,9 +195,13 @@ export class Fsck {
         continue;
       }
       const verdict = this.#verdict(after[i]!) ?? 'repaired';
-      this.#sums[verdict]++;
       // The report has the copies as they were before the repair.
-      await this.#book.put({ ...block, copies: before[i]!.copies, form: before[i]!.form, verdict });
+      damaged.push({ ...block, copies: before[i]!.copies, form: before[i]!.form, verdict });
+    }
+    // `ringfs gc --now` may have deleted a block since the first question.
+    for (const block of await this.#referencedNow(damaged)) {
+      this.#sums[block.verdict]++;
+      await this.#book.put(block);
     }
   }
 

@@ -211,6 +211,25 @@ describe('fsck', () => {
     await rig.cluster.stop();
   });
 
+  it('is not alarmed by a block that is deleted just before its last look', async () => {
+    const rig = await Rig.make();
+    const block = rig.blocks[0]!;
+    const [owner] = await rig.owners(block);
+    rig.cluster.node(owner!).store.corrupt(block.id);
+    let referenced = true;
+    const known = (ids: readonly Uint8Array[]): boolean[] => {
+      const answer = ids.map(() => referenced);
+      // The file is removed, and `ringfs gc --now` runs, right after this answer.
+      referenced = false;
+      for (const name of NAMES) rig.cluster.node(name).store.blocks.delete(block.id);
+      return answer;
+    };
+    const { result, files } = await rig.run({ known });
+    assert.deepEqual([result.sums.unreferenced, result.sums.lost], [1, 0]);
+    assert.deepEqual(files, []);
+    await rig.cluster.stop();
+  });
+
   it('says when the ring has fewer nodes than copies', async () => {
     const rig = await Rig.make();
     await rig.cluster.kill('n1');
