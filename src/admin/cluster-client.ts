@@ -88,10 +88,14 @@ export class ClusterClient {
   /** Requests `change` until `isDone`. Requests nothing if `isDone` holds from the start. */
   async change(change: Change, isDone: (members: readonly Member[]) => boolean): Promise<Member[]> {
     let why = 'nothing was tried';
+    let confirmed = false;
     for (;;) {
       const leader = await this.#leader(why);
       const members = membersOf(leader);
-      if (isDone(members)) return members;
+      if (isDone(members)) {
+        if (change.$case === 'remove' && !confirmed) await this.#untilCommitted(leader, change.value.id);
+        return members;
+      }
       const reply = await this.#calls.changeMembers(leader.address, change, ASK_TIMEOUT_MS).catch(
         (error: unknown): ChangeMembersReply => ({
           result: { $case: 'retry', value: reasonToRetry(error) },
@@ -100,6 +104,22 @@ export class ClusterClient {
       const { result } = reply;
       if (result?.$case === 'refused') throw new CliError(result.value);
       if (result?.$case === 'retry') why = result.value;
+      confirmed = result?.$case === 'done';
+      await this.pause(why);
+    }
+  }
+
+  /**
+   * Waits until the log of `first` is committed, or that of a later leader. The status shows a
+   * removal before its closing entry is committed. Until then, a member that loses power needs the
+   * vote of the removed server. See RaftReplica.changeMembers().
+   */
+  async #untilCommitted(first: ServerStatus, removed: string): Promise<void> {
+    const why = `the other members have not stored the removal yet, so keep ${removed} running until they keep up`;
+    let goal = first.raft;
+    for (let { raft } = first; ; { raft } = await this.#leader(why)) {
+      if (raft?.term !== goal?.term) goal = raft;
+      if ((raft?.commitIndex ?? 0) >= (goal?.lastIndex ?? 0)) return;
       await this.pause(why);
     }
   }

@@ -15,6 +15,7 @@ class FakeCluster implements ClusterCalls {
   leader: string | undefined = 's1';
   voters = ['s1', 's2', 's3'];
   learners: string[] = [];
+  commitIndex = 100;
   reachable = new Set(['h1:1', 'h2:1', 'h3:1']);
   readonly asked: string[] = [];
   onChange: (change: Change) => ChangeMembersReply = () => ({ result: undefined });
@@ -25,7 +26,7 @@ class FakeCluster implements ClusterCalls {
     if (!this.reachable.has(address)) throw new Error(`${address}: refused`);
     const id = `s${address.slice(1, 2)}`;
     const role = id === this.leader ? 'leader' : 'follower';
-    const { voters, learners } = this;
+    const { voters, learners, commitIndex } = this;
     const peers = [...voters, ...learners].map((peer) => ({
       id: peer,
       matchIndex: 90,
@@ -38,7 +39,7 @@ class FakeCluster implements ClusterCalls {
       id,
       address,
       metaMembers,
-      raft: { ...NO_RAFT, role, term: 1, lastIndex: 100, voters, learners, peers },
+      raft: { ...NO_RAFT, role, term: 1, lastIndex: 100, commitIndex, voters, learners, peers },
     };
   }
 
@@ -93,6 +94,27 @@ describe('a client of the cluster’s administration', () => {
     };
     await new ClusterClient(['h1:1'], 10_000, cluster).change(remove, gone);
     assert.equal(cluster.asked.length, 1);
+  });
+
+  it('does not end a removal before the remaining members have stored its closing entry', async () => {
+    const removing = (): FakeCluster => {
+      const cluster = new FakeCluster();
+      cluster.onChange = () => {
+        cluster.voters = ['s1', 's2'];
+        cluster.commitIndex = 99;
+        throw new Error('deadline exceeded');
+      };
+      return cluster;
+    };
+    await assert.rejects(new ClusterClient(['h1:1'], 10_000, removing()).change(remove, gone), {
+      message: /keep s3 running/,
+    });
+    const slow = removing();
+    slow.onSleep = () => {
+      if (slow.nowMs() >= 5_000) slow.commitIndex = 100;
+    };
+    await new ClusterClient(['h1:1'], 10_000, slow).change(remove, gone);
+    assert.deepEqual([slow.nowMs(), slow.asked.length], [5_000, 1]);
   });
 
   it('reports a refusal at once, and a reason at its deadline', async () => {
