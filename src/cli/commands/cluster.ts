@@ -1,4 +1,5 @@
 import { type Change, ClusterClient, find, type Member } from '../../admin/cluster-client.ts';
+import { CliError } from '../../text/cli-error.ts';
 import { printJson, table } from '../../text/output.ts';
 import type { Peer } from '../../text/values.ts';
 import { findServers } from '../find-servers.ts';
@@ -53,7 +54,11 @@ export async function addVoter(
 ): Promise<Member[]> {
   const add: Change = { $case: 'add', value: { id, address, learner: false } };
   await client.change(add, (all) => find(all, id) !== undefined);
-  return await client.wait((all) => find(all, id)?.role !== 'learner', onWait);
+  const members = await client.wait((all) => find(all, id)?.role !== 'learner', onWait);
+  if (find(members, id) === undefined) {
+    throw new CliError(`${id} was removed before it became a voter`, 'see: ringfs cluster list');
+  }
+  return members;
 }
 
 export async function runClusterPromote(id: string, flags: ClusterFlags): Promise<void> {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type ClusterCalls, ClusterClient } from '../../../src/admin/cluster-client.ts';
+import { addVoter } from '../../../src/cli/commands/cluster.ts';
 import { type ChangeMembersReply, RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import { CallDenied } from '../../../src/io/grpc/admin-client.ts';
 import { CliError } from '../../../src/text/cli-error.ts';
@@ -147,6 +148,16 @@ describe('a client of the cluster’s administration', () => {
       (members) => behind.push(members.find(({ id }) => id === 's4')?.behind),
     );
     assert.deepEqual(behind, [10, 10, 10], 'now and then, not every time');
+  });
+
+  it('does not take a learner for a voter if it is removed during the wait', async () => {
+    const cluster = new FakeCluster();
+    cluster.learners = ['s4'];
+    cluster.onSleep = () => {
+      cluster.learners = [];
+    };
+    const added = addVoter(new ClusterClient(['h1:1'], 60_000, cluster), { id: 's4', address: 'h4:1' });
+    await assert.rejects(added, { name: 'CliError', message: /s4 was removed/ });
   });
 });
 
