@@ -23,14 +23,7 @@ const nodeIn = (nodes: BlockNodes, id: string): NodeReport | undefined =>
 export async function runClusterAdd({ id, address }: Peer, flags: ClusterFlags): Promise<void> {
   const learner = flags.learner === true;
   const client = clientOf(flags);
-  const before = find(await client.members(), id);
-  if (before !== undefined && before.role !== 'learner') {
-    const moved = `to move ${id}, start it with --advertise ${address}; the cluster follows by itself`;
-    throw new CliError(
-      `${id} is a member already`,
-      before.address === address ? 'see: ringfs cluster list' : moved,
-    );
-  }
+  checkAddition(await client.members(), { id, address });
   const members = learner
     ? await client.change(
         { $case: 'add', value: { id, address, learner } },
@@ -43,6 +36,24 @@ export async function runClusterAdd({ id, address }: Peer, flags: ClusterFlags):
     await nodes.change({ id, mode: BlockNodeMode.UNSPECIFIED, force: false });
   }
   print(flags, members, learner ? `${id} is a learner` : `${id} is a voter`);
+}
+
+/** Throws CliError if a member of this name is in the way. */
+export function checkAddition(members: readonly Member[], { id, address }: Peer): void {
+  const before = find(members, id);
+  if (before !== undefined && before.role !== 'learner') {
+    const moved = `to move ${id}, start it with --advertise ${address}; the cluster follows by itself`;
+    throw new CliError(
+      `${id} is a member already`,
+      before.address === address ? 'see: ringfs cluster list' : moved,
+    );
+  }
+  if (before !== undefined && before.address !== address && !before.answers) {
+    throw new CliError(
+      `${id} is a learner at ${before.address} already, and does not answer there`,
+      `to correct the address, first run: ringfs cluster remove ${id} --keep-blocks`,
+    );
+  }
 }
 
 function progress(flags: ClusterFlags, id: string, member: Member | undefined): void {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type ClusterCalls, ClusterClient } from '../../../src/admin/cluster-client.ts';
 import { addVoter } from '../../../src/cli/commands/cluster.ts';
+import { checkAddition } from '../../../src/cli/commands/cluster-change.ts';
 import { type ChangeMembersReply, RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import { CallDenied } from '../../../src/io/grpc/admin-client.ts';
 import { CliError } from '../../../src/text/cli-error.ts';
@@ -158,6 +159,22 @@ describe('a client of the cluster’s administration', () => {
     };
     const added = addVoter(new ClusterClient(['h1:1'], 60_000, cluster), { id: 's4', address: 'h4:1' });
     await assert.rejects(added, { name: 'CliError', message: /s4 was removed/ });
+  });
+});
+
+describe('the addition of a server that is a learner already', () => {
+  const learner = { id: 's4', address: 'typo:1', role: 'learner', behind: 9, answers: false } as const;
+
+  it('is refused if the cluster looks for it in vain at another address', () => {
+    assert.throws(() => checkAddition([learner], { id: 's4', address: 'h4:1' }), {
+      message: /learner at typo:1/,
+      hint: /cluster remove s4 --keep-blocks/,
+    });
+  });
+
+  it('can be repeated, also with another name of its machine', () => {
+    checkAddition([learner], { id: 's4', address: 'typo:1' });
+    checkAddition([{ ...learner, answers: true }], { id: 's4', address: 'h4:1' });
   });
 });
 
