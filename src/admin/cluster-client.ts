@@ -103,7 +103,7 @@ export class ClusterClient {
       );
       const { result } = reply;
       if (result?.$case === 'refused') throw new CliError(result.value);
-      if (result?.$case === 'retry') why = result.value;
+      why = result?.$case === 'retry' ? result.value : 'the change was requested, and may have taken effect';
       confirmed = result?.$case === 'done';
       await this.pause(why);
     }

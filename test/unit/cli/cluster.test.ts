@@ -134,6 +134,17 @@ describe('a client of the cluster’s administration', () => {
     await assert.rejects(client().members(), failure(/no server answers/));
   });
 
+  it('does not say that nothing was tried if the leader is lost during a change', async () => {
+    const cluster = new FakeCluster();
+    cluster.onChange = () => {
+      cluster.leader = undefined;
+      return { result: { $case: 'notLeader', value: { id: '', address: '' } } };
+    };
+    await assert.rejects(new ClusterClient(['h1:1'], 1_000, cluster).change(remove, gone), {
+      message: /may have taken effect/,
+    });
+  });
+
   it('waits until a learner votes', async () => {
     const cluster = new FakeCluster();
     cluster.learners = ['s4'];
