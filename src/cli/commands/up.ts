@@ -11,6 +11,7 @@ import { isPortFree } from '../../daemon/local-cluster/processes.ts';
 import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
 import {
   type LocalServer,
+  lockStart,
   readRun,
   removeRun,
   runningProcesses,
@@ -61,7 +62,7 @@ class LocalCluster {
     this.#logger = logger;
     this.#driver = options.driver;
     const components = { logger, timers: new SystemTimers() };
-    const save = (): void => this.#saveRun();
+    const save = (): void => this.saveRun();
     this.#servers = options.cluster.servers.map(
       (server, i) => new SupervisedChild(components, serverSpec(options, server, options.metrics[i]), save),
     );
@@ -78,7 +79,7 @@ class LocalCluster {
       const { servers } = this.#options.cluster;
       const starting = this.#servers.filter((_, i) => (servers[i]?.joins === true) === joins);
       const started = starting.map((server) => server.start());
-      this.#saveRun();
+      this.saveRun();
       await Promise.all(started);
     }
     await this.#addMembers();
@@ -86,10 +87,10 @@ class LocalCluster {
     await this.#raiseLevel();
     const mounting = this.#mount.start();
     const serving = this.#gateway?.start();
-    this.#saveRun();
+    this.saveRun();
     const [{ driver, limits }] = await Promise.all([mounting, serving]);
     if (typeof driver === 'string') this.#driver = driver;
-    this.#saveRun();
+    this.saveRun();
     return this.#readyLine(limits);
   }
 
@@ -160,7 +161,7 @@ class LocalCluster {
     }
   }
 
-  #saveRun(): void {
+  saveRun(): void {
     if (this.#stopping) return;
     const { data, mount, cluster, insecure } = this.#options;
     const servers = cluster.servers.map(({ id, address }, i) => ({
@@ -322,16 +323,33 @@ async function checkPort(address: string, user: string, flag: string): Promise<v
   );
 }
 
+/** Writes the files of the data directory, up to run.json. Starts no process. Throws CliError. */
+async function prepare(
+  flags: UpFlags,
+  logger: Logger,
+): Promise<{ options: UpOptions; cluster: LocalCluster }> {
+  // Wrong flags are refused before the directory is made.
+  const unlock = lockStart(upOptions(flags, randomUUID).data);
+  try {
+    // Another `ringfs up` may have made the cluster before the lock was taken.
+    const options = upOptions(flags, randomUUID);
+    await checkBeforeStart(options);
+    if (options.s3Keys !== undefined) await prepareS3Keys(options.data, options.s3Keys, logger);
+    saveCluster(options);
+    const key = options.insecure ? undefined : makeOwnKey(options.data, options.encrypt);
+    // The mount inherits it. Servers get it as a flag, which also wins over RINGFS_CONFIG.
+    useKeys(key, 'admin', administratorName());
+    const cluster = new LocalCluster(options, logger);
+    cluster.saveRun();
+    return { options, cluster };
+  } finally {
+    unlock();
+  }
+}
+
 /** Runs until `stopSignal` resolves. */
 export async function runUp(flags: UpFlags, logger: Logger, stopSignal: Promise<string>): Promise<void> {
-  const options = upOptions(await withHttpPort(flags), randomUUID);
-  await checkBeforeStart(options);
-  if (options.s3Keys !== undefined) await prepareS3Keys(options.data, options.s3Keys, logger);
-  saveCluster(options);
-  const key = options.insecure ? undefined : makeOwnKey(options.data, options.encrypt);
-  // The mount inherits it. Servers get it as a flag, which also wins over a file in RINGFS_CONFIG.
-  useKeys(key, 'admin', administratorName());
-  const cluster = new LocalCluster(options, logger);
+  const { options, cluster } = await prepare(await withHttpPort(flags), logger);
   let report: StoreReport;
   try {
     const stopped = stopSignal.then((signal) => {

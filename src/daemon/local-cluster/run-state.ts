@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import path from 'node:path';
 import { z } from 'zod';
 import type { ReadableVersions } from '../../base/format-version.ts';
+import { LockHeld, lockFile } from '../../io/folder/lock-file.ts';
 import { isDiskFull } from '../../io/os/disk-usage.ts';
 import { processState } from '../../io/os/process-state.ts';
 import { borrowFromReserve } from '../../io/os/reserve-file.ts';
@@ -73,15 +74,37 @@ function readJson<T>(file: string, schema: z.ZodType<T>, advice = ADVICE): T | u
 function writeJson(file: string, value: unknown): void {
   mkdirSync(path.dirname(file), { recursive: true });
   const temporary = `${file}.tmp`;
-  const write = (): void => writeFileSync(temporary, `${JSON.stringify(value, null, 2)}\n`, { flush: true });
+  withReserve(path.dirname(file), () =>
+    writeFileSync(temporary, `${JSON.stringify(value, null, 2)}\n`, { flush: true }),
+  );
+  renameSync(temporary, file);
+}
+
+function withReserve<T>(data: string, write: () => T): T {
   try {
-    write();
+    return write();
   } catch (error) {
     // The servers release their reserve only once they run.
-    if (!isDiskFull(error) || !borrowFromReserve(path.dirname(file))) throw error;
-    write();
+    if (!isDiskFull(error) || !borrowFromReserve(data)) throw error;
+    return write();
   }
-  renameSync(temporary, file);
+}
+
+/**
+ * Keeps a second `ringfs up` out of `data` until run.json does so. Returns the function that
+ * releases the lock. Throws CliError.
+ */
+export function lockStart(data: string): () => void {
+  mkdirSync(data, { recursive: true });
+  try {
+    return withReserve(data, () => lockFile(path.join(data, 'start.lock')));
+  } catch (error) {
+    if (!(error instanceof LockHeld)) throw error;
+    throw new CliError(
+      `another ringfs up is starting in ${data} (process ${error.pid})`,
+      'use its cluster, or another --data directory',
+    );
+  }
 }
 
 export const readCluster = (data: string): ClusterFile | undefined =>
