@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -59,5 +59,15 @@ describe('two ringfs up at the same time', () => {
     assert.equal(readCluster(at('a'))?.clusterId, storedIdentity(at('a/s1'))?.clusterId);
     assert.match(first, /^ready/);
     assert.match(second, /another ringfs up is starting/);
+  });
+
+  it('with one mount point leave the mount of the faster one', async () => {
+    mkdirSync(at('mnt'));
+    const goOn = await heldUp('--data', at('a'), '--mount', at('mnt'));
+    const faster = await up('--data', at('b'), '--mount', at('mnt'));
+    assert.match(await goOn(), /already/);
+    assert.match(faster, /^ready/);
+    writeFileSync(at('mnt/file'), 'text', { flush: true });
+    assert.equal(ringfs('cat', '--data', at('b'), '/file').stdout, 'text');
   });
 });

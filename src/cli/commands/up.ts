@@ -56,6 +56,7 @@ class LocalCluster {
   readonly #gateway: SupervisedChild | undefined;
   #driver: string;
   #stopping = false;
+  #hasMounted = false;
 
   constructor(options: UpOptions, logger: Logger) {
     this.#options = options;
@@ -85,7 +86,10 @@ class LocalCluster {
     await this.#addMembers();
     await this.#untilUsable();
     await this.#raiseLevel();
-    const mounting = this.#mount.start();
+    const mounting = this.#mount.start().then((ready) => {
+      this.#hasMounted = true;
+      return ready;
+    });
     const serving = this.#gateway?.start();
     this.saveRun();
     const [{ driver, limits }] = await Promise.all([mounting, serving]);
@@ -135,7 +139,8 @@ class LocalCluster {
     ]);
     const report = first.state === 'stored' ? await link.ask('store') : first;
     link.close();
-    await unmountStale(this.#options.mount);
+    // The start may have failed because another cluster was mounted there first.
+    await (this.#hasMounted ? unmountStale : unmountDead)(this.#options.mount);
     await Promise.all(this.#servers.map((server) => server.stop('SIGTERM', SERVER_STOP_TIMEOUT_MS)));
     removeRun(this.#options.data);
     this.#logger.info({ data: this.#options.data }, 'stopped');
