@@ -63,7 +63,14 @@ class LocalCluster {
     this.#logger = logger;
     this.#driver = options.driver;
     const components = { logger, timers: new SystemTimers() };
-    const save = (): void => this.saveRun();
+    const save = (): void => {
+      try {
+        this.saveRun();
+      } catch (error) {
+        // The restart must go on. `ringfs down` also finds processes that run.json lacks.
+        logger.error({ err: error }, 'run.json cannot be written');
+      }
+    };
     this.#servers = options.cluster.servers.map(
       (server, i) => new SupervisedChild(components, serverSpec(options, server, options.metrics[i]), save),
     );
