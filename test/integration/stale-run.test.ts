@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
@@ -31,5 +31,23 @@ describe('a run.json from before a reboot, whose mount point another cluster use
     const up = ringfs('up', '--data', data, '--mount', other.mount, '--base-port', String(other.basePort));
     assert.match(up.stderr, /is already a mount point/);
     assert.equal(readFileSync(other.path('file'), 'utf8'), 'kept');
+  });
+});
+
+describe('a copy of the data directory of a running cluster', () => {
+  it('does not make down stop the original', async (t) => {
+    const original = await TestCluster.startSingle();
+    const copy = mkdtempSync(path.join(tmpdir(), 'ringfs-copy-'));
+    t.after(async () => {
+      await original.remove();
+      rmSync(copy, { recursive: true });
+    });
+    writeFileSync(original.path('file'), 'kept');
+    for (const name of ['cluster.json', 'run.json', 'logs']) {
+      cpSync(path.join(original.data, name), path.join(copy, name), { recursive: true });
+    }
+    assert.match(ringfs('down', '--data', copy).stdout, /^nothing is running/);
+    assert.equal(readFileSync(original.path('file'), 'utf8'), 'kept');
+    assert.notEqual(readRun(original.data), undefined);
   });
 });

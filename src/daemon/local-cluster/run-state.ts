@@ -10,6 +10,7 @@ import { CliError } from '../../text/cli-error.ts';
 import { refuseVersion } from '../../text/versions.ts';
 import { clusterRefusal, migrationRefusal } from '../old-release.ts';
 import { isRingfsProcess } from './processes.ts';
+import { otherDataOf } from './up-processes.ts';
 
 /**
  * Files of `ringfs up` in its data directory. cluster.json has the cluster, run.json its processes.
@@ -111,8 +112,17 @@ export const readCluster = (data: string): ClusterFile | undefined =>
   readJson(clusterPath(data), clusterSchema);
 export const writeCluster = (data: string, cluster: Omit<ClusterFile, 'format'>): void =>
   writeJson(clusterPath(data), { format: FORMAT, ...cluster });
-export const readRun = (data: string): RunFile | undefined =>
-  readJson(runPath(data), runSchema, 'delete it once none of its processes is running');
+/** Undefined also in a copy of a directory whose cluster runs: those processes are not its own. */
+export function readRun(data: string): RunFile | undefined {
+  const run = readJson(runPath(data), runSchema, 'delete it once none of its processes is running');
+  if (run === undefined) return undefined;
+  const isCopy = runningProcesses(run).some((pid) => {
+    // The log of `ringfs up` itself can be anywhere.
+    const original = pid === run.pid ? undefined : otherDataOf(pid, data);
+    return original !== undefined && existsSync(runPath(original));
+  });
+  return isCopy ? undefined : run;
+}
 export function writeRun(data: string, run: Omit<RunFile, 'startTicks'>): void {
   const startTicks: Record<string, number> = {};
   for (const pid of pidsOf(run)) {

@@ -1,4 +1,4 @@
-import { readdirSync, statSync } from 'node:fs';
+import { type BigIntStats, readdirSync, readlinkSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { ifReadable, type RingfsProcess, ringfsProcesses } from '../../io/os/ringfs-processes.ts';
 import { maySignal } from './processes.ts';
@@ -21,7 +21,18 @@ export function processesOfUp(data: string): RingfsProcess[] {
   return all.filter((each) => writers.includes(each) || supervises(each));
 }
 
+/** The data directory that has the log of a child of `ringfs up`, unless that is `data`. */
+export function otherDataOf(pid: number, data: string): string | undefined {
+  const log = ifReadable(() => readlinkSync(`/proc/${pid}/fd/2`));
+  if (log === undefined || path.basename(path.dirname(log)) !== 'logs') return undefined;
+  const found = path.dirname(path.dirname(log));
+  const [its, own] = [found, data].map((dir) => ifReadable(() => idOf(statSync(dir, { bigint: true }))));
+  return its === own ? undefined : found;
+}
+
 function fileId(file: string): string | undefined {
   const found = ifReadable(() => statSync(file, { bigint: true }));
-  return found?.isFile() === true ? `${found.dev}:${found.ino}` : undefined;
+  return found?.isFile() === true ? idOf(found) : undefined;
 }
+
+const idOf = ({ dev, ino }: BigIntStats): string => `${dev}:${ino}`;
