@@ -1,8 +1,9 @@
 import { existsSync, readdirSync } from 'node:fs';
-import { rename, rm } from 'node:fs/promises';
+import { mkdir, rename, rm } from 'node:fs/promises';
 import path from 'node:path';
 import type { ServerId } from '../../base/ids.ts';
 import { claimDataDirectory, recordInitialMembers, storedIdentity } from '../../daemon/server/identity.ts';
+import { LockHeld, lockFile } from '../../io/folder/lock-file.ts';
 import { syncDirectory } from '../../io/os/sync-directory.ts';
 import { openMetaStorage } from '../../io/rocksdb/meta-storage.ts';
 import { type LoadedDump, loadDump } from '../../server/meta/maintenance/load-dump.ts';
@@ -25,6 +26,7 @@ export interface LoadFlags {
 
 /** Folder of a load in progress. The next load deletes what an interrupted one has left there. */
 const UNFINISHED = 'meta.loading';
+const LOCK = `${UNFINISHED}.lock`;
 
 /** Makes the data directory of a member of a new cluster from a dump. Throws CliError. */
 export async function runMetaLoad(file: string, flags: LoadFlags): Promise<void> {
@@ -39,9 +41,12 @@ export async function runMetaLoad(file: string, flags: LoadFlags): Promise<void>
   refuseUsed(data, flags, id);
   const unfinished = path.join(data, UNFINISHED);
   const loaded = await withAdvice(async () => {
-    await rm(unfinished, { recursive: true, force: true });
     const parts = readDumpFile(file);
+    const unlock = await lockLoad(data);
     try {
+      // Another load may have finished before the lock was taken.
+      refuseUsed(data, flags, id);
+      await rm(unfinished, { recursive: true, force: true });
       const members = peers.map((peer) => ({ id: peer.id as ServerId, address: peer.address }));
       const done = await loadDump(parts, await openMetaStorage(unfinished), {
         id: id as ServerId,
@@ -60,17 +65,35 @@ export async function runMetaLoad(file: string, flags: LoadFlags): Promise<void>
       await rm(unfinished, { recursive: true, force: true });
       throw error;
     } finally {
+      unlock();
       await parts.return?.();
     }
   });
   report(loaded, data, flags);
 }
 
+/** Makes `data` if it is missing. Returns the function that releases the lock. Throws CliError. */
+async function lockLoad(data: string): Promise<() => void> {
+  const made = await mkdir(data, { recursive: true });
+  if (made !== undefined) await syncDirectory(path.dirname(made));
+  try {
+    return lockFile(path.join(data, LOCK));
+  } catch (error) {
+    if (!(error instanceof LockHeld)) throw error;
+    throw new CliError(
+      `another ringfs meta load is filling ${data} (process ${error.pid})`,
+      'each server needs a --data directory of its own',
+    );
+  }
+}
+
 /**
  * Throws CliError if `data` has files. With --beside-blocks, it may have the blocks of this server.
  */
 function refuseUsed(data: string, { besideBlocks, clusterId }: LoadFlags, id: string): void {
-  const found = existsSync(data) ? readdirSync(data).filter((name) => name !== UNFINISHED) : [];
+  const found = existsSync(data)
+    ? readdirSync(data).filter((name) => name !== UNFINISHED && name !== LOCK)
+    : [];
   if (found.length === 0) return;
   const list = found.sort().join(', ');
   if (found.includes('meta')) {
