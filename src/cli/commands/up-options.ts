@@ -1,9 +1,11 @@
+import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { REPLICAS_DEFAULT } from '../../base/limits.ts';
 import type { LocalUsers } from '../../daemon/gateway/local-users.ts';
 import { type ClusterFile, readCluster, writeCluster } from '../../daemon/local-cluster/run-state.ts';
 import { clusterRefusal } from '../../daemon/old-release.ts';
 import type { LogLevel } from '../../io/log/pino-logger.ts';
+import { ownKeyFile } from '../../io/os/own-clusters.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { numbered } from '../../text/output.ts';
 import type { DriverChoice } from '../../text/values.ts';
@@ -85,6 +87,12 @@ export function upOptions(flags: UpFlags, newClusterId: () => string): UpOptions
     throw new CliError(
       `the cluster in ${data} is not encrypted, and cannot become so`,
       'leave out --encrypt, or make another cluster and copy the files',
+    );
+  }
+  if (flags.encrypt === true && existsSync(ownKeyFile(data)) && !hasContentKey(data)) {
+    throw new CliError(
+      `${ownKeyFile(data)} has no content key, so the new cluster would not be encrypted`,
+      'move this file away, or leave out --encrypt',
     );
   }
   const cluster =

@@ -13,6 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
+import { makeOwnKey } from '../../../src/cli/commands/key.ts';
 import { saveCluster, upOptions } from '../../../src/cli/commands/up-options.ts';
 import {
   readCluster,
@@ -107,6 +108,14 @@ describe('options of ringfs up', () => {
     const moved = options('--base-port', '9100').cluster;
     assert.equal(moved.clusterId, 'new-id');
     assert.equal(moved.servers[3]?.address, '127.0.0.1:9103');
+  });
+
+  it('refuse --encrypt for a new cluster whose key is there already, without a content key', () => {
+    const key = makeOwnKey(dir, false);
+    assert.throws(() => options('--encrypt'), cliError(/cluster\.key has no content key/));
+    rmSync(key);
+    makeOwnKey(dir, true);
+    assert.ok(options('--encrypt').encrypt);
   });
 
   it('refuse a file of the cluster that is damaged or of another version', () => {
