@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import type { StatusCalls } from '../../admin/server-statuses.ts';
 import { REPLICAS_DEFAULT } from '../../base/limits.ts';
+import { tryDisk } from '../../daemon/disks/disk-marker.ts';
 import { diskTask, diskValues, untilDiskFails } from '../../daemon/disks/disk-node.ts';
 import { DiskNodes } from '../../daemon/disks/disk-nodes.ts';
 import type { GatewayProcess, GatewayProcessOptions } from '../../daemon/gateway/gateway-process.ts';
@@ -117,9 +118,12 @@ export async function runServer(
   const orphaned = new Promise<string>((resolve) =>
     process.once('disconnect', () => resolve('its server has ended')),
   );
-  const values = await diskValues(withFormerNames(given).values, task);
+  const marker = await tryDisk(task.disk);
+  const values = diskValues(withFormerNames(given).values, task, marker);
   // An orderly stop would wait for the disk. No block is acknowledged before it is durable.
-  const failed = untilDiskFails(task.disk).then((reason) => Promise.reject(new CliError(reason)));
+  const failed = untilDiskFails(task.disk, marker.name).then((reason) =>
+    Promise.reject(new CliError(reason)),
+  );
   await Promise.race([
     runRoles({ values, notes: [] }, version, Promise.race([stopSignal, orphaned])),
     failed,

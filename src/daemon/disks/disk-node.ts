@@ -3,7 +3,7 @@ import { isServerId } from '../../base/address.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { storedIdentity } from '../server/identity.ts';
 import type { ServerValues } from '../server/server-settings.ts';
-import { dataOnDisk, tryDisk } from './disk-marker.ts';
+import { type DiskMarker, dataOnDisk, tryDisk } from './disk-marker.ts';
 
 /** The block node of one disk. It is a child of `ringfs server --disk`, with the same settings. */
 
@@ -36,11 +36,11 @@ export function addressOfDisk(address: string | undefined, at: number): string |
 }
 
 /** The settings of the node. Throws CliError if the disk cannot be used. */
-export async function diskValues(
+export function diskValues(
   values: ServerValues,
   { disk, at, clusterId }: DiskTask,
-): Promise<ServerValues> {
-  const { name, virtualNodes } = await tryDisk(disk);
+  { name, virtualNodes }: DiskMarker,
+): ServerValues {
   const data = dataOnDisk(disk);
   // A disk keeps its node when it moves to another machine.
   const id = storedIdentity(data)?.serverId ?? `${values.id}-${name}`;
@@ -65,21 +65,24 @@ export async function diskValues(
 }
 
 /**
- * Resolves with the reason when the disk is gone or keeps failing. The ring then replaces its
- * copies.
+ * Resolves with the reason when the disk with the marker `name` is gone or keeps failing. The ring
+ * then replaces its copies.
  */
-export async function untilDiskFails(disk: string): Promise<string> {
+export async function untilDiskFails(disk: string, name: string): Promise<string> {
+  const swapped = `another disk is at ${disk} now`;
   for (let failures = 0; ; ) {
     await sleep(WATCH_INTERVAL_MS, undefined, { ref: false });
     const answered = new AbortController();
     const problem = await Promise.race([
       tryDisk(disk).then(
-        () => undefined,
+        (marker) => (marker.name === name ? undefined : swapped),
         (error: Error) => error.message,
       ),
       sleep(SILENCE_MS, `the disk ${disk} does not answer`, { ref: false, signal: answered.signal }),
     ]);
     answered.abort();
+    // The node would make its next files among those of the other disk.
+    if (problem === swapped) return problem;
     failures = problem === undefined ? 0 : failures + 1;
     if (problem !== undefined && failures >= FAILURES_IN_A_ROW_MAX) return problem;
   }
