@@ -1,8 +1,10 @@
 import { toBinary } from '../../../src/base/bytes.ts';
 import { decodeCommand } from '../../../src/core/namespace/apply.ts';
 import { addHash, hashChange, NO_ROWS_HASH, rowHash } from '../../../src/core/namespace/row-hash.ts';
+import type { HardState } from '../../../src/core/raft/types.ts';
 import { CommitResult } from '../../../src/gen/ringfs/v1/namespace.ts';
 import {
+  EntryType,
   type RaftEntry,
   type RaftMessage,
   RaftMessageType,
@@ -135,7 +137,7 @@ export class ClusterChecks {
         this.#world.counts.snapshots += 1;
         this.#world.trace(`${id} has installed a snapshot`);
       },
-      onLogWrite: (batch) => this.#onLogWrite(id, batch, log()),
+      onLogWrite: (batch) => this.#onLogWrite(id, batch, disk),
       onStateOpened: (name, pairs) => {
         const state: ObservedState = { rows: new RowSum(), applied: undefined, hash: undefined };
         for (const [key, value] of pairs) observe(state, { type: 'put', key, value });
@@ -157,7 +159,8 @@ export class ClusterChecks {
     };
   }
 
-  #onLogWrite(id: string, batch: readonly KvWrite[], log: MemoryKvStore): void {
+  #onLogWrite(id: string, batch: readonly KvWrite[], disk: SimDisk): void {
+    const log = disk.memory.logRows;
     for (const write of batch) {
       if (write.key[0] === SNAPSHOT_META_KEY[0]) this.#world.counts.compactions += 1;
       if (write.type !== 'put' || write.key.length !== ENTRY_KEY_BYTES || write.key[0] !== ENTRY_PREFIX) {
@@ -165,9 +168,24 @@ export class ClusterChecks {
       }
       const entry = decodeEntry(unseal(write.key, write.value));
       if (!carriesCommand(entry)) this.#withoutCommand.add(entry.index);
+      if (entry.type === EntryType.CONF_CHANGE) this.#onChangeStored(id, entry.index, disk);
       const previous = termAt(log, entry.index - 1);
       if (previous === undefined) continue;
       this.#check('log-matching', () => this.#oracle.stored(id, entry, previous));
+    }
+  }
+
+  /**
+   * After a power loss, a replica campaigns with the members as of its durable commit index. These
+   * may be only one change behind its log, because majorities two changes apart need not overlap.
+   */
+  #onChangeStored(id: string, index: number, disk: SimDisk): void {
+    const durable = disk.memory.durableLogRows;
+    const commit = Math.max(hardStateOf(durable)?.commit ?? 0, startOf(durable));
+    for (let earlier = commit + 1; earlier < index; earlier++) {
+      if (entryAt(durable, earlier)?.type !== EntryType.CONF_CHANGE) continue;
+      const message = `${id} has stored changes of members at ${earlier} and ${index}, and commit index ${commit}`;
+      this.#world.fail(new Violation('stale-members', message));
     }
   }
 
@@ -255,8 +273,7 @@ export class ClusterChecks {
     const durable = disk.memory.durableLogRows;
     if (type === RaftMessageType.VOTE || type === RaftMessageType.VOTE_RESPONSE) {
       const vote = type === RaftMessageType.VOTE ? id : message.to;
-      const row = durable.getSync(HARD_STATE_KEY);
-      const stored = row === undefined ? undefined : decodeHardState(unseal(HARD_STATE_KEY, row));
+      const stored = hardStateOf(durable);
       // A later term may have been stored meanwhile.
       const kept =
         stored !== undefined && (stored.term > term || (stored.term === term && stored.votedFor === vote));
@@ -300,6 +317,11 @@ function entryAt(log: MemoryKvStore, index: number): RaftEntry | undefined {
   const key = entryKey(index);
   const row = log.getSync(key);
   return row === undefined ? undefined : decodeEntry(unseal(key, row));
+}
+
+function hardStateOf(log: MemoryKvStore): HardState | undefined {
+  const row = log.getSync(HARD_STATE_KEY);
+  return row === undefined ? undefined : decodeHardState(unseal(HARD_STATE_KEY, row));
 }
 
 function snapshotOf(log: MemoryKvStore): { readonly index: number; readonly term: number } {

@@ -219,6 +219,7 @@ const CASES: readonly Case[] = [
     options: VARIED,
     finds: /xattr/,
   },
+  { mistake: 'postpone-commit-index', checks: ['stale-members'], profile: 'membership', from: 1 },
   { mistake: 'shift-backlog', checks: ['log-matching'], profile: 'backlog', from: 1 },
   { mistake: 'no-grace-period', checks: ['stale-cache'], profile: 'failover', from: 6 },
   { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 70 },

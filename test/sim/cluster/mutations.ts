@@ -9,6 +9,7 @@ import { RowView } from '../../../src/core/namespace/row-view.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import { type Batch, Command, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import {
+  EntryType,
   type RaftEntry,
   type RaftMessage,
   RaftMessageType,
@@ -22,6 +23,7 @@ import { LeaseTable } from '../../../src/server/meta/leader/leases.ts';
 import { Loans } from '../../../src/server/meta/leader/loans.ts';
 import { RecallWaits } from '../../../src/server/meta/leader/recall-waits.ts';
 import { Backlog } from '../../../src/server/meta/raft/backlog.ts';
+import { RaftLogStore } from '../../../src/server/meta/raft/log-store.ts';
 import {
   encodeSnapshot,
   type Row,
@@ -250,6 +252,19 @@ function keepDelegations(replica: Replica): Replica {
 export const MUTATIONS = {
   ...FILE_MUTATIONS,
   ...MOVE_MUTATIONS,
+  /** A change of members is stored without the commit index. */
+  'postpone-commit-index': {
+    methods: (mock) => {
+      const { append } = RaftLogStore.prototype;
+      const postponing: typeof append = function (this: RaftLogStore, entries, hardState, options) {
+        const { term, votedFor } = this.hardState;
+        const isSameVote = hardState?.term === term && hardState.votedFor === votedFor;
+        const postpones = isSameVote && entries.some(({ type }) => type === EntryType.CONF_CHANGE);
+        return append.call(this, entries, postpones ? undefined : hardState, options);
+      };
+      mock.method(RaftLogStore.prototype, 'append', postponing);
+    },
+  },
   /** The backlog returns the content of the entries one place earlier. */
   'shift-backlog': {
     methods: (mock) => {
