@@ -26,11 +26,12 @@ export function sendTimeoutNowIfReady(s: RaftState, target: Progress): void {
 
 /**
  * `peer` has answered heartbeat round `round` in our term. If that is later than the TIMEOUT_NOW,
- * the peer will not campaign on it any more, and the lease can be valid again.
+ * the peer will not campaign on it any more, and the lease can be valid again. That also holds
+ * during a transfer: the target of a repeated one needs the entries since the last TIMEOUT_NOW.
  */
 export function clearTimeoutNow(s: RaftState, peer: Progress, round: number): void {
   const sent = s.timeoutNowSent.get(peer.id);
-  if (sent !== undefined && round > sent.round && s.transferee !== peer.id) {
+  if (sent !== undefined && round > sent.round) {
     s.timeoutNowSent.delete(peer.id);
     s.appendsDue = true;
   }

@@ -201,6 +201,19 @@ describe('leadership transfer (thesis, 3.10)', () => {
     assert.deepEqual(cluster.texts('b'), ['x']);
   });
 
+  it('a transfer that is repeated at once reaches the target that missed the first one', () => {
+    const cluster = new TestCluster(['a', 'b', 'c']);
+    const leader = cluster.elect('a');
+    cluster.drop = (m) => m.type === T.TIMEOUT_NOW;
+    leader.transferLeadership('b' as ServerId);
+    cluster.tick(ELECTION_TICKS - 1);
+    leader.tick();
+    cluster.drop = () => false;
+    leader.transferLeadership('b' as ServerId);
+    cluster.tick(2 * HEARTBEAT_TICKS);
+    assert.equal(cluster.node('b').status().role, 'leader');
+  });
+
   it('a silent target cannot win by a late TimeoutNow message once the lease is back', () => {
     const cluster = new TestCluster(['a', 'b', 'c']);
     const leader = cluster.elect('a');
