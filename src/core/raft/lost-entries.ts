@@ -31,6 +31,19 @@ export function reachesVoteFloor(s: RaftState, index: number, term: number): boo
   return reaches({ index, term }, s.voteFloor);
 }
 
+/** Whether this log has the very entry that is its vote floor. */
+export function hasVoteFloor(s: RaftState): boolean {
+  return s.log.term(s.voteFloor.index) === s.voteFloor.term;
+}
+
+/**
+ * Follower: a leader has replaced the entry of the floor, so that entry was not committed. The new
+ * entries may have a lower term, and then no log may reach the floor. The next heartbeat sets one.
+ */
+export function dropVoteFloor(s: RaftState): void {
+  s.voteFloor = { index: 0, term: 0 };
+}
+
 /** Leader: names the two entries in a heartbeat for `peer`. */
 export function attachReminder(s: RaftState, heartbeat: RaftMessage, peer: Progress): void {
   // An entry that is on no disk any more must not become a floor: no log could reach it.

@@ -1,6 +1,7 @@
 import type { ServerId } from '../../base/ids.ts';
 import { EntryType, type RaftEntry, type RaftMessage, RaftMessageType } from '../../gen/ringfs/v1/raft.ts';
 import { entryBytes } from './log.ts';
+import { dropVoteFloor, hasVoteFloor } from './lost-entries.ts';
 import type { Progress } from './progress.ts';
 import { confirmRounds } from './reads.ts';
 import type { RaftState } from './state.ts';
@@ -221,7 +222,9 @@ export function handleAppend(s: RaftState, message: RaftMessage): void {
   // A joining replica has no configuration yet, and cannot apply configuration changes of the log.
   // It starts from a snapshot.
   const unconfigured = s.tracker.confState.voters.length === 0;
+  const mayReplaceFloor = message.index < s.voteFloor.index && hasVoteFloor(s);
   if (!unconfigured && log.appendAfter(message.index, message.logTerm, message.entries)) {
+    if (mayReplaceFloor && !hasVoteFloor(s)) dropVoteFloor(s);
     const last = message.index + message.entries.length;
     log.commitTo(Math.max(log.commit, Math.min(message.commit, last)));
     answer.index = last;

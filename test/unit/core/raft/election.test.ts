@@ -164,6 +164,40 @@ describe('election restriction (Raft paper, 5.4.1)', () => {
   it('with the same last term the shorter log loses', () => assert.equal(ask(1, 2), false));
 });
 
+describe('the vote floor', () => {
+  it('ends with an uncommitted entry that a later leader replaces by older ones', () => {
+    const conf = confState(['a', 'b', 'c', 'd', 'e']);
+    const cluster = new TestCluster([]);
+    const old = [entry(1, 1), entry(2, 1, 'x')];
+    const start = (id: string, entries: typeof old): void =>
+      cluster.add(id, createNode(id, conf, { initial: { hardState: hardState(2), entries } }));
+    start('c', [entry(1, 1)]);
+    start('d', old);
+    start('e', old);
+    const c = cluster.node('c');
+    // a leads term 2, and only c stores its entry.
+    c.step(message(T.APPEND, 'a', 'c', 2, { index: 1, logTerm: 1, entries: [entry(2, 2)] }));
+    c.step(message(T.HEARTBEAT, 'a', 'c', 2, { index: 2, logTerm: 2 }));
+    drain(c);
+    // b leads term 3. It dies after the first part of its log, which lacks its own entry.
+    c.step(message(T.APPEND, 'b', 'c', 3, { index: 1, logTerm: 1, entries: old.slice(1) }));
+    cluster.tick(10 * ELECTION_TICKS);
+    assert.deepEqual(cluster.texts('c'), ['x']);
+  });
+
+  it('outlasts an append of a later leader if this log has lost the entry', () => {
+    const node = createNode('c', ABC, { initial: { hardState: hardState(2), entries: [entry(1, 1)] } });
+    node.step(message(T.HEARTBEAT, 'a', 'c', 2, { index: 3, logTerm: 2 }));
+    node.step(message(T.APPEND, 'b', 'c', 3, { index: 1, logTerm: 1, entries: [entry(2, 1)] }));
+    drain(node);
+    node.step(message(T.VOTE, 'a', 'c', 4, { index: 2, logTerm: 1, force: true }));
+    assert.deepEqual(
+      drain(node).map(({ type, reject }) => [type, reject]),
+      [[T.VOTE_RESPONSE, true]],
+    );
+  });
+});
+
 describe('pre-vote (thesis, 9.6)', () => {
   it('changes no term, on either side', () => {
     const cluster = new TestCluster(['a', 'b', 'c']);
