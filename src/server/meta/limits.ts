@@ -205,6 +205,11 @@ export const DUMPS_MAX = 2;
 export const RESTORE_INDEX_GAP = 2 ** 40;
 /** Snapshots that are sent at the same time. Each reads the whole state. */
 export const SNAPSHOT_SENDS_MAX = 2;
+/**
+ * A sender gives up a receiver that takes no part for this long, or does not answer the last one.
+ * It is long because the receiver syncs the new state and removes the old one before it answers.
+ */
+export const SNAPSHOT_SEND_SILENCE_MS = 120_000;
 /** Interval at which a replica with a full disk tries to write again. */
 export const STORAGE_RETRY_MS = 1000;
 /**

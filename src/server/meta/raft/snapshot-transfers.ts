@@ -10,7 +10,12 @@ import type { RaftSnapshotMeta, SnapshotHeader, SnapshotPart } from '../../../ge
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { RaftTransport } from '../../../ports/raft-transport.ts';
-import { SNAPSHOT_SENDS_MAX, SNAPSHOT_SILENCE_MS, STORAGE_RETRY_MS } from '../limits.ts';
+import {
+  SNAPSHOT_SEND_SILENCE_MS,
+  SNAPSHOT_SENDS_MAX,
+  SNAPSHOT_SILENCE_MS,
+  STORAGE_RETRY_MS,
+} from '../limits.ts';
 import type { CatchUp } from './catch-up.ts';
 import { SnapshotRefusedError } from './errors.ts';
 import type { Failpoint } from './failpoint.ts';
@@ -111,7 +116,7 @@ export class SnapshotTransfers {
   }
 
   async #stream(to: ServerId, signal: AbortSignal): Promise<void> {
-    const { transport, logger, catchUp, state } = this.#components;
+    const { logger, catchUp, state } = this.#components;
     signal.throwIfAborted();
     // The log may be cut during the capture.
     catchUp.onSnapshot(to, state.applied.index);
@@ -119,10 +124,33 @@ export class SnapshotTransfers {
     catchUp.onSnapshot(to, index);
     try {
       logger.info({ to, index }, 'sending a snapshot');
-      await transport.sendSnapshot(to, parts, signal);
+      await this.#sendParts(to, parts, signal);
       logger.info({ to, index }, 'sent a snapshot');
     } finally {
       await parts.return?.();
+    }
+  }
+
+  /** Rejects if the stream stands still. A hung receiver would keep its slot for ever. */
+  async #sendParts(to: ServerId, parts: AsyncIterable<SnapshotPart>, signal: AbortSignal): Promise<void> {
+    const { transport, timers } = this.#components;
+    const ended = new AbortController();
+    const giveUp = (): void =>
+      ended.abort(new Error(`the snapshot has made no progress for ${SNAPSHOT_SEND_SILENCE_MS} ms`));
+    let silence = timers.after(SNAPSHOT_SEND_SILENCE_MS, giveUp);
+    async function* watched(): AsyncIterableIterator<SnapshotPart> {
+      for await (const part of parts) {
+        silence.cancel();
+        // The transport may take one more part after its end.
+        if (!ended.signal.aborted) silence = timers.after(SNAPSHOT_SEND_SILENCE_MS, giveUp);
+        yield part;
+      }
+    }
+    try {
+      await transport.sendSnapshot(to, watched(), AbortSignal.any([signal, ended.signal]));
+    } finally {
+      silence.cancel();
+      ended.abort();
     }
   }
 

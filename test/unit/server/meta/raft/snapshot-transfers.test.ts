@@ -1,8 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { raceAbort } from '../../../../../src/base/async.ts';
 import type { ServerId } from '../../../../../src/base/ids.ts';
 import type { SnapshotPart } from '../../../../../src/gen/ringfs/v1/raft.ts';
-import { SNAPSHOT_SILENCE_MS } from '../../../../../src/server/meta/limits.ts';
+import {
+  SNAPSHOT_SEND_SILENCE_MS,
+  SNAPSHOT_SILENCE_MS,
+  STORAGE_RETRY_MS,
+} from '../../../../../src/server/meta/limits.ts';
 import { SnapshotRefusedError } from '../../../../../src/server/meta/raft/errors.ts';
 import {
   type SnapshotComponents,
@@ -63,5 +69,63 @@ describe('the receiver of snapshots', () => {
     await assert.rejects(transfers.receive(stream(2 ** 52)), /meta.index is 4503599627370496/);
     await assert.rejects(transfers.receive(stream(7, ['\n'])), /voters\[0\] is not the name of a server/);
     assert.deepEqual(wanted, []);
+  });
+});
+
+/** A sender of an empty state. The test takes the parts of each stream in place of its receiver. */
+function sender() {
+  const timers = new SteppedTimers();
+  const streams = new Map<string, AsyncIterator<SnapshotPart>>();
+  const ended: string[] = [];
+  const sendSnapshot = (to: string, parts: AsyncIterable<SnapshotPart>, signal: AbortSignal) => {
+    streams.set(to, parts[Symbol.asyncIterator]());
+    return raceAbort(new Promise(() => undefined), signal);
+  };
+  const applied = { index: 7, term: 1, confState: confState(['s1']) };
+  const ignore = (): void => undefined;
+  const components = {
+    timers,
+    transport: { sendSnapshot },
+    state: { applied, scanAll: async () => ({ applied, rows: [].values() }) },
+    leadership: { standing: { term: 1 } },
+    catchUp: { canFeed: () => false, onSnapshot: ignore, onSnapshotEnd: ignore },
+    hooks: { onSent: (to: string, ok: boolean) => ended.push(`${to} ${ok ? 'sent' : 'failed'}`) },
+    failpoint: ignore,
+    logger: new RecordingLogger(),
+    gate: { level: 1 },
+  } as unknown as SnapshotComponents;
+  const wait = async (ms: number): Promise<void> => {
+    await nextTurn();
+    timers.advance(ms);
+    await nextTurn();
+  };
+  const transfers = new SnapshotTransfers(components, { id: 's1' as ServerId, clusterId: 'c' });
+  return { timers, streams, ended, wait, transfers };
+}
+
+describe('the sender of snapshots', () => {
+  it('gives up receivers that take no part, and serves the one that waits', async () => {
+    const { timers, streams, ended, wait, transfers } = sender();
+    for (const to of ['s2', 's3', 's4']) transfers.send(to as ServerId);
+    await wait(SNAPSHOT_SEND_SILENCE_MS - 1);
+    assert.deepEqual([...streams.keys()], ['s2', 's3']);
+    await wait(1);
+    assert.deepEqual([...streams.keys()], ['s2', 's3', 's4']);
+    await wait(STORAGE_RETRY_MS);
+    assert.deepEqual(ended, ['s2 failed', 's3 failed']);
+    await transfers.stop();
+    assert.equal(timers.pending, 0);
+  });
+
+  it('waits for a slow receiver while it takes parts', async () => {
+    const { streams, ended, wait, transfers } = sender();
+    transfers.send('s2' as ServerId);
+    for (let part = 0; part < 2; part++) {
+      await wait(SNAPSHOT_SEND_SILENCE_MS - 1);
+      await streams.get('s2')!.next();
+    }
+    await wait(STORAGE_RETRY_MS);
+    assert.deepEqual(ended, []);
+    await transfers.stop();
   });
 });
