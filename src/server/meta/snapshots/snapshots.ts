@@ -87,6 +87,9 @@ export class Snapshots {
   }
 
   async removeSchedule(name: string): Promise<void> {
+    // A key has only the low byte of each character, so an invalid name may match a schedule.
+    const problem = nameProblem(name);
+    if (problem !== undefined) throw new FsError('EINVAL', problem);
     await this.#checkLevel();
     await this.#propose({ $case: 'removeSchedule', value: { name } });
     this.#c.onSchedules();

@@ -250,6 +250,14 @@ describe('a schedule', () => {
     assert.ok((await readHistory(fixture.replica.state)).snapshots >= 3);
   });
 
+  it('is not removed under another name with the same low bytes', () =>
+    inCluster(async (_, admin) => {
+      await admin.snapshots.setSchedule({ ...schedule, path: '/' });
+      // The low byte of U+016F is that of the letter o.
+      await assert.rejects(admin.snapshots.removeSchedule('\u016fften'), { code: 'EINVAL' });
+      assert.equal((await admin.snapshots.overview()).schedules.length, 1);
+    }));
+
   it('keeps its snapshots when the directory is removed, and says that it takes no more', () =>
     inCluster(async (cluster, admin) => {
       await admin.commit([op.mkdir(ROOT_INO, 'd')]);
