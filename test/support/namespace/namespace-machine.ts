@@ -46,6 +46,11 @@ export class NamespaceMachine {
     return this.#index;
   }
 
+  /** Leaves a gap in the log, as the load of a dump does. */
+  skipIndexes(count: number): void {
+    this.#index += count;
+  }
+
   apply(command: Command): ApplyOutcome {
     return this.applyBatch([Command.encode(command).finish()])[0]!;
   }

@@ -16,6 +16,7 @@ import { Mirror } from '../../../src/mirror/mirror.ts';
 import { sideOf } from '../../../src/mirror/pairing.ts';
 import { begin, promote } from '../../../src/mirror/standby.ts';
 import { verify } from '../../../src/mirror/verify.ts';
+import { RESTORE_INDEX_GAP } from '../../../src/server/meta/limits.ts';
 import { proposeCommand } from '../../../src/server/meta/propose.ts';
 import { SimSite } from '../../sim/mirror/sim-site.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
@@ -205,6 +206,35 @@ describe('a standby', () => {
       await assert.rejects(p.commit(imported(77)), /not a reserved inode number/);
       await assert.rejects(p.target.meta.commit([imported(77)]), { code: 'EROFS' });
       for (const ino of [0, 1, 2 ** 52]) await assert.rejects(p.tamper(imported(ino)), /not an inode number/);
+    }),
+  );
+
+  it(
+    'refuses a delta once new inodes would get unreadable versions, and can still be promoted',
+    Pair.test(async (p) => {
+      const { machine } = p.two.cluster;
+      machine.skipIndexes(7 * RESTORE_INDEX_GAP);
+      await p.file('f', 10);
+      await p.round();
+      await p.expectEqual();
+      const tree = await p.two.treeOfRows();
+      machine.skipIndexes(RESTORE_INDEX_GAP);
+      await p.file('g', 10);
+      const outcome = await p.round().catch((error: unknown) => error);
+      assert.equal(await p.two.treeOfRows(), tree);
+      assert.match(String(outcome), /start a new standby/);
+      await promote(p.c, p.target, true);
+      await p.target.meta.commit([op.mkfile(ROOT_INO, 'own')]);
+    }),
+  );
+
+  it(
+    'imports no inode with an unreadable version during a promotion',
+    Pair.test(async (p) => {
+      p.two.cluster.machine.skipIndexes(8 * RESTORE_INDEX_GAP);
+      await begin(await sideOf(p.target, undefined), { takesOver: true, promoting: true }, undefined);
+      const imported = op.makeNode(ROOT_INO, 'x', op.REG, { ino: 77, imported: { sec: 0, nsec: 0 } });
+      await assert.rejects(p.target.meta.commit([imported]), /start a new standby/);
     }),
   );
 

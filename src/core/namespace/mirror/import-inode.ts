@@ -19,6 +19,13 @@ const IMPORTED_INO_MAX = 2 ** 52 - 2 ** 40;
 const VERSIONS_PER_INDEX = 1024;
 
 /**
+ * A row with a version from 2^53 on cannot be decoded. So the leader proposes no import beyond this
+ * log index. The margin is for commands in flight, and for later changes of the inodes. A cluster
+ * gets here by its eighth `ringfs meta load`.
+ */
+export const IMPORT_INDEX_MAX = 2 ** 53 / VERSIONS_PER_INDEX - 2 ** 32;
+
+/**
  * The inode for a new entry of a standby, under the number that it has at the source. It is made,
  * or gets a further name, or stops being an orphan. Throws FsError.
  */

@@ -1,7 +1,12 @@
 import { errnoName, FsError } from '../../../base/errno.ts';
 import { F_UNLCK } from '../../../base/posix.ts';
 import { editsForAnswer } from '../../../core/namespace/change-set.ts';
-import { entriesNamedBy, hasSubject, lockRequestedBy } from '../../../core/namespace/operations.ts';
+import {
+  entriesNamedBy,
+  hasSubject,
+  lockRequestedBy,
+  nodeMadeBy,
+} from '../../../core/namespace/operations.ts';
 import { findAttrs, readLocks } from '../../../core/namespace/read.ts';
 import { batch as batchRule, commit as commitRule } from '../../../core/rules/commit.ts';
 import { check } from '../../../core/rules/rule.ts';
@@ -18,6 +23,7 @@ import {
 } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
 import { directoriesUsedBy, soleInodeOf, unitsOfFile } from '../leader/turn-units.ts';
+import { checkImports } from '../mirror/check-imports.ts';
 import { type Changes, type PermittedCommand, permitted, withRefusals } from '../permission.ts';
 import { Reach } from '../reach.ts';
 import type { Applied } from '../replica.ts';
@@ -25,16 +31,20 @@ import { proposeWithinQuotas } from '../usage/commit-gate.ts';
 
 /**
  * Puts a commit or a batch into the log, as the client encoded it. Answers once it is applied and
- * no other client uses the state before it. Throws FsError EINVAL, ENOSPC, AccessError, and what
- * Replica.propose throws.
+ * no other client uses the state before it. Throws FsError EINVAL, ENOSPC, EOPNOTSUPP, AccessError,
+ * and what Replica.propose throws.
  */
 export async function commit(ctx: SessionContext, request: CommitRequest): Promise<CommitResult> {
   const decoded = checkCommand(request.command, ctx.session.id);
-  const { space, turns } = ctx.lead;
+  const { space, turns, mirror } = ctx.lead;
+  if (mirror.row?.writer === ctx.session.id && importsInodes(decoded)) checkImports(ctx.replica);
   const answer = space.admit(request, decoded.value, () => commitAdmitted(ctx, request, decoded));
   if (decoded.$case === 'batch') turns.returning(ctx.session.id, decoded.value.giveBack, answer);
   return await answer;
 }
+
+const importsInodes = ({ $case, value }: Changes): boolean =>
+  $case === 'commit' && value.ops.some((op) => nodeMadeBy(op)?.imported !== undefined);
 
 async function commitAdmitted(
   ctx: SessionContext,

@@ -9,6 +9,7 @@ import type { ChangeMirror, Freeze, MirrorReply, MirrorRequest } from '../../../
 import { checkLevel } from '../check-level.ts';
 import type { SessionContext } from '../context.ts';
 import { flushHolders } from '../leader/flush-holders.ts';
+import { checkImports } from '../mirror/check-imports.ts';
 import { proposeOrFail } from '../propose.ts';
 
 type Change = NonNullable<ChangeMirror['change']>;
@@ -44,6 +45,9 @@ export async function mirror(ctx: SessionContext, request: MirrorRequest): Promi
 
 async function make(ctx: SessionContext, change: Change): Promise<void> {
   const { replica, lead, timers, session } = ctx;
+  if (change.$case === 'follow' || (change.$case === 'begin' && !change.value.promoting)) {
+    checkImports(replica);
+  }
   // A mount may have made files ahead of the cluster.
   if (change.$case === 'freeze' && change.value.ifEmpty) await flushHolders(ctx, WAIT_MS);
   if (change.$case === 'follow' && !change.value.related) await freeNumbers(ctx);
