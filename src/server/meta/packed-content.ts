@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, toHex } from '../../base/bytes.ts';
-import { FsError } from '../../base/errno.ts';
+import { asFsError, FsError } from '../../base/errno.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { isPacked } from '../../core/namespace/extents.ts';
 import type { Chunk, Extent } from '../../gen/ringfs/v1/namespace.ts';
@@ -20,15 +20,17 @@ export async function readPacked(
 
 /**
  * The same chunk with inline bytes in place of each reference to a pack. A client can read each
- * block whose name it knows, and a pack may have files from outside the client's path.
+ * block whose name it knows, and a pack may have files from outside the client's path. Throws
+ * FsError ETIMEDOUT while block nodes are away, and EIO if a pack is lost.
  */
 export async function withoutPacks(blocks: BlockService, chunk: Chunk, signal: AbortSignal): Promise<Chunk> {
   const inlined = async (extent: Extent): Promise<Extent> => {
     if (!isPacked(extent)) return extent;
     const inline = await readPacked(blocks, extent, signal).catch((cause: unknown) => {
       signal.throwIfAborted();
+      const code = asFsError(cause).code === 'ETIMEDOUT' ? 'ETIMEDOUT' : 'EIO';
       // The cause may name the pack. Only the log gets it.
-      throw new FsError('EIO', 'the pack of this file cannot be read', { cause });
+      throw new FsError(code, 'the pack of this file cannot be read', { cause });
     });
     return { ...extent, blockId: EMPTY_BYTES, blockOffset: 0, blockLength: 0, inline };
   };

@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { concatBytes } from '../../../src/base/bytes.ts';
+import { ERRNO } from '../../../src/base/errno.ts';
 import { CHUNK_SIZE_BYTES } from '../../../src/base/limits.ts';
 import { INLINE_BYTES_PER_CHUNK_MAX } from '../../../src/core/namespace/limits.ts';
+import type { GetChunksReply } from '../../../src/gen/ringfs/v1/meta.ts';
 import { orLong } from '../../support/long.ts';
 import type { ClusterMount } from '../../support/mount/cluster-mount.ts';
 import {
@@ -160,6 +162,43 @@ it('a conflict copy of a large file has the cached chunks that another client ha
   assert.deepEqual(Object.values(await scene.run(endsOfCopies(b))), ['Aead tail']);
   assert.equal(a.meta.stats().changesLost, 0);
 });
+
+for (const [what, errno, failures, ends, lost] of [
+  ['leaves out a chunk whose pack is lost', ERRNO.EIO, Infinity, '\0\0\0\0 tail', 1],
+  ['asks again after a passing error', ERRNO.EIO, 3, 'head tail', 0],
+  ['waits for the block nodes with a pack', ERRNO.ETIMEDOUT, 80, 'head tail', 0],
+] as const) {
+  it(`a conflict copy of a client with a path ${what}`, async () => {
+    const scene = await Scene.begin();
+    const { a, b, cluster } = scene;
+    const last = 2 * CHUNK_SIZE_BYTES;
+    const fill = all(
+      put('d/big', 'head'),
+      patch('d/big', CHUNK_SIZE_BYTES, 'tail'),
+      patch('d/big', last, '.'),
+    );
+    await scene.run(fill(b));
+    // The last chunk comes into the cache, and the directory is delegated again.
+    await cluster.timers.advance(5_000);
+    await scene.run(all(put('d/1', ''), put('d/2', ''), append('d/big', '+'))(a));
+    await scene.run(a.meta.durable());
+    await scene.cutOff(all(patch('d/big', last, 'A'), put('d/later', 'later')));
+    await scene.run(b.patch('d/big', last, 'B'));
+    // The leader answers so if it cannot read a pack of the first chunk.
+    let left: number = failures;
+    cluster.network.onDeliver = ({ to, body }) => {
+      const chunks = to === 'a' && body.$case === 'getChunks' ? (body.value as GetChunksReply).chunks : [];
+      if (chunks[0]?.index === 0 && left-- > 0) {
+        Object.assign(body, { $case: 'error', value: { errno, message: '' } });
+      }
+      return true;
+    };
+    await scene.heal();
+    assert.deepEqual(Object.values(await scene.run(endsOfCopies(b))), [ends]);
+    assert.equal((await scene.run(b.tree()))['d/later'], 'later');
+    assert.equal(a.meta.stats().changesLost, lost);
+  });
+}
 
 /** The first four bytes of both chunks, for each conflict copy. */
 async function endsOfCopies(mount: ClusterMount): Promise<Tree> {

@@ -2,6 +2,7 @@ import { asFsError, type ErrnoName, errnoName, FsError } from '../../../base/err
 import type { MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type {
   Attr,
+  Chunk,
   CommitOk,
   CommitResult,
   Op,
@@ -13,7 +14,7 @@ import { KeyRefused } from '../../../ports/key-refused.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { BlocksMissing, type KeptBlocks } from '../../../ports/meta-service.ts';
 import type { ValuesOf } from '../../../ports/rpc.ts';
-import { FULL_RING_PAUSE_MS, REPLAY_PAUSE_MS } from '../../limits.ts';
+import { FULL_RING_PAUSE_MS, REPLAY_PAUSE_MS, REPLAY_TRIES_MAX } from '../../limits.ts';
 import { type CommitBody, SessionEnded } from '../commits/commit-entry.ts';
 import type { MetaAnswer, MetaQuestion } from '../connection/meta-requests.ts';
 import type { OpBody, Place } from './steps.ts';
@@ -59,17 +60,23 @@ const CHANGED: ReadonlySet<ErrnoName> = new Set(['ENOENT', 'EEXIST', 'ESTALE']);
 
 const isPassing = (error: unknown): boolean =>
   error instanceof KeyRefused || (error instanceof FsError && PASSING.has(error.code));
+const isEio = (error: unknown): boolean => error instanceof FsError && error.code === 'EIO';
 
-/** Repeats `work` until the servers answer it, or the client is closed. */
+/**
+ * Repeats `work` until the servers answer it, or the client is closed. Gives up after `eiosMax`
+ * failures with EIO.
+ */
 async function patiently<T>(
   port: Pick<ReplayPort, 'timers' | 'isClosed'>,
   work: () => Promise<T>,
+  eiosMax = Number.POSITIVE_INFINITY,
 ): Promise<T> {
-  for (;;) {
+  for (let eios = 0; ; ) {
     try {
       return await work();
     } catch (error) {
       if (port.isClosed() || !isPassing(error)) throw error;
+      if (isEio(error) && ++eios >= eiosMax) throw error;
       await port.timers.sleep(REPLAY_PAUSE_MS);
     }
   }
@@ -108,8 +115,9 @@ export class ClusterAccess {
   async ask<Q extends MetaQuestion>(
     question: Q,
     value: ValuesOf<MetaRequest>[Q],
+    eiosMax?: number,
   ): Promise<MetaAnswer<Q>['value'] | undefined> {
-    const answer = await patiently(this.port, () => this.port.ask(question, value)).catch(
+    const answer = await patiently(this.port, () => this.port.ask(question, value), eiosMax).catch(
       (error: unknown) => {
         if (asFsError(error).code !== 'ESTALE') throw error;
       },
@@ -121,6 +129,20 @@ export class ClusterAccess {
 
   async attr(ino: number): Promise<Attr | undefined> {
     return (await this.ask('getAttr', { ino }))?.attr;
+  }
+
+  /**
+   * The next `count` chunks of a file, from `first` on. The leader reads packs for a client with a
+   * path, so a lost pack makes its chunk unreadable for good.
+   */
+  async chunks(ino: number, first: number, count: number): Promise<readonly Chunk[] | 'unreadable'> {
+    const question = { ino, first, count, skipAbsent: true, nextFiles: [] };
+    try {
+      return (await this.ask('getChunks', question, REPLAY_TRIES_MAX))?.chunks ?? [];
+    } catch (error) {
+      if (this.port.isClosed() || !isEio(error)) throw error;
+      return 'unreadable';
+    }
   }
 
   /** Null: there is no such name. Undefined: the directory was removed. */

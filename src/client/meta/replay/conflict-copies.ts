@@ -9,6 +9,9 @@ import { hasVersion } from './cluster-access.ts';
 import { newNode, type ReplayTree, unknownName, untilDone } from './replay-tree.ts';
 import type { AnsweredChange, Base, InodeStep, OpBody, Place } from './steps.ts';
 
+/** Each takes seconds, in which all later changes wait. Beyond it, the copy gets no more rows. */
+const UNREADABLE_CHUNKS_MAX = 16;
+
 /** Another client has written or removed the file while it was being filled, or may have. */
 export class CopyDisturbed extends Error {
   override readonly name = 'CopyDisturbed';
@@ -65,12 +68,18 @@ export class ConflictCopies {
     return { parent, name: unknownName(ino) };
   }
 
-  /** Adds the rows of the cluster that have not changed since `base`. */
+  /** Adds the rows of the cluster that have not changed since `base`, and can be read. */
   async #withUncached({ attr, chunks }: Base): Promise<readonly Chunk[]> {
     const all = new Map(chunks.map((chunk) => [chunk.index, chunk]));
+    let failures = 0;
     for (let first = 0; first <= chunkOf(attr.size) && !this.#tree.isOldEpoch; ) {
-      const question = { ino: attr.ino, first, count: CHUNKS_PER_REQUEST, skipAbsent: true, nextFiles: [] };
-      const found = (await this.#tree.cluster.ask('getChunks', question))?.chunks ?? [];
+      // After a failure each request has one chunk, so only the unreadable ones are left out.
+      const found = await this.#tree.cluster.chunks(attr.ino, first, failures === 0 ? CHUNKS_PER_REQUEST : 1);
+      if (found === 'unreadable') {
+        if (failures > 0) first++;
+        if (++failures > UNREADABLE_CHUNKS_MAX) break;
+        continue;
+      }
       for (const chunk of found) {
         if (chunk.version <= attr.version && !all.has(chunk.index)) all.set(chunk.index, chunk);
       }

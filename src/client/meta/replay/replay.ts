@@ -65,7 +65,7 @@ export class Replay {
         this.#left.flatMap(({ footprint }) => footprint.entries).find((entry) => entry.ino === ino),
       onRefused: (step) => this.#refuse(step),
       onIncomplete: ({ change }) =>
-        this.#losses.set(change, new FsError('EIO', 'a copy lacks bytes that another client has deleted')),
+        this.#losses.set(change, new FsError('EIO', 'a copy lacks bytes that were deleted or are lost')),
     });
   }
 

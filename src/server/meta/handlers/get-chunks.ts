@@ -63,7 +63,7 @@ export async function layoutsIn(rows: RowSource, request: GetChunksRequest): Pro
   return { chunks, attr, leased: false, nextFiles };
 }
 
-/** Throws FsError EIO. Next files that cannot be read, or do not fit, are left out. */
+/** Throws FsError EIO, ETIMEDOUT. Next files that cannot be read, or do not fit, are left out. */
 export async function hidePacks(
   { blocks, lead }: SessionContext,
   reply: GetChunksReply,

@@ -115,6 +115,9 @@ describe('a client with a path', () => {
     assert.match(String(await answer()), /public.*public/s);
     fixture.blocks.hooks.beforeGet = (id) => Promise.reject(new FsError('EIO', `no node has ${id}`));
     assert.match(String(await answer()), /EIO/);
+    // A replay waits for block nodes that are away, but not for a pack that is lost.
+    fixture.blocks.hooks.beforeGet = (id) => Promise.reject(new FsError('ETIMEDOUT', `reading ${id}`));
+    assert.match(String(await answer()), /ETIMEDOUT/);
   });
 
   it('reads a file although files that it asks for in advance have left its path', async () => {
