@@ -110,6 +110,8 @@ export const VFS_CLOSE_TIMEOUT_MS = 30_000;
 
 /** fallocate(2) trusts the free space for so long. Asking for it waits for all pending changes. */
 export const VFS_FREE_SPACE_MS = 1_000;
+/** Chunks that one commit of a hole frees: 4 GiB, as much as one commit of a copy takes. */
+export const VFS_PUNCH_CHUNKS_MAX = 64;
 
 /** Bytes of inline content in one transaction. A command of the log has at most 1 MiB. */
 export const VFS_INLINE_BYTES_PER_TRANSACTION_MAX = 512 * 1024;

@@ -1,7 +1,10 @@
 import { FsError } from '../../../base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
+import { chunkOf, chunkStart } from '../../../core/namespace/extents.ts';
+import type { Fallocate } from '../../../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from '../context.ts';
 import { locksLostError, type OpenFile } from '../handle-table.ts';
+import { VFS_PUNCH_CHUNKS_MAX } from '../limits.ts';
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
 import { growthOf, needsCredit } from '../write-credit.ts';
@@ -18,6 +21,8 @@ const MODES: ReadonlySet<number> = new Set([
   FALLOC_ZERO_RANGE | FALLOC_KEEP_SIZE,
 ]);
 
+const STEP_BYTES = chunkStart(VFS_PUNCH_CHUNKS_MAX);
+
 export interface FallocateRange {
   readonly mode: number;
   readonly offset: number;
@@ -25,16 +30,18 @@ export interface FallocateRange {
 }
 
 /**
- * fallocate(2), in one commit after the data written before. Zeros become a hole.
+ * fallocate(2), in one commit after the data written before. Zeros become a hole. A hole over
+ * much data takes several commits.
  *
  * Allocation cannot reserve space, because blocks are shared between files and get their place when
  * they are written. It grows the file. Throws ENOSPC or EDQUOT if the range certainly does not fit.
  */
 export async function fallocate(
-  { core, writeBack, caller, signal }: VfsContext,
+  ctx: VfsContext,
   file: OpenFile,
   { mode, offset, length }: FallocateRange,
 ): Promise<void> {
+  const { core, caller, signal } = ctx;
   if (!file.writable) throw new FsError('EBADF', 'not open for writing');
   if (offset < 0 || length <= 0) throw new FsError('EINVAL', 'invalid offset or length');
   if (!MODES.has(mode)) throw new FsError('EOPNOTSUPP', `fallocate mode ${mode}`);
@@ -50,10 +57,36 @@ export async function fallocate(
     const bytes = Math.max(length - allocatedBytes, offset + length - Math.max(offset, size));
     if (bytes > 0) await core.meta.credit?.obtain(growthOf(state, bytes), signal);
   }
-  if (file.locksLost) throw locksLostError();
   const keepSize = (mode & FALLOC_KEEP_SIZE) !== 0;
-  const clearSuidSgid = caller.uid !== 0;
-  const change = op.fallocate({ ino: state.ino, offset, length, punch, keepSize, clearSuidSgid });
-  state.writer = caller.uid;
-  await interruptible(writeBack.flush(state, { extra: [change], signal }), signal);
+  const change = { ino: state.ino, offset, length, punch, keepSize, clearSuidSgid: caller.uid !== 0 };
+  if (punch && length > STEP_BYTES) await punchInSteps(ctx, file, change);
+  await commit(ctx, file, change);
+}
+
+async function commit(ctx: VfsContext, file: OpenFile, change: Fallocate): Promise<void> {
+  const { writeBack, caller, signal } = ctx;
+  if (file.locksLost) throw locksLostError();
+  file.state.writer = caller.uid;
+  await interruptible(writeBack.flush(file.state, { extra: [op.fallocate(change)], signal }), signal);
+}
+
+/**
+ * Frees data in the range, until the rest fits one commit. A command changes a row for each block
+ * that it frees, and every metadata server stands still meanwhile.
+ */
+async function punchInSteps(ctx: VfsContext, file: OpenFile, change: Fallocate): Promise<void> {
+  const { core, signal } = ctx;
+  const { state } = file;
+  const end = change.offset + change.length;
+  await core.freshAttr(state, signal);
+  for (let at = change.offset; state.view().allocatedBytes > STEP_BYTES; ) {
+    const first = await core.meta.nextChunk(state.ino, chunkOf(at), signal);
+    if (first === undefined) return;
+    const offset = Math.max(at, chunkStart(first));
+    at = chunkStart(first + VFS_PUNCH_CHUNKS_MAX);
+    if (at >= end) return;
+    await commit(ctx, file, { ...change, offset, length: at - offset, keepSize: true });
+    // Under a delegation, many steps would share one batch.
+    await core.meta.durable(signal);
+  }
 }
