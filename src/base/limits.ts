@@ -133,7 +133,7 @@ export const NODE_ID_LENGTH_MAX = 128;
 // Raft --------------------------------------------------------------------------------------------
 /**
  * Highest index and term. It is far below 2^53, so sums stay exact. Each `ringfs meta load` skips
- * 2^40 indexes, so there is room for 2,000 loads.
+ * 2^40 indexes, so there is room for 2,000 loads. A standby has room for seven.
  */
 export const LOG_INDEX_MAX = 2 ** 51;
 /** Messages whose term is this much higher are dropped. No correct replica gets so far ahead. */

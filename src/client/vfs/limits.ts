@@ -110,8 +110,10 @@ export const VFS_CLOSE_TIMEOUT_MS = 30_000;
 
 /** fallocate(2) trusts the free space for so long. Asking for it waits for all pending changes. */
 export const VFS_FREE_SPACE_MS = 1_000;
-/** Chunks that one commit of a hole frees: 4 GiB, as much as one commit of a copy takes. */
-export const VFS_PUNCH_CHUNKS_MAX = 64;
+/** Chunks that one step of a hole or a truncation frees: 4 GiB, as in one commit of a copy. */
+export const VFS_STEP_CHUNKS_MAX = 64;
+/** A truncation of up to so many steps is one commit instead, and so atomic. That is 64 GiB. */
+export const VFS_ATOMIC_STEPS_MAX = 16;
 
 /** Bytes of inline content in one transaction. A command of the log has at most 1 MiB. */
 export const VFS_INLINE_BYTES_PER_TRANSACTION_MAX = 512 * 1024;

@@ -1,13 +1,12 @@
 import { FsError } from '../../../base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
-import { chunkOf, chunkStart } from '../../../core/namespace/extents.ts';
 import type { Fallocate } from '../../../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from '../context.ts';
 import { locksLostError, type OpenFile } from '../handle-table.ts';
-import { VFS_PUNCH_CHUNKS_MAX } from '../limits.ts';
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
 import { growthOf, needsCredit } from '../write-credit.ts';
+import { STEP_BYTES, stepsFrom } from './freeing-steps.ts';
 
 export const FALLOC_KEEP_SIZE = 0x01;
 export const FALLOC_PUNCH_HOLE = 0x02;
@@ -20,8 +19,6 @@ const MODES: ReadonlySet<number> = new Set([
   FALLOC_ZERO_RANGE,
   FALLOC_ZERO_RANGE | FALLOC_KEEP_SIZE,
 ]);
-
-const STEP_BYTES = chunkStart(VFS_PUNCH_CHUNKS_MAX);
 
 export interface FallocateRange {
   readonly mode: number;
@@ -70,22 +67,14 @@ async function commit(ctx: VfsContext, file: OpenFile, change: Fallocate): Promi
   await interruptible(writeBack.flush(file.state, { extra: [op.fallocate(change)], signal }), signal);
 }
 
-/**
- * Frees data in the range, until the rest fits one commit. A command changes a row for each block
- * that it frees, and every metadata server stands still meanwhile.
- */
+/** Frees data in the range, until the rest fits one commit. */
 async function punchInSteps(ctx: VfsContext, file: OpenFile, change: Fallocate): Promise<void> {
   const { core, signal } = ctx;
   const { state } = file;
-  const end = change.offset + change.length;
   await core.freshAttr(state, signal);
-  for (let at = change.offset; state.view().allocatedBytes > STEP_BYTES; ) {
-    const first = await core.meta.nextChunk(state.ino, chunkOf(at), signal);
-    if (first === undefined) return;
-    const offset = Math.max(at, chunkStart(first));
-    at = chunkStart(first + VFS_PUNCH_CHUNKS_MAX);
-    if (at >= end) return;
-    await commit(ctx, file, { ...change, offset, length: at - offset, keepSize: true });
+  for await (const { offset, end } of stepsFrom(ctx, state.ino, change.offset)) {
+    if (end >= change.offset + change.length || state.view().allocatedBytes <= STEP_BYTES) return;
+    await commit(ctx, file, { ...change, offset, length: end - offset, keepSize: true });
     // Under a delegation, many steps would share one batch.
     await core.meta.durable(signal);
   }

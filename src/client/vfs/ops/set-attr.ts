@@ -7,32 +7,77 @@ import type { Instant } from '../../../ports/clock.ts';
 import type { FileHandle, SetAttrRequest } from '../../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
 import type { VfsCore } from '../core.ts';
-import { locksLostError, staleError } from '../handle-table.ts';
+import { locksLostError, type OpenFile, staleError } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
+import { VFS_ATOMIC_STEPS_MAX } from '../limits.ts';
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
 import { needsCredit } from '../write-credit.ts';
+import { STEP_BYTES, stepsFrom } from './freeing-steps.ts';
 import { touchedAttr } from './make.ts';
 
 /**
  * chmod, chown, utimensat and truncate, in one commit. If the order matters, the unflushed data is
- * committed first or together with it.
+ * committed first or together with it. A truncation of very much data takes several commits.
  */
 export async function setattr(
-  { core, writeBack, caller, signal }: VfsContext,
+  ctx: VfsContext,
   ino: Ino,
   request: SetAttrRequest,
   handle?: FileHandle,
 ): Promise<Attr> {
+  const { core, signal } = ctx;
   const file = handle === undefined ? undefined : core.handles.openFile(handle);
-  if (file?.state.stale === true) throw staleError();
   const { size } = request;
-  if (size !== undefined && file?.locksLost === true) throw locksLostError();
+  checkFile(file, request);
   const { owner } = core.options;
   if (owner && ((request.uid ?? owner.uid) !== owner.uid || (request.gid ?? owner.gid) !== owner.gid)) {
     throw new FsError('EPERM', `the files of this client belong to ${owner.uid}:${owner.gid}`);
   }
-  if (size !== undefined) checkSize(size);
+  if (size !== undefined) {
+    checkSize(size);
+    // An open file must not wait here, or later writes could overtake the truncation.
+    const { allocatedBytes } = core.inodes.get(ino)?.attr ?? (await core.meta.getattr(ino, signal));
+    if (allocatedBytes > VFS_ATOMIC_STEPS_MAX * STEP_BYTES)
+      await shrinkInSteps(ctx, ino, { ...request, size }, file);
+    checkFile(file, request);
+  }
+  return await commit(ctx, ino, request);
+}
+
+function checkFile(file: OpenFile | undefined, { size }: SetAttrRequest): void {
+  if (file?.state.stale === true) throw staleError();
+  if (size !== undefined && file?.locksLost === true) throw locksLostError();
+}
+
+/** Shortens the file until the rest fits one commit. Each state is a prefix of the old content. */
+async function shrinkInSteps(
+  ctx: VfsContext,
+  ino: Ino,
+  { size, clearSuidSgid = false }: SetAttrRequest & { readonly size: number },
+  file: OpenFile | undefined,
+): Promise<void> {
+  const { core, signal } = ctx;
+  const sizes: number[] = [];
+  for await (const { offset } of stepsFrom(ctx, ino, size)) sizes.push(offset);
+  if (sizes.length <= VFS_ATOMIC_STEPS_MAX) return;
+  for (const next of sizes.slice(1).reverse()) {
+    // Another client may have cut the file meanwhile, and a step must not grow it again.
+    if ((await core.meta.getattr(ino, signal)).size <= next) continue;
+    const step = { size: next, clearSuidSgid };
+    checkFile(file, step);
+    await commit(ctx, ino, step);
+    // Under a delegation, many steps would share one batch.
+    await core.meta.durable(signal);
+  }
+}
+
+async function commit(
+  { core, writeBack, caller, signal }: VfsContext,
+  ino: Ino,
+  request: SetAttrRequest,
+): Promise<Attr> {
+  const { size } = request;
   const change = setAttrOf(core, ino, request);
   const state = core.inodes.get(ino);
   // The data has the credit of the old owner. The leader may refuse the new one.

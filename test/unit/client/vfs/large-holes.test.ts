@@ -13,47 +13,83 @@ import * as op from '../../../support/namespace/namespace-ops.ts';
 
 const GIB = 2 ** 30;
 const BLOCK = BLOCK_SIZE_BYTES_MAX;
-/** The file has two runs of data, with a long hole between them. */
-const RUN_BYTES = 10 * GIB;
+const STEP = 64 * CHUNK_SIZE_BYTES;
 const SECOND_RUN = 2 ** 45;
-const SIZE = SECOND_RUN + RUN_BYTES;
 
-const CASES = [
+/** A file with two runs of data and a long hole. `freed` gets the bytes that each command frees. */
+async function largeFile(scene: MountScene, worksAhead: boolean, runBytes: number) {
+  const mount = await scene.mount('a', { worksAhead });
+  const { meta, vfs } = mount;
+  const { attr, handle } = await vfs.create(ROOT, await mount.busyIn('/'), bytes('f'), 0o644, O_RDWR);
+  const ino = attr.ino as never;
+  for (const start of [0, SECOND_RUN]) {
+    for (let at = start; at < start + runBytes; at += 10 * GIB) {
+      const extents = Array.from({ length: (10 * GIB) / BLOCK }, (_, i) =>
+        op.block(at + i * BLOCK, BLOCK, 'block'),
+      );
+      await meta.commit([op.write(ino, extents)], { uploadedAt: meta.seenIndex() });
+    }
+  }
+  await meta.durable();
+  await vfs.getattr(ROOT, ino);
+  await vfs.write(ROOT, ino, handle, SECOND_RUN / 2, bytes('unflushed'));
+  const freed: number[] = [];
+  scene.cluster.member(0).replica.onApplied((batch) => {
+    for (const { changes } of batch.map(({ outcome }) => outcome)) {
+      const before = changes?.before[0]?.allocatedBytes;
+      if (before !== undefined) freed.push(before - changes!.inodes[0]!.attr.allocatedBytes);
+    }
+  });
+  let readers = 0;
+  const stored = async () => {
+    await vfs.fsync(ROOT, ino, handle, false);
+    const { size, allocatedBytes } = await (await scene.mount(`reader-${readers++}`)).meta.getattr(ino);
+    return { size, allocatedBytes };
+  };
+  return { vfs, ino, handle, freed, stored };
+}
+
+const SIZE = SECOND_RUN + 10 * GIB;
+const HOLES = [
   { what: 'a punched hole', mode: FALLOC_PUNCH_HOLE | FALLOC_KEEP_SIZE, end: SIZE - 7, left: 12 },
   { what: 'a range of zeros beyond the end', mode: FALLOC_ZERO_RANGE, end: 2 * SIZE, left: 5 },
 ];
 
-for (const { what, mode, end, left } of CASES) {
-  for (const worksAhead of [false, true]) {
-    it(`${what} frees at most 64 chunks in one command${worksAhead ? ', under a delegation' : ''}`, () =>
+for (const worksAhead of [false, true]) {
+  const where = worksAhead ? ', under a delegation' : '';
+  for (const { what, mode, end, left } of HOLES) {
+    it(`${what} frees at most 64 chunks in one command${where}`, () =>
       MountScene.run(async (scene) => {
-        const mount = await scene.mount('a', { worksAhead });
-        const { meta, vfs } = mount;
-        const { attr, handle } = await vfs.create(ROOT, await mount.busyIn('/'), bytes('f'), 0o644, O_RDWR);
-        const ino = attr.ino as never;
-        for (const start of [0, SECOND_RUN]) {
-          const extents = Array.from({ length: RUN_BYTES / BLOCK }, (_, i) =>
-            op.block(start + i * BLOCK, BLOCK, 'block'),
-          );
-          await meta.commit([op.write(ino, extents)], { uploadedAt: meta.seenIndex() });
-        }
-        await meta.durable();
-        await vfs.write(ROOT, ino, handle, SECOND_RUN / 2, bytes('unflushed'));
-        const freed: number[] = [];
-        scene.cluster.member(0).replica.onApplied((batch) => {
-          for (const { changes } of batch.map(({ outcome }) => outcome)) {
-            const before = changes?.before[0]?.allocatedBytes;
-            if (before !== undefined) freed.push(before - changes!.inodes[0]!.attr.allocatedBytes);
-          }
-        });
-
+        const { vfs, ino, handle, freed, stored } = await largeFile(scene, worksAhead, 10 * GIB);
         await vfs.fallocate(ROOT, ino, handle, mode, 5, end - 5);
-        await vfs.fsync(ROOT, ino, handle, false);
-
-        const { size, allocatedBytes } = await (await scene.mount('b')).meta.getattr(ino);
-        assert.deepEqual({ size, allocatedBytes }, { size: Math.max(SIZE, end), allocatedBytes: left });
-        assert.ok(Math.max(...freed) <= 64 * CHUNK_SIZE_BYTES, `${freed}`);
+        assert.deepEqual(await stored(), { size: Math.max(SIZE, end), allocatedBytes: left });
+        assert.ok(Math.max(...freed) <= STEP, `${freed}`);
         assert.ok(freed.length < 12, 'the hole between the runs takes no commits');
       }));
   }
+
+  it(`a truncation of 80 GiB frees at most 64 chunks in one command${where}`, () =>
+    MountScene.run(async (scene) => {
+      const { vfs, ino, handle, freed, stored } = await largeFile(scene, worksAhead, 40 * GIB);
+      await vfs.setattr(ROOT, ino, { size: 5 }, handle);
+      assert.deepEqual(await stored(), { size: 5, allocatedBytes: 5 });
+      assert.ok(Math.max(...freed) <= STEP, `${freed}`);
+      assert.ok(freed.length < 24, 'the hole between the runs takes no commits');
+    }));
 }
+
+it('a truncation of 80 GiB takes steps also if the mount does not have the file open', () =>
+  MountScene.run(async (scene) => {
+    const { ino, freed, stored } = await largeFile(scene, false, 40 * GIB);
+    await stored();
+    assert.equal((await (await scene.mount('b')).vfs.setattr(ROOT, ino, { size: 0 })).allocatedBytes, 0);
+    assert.ok(Math.max(...freed) <= STEP, `${freed}`);
+  }));
+
+it('a truncation that frees up to 64 GiB of a larger file is one command', () =>
+  MountScene.run(async (scene) => {
+    const { vfs, ino, handle, freed, stored } = await largeFile(scene, false, 40 * GIB);
+    await vfs.setattr(ROOT, ino, { size: 30 * GIB }, handle);
+    assert.deepEqual(await stored(), { size: 30 * GIB, allocatedBytes: 30 * GIB });
+    assert.deepEqual(freed, [50 * GIB]);
+  }));
