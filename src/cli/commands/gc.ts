@@ -35,16 +35,14 @@ export interface GcFlags extends ClusterChoice {
 export async function runGc(addresses: readonly string[] | undefined, flags: GcFlags): Promise<void> {
   const known = findServers(withAddresses(addresses, flags));
   if (flags.erase === true) return reportErasure(await erase(known), flags);
-  const { servers } = await clusterReport(known);
+  const { servers, leader } = await clusterReport(known);
   const answering = servers.filter((server) => server.health !== 'down');
   if (answering.length === 0) throw allDownError(servers);
   const dryRun = flags.dryRun === true;
   const olderThanMs = flags.now === true ? 0 : flags.olderThan && flags.olderThan * 1000;
   const historyMs = flags.history && flags.history * 1000;
   // The leader goes first. The nodes can then free the space of the blocks that it has deleted.
-  const leads = (server: (typeof servers)[number]): boolean =>
-    (server.raft as { role?: string } | null)?.role === 'leader';
-  const order = [...answering].sort((a, b) => Number(leads(b)) - Number(leads(a)));
+  const order = [...answering].sort((a, b) => Number(b.id === leader) - Number(a.id === leader));
   let cluster: GarbageOfCluster | undefined;
   const nodes: GarbageOfNode[] = [];
   for (const { address } of order) {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, type TestContext } from 'node:test';
 import { runGc } from '../../../src/cli/commands/gc.ts';
 import {
   GarbageOfCluster,
@@ -12,36 +12,56 @@ import { RecordingLogger } from '../../support/output/recording-logger.ts';
 
 const NONE = new Uint8Array(0);
 
+/** Starts a server that calls itself leader of `term`. Returns its address. */
+async function serveLeader(
+  t: TestContext,
+  { term, ...status }: Partial<ServerStatus> & { readonly term: number },
+  onGarbage: () => void = () => {},
+): Promise<string> {
+  const server = new GrpcServer({ logger: new RecordingLogger() });
+  t.after(() => server.close());
+  let address = '';
+  const unexpected = (): Promise<never> => Promise.reject(new Error('not asked for'));
+  server.addAdmin({
+    status: async () => ({
+      ...ServerStatus.decode(NONE),
+      ...status,
+      address,
+      health: 'ok',
+      raft: { ...RaftStatus.decode(NONE), role: 'leader', term },
+    }),
+    garbage: async () => {
+      onGarbage();
+      return { ...GarbageReply.decode(NONE), cluster: GarbageOfCluster.decode(NONE) };
+    },
+    changeMembers: unexpected,
+    upgrade: unexpected,
+    dump: unexpected,
+    manageBlockNodes: unexpected,
+    clients: unexpected,
+    sessions: unexpected,
+    bootstrap: unexpected,
+  });
+  address = `127.0.0.1:${await server.listen('127.0.0.1:0')}`;
+  return address;
+}
+
 describe('ringfs gc', () => {
   it('names the servers that it has left out because they are down', async (t) => {
-    const logger = new RecordingLogger();
-    const [server, stopped] = [new GrpcServer({ logger }), new GrpcServer({ logger })];
-    t.after(() => server.close());
-    let [address, silent] = ['', ''];
-    const unexpected = (): Promise<never> => Promise.reject(new Error('not asked for'));
-    server.addAdmin({
-      status: async () => ({
-        ...ServerStatus.decode(NONE),
-        id: 's1',
-        address,
-        health: 'ok',
-        raft: { ...RaftStatus.decode(NONE), role: 'leader' },
-        metaMembers: [{ id: 's2', address: silent }],
-      }),
-      garbage: async () => ({ ...GarbageReply.decode(NONE), cluster: GarbageOfCluster.decode(NONE) }),
-      changeMembers: unexpected,
-      upgrade: unexpected,
-      dump: unexpected,
-      manageBlockNodes: unexpected,
-      clients: unexpected,
-      sessions: unexpected,
-      bootstrap: unexpected,
-    });
-    address = `127.0.0.1:${await server.listen('127.0.0.1:0')}`;
-    silent = `127.0.0.1:${await stopped.listen('127.0.0.1:0')}`;
+    const stopped = new GrpcServer({ logger: new RecordingLogger() });
+    const silent = `127.0.0.1:${await stopped.listen('127.0.0.1:0')}`;
+    const address = await serveLeader(t, { id: 's1', term: 1, metaMembers: [{ id: 's2', address: silent }] });
     stopped.close();
     const write = t.mock.method(process.stderr, 'write', () => true);
     await runGc([address], { json: true });
     assert.match(write.mock.calls.map((call) => call.arguments[0]).join(), /left out.*s2/);
+  });
+
+  it('begins with the leader of the highest term, not with a deposed one', async (t) => {
+    const asked: string[] = [];
+    const deposed = await serveLeader(t, { id: 's1', term: 1 }, () => asked.push('s1'));
+    const leader = await serveLeader(t, { id: 's2', term: 2 }, () => asked.push('s2'));
+    await runGc([deposed, leader], { json: true });
+    assert.deepEqual(asked, ['s2', 's1']);
   });
 });
