@@ -1,4 +1,5 @@
 import { type Change, ClusterClient, find, type Member } from '../../admin/cluster-client.ts';
+import { PROMOTE_LAG_ENTRIES_MAX } from '../../server/meta/limits.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { printJson, table } from '../../text/output.ts';
 import type { Peer } from '../../text/values.ts';
@@ -46,6 +47,9 @@ export async function runClusterList(flags: ClusterFlags): Promise<void> {
   print(flags, members, `members that vote: ${voters}; of these may fail: ${mayFail}`, { mayFail });
 }
 
+const hasCaughtUp = (member: Member | undefined): boolean =>
+  member?.answers === true && member.behind !== null && member.behind <= PROMOTE_LAG_ENTRIES_MAX;
+
 /** Adds a server that runs with --join, and waits until it votes. Idempotent. */
 export async function addVoter(
   client: ClusterClient,
@@ -53,8 +57,18 @@ export async function addVoter(
   onWait: (members: readonly Member[]) => void = () => undefined,
 ): Promise<Member[]> {
   const add: Change = { $case: 'add', value: { id, address, learner: false } };
+  const wasMember = find(await client.members(), id) !== undefined;
   await client.change(add, (all) => find(all, id) !== undefined);
-  const members = await client.wait((all) => find(all, id)?.role !== 'learner', onWait);
+  const isNoLearner = (all: readonly Member[]): boolean => find(all, id)?.role !== 'learner';
+  if (wasMember) {
+    // The leader never promotes a member that was added with --learner by itself.
+    await client.wait((all) => isNoLearner(all) || hasCaughtUp(find(all, id)), onWait);
+    await client.change({ $case: 'promote', value: id }, isNoLearner).catch(async (error: unknown) => {
+      // The leader refuses if it has just promoted the member by itself.
+      if (!isNoLearner(await client.members())) throw error;
+    });
+  }
+  const members = await client.wait(isNoLearner, onWait);
   if (find(members, id) === undefined) {
     throw new CliError(`${id} was removed before it became a voter`, 'see: ringfs cluster list');
   }

@@ -171,6 +171,26 @@ describe('a client of the cluster’s administration', () => {
     const added = addVoter(new ClusterClient(['h1:1'], 60_000, cluster), { id: 's4', address: 'h4:1' });
     await assert.rejects(added, { name: 'CliError', message: /s4 was removed/ });
   });
+
+  const promotions: Record<string, ChangeMembersReply['result']> = {
+    'that was added with --learner': { $case: 'done', value: { index: 5 } },
+    'that the leader promotes at the same moment': { $case: 'refused', value: 's4 is a voter already' },
+  };
+  for (const [name, result] of Object.entries(promotions)) {
+    it(`adds a learner as a voter ${name}`, async () => {
+      const cluster = new FakeCluster();
+      cluster.learners = ['s4'];
+      cluster.onChange = (change) => {
+        assert.deepEqual(change, { $case: 'promote', value: 's4' });
+        cluster.learners = [];
+        cluster.voters.push('s4');
+        return { result };
+      };
+      const client = new ClusterClient(['h1:1'], 60_000, cluster);
+      const members = await addVoter(client, { id: 's4', address: 'h4:1' });
+      assert.equal(members.at(-1)?.role, 'voter');
+    });
+  }
 });
 
 describe('the addition of a server that is a learner already', () => {
