@@ -14,6 +14,8 @@ const RESTART_MS_MIN = 2_000;
 const RESTART_MS_MAX = 60_000;
 const STOP_MS = 30_000;
 
+const endOf = (disk: string, reason: string): string => `the node of ${disk} has ended: ${reason}`;
+
 /** Runs a block node for each disk of a server, as a process, whenever that disk works. */
 export class DiskNodes {
   readonly #disks: readonly string[];
@@ -82,16 +84,20 @@ export class DiskNodes {
         ({ message, hint }: CliError) => `${message}: ${hint}`,
       );
       if (signal.aborted) break;
-      const problem = unusable ?? `the node of ${task.disk} has ended: ${await this.#run(task, tried)}`;
+      const problem = unusable ?? endOf(task.disk, await this.#run(task, tried));
       if (signal.aborted) break;
-      if (problem !== this.#problems.get(task.disk)) this.#logger.error({ disk: task.disk }, problem);
-      this.#problems.set(task.disk, problem);
+      this.#note(task.disk, problem);
       tried();
       const isRepeated = unusable === undefined && performance.now() - startMs < RESTART_MS_MAX;
       await sleep(isRepeated ? pauseMs : RESTART_MS_MIN, undefined, { signal }).catch(() => undefined);
       pauseMs = isRepeated ? Math.min(2 * pauseMs, RESTART_MS_MAX) : RESTART_MS_MIN;
     }
     tried();
+  }
+
+  #note(disk: string, problem: string): void {
+    if (problem !== this.#problems.get(disk)) this.#logger.error({ disk }, problem);
+    this.#problems.set(disk, problem);
   }
 
   /** Resolves with the reason when the process has ended. */
@@ -105,6 +111,8 @@ export class DiskNodes {
     this.#children.set(task.disk, { child, ended: ended.promise });
     child.on('message', ({ ready, error }: ChildMessage) => {
       reason = error;
+      // The process cannot end while one of its threads waits for a hung disk.
+      if (error !== undefined) this.#note(task.disk, endOf(task.disk, error));
       if (ready === undefined) return;
       this.#problems.delete(task.disk);
       onReady();
