@@ -175,7 +175,7 @@ async function runRoles(named: NamedValues, version: string, stopSignal: Promise
   try {
     const server = options && (await startServer(options, { logger, auditLogger }, stopSignal));
     if (options !== undefined && server === undefined) return;
-    disks = values.disk && new DiskNodes(values.disk, logger);
+    disks = values.disk && new DiskNodes(values.disk, { logger, timers: new SystemTimers() });
     void stopSignal.then(() => disks?.stop());
     await disks?.start(options?.clusterId, values.roles.length > 0);
     const gateway =

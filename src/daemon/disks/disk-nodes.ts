@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { deferred } from '../../base/async.ts';
+import { deferred, raceAbort } from '../../base/async.ts';
+import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { Health, MetricFamily } from '../../ports/metrics.ts';
 import { gauge } from '../../ports/metrics.ts';
@@ -12,6 +13,8 @@ import { DISK_VARIABLE, type DiskTask } from './disk-node.ts';
 /** A node that ends soon after its start waits twice as long each time. */
 const RESTART_MS_MIN = 2_000;
 const RESTART_MS_MAX = 60_000;
+/** The start of a server waits no longer for a node. Its disk may hang, or be full. */
+const START_MS = 60_000;
 const STOP_MS = 30_000;
 
 const endOf = (disk: string, reason: string): string => `the node of ${disk} has ended: ${reason}`;
@@ -20,27 +23,40 @@ const endOf = (disk: string, reason: string): string => `the node of ${disk} has
 export class DiskNodes {
   readonly #disks: readonly string[];
   readonly #logger: Logger;
+  readonly #timers: Timers;
   readonly #abort = new AbortController();
   /** Why the node of a disk is not running. */
   readonly #problems = new Map<string, string>();
+  /** Resolves when the first node serves. */
+  readonly #served = deferred();
   readonly #children = new Map<string, { readonly child: ChildProcess; readonly ended: Promise<void> }>();
 
-  constructor(disks: readonly string[], logger: Logger) {
+  constructor(
+    disks: readonly string[],
+    { logger, timers }: { readonly logger: Logger; readonly timers: Timers },
+  ) {
     this.#disks = disks;
+    this.#timers = timers;
     this.#logger = logger;
   }
 
   /**
-   * Resolves when each node serves or has failed once. Throws CliError if none serves, unless
-   * `mayBeNone`.
+   * Resolves when each node serves or has failed once, after START_MS, or at stop(). Unless
+   * `mayBeNone`, it waits until one node serves, and throws CliError if all have failed.
    */
   async start(clusterId: string | undefined, mayBeNone: boolean): Promise<void> {
-    await Promise.all(
-      this.#disks.map(
-        (disk, at) => new Promise<void>((tried) => void this.#keep({ disk, at, clusterId }, tried)),
-      ),
+    const { signal } = this.#abort;
+    for (const disk of this.#disks) this.#problems.set(disk, `the node of ${disk} has not started yet`);
+    const tries = this.#disks.map(
+      (disk, at) => new Promise<void>((tried) => void this.#keep({ disk, at, clusterId }, tried)),
     );
-    if (mayBeNone || this.#problems.size < this.#disks.length || this.#abort.signal.aborted) return;
+    const overdue = deferred();
+    const timer = this.#timers.after(START_MS, () =>
+      overdue.resolve(mayBeNone ? undefined : this.#served.promise),
+    );
+    await raceAbort(Promise.race([Promise.all(tries), overdue.promise]), signal).catch(() => undefined);
+    timer.cancel();
+    if (mayBeNone || this.#problems.size < this.#disks.length || signal.aborted) return;
     await this.stop();
     throw new CliError(`no disk can be used: ${this.problem}`);
   }
@@ -115,6 +131,7 @@ export class DiskNodes {
       if (error !== undefined) this.#note(task.disk, endOf(task.disk, error));
       if (ready === undefined) return;
       this.#problems.delete(task.disk);
+      this.#served.resolve();
       onReady();
     });
     child.on('error', ({ message }) => {
