@@ -4,7 +4,7 @@ import type { GatewayProcessOptions, Protocol, S3Options } from '../../daemon/ga
 import { certificateFilesOf } from '../../daemon/gateway/http-certificate.ts';
 import type { RedisListenerOptions } from '../../daemon/gateway/redis-listener.ts';
 import type { ServerOptions } from '../../daemon/server/server-options.ts';
-import type { ServerValues } from '../../daemon/server/server-settings.ts';
+import { ONLY_GATEWAY, type ServerValues } from '../../daemon/server/server-settings.ts';
 import type { KeyRing } from '../../io/tls/key-ring.ts';
 import { usageError } from '../../text/cli-error.ts';
 
@@ -13,29 +13,6 @@ const HTTP_LISTEN_DEFAULT = '127.0.0.1:8080';
 const HTTP_CACHE_BYTES_DEFAULT = 256 * 2 ** 20;
 
 const REDIS_ROOT_DEFAULT = '/.redis';
-
-const ONLY_GATEWAY = [
-  'servers',
-  'localUsers',
-  'httpListen',
-  'httpLogin',
-  'httpCert',
-  'httpKey',
-  'httpUid',
-  'httpGid',
-  'httpHosts',
-  'httpCache',
-  's3Listen',
-  's3Root',
-  's3Keys',
-  's3Tls',
-  'redisListen',
-  'redisPasswordFile',
-  'redisTls',
-  'redisRoot',
-  'redisMaxmemory',
-  'redisMaxStaleness',
-] as const;
 
 /**
  * Options of the role gateway; undefined without that role. `server` has the options of the other

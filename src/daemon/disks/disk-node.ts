@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isServerId } from '../../base/address.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { storedIdentity } from '../server/identity.ts';
-import type { ServerValues } from '../server/server-settings.ts';
+import { ONLY_GATEWAY, type ServerValues } from '../server/server-settings.ts';
 import { type DiskMarker, dataOnDisk, tryDisk } from './disk-marker.ts';
 
 /** The block node of one disk. It is a child of `ringfs server --disk`, with the same settings. */
@@ -50,6 +50,9 @@ export function diskValues(
   const own = values.peers?.find((peer) => peer.id === values.id)?.address;
   return {
     ...values,
+    ...Object.fromEntries(ONLY_GATEWAY.map((setting) => [setting, undefined])),
+    // With a key, --insecure is about the login of the gateway.
+    insecure: values.key === undefined ? values.insecure : undefined,
     id,
     data,
     virtualNodes,

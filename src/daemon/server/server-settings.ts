@@ -286,3 +286,27 @@ export const SERVER_SETTINGS = {
 };
 
 export type ServerValues = ReadValues<typeof SERVER_SETTINGS>;
+
+/** Settings that are refused without the role gateway. */
+export const ONLY_GATEWAY = [
+  'servers',
+  'localUsers',
+  'httpListen',
+  'httpLogin',
+  'httpCert',
+  'httpKey',
+  'httpUid',
+  'httpGid',
+  'httpHosts',
+  'httpCache',
+  's3Listen',
+  's3Root',
+  's3Keys',
+  's3Tls',
+  'redisListen',
+  'redisPasswordFile',
+  'redisTls',
+  'redisRoot',
+  'redisMaxmemory',
+  'redisMaxStaleness',
+] as const;
