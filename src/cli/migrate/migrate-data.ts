@@ -57,8 +57,10 @@ export async function migrateData(options: MigrateOptions): Promise<Migrated> {
   const backups = (dirs: readonly string[]): string[] => dirs.map((dir) => path.join(dir, BACKUP));
   if (all.some((dir) => kindOf(dir) === 'switching')) {
     const unfinished = cluster === undefined ? all : serverDirectories(cluster);
-    await switchAll(unfinished, onProgress);
-    await discardStaging(unfinished);
+    await whileLocked(unfinished, async () => {
+      await switchAll(unfinished, onProgress);
+      await discardStaging(unfinished);
+    });
     return { outcome: 'finished', servers: [], metadata: undefined, oldData: backups(unfinished) };
   }
   const dirs = all.filter((dir) => kindOf(dir) === 'old');

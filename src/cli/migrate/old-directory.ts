@@ -14,6 +14,7 @@ import { StoreUnusableError } from '../../io/rocksdb/rocks-error.ts';
 import { openRocksKv } from '../../io/rocksdb/rocks-kv.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
 import { CliError } from '../../text/cli-error.ts';
+import { BACKUP } from './switch.ts';
 
 const names = { clusterId: z.string(), serverId: z.string() };
 const schema = z.union([
@@ -67,10 +68,10 @@ export async function whileLocked<T>(dirs: readonly string[], work: () => Promis
   }
 }
 
-/** One for each role. */
+/** One for each role. A migration keeps its locks while it moves their folders to BACKUP. */
 const lockFiles = (dir: string): string[] =>
   ['meta/log/LOCK', 'block/index/LOCK']
-    .map((lock) => path.join(dir, lock))
+    .flatMap((lock) => [path.join(dir, lock), path.join(dir, BACKUP, lock)])
     .filter((lock) => existsSync(lock));
 
 const isOnReadOnlyDisk = (file: string): Promise<boolean> =>

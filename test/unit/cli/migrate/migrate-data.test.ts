@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import {
   appendFileSync,
@@ -28,6 +28,7 @@ import { kindOf } from '../../../../src/daemon/old-release.ts';
 import { claimDataDirectory, storedIdentity } from '../../../../src/daemon/server/identity.ts';
 import type { Attr } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { cliError } from '../../../support/cli/cli-errors.ts';
+import { RINGFS_MAIN } from '../../../support/processes/test-cluster.ts';
 import { ReleaseData } from '../../../support/releases/fixtures.ts';
 import { blocksOf, rowsOfDump, rowsOfServer, treeOf } from '../../../support/releases/stored-tree.ts';
 
@@ -129,6 +130,21 @@ describe('data of commit bfeb8cb', () => {
     await migrateDump({ ...QUIET, dump: old.dump, out, data: old.data });
     const dumped = await rowsOfDump(readDumpFile(out));
     assert.deepEqual(treeOf(dumped, await blocksOf(old.servers), old.tree('dump')), old.tree('dump'));
+  });
+
+  it('keeps a second run out while the first one renames', async (t) => {
+    const old = oldData(t);
+    const answers: string[] = [];
+    let steps = 0;
+    const onProgress = (what: string): void => {
+      // After the first marker, and when the last server has neither old nor new folders.
+      if (what !== 'switching' || ![2, 25].includes(++steps)) return;
+      answers.push(String(spawnSync(process.execPath, [RINGFS_MAIN, 'migrate', '--data', old.data]).stderr));
+    };
+    await migrate(old.data, { onProgress });
+    assert.deepEqual(old.servers.map(kindOf), ['other', 'other', 'other', 'other']);
+    assert.equal(answers.filter((answer) => answer.includes('by another migration')).length, 2);
+    await assertWhole(old, old.servers);
   });
 
   it('is migrated one server at a time, with the surveys of all', async (t) => {
