@@ -56,6 +56,12 @@ export async function migrateData(options: MigrateOptions): Promise<Migrated> {
   const all = serverDirectories(data);
   const backups = (dirs: readonly string[]): string[] => dirs.map((dir) => path.join(dir, BACKUP));
   if (all.some((dir) => kindOf(dir) === 'switching')) {
+    if (to !== undefined) {
+      throw new CliError(
+        `the new data is in ${data} already, and only renames are left`,
+        'run the command without --to',
+      );
+    }
     const unfinished = cluster === undefined ? all : serverDirectories(cluster);
     await whileLocked(unfinished, async () => {
       await switchAll(unfinished, onProgress);

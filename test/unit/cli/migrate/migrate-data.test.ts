@@ -107,6 +107,7 @@ describe('data of commit bfeb8cb', () => {
     assert.equal(interrupted.length, images.length - 2, 'all but the first and the last');
     for (const image of interrupted) {
       assert.throws(() => serversIn(image, ''), cliError(/ringfs migrate --data/));
+      await assert.rejects(migrate(image, { to: old.path('to') }), cliError(/without --to/));
       assert.equal((await migrate(image)).outcome, 'finished');
       assert.deepEqual(names(image), names(old.data));
       assert.deepEqual(storedIdentity(path.join(image, 's4')), storedIdentity(old.servers[3]!));
