@@ -6,7 +6,7 @@ import type { BlockId, ServerId } from '../../base/ids.ts';
 import { hashBlock } from '../../content/block-hash.ts';
 import { blockOf, withCompressed } from '../../content/compressed-block.ts';
 import { IDENTITY_FILE } from '../../daemon/old-release.ts';
-import { holdsMetadata, type Identity, storeIdentity } from '../../daemon/server/identity.ts';
+import { type Identity, storeIdentity } from '../../daemon/server/identity.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
@@ -20,6 +20,7 @@ import { NAMESPACE_RANGE, StateInstall } from '../../server/meta/raft/state-stor
 import { CliError } from '../../text/cli-error.ts';
 import { digestOf } from './new-rows.ts';
 import { oldNameOf } from './old-blocks.ts';
+import { hasOldMetadata } from './old-directory.ts';
 import type { OldServer } from './old-server.ts';
 import type { Plan } from './plan.ts';
 import type { OnProgress } from './progress.ts';
@@ -37,7 +38,7 @@ const logger = createLogger({ level: 'error', format: 'auto' });
  * go on waiting.
  */
 export function needsMetadata({ dir, identity, head }: OldServer): boolean {
-  if (!holdsMetadata(dir)) return false;
+  if (!hasOldMetadata(dir)) return false;
   if (head.end?.index !== 0) return true;
   return identity.initialMembers !== undefined && head.end.members.voters.includes(identity.serverId);
 }
@@ -64,7 +65,7 @@ export async function buildDirectory(
     await writeMetadata(path.join(dir, 'meta'), identity, plan);
     await verifyMetadata(path.join(dir, 'meta'), identity, plan);
   }
-  const isBlank = holdsMetadata(old.dir) && !getsMetadata;
+  const isBlank = hasOldMetadata(old.dir) && !getsMetadata;
   storeIdentity(dir, isBlank ? { ...identity, initialMembers: undefined } : identity);
   await giveToOwnerOf(old.dir, dir);
 }

@@ -28,6 +28,10 @@ const schema = z.union([
   }),
 ]);
 
+/** Also true if the log is lost. That is damage, which must not pass for a block node. */
+export const hasOldMetadata = (dir: string): boolean =>
+  holdsMetadata(dir) || existsSync(path.join(dir, 'meta', 'CURRENT'));
+
 /** The owner of a directory of the old release. Throws CliError. */
 export function oldIdentity(dir: string): StoredIdentity {
   const file = path.join(dir, IDENTITY_FILE);
@@ -37,7 +41,7 @@ export function oldIdentity(dir: string): StoredIdentity {
   if (found === undefined) throw damaged(z.prettifyError(error));
   const { clusterId, serverId } = found;
   if (found.format === 1) {
-    const initialMembers = holdsMetadata(dir) ? {} : undefined;
+    const initialMembers = hasOldMetadata(dir) ? {} : undefined;
     return { clusterId, serverId, instanceId: newInstanceId(), initialMembers };
   }
   const { checksum, ...content } = found;

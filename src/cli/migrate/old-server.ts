@@ -1,7 +1,7 @@
 import path from 'node:path';
-import { holdsMetadata, type StoredIdentity } from '../../daemon/server/identity.ts';
+import type { StoredIdentity } from '../../daemon/server/identity.ts';
 import { OldBlocks } from './old-blocks.ts';
-import { oldIdentity } from './old-directory.ts';
+import { hasOldMetadata, oldIdentity } from './old-directory.ts';
 import { readOldMetadata } from './old-metadata.ts';
 import type { OnProgress } from './progress.ts';
 import { type SurveyContent, sumOfNames } from './survey.ts';
@@ -23,7 +23,7 @@ export async function readOldServer(
   const identity = oldIdentity(dir);
   const { clusterId, serverId } = identity;
   const folder = path.join(dir, 'meta');
-  const meta = holdsMetadata(dir) ? await readOldMetadata(folder, identity, workspace) : undefined;
+  const meta = hasOldMetadata(dir) ? await readOldMetadata(folder, identity, workspace) : undefined;
   const blocks = await OldBlocks.scan(
     path.join(dir, 'block'),
     clusterId,

@@ -204,6 +204,14 @@ describe('data of commit bfeb8cb', () => {
     await assert.rejects(migrate(old.data, { to }), cliError(/elsewhere is not empty/));
   });
 
+  it('does not take a server that has lost its log for one without metadata', async (t) => {
+    const old = oldData(t);
+    rmSync(path.join(old.servers[1]!, 'meta/log'), { recursive: true });
+    const { servers } = await migrate(old.data);
+    assert.match(servers[1]?.damage ?? '', /no log/);
+    await assertWhole(old, old.servers);
+  });
+
   it('loses nothing without being told to', async (t) => {
     const old = oldData(t);
     const without = keepOnly(old, 's1');
