@@ -21,7 +21,7 @@ export function inUseError(directory: string, cause?: unknown): StoreUnusableErr
 
 const NO_SPACE = /no space left|ENOSPC|disk quota exceeded/i;
 const LOCKED = /lock .*(resource temporarily unavailable|no locks available)|LOCK: already held/i;
-const CORRUPT = /corruption|checksum mismatch|not an sstable|missing files/i;
+const CORRUPT = /corruption|checksum mismatch|not an sstable|missing files|MANIFEST-\d+: no such file/i;
 
 /** Maps an error of RocksDB by its text, because it has nothing else. */
 export function mapRocksError(thrown: unknown, directory: string): Error {

@@ -57,6 +57,15 @@ describe('RocksDB store', () => {
     );
   });
 
+  it('takes a directory that has lost its manifest for damaged', async () => {
+    const path = join(root, 'no-manifest');
+    await (await openRocksKv(path)).close();
+    for (const file of await readdir(path)) {
+      if (file.startsWith('MANIFEST')) await rm(join(path, file));
+    }
+    await assert.rejects(openRocksKv(path), { name: 'StoreUnusableError', damaged: true });
+  });
+
   it('maps a full disk to ENOSPC, and unknown errors to EIO', () => {
     const full = mapRocksError(new Error('IO error: No space left on device: While appending'), '/d');
     assert.ok(full instanceof FsError && full.code === 'ENOSPC');
