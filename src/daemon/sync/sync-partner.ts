@@ -78,7 +78,8 @@ export class SyncPartner {
       return schema.parse(JSON.parse(readFileSync(this.#file, 'utf8')));
     } catch (thrown) {
       if ((thrown as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-      throw thrown;
+      if (!(thrown instanceof SyntaxError || thrown instanceof z.ZodError)) throw thrown;
+      throw new WrongPartner(`${this.#file} is damaged, or of a later release`);
     }
   }
 }

@@ -25,6 +25,16 @@ describe('the partner of a synced folder', () => {
     assert.ok(!again.continuesIn(stamp));
   });
 
+  it('is refused with the name of its file if that is damaged', () => {
+    for (const text of ['', '{"format":1,"clu', '{"format":1}', 'null']) {
+      writeFileSync(path.join(folder, 'bad'), text);
+      assert.throws(() => partner('bad').continuesIn(stamp), {
+        name: 'WrongPartner',
+        message: /\/bad is damaged/,
+      });
+    }
+  });
+
   it('that 0.1.0 has written continues in its upgraded cluster, and in no recovered or new one', () => {
     writeFileSync(path.join(folder, 'old'), '{"format":1,"clusterId":"c","directory":"/d"}\n');
     const upgraded = { ...stamp, identity: 'made-1.0' };
