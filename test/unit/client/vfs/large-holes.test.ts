@@ -73,7 +73,8 @@ for (const worksAhead of [false, true]) {
       const { vfs, ino, handle, freed, stored } = await largeFile(scene, worksAhead, 40 * GIB);
       await vfs.setattr(ROOT, ino, { size: 5 }, handle);
       assert.deepEqual(await stored(), { size: 5, allocatedBytes: 5 });
-      assert.ok(Math.max(...freed) <= STEP, `${freed}`);
+      // The first step commits the unflushed bytes, and a later one frees them.
+      assert.ok(Math.max(...freed) <= STEP + 'unflushed'.length, `${freed}`);
       assert.ok(freed.length < 24, 'the hole between the runs takes no commits');
     }));
 }
