@@ -37,8 +37,8 @@ export async function setattr(
   if (size !== undefined) {
     checkSize(size);
     // An open file must not wait here, or later writes could overtake the truncation.
-    const { allocatedBytes } = core.inodes.get(ino)?.attr ?? (await core.meta.getattr(ino, signal));
-    if (allocatedBytes > VFS_ATOMIC_STEPS_MAX * STEP_BYTES)
+    const attr = core.inodes.get(ino)?.attr ?? (await core.meta.getattr(ino, signal));
+    if (Math.min(attr.allocatedBytes, attr.size - size) > VFS_ATOMIC_STEPS_MAX * STEP_BYTES)
       await shrinkInSteps(ctx, ino, { ...request, size }, file);
     checkFile(file, request);
   }

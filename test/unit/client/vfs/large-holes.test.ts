@@ -94,3 +94,16 @@ it('a truncation that frees up to 64 GiB of a larger file is one command', () =>
     assert.deepEqual(await stored(), { size: 30 * GIB, allocatedBytes: 30 * GIB });
     assert.deepEqual(freed, [50 * GIB]);
   }));
+
+for (const [what, change] of Object.entries({ grows: 100, 'shrinks a little': -100 })) {
+  it(`a truncation by which a file of 80 GiB ${what} keeps a write that is called after it`, () =>
+    MountScene.run(async (scene) => {
+      const { vfs, ino, handle, stored } = await largeFile(scene, false, 40 * GIB);
+      const size = (await stored()).size + change;
+      await Promise.all([
+        vfs.setattr(ROOT, ino, { size }, handle),
+        vfs.write(ROOT, ino, handle, size, bytes('later')),
+      ]);
+      assert.equal((await stored()).size, size + 5);
+    }));
+}
