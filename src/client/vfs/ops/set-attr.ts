@@ -57,14 +57,15 @@ async function shrinkInSteps(
   { size, clearSuidSgid = false }: SetAttrRequest & { readonly size: number },
   file: OpenFile | undefined,
 ): Promise<void> {
-  const { core, signal } = ctx;
+  const { core, caller, signal } = ctx;
   const sizes: number[] = [];
   for await (const { offset } of stepsFrom(ctx, ino, size)) sizes.push(offset);
   if (sizes.length <= VFS_ATOMIC_STEPS_MAX) return;
   for (const next of sizes.slice(1).reverse()) {
     // Another client may have cut the file meanwhile, and a step must not grow it again.
     if ((await core.meta.getattr(ino, signal)).size <= next) continue;
-    const step = { size: next, clearSuidSgid };
+    // O_TRUNC and a new mode clear the bits only at the end, which a call may not reach.
+    const step = { size: next, clearSuidSgid: clearSuidSgid || caller.uid !== 0 };
     checkFile(file, step);
     await commit(ctx, ino, step);
     // Under a delegation, many steps would share one batch.

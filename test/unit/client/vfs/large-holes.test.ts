@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { BLOCK_SIZE_BYTES_MAX, CHUNK_SIZE_BYTES } from '../../../../src/base/limits.ts';
-import { O_RDWR } from '../../../../src/base/posix.ts';
+import { O_RDWR, O_TRUNC } from '../../../../src/base/posix.ts';
 import {
   FALLOC_KEEP_SIZE,
   FALLOC_PUNCH_HOLE,
   FALLOC_ZERO_RANGE,
 } from '../../../../src/client/vfs/ops/fallocate.ts';
 import { MountScene } from '../../../support/meta/mount-scene.ts';
-import { bytes, ROOT } from '../../../support/mount/vfs-fixture.ts';
+import { bytes, errnoOf, ROOT } from '../../../support/mount/vfs-fixture.ts';
 import * as op from '../../../support/namespace/namespace-ops.ts';
 
 const GIB = 2 ** 30;
@@ -46,7 +46,14 @@ async function largeFile(scene: MountScene, worksAhead: boolean, runBytes: numbe
     const { size, allocatedBytes } = await (await scene.mount(`reader-${readers++}`)).meta.getattr(ino);
     return { size, allocatedBytes };
   };
-  return { vfs, ino, handle, freed, stored };
+  /** A signal that is aborted when the first step is done. */
+  const afterOneStep = (): AbortSignal => {
+    const abort = new AbortController();
+    const durable = meta.durable.bind(meta);
+    meta.durable = (signal) => durable(signal).then(() => abort.abort());
+    return abort.signal;
+  };
+  return { vfs, ino, handle, freed, stored, afterOneStep };
 }
 
 const SIZE = SECOND_RUN + 10 * GIB;
@@ -107,3 +114,15 @@ for (const [what, change] of Object.entries({ grows: 100, 'shrinks a little': -1
       assert.equal((await stored()).size, size + 5);
     }));
 }
+
+it('an interrupted O_TRUNC of a user leaves no shortened file with a setuid bit', () =>
+  MountScene.run(async (scene) => {
+    const { vfs, ino, stored, afterOneStep } = await largeFile(scene, false, 40 * GIB);
+    const before = await stored();
+    await vfs.setattr(ROOT, ino, { mode: 0o4777 });
+    const ctx = { caller: { uid: 1000, gid: 1000, pid: 2 }, signal: afterOneStep() };
+    assert.equal(await errnoOf(vfs.open(ctx, ino, O_RDWR | O_TRUNC)), 'EINTR');
+    const { size, mode } = await vfs.getattr(ROOT, ino);
+    assert.ok(size < before.size);
+    assert.equal(mode & 0o7777, 0o777);
+  }));
