@@ -6,7 +6,7 @@ import { locksLostError, type OpenFile } from '../handle-table.ts';
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
 import { growthOf, needsCredit } from '../write-credit.ts';
-import { STEP_BYTES, stepsFrom } from './freeing-steps.ts';
+import { droppingPagesOnFailure, STEP_BYTES, stepsFrom } from './freeing-steps.ts';
 
 export const FALLOC_KEEP_SIZE = 0x01;
 export const FALLOC_PUNCH_HOLE = 0x02;
@@ -56,8 +56,11 @@ export async function fallocate(
   }
   const keepSize = (mode & FALLOC_KEEP_SIZE) !== 0;
   const change = { ino: state.ino, offset, length, punch, keepSize, clearSuidSgid: caller.uid !== 0 };
-  if (punch && length > STEP_BYTES) await punchInSteps(ctx, file, change);
-  await commit(ctx, file, change);
+  if (!punch || length <= STEP_BYTES) return await commit(ctx, file, change);
+  await droppingPagesOnFailure(ctx, state.ino, async () => {
+    await punchInSteps(ctx, file, change);
+    await commit(ctx, file, change);
+  });
 }
 
 async function commit(ctx: VfsContext, file: OpenFile, change: Fallocate): Promise<void> {

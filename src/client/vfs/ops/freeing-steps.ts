@@ -28,3 +28,17 @@ export async function* stepsFrom(
     yield { offset, end: at };
   }
 }
+
+/** Runs a call that takes steps. After a failure, the kernel would keep pages of the freed part. */
+export async function droppingPagesOnFailure<T>(
+  { core }: VfsContext,
+  ino: Ino,
+  work: () => Promise<T>,
+): Promise<T> {
+  try {
+    return await work();
+  } catch (thrown) {
+    core.kernel.dropPages(ino);
+    throw thrown;
+  }
+}

@@ -13,7 +13,7 @@ import { VFS_ATOMIC_STEPS_MAX } from '../limits.ts';
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
 import { needsCredit } from '../write-credit.ts';
-import { STEP_BYTES, stepsFrom } from './freeing-steps.ts';
+import { droppingPagesOnFailure, STEP_BYTES, stepsFrom } from './freeing-steps.ts';
 import { touchedAttr } from './make.ts';
 
 /**
@@ -34,15 +34,20 @@ export async function setattr(
   if (owner && ((request.uid ?? owner.uid) !== owner.uid || (request.gid ?? owner.gid) !== owner.gid)) {
     throw new FsError('EPERM', `the files of this client belong to ${owner.uid}:${owner.gid}`);
   }
-  if (size !== undefined) {
-    checkSize(size);
-    // An open file must not wait here, or later writes could overtake the truncation.
-    const attr = core.inodes.get(ino)?.attr ?? (await core.meta.getattr(ino, signal));
-    if (Math.min(attr.allocatedBytes, attr.size - size) > VFS_ATOMIC_STEPS_MAX * STEP_BYTES)
-      await shrinkInSteps(ctx, ino, { ...request, size }, file);
+  if (size === undefined) return await commit(ctx, ino, request);
+  checkSize(size);
+  // An open file must not wait here, or later writes could overtake the truncation.
+  const attr = core.inodes.get(ino)?.attr ?? (await core.meta.getattr(ino, signal));
+  const finish = (): Promise<Attr> => {
     checkFile(file, request);
-  }
-  return await commit(ctx, ino, request);
+    return commit(ctx, ino, request);
+  };
+  const freedBytesMax = Math.min(attr.allocatedBytes, attr.size - size);
+  if (freedBytesMax <= VFS_ATOMIC_STEPS_MAX * STEP_BYTES) return await finish();
+  return await droppingPagesOnFailure(ctx, ino, async () => {
+    await shrinkInSteps(ctx, ino, { ...request, size }, file);
+    return await finish();
+  });
 }
 
 function checkFile(file: OpenFile | undefined, { size }: SetAttrRequest): void {

@@ -126,3 +126,23 @@ it('an interrupted O_TRUNC of a user leaves no shortened file with a setuid bit'
     assert.ok(size < before.size);
     assert.equal(mode & 0o7777, 0o777);
   }));
+
+for (const call of ['hole', 'truncation']) {
+  it(`the kernel drops its pages after a ${call} that was made only in part`, () =>
+    MountScene.run(async (scene) => {
+      const { vfs, ino, handle, stored, afterOneStep } = await largeFile(scene, false, 40 * GIB);
+      const before = await stored();
+      await vfs.open(ROOT, ino, O_RDWR);
+      const dropped: number[] = [];
+      vfs.onInvalidate((all) => dropped.push(...all.filter(({ data }) => data).map((each) => each.ino)));
+      const ctx = { ...ROOT, signal: afterOneStep() };
+      const freeing =
+        call === 'hole'
+          ? vfs.fallocate(ctx, ino, handle, FALLOC_PUNCH_HOLE | FALLOC_KEEP_SIZE, 0, before.size)
+          : vfs.setattr(ctx, ino, { size: 0 }, handle);
+      assert.equal(await errnoOf(freeing), 'EINTR');
+      assert.ok((await stored()).allocatedBytes < before.allocatedBytes);
+      assert.deepEqual(dropped, [ino]);
+      assert.equal((await vfs.open(ROOT, ino, O_RDWR)).keepCache, false);
+    }));
+}
