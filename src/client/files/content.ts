@@ -25,15 +25,6 @@ export function piecesOf(content: Content, signal: AbortSignal | undefined): New
   return signal === undefined ? encoded(content) : untilAborted(encoded(content), signal);
 }
 
-/**
- * Closes a stream of `createReadStream`, which keeps its descriptor until it is read. Other streams
- * stay with the caller: destroying an HTTP request would end the connection before its answer.
- */
-export function closeFileStream(content: Content): void {
-  const stream = content as { readonly autoClose?: boolean; destroy?(): unknown } | undefined;
-  if (stream?.autoClose === true) stream.destroy?.();
-}
-
 /** Throws EINTR when `signal` is aborted, also while the source stalls. */
 async function* untilAborted<T>(
   source: AsyncGenerator<T, void>,

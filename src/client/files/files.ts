@@ -9,7 +9,7 @@ import { listAll } from '../vfs/listing.ts';
 import type { CallOptions } from './call-options.ts';
 import { ChangeSignal } from './change-signal.ts';
 import { Changes } from './changes.ts';
-import { bytesOf, type Content, closeFileStream, piecesOf } from './content.ts';
+import { bytesOf, type Content, piecesOf } from './content.ts';
 import { failedAt } from './failed-at.ts';
 import { type FileInfo, infoOf, textOf, versionOf } from './file-info.ts';
 import { DIRECTORIES_AHEAD, LIST_ENTRIES, REPLACE_TRIES_MAX, WATCHED_ENTRIES_MAX } from './limits.ts';
@@ -309,7 +309,6 @@ export class Files {
         (await writeFileAt(this.#tree, treePath(path), { ...source, parents, followLinks })).attr,
       );
     } catch (thrown) {
-      closeFileStream(content);
       return failedAt(path, signal)(thrown);
     }
   }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { createReadStream } from 'node:fs';
+import { createReadStream, readFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { describe, it } from 'node:test';
 import { Files } from '../../../../src/client/files/files.ts';
@@ -11,10 +11,12 @@ function newFiles(): Files {
 }
 
 describe('a write that fails before it reads its content', () => {
-  it('closes the stream of a local file', async () => {
-    const source = createReadStream(new URL(import.meta.url));
-    await assert.rejects(newFiles().write('/missing/file', source), { code: 'ENOENT' });
-    assert.ok(source.destroyed);
+  it('leaves the stream of a local file for another try', async () => {
+    const local = new URL(import.meta.url);
+    const [files, source] = [newFiles(), createReadStream(local)];
+    await assert.rejects(files.write('/missing/file', source), { code: 'ENOENT' });
+    await files.write('/missing/file', source, { parents: true });
+    assert.equal(await files.readText('/missing/file'), readFileSync(local, 'utf8'));
   });
 
   it('leaves other streams to the caller', async () => {
