@@ -67,7 +67,16 @@ function changeOf(
   if (old !== undefined && content === found?.content) {
     return oldMarks && { type: 'mark', entry, old, marks: oldMarks };
   }
-  // A new file belongs to the group `gid`, which must not get the permissions of another group.
-  const mode = old === undefined ? FILE_MODE : old.mode & (old.gid === gid ? 0o777 : 0o707);
-  return { type: 'write', entry, old, content, oldMarks, newMarks: marksOf(mode, deadlineMs) };
+  return { type: 'write', entry, old, content, oldMarks, newMarks: marksOf(modeAfter(old, gid), deadlineMs) };
+}
+
+/**
+ * The mode of a file that replaces `old`. It has the group `gid` and no access list, and must give
+ * no user more than `old` did. With an access list, the group bits of a mode are its mask.
+ */
+function modeAfter(old: KeyState['file'], gid: number): number {
+  if (old === undefined || old.hasAccessAcl) return FILE_MODE;
+  if (old.gid === gid) return old.mode & 0o777;
+  // Members of the old group become others.
+  return old.mode & (0o700 | ((old.mode >> 3) & 0o7));
 }

@@ -6,6 +6,7 @@ import { FsError } from '../../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { MIB } from '../../../../src/base/limits.ts';
 import { ContentCipher } from '../../../../src/client/blocks/content-cipher.ts';
+import { formatAcl } from '../../../../src/core/namespace/posix-acl.ts';
 import type { Instant } from '../../../../src/ports/clock.ts';
 import { VALUE_BYTES_MAX } from '../../../../src/protocols/redis/limits.ts';
 import { sharedMemoryMeta } from '../../../support/meta/memory-meta-service.ts';
@@ -18,6 +19,7 @@ import {
   settle,
   text,
 } from '../../../support/mount/vfs-fixture.ts';
+import { acl } from '../../../support/namespace/acls.ts';
 import { RedisFixture } from '../../../support/redis/redis-fixture.ts';
 
 /** A fixture whose cluster time stands still until it is moved. */
@@ -66,6 +68,23 @@ describe('keys as files', () => {
     await client.ask('SET a 1');
     const { gid, mode } = await file();
     assert.deepEqual([gid, mode & 0o7777], [0, 0o604], 'another group gains nothing');
+    await vfs.setattr(ROOT, (await file()).ino as Ino, { gid: 7 });
+    await client.ask(['SET', 'a', '']);
+    assert.equal((await file()).mode & 0o7777, 0o600, 'a group without access gains nothing');
+  });
+
+  it('do not give the mask of an access list to their group', async () => {
+    const fixture = new RedisFixture();
+    const client = fixture.client();
+    const file = async () => (await fixture.service.listings.page(0, new Uint8Array(0), 1)).keys[0]!.file;
+    await client.ask('SET a long');
+    const [name, list] = [bytes('system.posix_acl_access'), acl('u::rw-,u:7:rw-,g::---,m::rw-,o::---')];
+    await fixture.cluster
+      .mount()
+      .vfs.setxattr(ROOT, (await file()).ino as Ino, name, formatAcl(list), { flags: 0 });
+    assert.equal((await file()).mode & 0o777, 0o660);
+    await client.ask('SET a s');
+    assert.equal((await file()).mode & 0o777, 0o600);
   });
 
   it('refuse a key that makes no file name, and say why', async () => {
