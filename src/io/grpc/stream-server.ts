@@ -74,6 +74,8 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
   readonly #handler: RpcStreamHandler<Req, Res>;
   readonly #reportsProgress: boolean;
   #inFlight = 0;
+  /** The client has ended its side of the stream, and all its requests have started. */
+  #requestsEnded = false;
   #paused = false;
   #open = true;
 
@@ -101,7 +103,7 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
       reader.stop();
       throw error;
     }
-    stream.on('end', () => reader.afterMessages(() => this.close()));
+    stream.on('end', () => reader.afterMessages(() => this.#closeWhenAnswered()));
     call.on('cancelled', () => this.#drop());
     call.on('error', (error) => {
       logger.debug({ err: error, remote: this.remote }, 'stream error');
@@ -120,6 +122,11 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
     this.#reader.stop();
     this.#handler.onClose();
     this.#endIfSent();
+  }
+
+  #closeWhenAnswered(): void {
+    this.#requestsEnded = true;
+    if (this.#inFlight === 0) this.close();
   }
 
   #endIfSent(): void {
@@ -152,6 +159,7 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
       this.#fail(error);
     }
     this.#inFlight -= 1;
+    if (this.#requestsEnded) this.#closeWhenAnswered();
     this.#regulate();
   }
 

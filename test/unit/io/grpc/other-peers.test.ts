@@ -1,0 +1,45 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { describe, it } from 'node:test';
+import { credentials } from '@grpc/grpc-js';
+import type { BlockReply } from '../../../../src/gen/ringfs/v1/block.ts';
+import { BlockClient } from '../../../../src/gen/ringfs/v1/service.ts';
+import { GrpcServer } from '../../../../src/io/grpc/server.ts';
+import { Events } from '../../../support/clock/events.ts';
+import { copiesOf, numberOf, reply, request } from '../../../support/net/block-rpc.ts';
+import { RecordingLogger } from '../../../support/output/recording-logger.ts';
+
+describe('a gRPC client that ends its requests before they are answered', () => {
+  it('gets their replies, and then the status', async (t) => {
+    const started = new Events<() => void>();
+    const closed = new Events();
+    const server = new GrpcServer({ logger: new RecordingLogger() });
+    t.after(() => server.close());
+    server.addBlock(() => ({
+      onRequest: (body) => new Promise((resolve) => started.add(() => resolve(reply(numberOf(body))))),
+      onClose: () => closed.add(),
+    }));
+    const port = await server.listen('127.0.0.1:0');
+    const client = new BlockClient(`127.0.0.1:${port}`, credentials.createInsecure());
+    t.after(() => client.close());
+    const call = client.exchange();
+    const replies = new Events<BlockReply>();
+    call.on('data', replies.add);
+    const ended = Promise.all([once(call, 'status'), once(call, 'end')]);
+    for (const id of [1, 2]) call.write({ id, body: request(id) });
+    await once(call.end(), 'finish');
+    // A later call on the same connection shows that the server has seen the end of the requests.
+    await once(client.exchange().end().resume(), 'status');
+    for (const [i, answer] of (await started.atLeast(2)).entries()) {
+      answer();
+      await Promise.race([replies.atLeast(i + 1), ended]);
+    }
+    const [[{ code }]] = await ended;
+    assert.deepEqual(
+      replies.seen.map(({ body }) => body && copiesOf(body)),
+      [1, 2],
+    );
+    assert.equal(code, 0);
+    assert.equal(closed.seen.length, 2);
+  });
+});
