@@ -24,6 +24,11 @@ import { PROGRESS_HEADER } from './progress-header.ts';
 import { endpointsOf, targetOf } from './resolved-target.ts';
 
 const CONNECT_TIMEOUT_MS = 2_000;
+/**
+ * grpc-js offers gzip and deflate to each server, and hides the header that names the choice.
+ * `FrameReader` reads both under either name.
+ */
+const REPLY_ENCODING = 'gzip';
 
 type StreamMessage = RpcMessage & { body?: unknown };
 
@@ -59,7 +64,7 @@ class StreamConnection<Req extends StreamMessage, Res extends StreamMessage>
       opened.stream,
       opened.reply,
       { onMessage: (message) => this.#onMessage(message), onBroken: (error) => this.#broken(error) },
-      { oneByOne: true },
+      { oneByOne: true, encoding: REPLY_ENCODING },
     );
   }
 

@@ -1,9 +1,13 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import http2 from 'node:http2';
+import type { AddressInfo } from 'node:net';
 import { describe, it } from 'node:test';
+import { deflateSync, gzipSync } from 'node:zlib';
 import { credentials } from '@grpc/grpc-js';
-import type { BlockReply } from '../../../../src/gen/ringfs/v1/block.ts';
+import { BlockReply } from '../../../../src/gen/ringfs/v1/block.ts';
 import { BlockClient } from '../../../../src/gen/ringfs/v1/service.ts';
+import { blockConnector } from '../../../../src/io/grpc/connectors.ts';
 import { GrpcServer } from '../../../../src/io/grpc/server.ts';
 import { Events } from '../../../support/clock/events.ts';
 import { copiesOf, numberOf, reply, request } from '../../../support/net/block-rpc.ts';
@@ -42,4 +46,28 @@ describe('a gRPC client that ends its requests before they are answered', () => 
     assert.equal(code, 0);
     assert.equal(closed.seen.length, 2);
   });
+});
+
+describe('a gRPC server that compresses its replies', () => {
+  for (const [encoding, compress] of Object.entries({ gzip: gzipSync, deflate: deflateSync })) {
+    it(`is understood, with ${encoding}`, async (t) => {
+      const content = compress(BlockReply.encode({ id: 1, body: reply(7) }).finish());
+      const prefix = Buffer.from([1, 0, 0, 0, content.length]);
+      let accepted = '';
+      const server = http2.createServer().on('stream', (stream, headers) => {
+        accepted = String(headers['grpc-accept-encoding']);
+        stream.on('error', () => {});
+        stream.respond({ ':status': 200, 'content-type': 'application/grpc', 'grpc-encoding': encoding });
+        stream.once('data', () => stream.write(Buffer.concat([prefix, content])));
+      });
+      t.after(() => server.close());
+      await once(server.listen(0, '127.0.0.1'), 'listening');
+      const connection = await blockConnector().connect(
+        `127.0.0.1:${(server.address() as AddressInfo).port}`,
+      );
+      t.after(() => connection.close());
+      assert.equal(accepted, 'identity,deflate,gzip');
+      assert.equal(copiesOf(await connection.call(request(1))), 7);
+    });
+  }
 });
