@@ -57,6 +57,7 @@ await build({
     'health-check': 'src/cli/health-check.ts',
     'lua-worker': 'src/io/lua/lua-worker.ts',
     'hash-worker': 'src/io/os/hash-worker.ts',
+    'watchdog-worker': 'src/io/os/scheduling/watchdog-worker.ts',
   },
   outdir: 'dist/cli',
   format: 'esm',

@@ -6,6 +6,7 @@ import type { Profiler } from '../profile/profiler.ts';
 import type { Channel, ReplyOutcome } from './channel.ts';
 import type { Answer, HandlerContext } from './handlers/handler.ts';
 import { HANDLERS } from './handlers/table.ts';
+import type { Handoff } from './handoff.ts';
 import { type InterruptPolicy, immediateInterrupts, type PendingRequest } from './interrupts.ts';
 import { dropAttributes } from './invalidation-queue.ts';
 import type { KernelNames } from './kernel-names.ts';
@@ -46,6 +47,7 @@ export interface DispatcherComponents {
   /** Default: an interrupted request ends at once. */
   readonly interrupts?: InterruptPolicy;
   readonly profiler?: Profiler | undefined;
+  readonly handoff?: Pick<Handoff, 'reply'> | undefined;
 }
 
 function newController(): AbortController {
@@ -72,6 +74,7 @@ export class Dispatcher {
   readonly #validities: Validities;
   readonly #pending = new Map<number, OpenRequest>();
   readonly #profile: RequestProfile | undefined;
+  readonly #handoff: DispatcherComponents['handoff'];
   readonly #idleWaiters: (() => void)[] = [];
   /** Controllers of requests that were not interrupted. A new one costs as much as a lookup. */
   readonly #controllers: AbortController[] = [];
@@ -90,6 +93,7 @@ export class Dispatcher {
     this.#interrupts = components.interrupts ?? immediateInterrupts;
     this.#profile =
       components.profiler && new RequestProfile(components.profiler, () => this.#pending.values());
+    this.#handoff = components.handoff;
     this.#options = options;
     this.#validities = {
       entry: validityOf(0),
@@ -223,9 +227,9 @@ export class Dispatcher {
         void this.#answerLater(request, answer, waitsForLock ? () => {} : done);
         return;
       }
-      this.#deliver(header.unique, answer);
+      this.#deliver(header, answer);
     } catch (error) {
-      this.#deliver(header.unique, this.#errnoOf(error, header));
+      this.#deliver(header, this.#errnoOf(error, header));
     }
     this.#controllers.push(controller);
     done();
@@ -237,10 +241,10 @@ export class Dispatcher {
     const { unique } = header;
     this.#pending.set(unique, request);
     try {
-      this.#deliver(unique, await answer);
+      this.#deliver(header, await answer);
       if (!controller.signal.aborted) this.#controllers.push(controller);
     } catch (error) {
-      this.#deliver(unique, this.#errnoOf(error, header));
+      this.#deliver(header, this.#errnoOf(error, header));
     } finally {
       this.#pending.delete(unique);
       done();
@@ -259,23 +263,28 @@ export class Dispatcher {
     return handler({ ino: this.#moved.inoOf(header.nodeId), ctx, body }, context);
   }
 
-  #deliver(unique: number, reply: Answer): void {
+  #deliver(header: RequestHeader, reply: Answer): void {
+    const { unique } = header;
     this.#profile?.end(unique, reply);
     if (typeof reply === 'string') {
-      this.#channel.reply([encodeError(unique, ERRNO[reply])]);
+      this.#write(header, [encodeError(unique, ERRNO[reply])]);
       return;
     }
     const { message, data } = reply;
-    let outcome: ReplyOutcome;
-    if (data === undefined || data.length === 0) {
-      outcome = this.#channel.reply([finishReply(message, unique)]);
-    } else {
-      outcome = this.#channel.reply([finishReply(message, unique, bytesOf(data)), ...data]);
-    }
+    const pieces =
+      data === undefined
+        ? [finishReply(message, unique)]
+        : [finishReply(message, unique, bytesOf(data)), ...data];
+    const outcome = this.#write(header, pieces);
     reply.pins?.release();
     if (outcome === 'delivered') return;
     reply.undelivered?.();
     if (outcome === 'refused') this.#channel.reply([encodeError(unique, ERRNO.EIO)]);
+  }
+
+  #write(header: RequestHeader, pieces: readonly Uint8Array[]): ReplyOutcome {
+    if (this.#handoff === undefined) return this.#channel.reply(pieces);
+    return this.#handoff.reply(header, bytesOf(pieces), () => this.#channel.reply(pieces));
   }
 
   #errnoOf(thrown: unknown, { opcode, nodeId, pid }: RequestHeader): ErrnoName {

@@ -1,5 +1,6 @@
 import { endianness } from 'node:os';
 import { assert, defined } from '../../src/base/assert.ts';
+import { CpuYielder } from '../../src/io/os/scheduling/cpu-yielder.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
@@ -22,6 +23,7 @@ import { ownUid } from '../user-folder.ts';
 import { Channel } from './channel.ts';
 import { KernelDevice } from './device.ts';
 import { Dispatcher } from './dispatcher.ts';
+import { Handoff } from './handoff.ts';
 import { GracefulInterrupts } from './interrupts.ts';
 import { dropAttributes, InvalidationQueue } from './invalidation-queue.ts';
 import { mountKernel, raiseReadahead } from './kernel-mount.ts';
@@ -66,6 +68,8 @@ export interface DevfuseOptions extends MountFlags {
    * false.
    */
   readonly remoteLocks?: boolean;
+  /** Share a CPU with a busy caller: see `Handoff`. Default false. */
+  readonly handoff?: boolean;
   /** Default `off`. Only for root. */
   readonly fuseblk?: FuseblkChoice;
   /** For other processes of this machine: further mounts, and `ringfs warmup`. */
@@ -79,6 +83,7 @@ export interface DevfuseOptions extends MountFlags {
 export class DevfuseFrontEnd implements FrontEnd {
   readonly #components: DevfuseComponents;
   readonly #options: DevfuseOptions;
+  readonly #cpu = new CpuYielder();
   readonly unmounted: Promise<void>;
   #resolveUnmounted: () => void = () => {};
   #directory: string | undefined;
@@ -179,8 +184,11 @@ export class DevfuseFrontEnd implements FrontEnd {
     );
     const names = new KernelNames(timers);
     const moved = new MovedDirectories();
+    const handoff = this.#options.handoff
+      ? new Handoff({ clock: timers, cpu: this.#cpu, logger })
+      : undefined;
     const dispatcher = new Dispatcher(
-      { channel, fileSystem, logger, interrupts, names, moved, profiler },
+      { channel, fileSystem, logger, interrupts, names, moved, profiler, handoff },
       {
         init: {
           maxWriteBytes: MAX_WRITE_BYTES,
@@ -224,6 +232,7 @@ export class DevfuseFrontEnd implements FrontEnd {
     await invalidations.idle();
     if (this.#deviceNumber !== undefined) await forgetServing(this.#deviceNumber);
     device.close();
+    this.#cpu.stop();
     this.#components.logger.info({ directory: this.#directory }, 'unmounted');
     this.#resolveUnmounted();
   }

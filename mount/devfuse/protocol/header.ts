@@ -3,6 +3,8 @@ import { MalformedRequest, MessageWriter, RequestReader } from './wire.ts';
 
 /** struct fuse_in_header. */
 export interface RequestHeader {
+  /** Of the whole request. */
+  readonly bytes: number;
   readonly opcode: number;
   readonly unique: number;
   readonly nodeId: number;
@@ -38,7 +40,7 @@ export function decodeHeader(bytes: Buffer): { header: RequestHeader; body: Requ
   const extensionBytes = reader.u16() * 8;
   reader.skip(2);
   if (extensionBytes > reader.remaining) throw new MalformedRequest('extensions longer than the request');
-  const header = { opcode, unique, nodeId, uid, gid, pid };
+  const header = { bytes: length, opcode, unique, nodeId, uid, gid, pid };
   // Extensions follow the body. None was negotiated, so they are ignored.
   if (extensionBytes === 0) return { header, body: reader };
   return {

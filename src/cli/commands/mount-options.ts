@@ -39,6 +39,7 @@ export interface ParsedOptions {
   followers: 'on' | 'off';
   durable: 'always' | 'fsync';
   fuseblk: FuseblkChoice;
+  handoff: 'on' | 'off';
   /** The name of the snapshot to mount. */
   at: string | undefined;
   /** The name of the hidden directory with the snapshots. Undefined: there is none. */
@@ -134,6 +135,7 @@ const VALUES: ReadonlyMap<string, (text: string) => Partial<ParsedOptions>> = ne
   ['locks', (text) => ({ locks: oneOf(['cluster', 'local'])(text) })],
   ['followers', (text) => ({ followers: oneOf(['on', 'off'])(text) })],
   ['durable', (text) => ({ durable: oneOf(['fsync', 'always'])(text) })],
+  ['handoff', (text) => ({ handoff: oneOf(['on', 'off'])(text) })],
   ['fuseblk', (text) => ({ fuseblk: oneOf(['on', 'off', 'auto'])(text) })],
   ['at', (text) => ({ at: text })],
   ['snapdir', (text) => ({ snapshotDirectory: parseEntryName(text) })],
@@ -161,6 +163,7 @@ const DEFAULTS: ParsedOptions = {
   followers: 'on',
   durable: 'fsync',
   fuseblk: 'auto',
+  handoff: 'on',
   at: undefined,
   snapshotDirectory: '.snapshots',
   key: undefined,

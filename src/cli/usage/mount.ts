@@ -23,6 +23,8 @@ Mount options:
                        on; auto (default): for root, unless the source ends with :/
   followers=on|off     reach the leader through other servers while there is no direct
                        connection (default: on)
+  handoff=on|off       share a CPU with a program that makes one small call after the other;
+                       needs CAP_SYS_NICE (default: on)
   allow_other, noallow_other
                        whether other users have access; by default only to a mount of root.
                        Ordinary users need user_allow_other in /etc/fuse.conf

@@ -69,6 +69,8 @@ export interface MountOptions extends MountFlags {
   /** always: every call waits for the cluster. fsync: only those that promise durability. */
   readonly durable: 'always' | 'fsync';
   readonly fuseblk: FuseblkChoice;
+  /** Share a CPU with a program that makes one small call after the other. */
+  readonly handoff: 'on' | 'off';
   /** The snapshot to show in place of the present. */
   readonly at?: string | undefined;
   /** The name of the hidden directory with the snapshots. Undefined: there is none. */
@@ -316,6 +318,7 @@ function makeFrontEnd(
       allowOther,
       fsName,
       fuseblk,
+      handoff: options.handoff === 'on',
       remoteLocks: options.locks === 'cluster',
       served,
       ...flags,

@@ -22,6 +22,7 @@ const DEFAULTS = {
   followers: 'on',
   durable: 'fsync',
   fuseblk: 'auto',
+  handoff: 'on',
   at: undefined,
   snapshotDirectory: '.snapshots',
   key: undefined,
@@ -44,7 +45,7 @@ describe('mount options', () => {
 
   it('are all read', () => {
     const text =
-      'driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,timeout=5,noallow_other,ro,suid,dev,noexec,nosharecache,remount,locks=local,followers=off,durable=always,fuseblk=off,snapdir=old,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
+      'driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,timeout=5,noallow_other,ro,suid,dev,noexec,nosharecache,handoff=off,remount,locks=local,followers=off,durable=always,fuseblk=off,snapdir=old,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
     assert.deepEqual(parseMountOptions(text), {
       driver: 'devfuse',
       cacheBytes: 1 << 30,
@@ -62,6 +63,7 @@ describe('mount options', () => {
       followers: 'off',
       durable: 'always',
       fuseblk: 'off',
+      handoff: 'off',
       at: undefined,
       snapshotDirectory: 'old',
       key: path.resolve('a/b.key'),
