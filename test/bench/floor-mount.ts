@@ -112,7 +112,7 @@ try {
   await using leaves = values.shared ? await storeLeaves(join(folder, 'leaves')) : undefined;
   const fileSystem = leaves === undefined ? new FloorFileSystem(chain) : new SharedFileSystem(chain, leaves);
   const logger = lineLogger('warn', (line) => process.stderr.write(`${line}\n`));
-  const frontEnd = new DevfuseFrontEnd({ fileSystem, logger, timers }, { directory });
+  const frontEnd = new DevfuseFrontEnd({ fileSystem, logger, timers }, { directory, handoff: true });
   await frontEnd.start();
   process.stdout.write('ready\n');
   await frontEnd.unmounted;

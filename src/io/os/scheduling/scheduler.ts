@@ -7,7 +7,7 @@ export const SCHED_IDLE = 5;
 export const THIS_THREAD = 0;
 
 /** A mask for 8,192 CPUs, the most that Linux can be built for. */
-const MASK_BYTES = 1024;
+export const MASK_BYTES = 1024;
 
 /** System calls that Node.js lacks. */
 export interface Scheduler {
@@ -15,8 +15,12 @@ export interface Scheduler {
   /** Keeps the nice value. False if the kernel refuses. */
   setPolicy(thread: number, policy: number): boolean;
   yield(): void;
-  /** Moves this thread to `cpu`, and leaves it free to move on. False if it may not run there. */
-  moveTo(cpu: number): boolean;
+  /** The CPU of this thread. */
+  cpu(): number;
+  /** Reads the CPUs on which a thread may run. False if the kernel refuses. */
+  getMask(thread: number, mask: Uint8Array): boolean;
+  /** Returns once the thread is on one of these CPUs. False if the kernel refuses. */
+  setMask(thread: number, mask: Uint8Array): boolean;
 }
 
 /** Undefined on other systems than Linux, or without the optional package koffi. */
@@ -33,24 +37,12 @@ export function linuxScheduler(): Scheduler | undefined {
   if (!getPolicy || !setPolicy || !getMask || !setMask || !getCpu || !yieldCpu) return undefined;
   /** struct sched_param. */
   const noPriority = Buffer.alloc(4);
-  const allowed = Buffer.alloc(MASK_BYTES);
-  const mask = Buffer.alloc(MASK_BYTES);
   return {
     policyOf: (thread) => getPolicy(thread) as number,
     setPolicy: (thread, policy) => setPolicy(thread, policy, noPriority) === 0,
     yield: () => void yieldCpu(),
-    moveTo(cpu) {
-      if (getCpu() === cpu) return true;
-      if (getMask(THIS_THREAD, MASK_BYTES, allowed) !== 0) return false;
-      const bit = (allowed[cpu >> 3] ?? 0) & (1 << (cpu & 7));
-      if (bit === 0) return false;
-      mask.fill(0)[cpu >> 3] = bit;
-      if (setMask(THIS_THREAD, MASK_BYTES, mask) !== 0) return false;
-      // A thread that had all CPUs gets all again, also those that its cpuset gains later.
-      setMask(THIS_THREAD, MASK_BYTES, mask.fill(0xff));
-      getMask(THIS_THREAD, MASK_BYTES, mask.fill(0));
-      if (!mask.equals(allowed)) setMask(THIS_THREAD, MASK_BYTES, allowed);
-      return true;
-    },
+    cpu: () => getCpu() as number,
+    getMask: (thread, mask) => getMask(thread, mask.length, mask) === 0,
+    setMask: (thread, mask) => setMask(thread, mask.length, mask) === 0,
   };
 }

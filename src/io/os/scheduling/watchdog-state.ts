@@ -1,14 +1,20 @@
-/** The values of the one number that `CpuYielder` shares with its watchdog thread. */
+/** The memory that `CpuYielder` shares with its watchdog thread. */
+export interface Watched {
+  /** One value of WATCHED. */
+  readonly state: Int32Array;
+  /** The CPUs of the main thread before its last move. */
+  readonly allowed: Uint8Array;
+}
+
 export const WATCHED = {
   /** The watchdog sleeps until it is notified. */
   asleep: 0,
   /** The main thread may have SCHED_IDLE. */
   lowered: 1,
-  /** It had SCHED_IDLE since the last look of the watchdog. */
-  raised: 2,
-  /** It has not had it since then. */
-  unused: 3,
+  /** It may be bound to one CPU. */
+  bound: 2,
+  /** It was lowered or bound since the last look of the watchdog. */
+  restored: 3,
+  /** It was neither since then. */
+  unused: 4,
 } as const;
-
-/** The main thread keeps SCHED_IDLE no longer, plus the wait of the watchdog for a CPU. */
-export const WATCHDOG_INTERVAL_MS = 4;

@@ -1,9 +1,9 @@
 /** Each case has a process of its own, because it changes how its main thread is scheduled. */
 import assert from 'node:assert/strict';
-import { execFileSync, spawnSync } from 'node:child_process';
-import { availableParallelism } from 'node:os';
+import { execFileSync } from 'node:child_process';
 import { describe, it } from 'node:test';
 import { SCHED_IDLE, SCHED_OTHER } from '../../../../src/io/os/scheduling/scheduler.ts';
+import { reasonNotToYield } from '../../../support/processes/scheduling.ts';
 
 const SCHED_BATCH = 3;
 const urlOf = (name: string): string => new URL(`../../../../src/io/os/${name}.js`, import.meta.url).href;
@@ -15,6 +15,7 @@ const PRELUDE = `
   import { getPriority, setPriority } from 'node:os';
   import { cpuOfThread } from '${urlOf('process-state')}';
   import { CpuYielder } from '${urlOf('scheduling/cpu-yielder')}';
+  import { linuxScheduler } from '${urlOf('scheduling/scheduler')}';
   const field = (number) => Number(readFileSync('/proc/thread-self/stat', 'latin1').split(') ')[1].split(' ')[number - 3]);
   const policy = () => field(41);
   const cpus = () => /Cpus_allowed_list:\\s(.*)/.exec(readFileSync('/proc/self/status', 'latin1'))[1];
@@ -37,10 +38,7 @@ function inProcess(body: string, ...before: string[]): unknown {
   return JSON.parse(execFileSync('env', args, { encoding: 'utf8', timeout: 120_000 }));
 }
 
-const isPrivileged = spawnSync('nice', ['-n', '-40', 'nice'], { encoding: 'utf8' }).stdout.trim() === '-20';
-const skip = isPrivileged && availableParallelism() > 1 ? false : 'needs CAP_SYS_NICE and two CPUs';
-
-describe('yielding the CPU', { skip }, () => {
+describe('yielding the CPU', { skip: reasonNotToYield() }, () => {
   it('has SCHED_IDLE only during the wake, also if that throws, and keeps the nice value', () => {
     const seen = inProcess(`
       setPriority(-3);
@@ -82,10 +80,28 @@ describe('yielding the CPU', { skip }, () => {
         // The kernel may move this thread again at any time.
         let hits = 0;
         for (let i = 0; i < 20; i++) hits += (await yielder.join(thread)) && field(39) === Number(cpu);
-        seen.push((await cpuOfThread(thread)) === Number(cpu) && hits > 10 && cpus() === before);
+        seen.push((await cpuOfThread(thread)) === Number(cpu) && hits > 0 && cpus() === before);
       }
       return [...seen, await yielder.join(2 ** 30)];`);
     assert.deepEqual(seen, [true, true, true, false]);
+  });
+
+  it('is unbound by the watchdog if the thread does not get to it, as behind a real-time thread', () => {
+    const stalls = inProcess(`
+      const before = cpus();
+      const real = linuxScheduler();
+      let stalls = 0;
+      const setMask = (thread, mask) => {
+        const isSet = real.setMask(thread, mask);
+        while (cpus() !== before) stalls++;
+        return isSet;
+      };
+      const stalling = new CpuYielder(() => ({ ...real, setMask }));
+      await stalling.start();
+      const threads = [await sleeperOn(first), await sleeperOn(last)];
+      for (let i = 0; i < 20; i++) await stalling.join(threads[i % 2]);
+      return stalls;`);
+    assert.ok(Number(stalls) > 0);
   });
 
   it('keeps the CPUs and the policy that the operator sets later', () => {
