@@ -19,7 +19,7 @@ export interface ReplicationComponents {
   readonly pool: BlockNodePool;
   readonly local: LocalBlocks;
   readonly logger: Logger;
-  /** Called when an owner has no copy after a put. */
+  /** Called when an owner has no copy after a put, and another one has. */
   readonly onMissingCopy: (id: BlockId) => void;
 }
 
@@ -77,8 +77,9 @@ export class Replication {
       // The reply needs only a majority, but the content is in memory until the last copy ends.
       void copies.allSettled().then(() => {
         this.#budget.release(data.length);
-        if (copies.count('failed') + copies.count('no-space') > 0) this.#components.onMissingCopy(id);
-        else upload.onAllDurable();
+        if (copies.count('failed') + copies.count('no-space') === 0) upload.onAllDurable();
+        // A put without any copy has failed. Repair would take its block for a lost one.
+        else if (copies.count('durable') > 0) this.#components.onMissingCopy(id);
       });
     }
   }

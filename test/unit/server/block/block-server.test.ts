@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { deferred } from '../../../../src/base/async.ts';
 import { fromHex } from '../../../../src/base/bytes.ts';
 import { BlockErrorCode } from '../../../../src/gen/ringfs/v1/block.ts';
+import { BlockStoreError } from '../../../../src/ports/block-store.ts';
 import { REPAIR_RETRY_MS, RING_SETTLE_MS } from '../../../../src/server/block/limits.ts';
 import { BlockCluster, errorCode } from '../../../support/blocks/block-cluster.ts';
 import { blockIdOf, testBlock, testBlocks } from '../../../support/blocks/test-blocks.ts';
@@ -349,6 +350,19 @@ describe('block server with failures', () => {
     assert.equal(errorCode(await cluster.put('a', testBlock(2))), BlockErrorCode.NO_QUORUM);
     await cluster.stop();
   });
+
+  for (const code of ['no-space', 'io'] as const) {
+    it(`reports no lost block after a put that all owners have refused: ${code}`, async () => {
+      const cluster = await ringOf(THREE);
+      const refuse = () => Promise.reject(new BlockStoreError(code, 'refused'));
+      for (const name of THREE) cluster.node(name).store.beforePut = refuse;
+      assert.equal((await cluster.put('a', testBlock(1))).$case, 'error');
+      await cluster.timers.advance(2 * REPAIR_RETRY_MS);
+      const alarms = cluster.node('a').logger.lines.filter(({ message }) => message.includes('no good copy'));
+      assert.deepEqual(alarms, []);
+      await cluster.stop();
+    });
+  }
 
   it('sends a full owner few copies, and all of them once it has space', async () => {
     const cluster = await ringOf(THREE);
