@@ -1,7 +1,7 @@
 import { endianness } from 'node:os';
 import { assert, defined } from '../../src/base/assert.ts';
-import { CpuYielder } from '../../src/io/os/scheduling/cpu-yielder.ts';
 import type { Timers } from '../../src/ports/clock.ts';
+import type { CpuSharing } from '../../src/ports/cpu-sharing.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { FrontEnd, FuseblkChoice, MountFlags, StopOptions } from '../front-end.ts';
@@ -48,6 +48,8 @@ export interface DevfuseComponents {
   readonly logger: Logger;
   readonly timers: Timers;
   readonly profiler?: Profiler;
+  /** Default: there is no `Handoff`. */
+  readonly cpu?: CpuSharing | undefined;
 }
 
 export interface DevfuseOptions extends MountFlags {
@@ -68,8 +70,6 @@ export interface DevfuseOptions extends MountFlags {
    * false.
    */
   readonly remoteLocks?: boolean;
-  /** Share a CPU with a busy caller: see `Handoff`. Default false. */
-  readonly handoff?: boolean;
   /** Default `off`. Only for root. */
   readonly fuseblk?: FuseblkChoice;
   /** For other processes of this machine: further mounts, and `ringfs warmup`. */
@@ -83,7 +83,6 @@ export interface DevfuseOptions extends MountFlags {
 export class DevfuseFrontEnd implements FrontEnd {
   readonly #components: DevfuseComponents;
   readonly #options: DevfuseOptions;
-  readonly #cpu = new CpuYielder();
   readonly unmounted: Promise<void>;
   #resolveUnmounted: () => void = () => {};
   #directory: string | undefined;
@@ -173,7 +172,7 @@ export class DevfuseFrontEnd implements FrontEnd {
 
   /** Starts to answer requests, until the kernel ends the connection. The end is not awaited. */
   #serve(device: KernelDevice): { dispatcher: Dispatcher; invalidations: InvalidationQueue } {
-    const { fileSystem, logger, timers, profiler } = this.#components;
+    const { fileSystem, logger, timers, profiler, cpu } = this.#components;
     const interrupts = new GracefulInterrupts({ timers });
     const channel = new Channel(
       { device, logger },
@@ -184,9 +183,7 @@ export class DevfuseFrontEnd implements FrontEnd {
     );
     const names = new KernelNames(timers);
     const moved = new MovedDirectories();
-    const handoff = this.#options.handoff
-      ? new Handoff({ clock: timers, cpu: this.#cpu, logger })
-      : undefined;
+    const handoff = cpu && new Handoff({ clock: timers, cpu, logger });
     const dispatcher = new Dispatcher(
       { channel, fileSystem, logger, interrupts, names, moved, profiler, handoff },
       {
@@ -232,7 +229,7 @@ export class DevfuseFrontEnd implements FrontEnd {
     await invalidations.idle();
     if (this.#deviceNumber !== undefined) await forgetServing(this.#deviceNumber);
     device.close();
-    this.#cpu.stop();
+    this.#components.cpu?.stop();
     this.#components.logger.info({ directory: this.#directory }, 'unmounted');
     this.#resolveUnmounted();
   }

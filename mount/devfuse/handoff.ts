@@ -1,6 +1,6 @@
 import { KIB } from '../../src/base/limits.ts';
-import type { CpuYielder } from '../../src/io/os/scheduling/cpu-yielder.ts';
 import type { Clock } from '../../src/ports/clock.ts';
+import type { CpuSharing } from '../../src/ports/cpu-sharing.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import { OPCODE } from './protocol/constants.ts';
 import type { RequestHeader } from './protocol/header.ts';
@@ -27,7 +27,7 @@ const DEBT_MS_MAX = 500;
 
 export interface HandoffComponents {
   readonly clock: Pick<Clock, 'nowMs'>;
-  readonly cpu: Pick<CpuYielder, 'start' | 'join' | 'yieldTo'>;
+  readonly cpu: Pick<CpuSharing, 'start' | 'join' | 'yieldTo'>;
   readonly logger: Logger;
 }
 

@@ -22,6 +22,7 @@ import type { MetaClientComponents } from '../../client/meta/options.ts';
 import { CLIENT_NAME_BYTES_MAX } from '../../core/rules/limits.ts';
 import { metaConnector } from '../../io/grpc/connectors.ts';
 import { limitHeapGrowth } from '../../io/os/heap-growth.ts';
+import { CpuYielder } from '../../io/os/scheduling/cpu-yielder.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { unsentFolder } from '../../io/os/unsent-folder.ts';
@@ -182,7 +183,8 @@ async function serveMount(
   // fuse-native does not tell who calls, so it cannot guard the past.
   const fileSystem =
     driver === 'devfuse' ? fileSystemOf(client, options, { timers, logger }, () => mounted?.device) : vfs;
-  const components = { fileSystem, logger, timers, profiler };
+  const cpu = options.handoff === 'on' ? new CpuYielder() : undefined;
+  const components = { fileSystem, logger, timers, profiler, cpu };
   const frontEnd = makeFrontEnd(driver, components, { ...options, readOnly });
   await frontEnd.start();
   mounted = await findMount(frontEnd.directory);
@@ -318,7 +320,6 @@ function makeFrontEnd(
       allowOther,
       fsName,
       fuseblk,
-      handoff: options.handoff === 'on',
       remoteLocks: options.locks === 'cluster',
       served,
       ...flags,

@@ -1,5 +1,6 @@
 import { availableParallelism, constants, getPriority, setPriority } from 'node:os';
 import { isMainThread, Worker } from 'node:worker_threads';
+import type { CpuSharing } from '../../../ports/cpu-sharing.ts';
 import { cpuOfThread } from '../process-state.ts';
 import {
   linuxScheduler,
@@ -30,7 +31,7 @@ function mayTakeAnyPriority(): boolean {
  * A busy machine starves such a thread, and a real-time thread starves one that is bound to its
  * CPU. So both happen only while a watchdog thread runs.
  */
-export class CpuYielder {
+export class CpuYielder implements CpuSharing {
   readonly #watched: Watched = {
     state: new Int32Array(new SharedArrayBuffer(4)),
     allowed: new Uint8Array(new SharedArrayBuffer(MASK_BYTES)),
@@ -45,7 +46,6 @@ export class CpuYielder {
     this.#loadScheduler = loadScheduler;
   }
 
-  /** Resolves with false if this process cannot yield its CPU. Never rejects. */
   start(): Promise<boolean> {
     if (!isMainThread || availableParallelism() < 2 || !mayTakeAnyPriority()) return Promise.resolve(false);
     return new Promise<boolean>((resolve, reject) => {
@@ -71,7 +71,6 @@ export class CpuYielder {
     this.#watchdog = undefined;
   }
 
-  /** Moves to the CPU on which `thread` ran last. False if that is impossible. Never rejects. */
   async join(thread: number): Promise<boolean> {
     const cpu = await cpuOfThread(thread);
     const scheduler = this.#scheduler;
@@ -102,7 +101,6 @@ export class CpuYielder {
     if (Atomics.exchange(state, 0, value) === WATCHED.asleep) Atomics.notify(state, 0);
   }
 
-  /** Calls `wake`, and lets the thread that it wakes run first. `wake` must start no thread. */
   yieldTo<T>(wake: () => T): T {
     const scheduler = this.#scheduler;
     // A policy that the operator has chosen with chrt(1) stays.

@@ -106,6 +106,7 @@ describe('FUSE headers', () => {
     );
     const { header, body } = decodeHeader(bytes);
     assert.deepEqual(header, {
+      bytes: 44,
       opcode: 15,
       unique: 8,
       nodeId: 0x2_0000_0001,

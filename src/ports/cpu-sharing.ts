@@ -1,0 +1,10 @@
+/** Lets the main thread take turns on one CPU with a thread of another process. */
+export interface CpuSharing {
+  /** Resolves with false if this process cannot yield its CPU. Never rejects. */
+  start(): Promise<boolean>;
+  stop(): void;
+  /** Moves to the CPU on which `thread` ran last. False if that is impossible. Never rejects. */
+  join(thread: number): Promise<boolean>;
+  /** Calls `wake`, and lets the thread that it wakes run first. `wake` must start no thread. */
+  yieldTo<T>(wake: () => T): T;
+}
