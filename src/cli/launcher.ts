@@ -8,6 +8,7 @@ import { createRequire } from 'node:module';
 import path from 'node:path';
 import { isPrivateFolder, ownUid } from '../../mount/user-folder.ts';
 import { CachedScript } from '../io/os/code-cache.ts';
+import { keepHeapTogether } from '../io/os/heap-placement.ts';
 import { commandWords } from './command-words.ts';
 
 /** scripts/bundle.mjs ends the program with its SHA-256. */
@@ -36,6 +37,9 @@ function runCached(file: string, args: readonly string[]): void {
   const run = cached.script.runInThisContext() as (...parameters: unknown[]) => void;
   run(createRequire(file), file, path.dirname(file));
 }
+
+// These run long. Loading the program would already scatter much of their heap.
+if (['server', 'mount'].includes(commandWords(process.argv.slice(2)))) keepHeapTogether();
 
 const program = path.join(import.meta.dirname, 'program.cjs');
 // Node.js finds source maps only for modules that it has loaded itself.
