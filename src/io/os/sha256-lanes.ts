@@ -7,9 +7,9 @@ import { type LeafHasher, leafOf, useLeafHasher } from '../../content/block-hash
 import { ownFunction } from './own-functions.ts';
 
 /**
- * Without SHA instructions, hashing is the largest cost of content. The OpenSSL in Node.js can hash
- * eight messages side by side, in the lanes of AVX2 (`sha256-mb-x86_64.pl`). The leaves of a block
- * are such messages. node:crypto lacks that function, so koffi calls it.
+ * Hashing is the largest cost of content. The OpenSSL in Node.js can hash messages side by side:
+ * eight in the lanes of AVX2, or two with SHA instructions (`sha256-mb-x86_64.pl`). The leaves of a
+ * block are such messages. node:crypto lacks that function, so koffi calls it.
  */
 
 const LANES = 8;
@@ -88,8 +88,7 @@ export function loadLanes(): LeafHasher | undefined {
 
 function areLanesFaster(): boolean {
   try {
-    const processors = readFileSync('/proc/cpuinfo', 'latin1');
-    return /\bavx2\b/.test(processors) && !/\bsha_ni\b/.test(processors);
+    return /\bavx2\b/.test(readFileSync('/proc/cpuinfo', 'latin1'));
   } catch {
     return false;
   }
