@@ -76,10 +76,9 @@ async function leafReads(folder: string, check: (data: Uint8Array) => unknown): 
     join(folder, (await readdir(folder))[0]!),
     constants.O_RDONLY | constants.O_DIRECT,
   );
-  const [reads, leaf] = [DirectReads.make()!, Buffer.alloc(LEAVES.bytes)];
+  const reads = DirectReads.make()!;
   const cost = await run(LEAVES, async () => {
-    await reads.read(handle, leaf, randomInt(STREAM.bytes * STREAM.count - leaf.length));
-    check(leaf);
+    check(await reads.read(handle, randomInt(STREAM.bytes * STREAM.count - LEAVES.bytes), LEAVES.bytes));
   });
   await handle.close();
   return cost;

@@ -2,8 +2,8 @@ import { KIB } from '../../base/limits.ts';
 
 /** No chunk of HTTP/2 and no pool of Node.js is as large. Such content has its own buffer. */
 const OWN_BUFFER_BYTES_MIN = 128 * KIB;
-/** The other fields of a message with a block, or the header and leaf hashes of a record. */
-const ENVELOPE_BYTES_MAX = 4 * KIB;
+/** The other fields of a message with a block, or the head of a record and its alignment. */
+const ENVELOPE_BYTES_MAX = 16 * KIB;
 
 /** Node.js 20 lacks the method. */
 type Transferable = ArrayBufferLike & { transfer?: (length: number) => ArrayBuffer };

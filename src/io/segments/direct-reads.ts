@@ -1,63 +1,66 @@
 import type { FileHandle } from 'node:fs/promises';
-import { defined } from '../../base/assert.ts';
 import { Semaphore } from '../../base/async.ts';
-import { MIB } from '../../base/limits.ts';
-import { ALIGNMENT_BYTES, alignedBuffer } from '../os/aligned-buffer.ts';
+import { KIB } from '../../base/limits.ts';
+import { ALIGNMENT_BYTES } from '../os/aligned-buffer.ts';
+import { type AddressOf, ownAddresses } from '../os/own-functions.ts';
+import { PolledReads } from '../os/polled-reads.ts';
 
-/** Bytes of one read. A block of 1 MiB with its header fits, and one of 4 MiB needs four. */
-const PIECE_BYTES = 1 * MIB + ALIGNMENT_BYTES;
-/** Both ends of a piece are widened to the alignment. */
-const SLOT_BYTES = PIECE_BYTES + ALIGNMENT_BYTES;
-/** Reads at the same time. Each occupies a thread of the pool. */
-const SLOTS = 8;
+/** Up to two leaves with the header of their block, widened to the alignment. */
+const SHORT_BYTES_MAX = 136 * KIB;
+/** Reads at the same time. Each may occupy a thread of the pool. */
+const READS_MAX = 8;
+
+type DirectFile = Pick<FileHandle, 'fd' | 'read'>;
 
 /**
- * Reads any range of files that were opened with O_DIRECT, through a few aligned buffers. The
- * kernel then needs no new page for each 4 KiB, and a block is not cached twice on one machine.
+ * Reads any range of files that were opened with O_DIRECT. The kernel then needs no new page for
+ * each 4 KiB, and a block is not cached twice on one machine.
+ *
+ * A long range is not copied. A short one is, because its padding would take much of the cache.
  */
 export class DirectReads {
-  readonly #turns = new Semaphore(SLOTS);
-  readonly #slots: Uint8Array[];
+  readonly #addressOf: AddressOf;
+  readonly #turns = new Semaphore(READS_MAX);
+  readonly #polled = new PolledReads(READS_MAX);
+  /** Free buffers for short reads. */
+  readonly #slots: Uint8Array[] = [];
 
-  /** Undefined if there is no aligned memory. */
+  /** Undefined if memory cannot be aligned. */
   static make(): DirectReads | undefined {
-    const memory = alignedBuffer(SLOTS * SLOT_BYTES);
-    return memory && new DirectReads(memory);
+    const addressOf = ownAddresses();
+    return addressOf && new DirectReads(addressOf);
   }
 
-  private constructor(memory: Uint8Array) {
-    this.#slots = Array.from({ length: SLOTS }, (_, i) =>
-      memory.subarray(i * SLOT_BYTES, (i + 1) * SLOT_BYTES),
-    );
+  private constructor(addressOf: AddressOf) {
+    this.#addressOf = addressOf;
   }
 
-  /** Fills `into` from `offset` on. Resolves with fewer bytes if a read was short. */
-  async read(file: Pick<FileHandle, 'read'>, into: Uint8Array, offset: number): Promise<number> {
-    if (into.length <= PIECE_BYTES) return await this.#piece(file, into, offset);
-    const pieces: Promise<number>[] = [];
-    for (let at = 0; at < into.length; at += PIECE_BYTES) {
-      pieces.push(this.#piece(file, into.subarray(at, at + PIECE_BYTES), offset + at));
-    }
-    // No piece may be in progress when the caller closes the file.
-    await Promise.allSettled(pieces);
-    const lengths = await Promise.all(pieces);
-    const last = lengths.findIndex((length, i) => length < PIECE_BYTES || i === lengths.length - 1);
-    return last * PIECE_BYTES + lengths[last]!;
-  }
-
-  async #piece(file: Pick<FileHandle, 'read'>, into: Uint8Array, offset: number): Promise<number> {
+  /** The bytes have a buffer of their own. They are fewer if the read was short. */
+  async read(file: DirectFile, offset: number, length: number): Promise<Uint8Array> {
+    const skip = offset % ALIGNMENT_BYTES;
+    const span = Math.ceil((skip + length) / ALIGNMENT_BYTES) * ALIGNMENT_BYTES;
+    const isShort = span <= SHORT_BYTES_MAX;
     if (!this.#turns.tryAcquire(1)) await this.#turns.acquire(1);
-    const slot = defined(this.#slots.pop(), 'a free slot');
     try {
-      const skip = offset % ALIGNMENT_BYTES;
-      const length = Math.ceil((skip + into.length) / ALIGNMENT_BYTES) * ALIGNMENT_BYTES;
-      const { bytesRead } = await file.read(slot, 0, length, offset - skip);
-      const content = slot.subarray(skip, Math.min(bytesRead, skip + into.length));
-      into.set(content);
-      return content.length;
+      const into = isShort ? (this.#slots.pop() ?? this.#aligned(SHORT_BYTES_MAX)) : this.#aligned(span);
+      const read = { fd: file.fd, into, length: span, offset: offset - skip };
+      // A polled read may also end early because the rest would have to wait.
+      const isRead = isShort && (await this.#polled.read(read)) === span;
+      const bytes = isRead ? span : (await file.read(into, 0, span, read.offset)).bytesRead;
+      const content = into.subarray(skip, Math.min(bytes, skip + length));
+      if (!isShort) return content;
+      const copy = Buffer.allocUnsafeSlow(content.length);
+      copy.set(content);
+      this.#slots.push(into);
+      return copy;
     } finally {
-      this.#slots.push(slot);
       this.#turns.release(1);
     }
+  }
+
+  #aligned(length: number): Uint8Array {
+    const memory = Buffer.allocUnsafeSlow(length + ALIGNMENT_BYTES);
+    const start = ALIGNMENT_BYTES - Number(this.#addressOf(memory) % BigInt(ALIGNMENT_BYTES));
+    return memory.subarray(start, start + length);
   }
 }

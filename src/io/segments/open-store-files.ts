@@ -8,7 +8,7 @@ import { DirectReads } from './direct-reads.ts';
 import { DIRECT_BYTES_MIN } from './file-writes.ts';
 import { localSegmentFiles, type SegmentFiles, segmentPath, segmentsIn } from './files.ts';
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, storedLength } from './format.ts';
-import { type ReadFile, readBlock, readLeaves, SegmentReaders } from './segment-readers.ts';
+import { openCached, type ReadFile, readBlock, readLeaves, SegmentReaders } from './segment-readers.ts';
 
 /** One for the process. Null: not made yet. */
 let directReads: DirectReads | undefined | null = null;
@@ -21,8 +21,8 @@ export async function openStoreFiles({
   const files = localSegmentFiles(directory);
   const isHere = await hasStore(files, storeId).catch(() => false);
   if (!isHere) return undefined;
-  const cached = new SegmentReaders({ files });
-  const direct = new SegmentReaders({ files: { open: (segment) => openDirect(files, segment) } });
+  const cached = new SegmentReaders((segment) => openCached(files, segment));
+  const direct = new SegmentReaders((segment) => openDirect(files, segment));
   // The node has written large records past the page cache.
   const readersOf = (place: BlockPlace): SegmentReaders =>
     storedLength(place) < DIRECT_BYTES_MIN ? cached : direct;
@@ -55,14 +55,14 @@ async function openDirect(files: SegmentFiles, segment: number): Promise<ReadFil
   const handle = reads && (await open(path, constants.O_RDONLY | constants.O_DIRECT).catch(() => undefined));
   if (reads !== undefined && handle !== undefined) {
     const file: ReadFile = {
-      read: (into, offset) => reads.read(handle, into, offset),
+      read: (offset, length) => reads.read(handle, offset, length),
       close: () => handle.close(),
     };
-    const probed = await file.read(new Uint8Array(1), ALIGNMENT_BYTES).catch(() => undefined);
+    const probed = await file.read(ALIGNMENT_BYTES, 1).catch(() => undefined);
     if (probed !== undefined) return file;
     await handle.close();
   }
-  return await files.open(segment, 'read');
+  return await openCached(files, segment);
 }
 
 /** Another machine may have a store of its own in a folder with the same name. */

@@ -4,7 +4,7 @@ import { BLOCK_LEAF_BYTES } from '../../base/limits.ts';
 import { leafHashesBytes, provesBlock } from '../../content/block-hash.ts';
 import { CompressedLeaves, endsBytes } from '../../content/compressed-block.ts';
 import { type BlockPlace, BlockStoreError, type LeafRange, type Leaves } from '../../ports/block-store.ts';
-import type { SegmentFile } from './files.ts';
+import type { SegmentFiles } from './files.ts';
 import { decodeRecordHeader, hasContent, RECORD_HEADER_BYTES, storedLength } from './format.ts';
 import type { StoredBlock } from './segment-writer.ts';
 import { storeError } from './store-error.ts';
@@ -12,10 +12,22 @@ import { storeError } from './store-error.ts';
 /** Open files. 256 of them reach 64 GiB of blocks. */
 const OPEN_SEGMENTS_MAX = 256;
 
-export type ReadFile = Pick<SegmentFile, 'read' | 'close'>;
+export interface ReadFile {
+  /** The bytes have a buffer of their own. They are fewer at the end of the file. */
+  read(offset: number, length: number): Promise<Uint8Array>;
+  close(): Promise<void>;
+}
 
-export interface ReadFiles {
-  open(segment: number, mode: 'read'): Promise<ReadFile>;
+/** Opens a segment for reads through the page cache. */
+export async function openCached(files: Pick<SegmentFiles, 'open'>, segment: number): Promise<ReadFile> {
+  const file = await files.open(segment, 'read');
+  return {
+    async read(offset, length) {
+      const bytes = Buffer.allocUnsafeSlow(length);
+      return bytes.subarray(0, await file.read(bytes, offset));
+    },
+    close: () => file.close(),
+  };
 }
 
 interface Reader {
@@ -27,18 +39,18 @@ interface Reader {
 
 /** Open files of segments for reading. The least recently used one is closed first. */
 export class SegmentReaders {
-  readonly #files: ReadFiles;
+  readonly #open: (segment: number) => Promise<ReadFile>;
   readonly #readers = new Map<number, Reader>();
 
-  constructor(components: { readonly files: ReadFiles }) {
-    this.#files = components.files;
+  constructor(open: (segment: number) => Promise<ReadFile>) {
+    this.#open = open;
   }
 
-  async read(segment: number, into: Uint8Array, offset: number): Promise<number> {
+  async read(segment: number, offset: number, length: number): Promise<Uint8Array> {
     const reader = this.#take(segment);
     try {
       const file = await reader.file;
-      return await file.read(into, offset);
+      return await file.read(offset, length);
     } catch (error) {
       // Open the file again next time. It may have been missing only for a while.
       if (this.#readers.get(segment) === reader) this.#readers.delete(segment);
@@ -77,7 +89,7 @@ export class SegmentReaders {
   #take(segment: number): Reader {
     let reader = this.#readers.get(segment);
     if (reader === undefined) {
-      reader = { file: this.#files.open(segment, 'read'), users: 0, evicted: false, onUnused: undefined };
+      reader = { file: this.#open(segment), users: 0, evicted: false, onUnused: undefined };
       reader.file.catch(() => {});
     } else {
       this.#readers.delete(segment);
@@ -180,17 +192,16 @@ async function readAt(
   from: number,
   length: number,
 ): Promise<Uint8Array> {
-  const bytes = Buffer.allocUnsafeSlow(length);
-  let read: number;
+  let bytes: Uint8Array;
   try {
-    read = await readers.read(place.segment, bytes, place.offset + from);
+    bytes = await readers.read(place.segment, place.offset + from, length);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'EMFILE' || code === 'ENFILE' || code === 'ENOMEM') throw storeError(error);
     // A sector is unreadable, or the file is gone. This copy is lost, but other nodes have one.
     throw new BlockStoreError('corrupt', `block ${id} cannot be read`, { cause: error });
   }
-  if (read === length) return bytes;
+  if (bytes.length === length) return bytes;
   throw new BlockStoreError('corrupt', `record of block ${id} is cut off`);
 }
 

@@ -37,7 +37,7 @@ import { Inspection } from './inspection.ts';
 import { type RecoveredStore, recoverStore } from './recovery.ts';
 import { Relocation } from './relocation.ts';
 import type { ScannedRecord } from './scan.ts';
-import { type PlacedBlock, readBlock, readLeaves, SegmentReaders } from './segment-readers.ts';
+import { openCached, type PlacedBlock, readBlock, readLeaves, SegmentReaders } from './segment-readers.ts';
 import { SegmentUsage } from './segment-usage.ts';
 import { SegmentWriter, type StoredBlock } from './segment-writer.ts';
 import { storeError } from './store-error.ts';
@@ -175,7 +175,7 @@ class SegmentStore implements BlockStore {
     this.#writer = components.writer;
     this.#space = components.space;
     const { files, timers, logger, writer, space } = components;
-    this.#readers = new SegmentReaders({ files });
+    this.#readers = new SegmentReaders((segment) => openCached(files, segment));
     this.#storeId = options.storeId;
     this.files = { directory: files.directory, storeId: options.storeId };
     this.#blocks = recovered.blocks;

@@ -18,15 +18,12 @@ export async function storeLeaves(path: string): Promise<Leaves> {
   await writeFile(path, randomBytes(SPAN_BYTES + BLOCK_SIZE_BYTES_MAX), { flush: true });
   const file = await open(path, constants.O_RDONLY | constants.O_DIRECT);
   const reads = defined(DirectReads.make(), 'aligned memory');
-  const memory = Buffer.alloc(BLOCK_SIZE_BYTES_MAX);
   return {
     async read(offset, length, fileBytes) {
       if (offset >= fileBytes) return;
       const start = offset - (offset % BLOCK_LEAF_BYTES);
       const end = Math.ceil((offset + length) / BLOCK_LEAF_BYTES) * BLOCK_LEAF_BYTES;
-      const leaves = memory.subarray(0, Math.min(end, fileBytes) - start);
-      await reads.read(file, leaves, start % SPAN_BYTES);
-      hashBlock(leaves);
+      hashBlock(await reads.read(file, start % SPAN_BYTES, Math.min(end, fileBytes) - start));
     },
     [Symbol.asyncDispose]: () => file.close(),
   };
