@@ -236,6 +236,10 @@ export class MetaReads {
     return files.flatMap(({ ino }) => cache.layout(ino, 0, 1)?.chunks ?? []);
   }
 
+  filesAfter(file: Attr, count: number): readonly Attr[] {
+    return this.#ahead.filesAfter(file, count);
+  }
+
   cachedChunks(file: Attr, first: number, count: number): readonly Chunk[] | undefined {
     const known = this.#countHit(this.#c.cache.chunksOf(file, first, count));
     if (known !== undefined) this.#ahead.layouts.used(file.ino);

@@ -1,38 +1,26 @@
-import { forEachLimited } from '../../base/async.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
-import type { BlockId, Ino } from '../../base/ids.ts';
-import { KIB, MIB, READDIR_ENTRIES_MAX } from '../../base/limits.ts';
+import type { Ino } from '../../base/ids.ts';
+import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import { isRegular } from '../../base/posix.ts';
-import { blockOf } from '../../content/extents.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { VfsComponents } from './components.ts';
 import { FileOrder, type ListedFile } from './file-order.ts';
+import { FILE_BYTES_MAX, ReadCredit, WINDOW_FILES_MAX, within } from './read-credit.ts';
+import { TreeReadAhead } from './tree-read-ahead.ts';
 
 /** Directories that are followed at the same time. */
 const VISITS_MAX = 16;
 /** After such a pause, a reader of a directory begins anew. Its listing may be outdated. */
 const VISIT_PAUSE_MS = 10_000;
-/** Nothing is fetched ahead before a reader has taken so many files and bytes of blocks. */
+/** Nothing is fetched ahead before a reader has taken so many files. */
 const FILES_MIN = 3;
-const BYTES_MIN = 256 * KIB;
-/** A program that reads less of its files, such as their headers, gets nothing ahead. */
-const READ_PART_MIN = 1 / 4;
 /** Without an order, only this many files show that a program reads the directory. */
 const UNORDERED_FILES_MIN = 8;
 /** Each file that was read pays for so many entries of the listing. */
 const ENTRIES_PER_FILE = 64;
 /** Larger directories are not listed. An entry takes about 200 bytes here. */
 const ENTRIES_MAX = 32_768;
-/** Each byte that was read pays for so many bytes that are fetched ahead. */
-const FETCHED_PER_READ_BYTE = 8;
-/** How far read-ahead leads a reader that follows an order. */
-const WINDOW_BYTES_MAX = 32 * MIB;
-const WINDOW_FILES_MAX = 128;
-/** The start of a file that is fetched. `ReadAhead` fetches the rest. */
-const FILE_BYTES_MAX = 8 * MIB;
-/** Blocks that are fetched at the same time for one directory. */
-const FETCHES_MAX = 4;
 
 /** What a reader has done in one directory. */
 class Visit {
@@ -43,17 +31,14 @@ class Visit {
   /** By inode number, which is the order of creation, and by name. Undefined: not listed. */
   orders: readonly [FileOrder, FileOrder] | undefined;
   listedBytes = 0;
-  /** Of the files that it has begun, up to FILE_BYTES_MAX of each. */
-  begunBytes = 0;
-  readBytes = 0;
-  fetchedBytes = 0;
+  readonly credit: ReadCredit;
   /** Next rank to consider for a reader without an order. */
   sweep = 0;
   state: 'idle' | 'busy' | 'given-up' = 'idle';
   lastMs = 0;
 
-  get creditBytes(): number {
-    return this.readBytes * FETCHED_PER_READ_BYTE - this.fetchedBytes;
+  constructor(credit: ReadCredit) {
+    this.credit = credit;
   }
 }
 
@@ -62,31 +47,31 @@ class Visit {
  * creation and the order of names. For a reader without an order, it fetches the whole directory if
  * the cache can hold it.
  *
- * It only fills caches, so a wrong guess costs traffic and changes no result. That traffic is
- * bounded by FETCHED_PER_READ_BYTE times what the program has read, and one block.
+ * It only fills caches, so a wrong guess costs traffic and changes no result.
  */
 export class DirectoryReadAhead {
   readonly #c: VfsComponents;
   readonly #visits = new LruMap<number, Visit>(VISITS_MAX);
+  readonly #tree: TreeReadAhead;
 
   constructor(components: VfsComponents) {
     this.#c = components;
+    this.#tree = new TreeReadAhead(components);
   }
 
   /** A program reads `bytes` of this file from blocks. */
-  observe({ ino, parent, size }: Attr, offset: number, bytes: number): void {
+  observe(file: Attr, offset: number, bytes: number): void {
+    const { ino, parent, size } = file;
     if (bytes === 0 || !parent || offset >= FILE_BYTES_MAX) return;
+    if (this.#tree.observe(file, offset, bytes)) return;
     const visit = this.#visit(parent);
-    visit.readBytes += bytes;
+    visit.credit.read(bytes);
     if (offset > 0 || visit.state === 'given-up') return;
-    const skims = visit.readBytes < visit.begunBytes * READ_PART_MIN;
-    visit.begunBytes += Math.min(size, FILE_BYTES_MAX);
+    const isPaid = visit.credit.begin(size);
     if (visit.begun.size < ENTRIES_MAX) visit.begun.add(ino);
     visit.ahead.delete(ino);
     for (const order of visit.orders ?? []) order.step(ino);
-    if (skims || visit.state === 'busy' || visit.begun.size < FILES_MIN || visit.readBytes < BYTES_MIN) {
-      return;
-    }
+    if (!isPaid || visit.state === 'busy' || visit.begun.size < FILES_MIN) return;
     visit.state = 'busy';
     this.#lead(parent as Ino, visit).catch((error: unknown) => {
       visit.state = 'given-up';
@@ -98,7 +83,7 @@ export class DirectoryReadAhead {
     const nowMs = this.#c.timers.nowMs();
     let visit = this.#visits.get(directory);
     if (visit === undefined || nowMs - visit.lastMs > VISIT_PAUSE_MS) {
-      visit = new Visit();
+      visit = new Visit(new ReadCredit(this.#c));
       this.#visits.set(directory, visit);
     }
     visit.lastMs = nowMs;
@@ -111,7 +96,7 @@ export class DirectoryReadAhead {
     const roomBytes = this.#c.blocks.prefetchBytesMax;
     for (let files = choose(visit, roomBytes); files.length > 0; files = choose(visit, roomBytes)) {
       for (const { ino } of files) visit.ahead.add(ino);
-      await this.#fetch(visit, files);
+      await visit.credit.fetch(files);
     }
     visit.state = 'idle';
   }
@@ -137,25 +122,6 @@ export class DirectoryReadAhead {
     visit.orders = [new FileOrder(files.toSorted((a, b) => a.ino - b.ino)), new FileOrder(files)];
     for (const order of visit.orders) for (const ino of visit.begun) order.step(ino);
   }
-
-  async #fetch(visit: Visit, files: readonly ListedFile[]): Promise<void> {
-    const { meta, blocks } = this.#c;
-    const ids = new Set<BlockId>();
-    const extents = (await meta.firstChunks(files)).flatMap((chunk) => chunk.extents);
-    // A failed or useless request costs credit too.
-    if (extents.length === 0) visit.fetchedBytes += BYTES_MIN;
-    for (const extent of extents) {
-      const id = blockOf(extent);
-      visit.fetchedBytes += extent.inline.length;
-      if (id === undefined || ids.has(id) || extent.offset >= FILE_BYTES_MAX || visit.creditBytes <= 0) {
-        continue;
-      }
-      ids.add(id);
-      visit.fetchedBytes += extent.blockLength;
-    }
-    blocks.expect([...ids]);
-    await forEachLimited([...ids], FETCHES_MAX, (id) => blocks.prefetch(id));
-  }
 }
 
 /** The files to fetch now. They come in groups, because a group shares its requests. */
@@ -163,8 +129,8 @@ function choose(visit: Visit, roomBytes: number): ListedFile[] {
   if (visit.orders === undefined) return [];
   const [byCreation, byName] = visit.orders;
   const order = byName.confidence > byCreation.confidence ? byName : byCreation;
-  const windowBytes = Math.min(WINDOW_BYTES_MAX, roomBytes / 2, 2 * visit.readBytes);
-  if (visit.creditBytes < windowBytes / 4) return [];
+  const { windowBytes } = visit.credit;
+  if (visit.credit.bytes < windowBytes / 4) return [];
   if (order.confidence > 0) return nextInOrder(visit, order, windowBytes);
   const isWorthwhile = visit.begun.size >= UNORDERED_FILES_MIN && visit.listedBytes <= roomBytes;
   return isWorthwhile ? nextUnread(visit, byCreation, windowBytes) : [];
@@ -175,13 +141,13 @@ function nextInOrder(visit: Visit, { files, next }: FileOrder, windowBytes: numb
   const window = within(files.slice(next, next + WINDOW_FILES_MAX), windowBytes);
   const missing = window.filter(({ ino }) => !visit.ahead.has(ino));
   const isLast = next + window.length === files.length;
-  return isLast || missing.length * 4 >= window.length ? within(missing, visit.creditBytes) : [];
+  return isLast || missing.length * 4 >= window.length ? within(missing, visit.credit.bytes) : [];
 }
 
 /** Goes through the directory once, in the order of creation. Neighbours in it share packs. */
 function nextUnread(visit: Visit, { files }: FileOrder, windowBytes: number): ListedFile[] {
   const chosen: ListedFile[] = [];
-  let leftBytes = Math.min(windowBytes, visit.creditBytes);
+  let leftBytes = Math.min(windowBytes, visit.credit.bytes);
   while (visit.sweep < files.length && leftBytes > 0 && chosen.length < WINDOW_FILES_MAX) {
     const file = files[visit.sweep++]!;
     if (visit.begun.has(file.ino) || visit.ahead.has(file.ino)) continue;
@@ -189,13 +155,4 @@ function nextUnread(visit: Visit, { files }: FileOrder, windowBytes: number): Li
     leftBytes -= file.bytes;
   }
   return chosen;
-}
-
-/** The first files that together have at most `bytes`. */
-function within(files: readonly ListedFile[], bytes: number): ListedFile[] {
-  let sum = 0;
-  return files.filter((file) => {
-    sum += file.bytes;
-    return sum <= bytes;
-  });
 }

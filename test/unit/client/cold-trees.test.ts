@@ -26,6 +26,16 @@ describe('a tree that a client has not seen', () => {
     assert.ok(files <= 40, `${files} round trips for 340 files`);
   });
 
+  it('tells the next files of a walk, across directories, and none outside of a walk', async () => {
+    const tree = await ColdTree.of([4, 4], 3);
+    const [file] = (await tree.run(tree.list(tree.top))).slice(-3);
+    assert.deepEqual(tree.reader.filesAfter(file!.attr, 20), []);
+    const entries: ListedEntry[] = [];
+    await tree.run(tree.walk(tree.top, async (entry) => entries.push(entry)));
+    const files = entries.map(({ attr }) => attr).filter(({ ino }) => tree.files.includes(ino as Ino));
+    assert.deepEqual(tree.reader.filesAfter(files[4]!, 20), files.slice(5, 25));
+  });
+
   it('is not fetched by a path through it, and little of it by a walk of a small part', async () => {
     const tree = await ColdTree.of([20, 3], 5);
     const first = await tree.run(tree.reader.lookup(tree.top, bytes('d0')));

@@ -157,6 +157,16 @@ export class ReadAhead {
     return layoutGroups(files.map(({ ino, size }) => ({ ino, bytes: size })))[0] ?? [];
   }
 
+  /** See `MetaService.filesAfter`. */
+  filesAfter(file: Attr, count: number): Attr[] {
+    const top = this.#walks.topOf(file.parent);
+    const files: Attr[] = [];
+    for (const attr of top === undefined ? [] : this.#order.after(file, top)) {
+      if (isRegular(attr) && attr.size > 0 && files.push(attr) === count) break;
+    }
+    return files;
+  }
+
   /** The extended attributes of a file were not in the cache. Fetches those of the next files. */
   nextXattrs(ino: number): void {
     void Promise.allSettled(
