@@ -89,6 +89,13 @@ describe('busy mounts in one directory', () => {
     }
   });
 
+  it('take turns as soon as their commits meet', async () => {
+    const { cluster, clients, repeat, create, all } = await scene(2);
+    const commits = cluster.count('commit');
+    await all(clients.map((c, m) => repeat(BUSY_CHANGES_MIN, (i) => create(c, `${m}-${i}`))));
+    assert.ok(commits() < 2 * BUSY_CHANGES_MIN, `${commits()} commits`);
+  });
+
   it('read the attributes of the next jobs once in each turn', async () => {
     const { cluster, timers, plain, clients, todo, done, all } = await scene(2);
     const jobs = Array.from({ length: 1000 }, (_, i) => `job${1000 + i}`);

@@ -73,8 +73,8 @@ function hasLeft({ writers, commits }: Unit, session: number): boolean {
  * Guesses whether the writers of a unit are faster if they take turns. A writer is a session that
  * has used the unit lately, as `turn-units.ts` defines it. A member is a writer that gets turns.
  *
- * Only busy writers are members. A session that makes a change now and then gets no turn. It
- * recalls the unit, and the turns stop for a few commits. A wrong guess costs time, and never
+ * Only busy writers are members. A session that makes a change now and then recalls the unit. The
+ * turns stop for a few commits, unless it has `raced`. A wrong guess costs time, and never
  * correctness.
  */
 export class Sharing {
@@ -109,9 +109,17 @@ export class Sharing {
     writer.commitMs = Math.max(writer.lastMs - writer.askedMs, COMMIT_MS_DECAY * writer.commitMs);
   }
 
+  /** Whether another writer has `asked` since the session did. */
+  isFollowed(session: number, ino: number): boolean {
+    const writers = this.#units.peek(ino)?.writers;
+    const own = writers?.get(session);
+    if (writers === undefined || own === undefined) return false;
+    return [...writers.values()].some((writer) => writer !== own && writer.askedMs >= own.askedMs);
+  }
+
   /**
-   * Another commit has taken or removed a name just before that of the session. The two writers
-   * compete, so both are busy. The loser would hardly ever have enough changes in a row.
+   * The commit of the session has met that of another writer, so both are busy. Each would need
+   * long for enough changes in a row, and the loser of a race for names would hardly have them.
    */
   raced(session: number, ino: number): void {
     const writers = this.#units.peek(ino)?.writers;
