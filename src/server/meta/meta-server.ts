@@ -230,9 +230,17 @@ export class MetaServer {
     const { listCopies, replica } = this.#c;
     const lead = this.#unfenced();
     if (lead?.garbage === undefined || listCopies === undefined) throw new NotLeaderError(replica.leader());
-    const { garbage, signal, past, registry } = lead;
+    const { garbage, signal, past, registry, reaper } = lead;
     const nodes = (): ReturnType<typeof servingNodes> => servingNodes(registry);
-    return await eraseGarbage({ ...this.#c, garbage, signal, sweeper: past.sweeper, nodes, listCopies });
+    return await eraseGarbage({
+      ...this.#c,
+      garbage,
+      signal,
+      reaper,
+      sweeper: past.sweeper,
+      nodes,
+      listCopies,
+    });
   }
 
   /** None if this server does not lead. */

@@ -234,6 +234,7 @@ export class LeaderState {
     this.past = new Past({
       ...components,
       lead: this,
+      reaper: this.reaper,
       isFenced: () => this.nodeGate.fence() !== undefined,
       nodes: () => servingNodes(this.registry),
     });
@@ -242,6 +243,15 @@ export class LeaderState {
     this.garbage = components.garbage && this.#garbageCollector(components.garbage);
     const graceMs = (): number => this.garbage?.graceMs ?? GC_GRACE_MS_DEFAULT;
     this.forms = new FormService({ ...components, brake: this.garbage?.brake, graceMs });
+  }
+
+  /** Whether a program makes files, and does not need the room of the orphans for them. */
+  #precedesReaper(outcome: ApplyOutcome): boolean {
+    // Orphans count for the quotas of their owners.
+    if (this.reaper.queued === 0 || this.quotas.isEnforcing) return false;
+    if (isBulkCommit(outcome)) return true;
+    const hasRoom = this.space.allowsDelegations && this.registry.credit.bytes(this.space.mounts) > 0;
+    return hasRoom && outcome.changes?.inodes.some(isCreated) === true;
   }
 
   #fileGrants(): FileGrants {
@@ -354,8 +364,7 @@ export class LeaderState {
         if (removed) this.reaper.add(attr.ino);
         else this.reaper.named(attr.ino);
       }
-      // Orphans count for their owners, so with a quota the restore may need their room.
-      if (isBulkCommit(outcome) && !this.quotas.isEnforcing) this.reaper.giveWay();
+      if (this.#precedesReaper(outcome)) this.reaper.giveWay();
       // Until a delta ends, other clients get the earlier versions. So the recall names no version.
       if (this.mirror.isUnfinished) {
         this.leases.recallUnchanged(

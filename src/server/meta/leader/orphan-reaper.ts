@@ -45,6 +45,8 @@ export class OrphanReaper {
   #isInTheWay = false;
   /** Rounds that were left out for `giveWay` since no inode was due. */
   #roundsGivenWay = 0;
+  /** `hurry` was called since the last pause began. */
+  #isHurried = false;
 
   constructor(components: OrphanReaperComponents, options: { readonly queueMax?: number } = {}) {
     this.#c = components;
@@ -88,10 +90,18 @@ export class OrphanReaper {
     this.#queries.onExpired(session);
   }
 
-  /** A restore is running. It often follows a large removal, whose inodes can wait. */
+  /** A restore or a build is running. It often follows a large removal, whose inodes can wait. */
   giveWay(): void {
     this.#isInTheWay =
-      this.#queue.size >= ORPHAN_BURST_MIN && this.#roundsGivenWay < ORPHAN_ROUNDS_SKIPPED_MAX;
+      !this.#isHurried &&
+      this.#queue.size >= ORPHAN_BURST_MIN &&
+      this.#roundsGivenWay < ORPHAN_ROUNDS_SKIPPED_MAX;
+  }
+
+  /** A caller waits for the reaper, so the next round is not left out. */
+  hurry(): void {
+    this.#isHurried = true;
+    this.#isInTheWay = false;
   }
 
   close(): void {
@@ -104,8 +114,10 @@ export class OrphanReaper {
     if (this.#closed) return;
     const before = this.#queue.size;
     this.#isInTheWay = false;
+    this.#isHurried = false;
     this.#timer = this.#c.timers.after(ORPHAN_ROUND_INTERVAL_MS, () => {
-      if (this.#queue.size - before >= ORPHAN_BURST_MIN && skipped < ORPHAN_ROUNDS_SKIPPED_MAX) {
+      const isBurst = this.#queue.size - before >= ORPHAN_BURST_MIN;
+      if (isBurst && !this.#isHurried && skipped < ORPHAN_ROUNDS_SKIPPED_MAX) {
         this.#schedule(skipped + 1);
         return;
       }
@@ -134,7 +146,7 @@ export class OrphanReaper {
     }
     this.#queries.repeat();
     while (!this.#closed) {
-      const answer = this.#queries.take();
+      const answer = this.#isInTheWay ? undefined : this.#queries.take();
       if (answer !== undefined) {
         await this.#reapAll(answer);
         continue;
@@ -175,7 +187,9 @@ export class OrphanReaper {
     }
     const lane = async (): Promise<void> => {
       try {
-        while (free.length > 0 && !this.#closed) await this.#reap(free.splice(0, ORPHANS_PER_REAP_MAX));
+        while (free.length > 0 && !this.#closed && !this.#isInTheWay) {
+          await this.#reap(free.splice(0, ORPHANS_PER_REAP_MAX));
+        }
       } finally {
         free.length = 0; // after a failure the other lanes stop too; the next round tries again
       }

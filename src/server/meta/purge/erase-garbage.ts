@@ -14,13 +14,13 @@ import type { RepackerComponents } from '../leader/repacker.ts';
 import { proposeCommand } from '../propose.ts';
 import type { Sweeper } from '../snapshots/sweeper.ts';
 import { ERASE_ROUNDS_MAX } from './limits.ts';
-import { untilReaped } from './orphans.ts';
+import { type ReapWait, untilReaped } from './orphans.ts';
 import { PackEraser } from './pack-eraser.ts';
 
 /** The next copies of a node after the block `after`; none at the end. Throws if it is silent. */
 export type ListCopies = (address: string, after: Uint8Array, signal: AbortSignal) => Promise<BlockCopy[]>;
 
-export interface EraseComponents extends RepackerComponents {
+export interface EraseComponents extends RepackerComponents, ReapWait {
   readonly sweeper: Sweeper;
   readonly garbage: GarbageCollector;
   readonly nodes: () => Promise<readonly BlockNodeState[]>;

@@ -17,9 +17,9 @@ import { proposeOrFail } from '../propose.ts';
 import type { SweeperComponents } from '../snapshots/sweeper.ts';
 import { PLAN_NAMES_MAX } from './limits.ts';
 import { LongCalls } from './long-calls.ts';
-import { untilReaped } from './orphans.ts';
+import { type ReapWait, untilReaped } from './orphans.ts';
 
-export interface PurgeComponents extends Omit<SweeperComponents, 'ticker'> {
+export interface PurgeComponents extends Omit<SweeperComponents, 'ticker'>, ReapWait {
   /**
    * Throws FsError if the cluster level is too low. Has all mounts send their changes, and returns
    * the names of those that have not.

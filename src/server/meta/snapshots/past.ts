@@ -6,7 +6,7 @@ import { checkLevel } from '../check-level.ts';
 import { Pruner } from '../journal/pruner.ts';
 import { Watches } from '../journal/watches.ts';
 import { flushHolders } from '../leader/flush-holders.ts';
-import { Purge } from '../purge/purge.ts';
+import { Purge, type PurgeComponents } from '../purge/purge.ts';
 import { Catalog } from './catalog.ts';
 import { History } from './history.ts';
 import { Scheduler } from './scheduler.ts';
@@ -17,6 +17,7 @@ import { Ticker } from './ticker.ts';
 
 export interface PastComponents extends Pick<SnapshotsComponents, 'replica' | 'timers' | 'logger'> {
   readonly nodes: () => Promise<readonly BlockNodeState[]>;
+  readonly reaper: PurgeComponents['reaper'];
   readonly isFenced: () => boolean;
   readonly lead: SnapshotsComponents['lead'] & { readonly noticedIndex: number };
 }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { SESSION_TTL_MS } from '../../../../src/base/limits.ts';
 import { listOrphans } from '../../../../src/core/namespace/read.ts';
+import { BlockNodeInfo } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { OrphanQueue } from '../../../../src/server/meta/leader/orphan-queue.ts';
 import {
   ORPHAN_BURST_MIN,
@@ -60,6 +61,35 @@ describe('unlinked inodes', () => {
     }
     assert.notEqual(a.queries.length, 0);
   });
+
+  for (const [capacityBytes, waits] of [
+    [2 ** 40, true],
+    [2 ** 30, false],
+  ] as const) {
+    it(`${waits ? 'wait' : 'do not wait'} for a program that makes files, with ${capacityBytes} bytes of room`, async () => {
+      const fixture = await leaderFixture();
+      const a = await fixture.client();
+      const node = {
+        ...BlockNodeInfo.decode(new Uint8Array()),
+        id: 'n',
+        address: 'n:1',
+        virtualNodes: 8,
+        capacityBytes,
+      };
+      await a.ask({ $case: 'blockNodeReport', value: { node } }, 'blockNodeReport');
+      await round(fixture, 2);
+      await a.commit(
+        Array.from({ length: ORPHAN_BURST_MIN }, () => [mkfile(ROOT, 'f'), unlink(ROOT, 'f')]).flat(),
+      );
+      for (let i = 0; i < 4; i++) {
+        await a.commit([mkfile(ROOT, `${i}`)]);
+        await round(fixture);
+      }
+      assert.equal(a.queries.length === 0, waits);
+      await round(fixture, 2);
+      assert.deepEqual(await orphans(fixture), []);
+    });
+  }
 
   it('are deleted when no client has them open', async () => {
     const fixture = await leaderFixture();

@@ -8,6 +8,7 @@ import { LEVEL } from '../../../../src/core/namespace/level.ts';
 import { allChunks, extentsInBlocks } from '../../../../src/core/namespace/purge/scans.ts';
 import { Command, type Op, type Snapshot } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { purge } from '../../../../src/library/purge.ts';
+import { ORPHAN_BURST_MIN } from '../../../../src/server/meta/limits.ts';
 import { proposeOrFail } from '../../../../src/server/meta/propose.ts';
 import { PackEraser } from '../../../../src/server/meta/purge/pack-eraser.ts';
 import { OverloadedError } from '../../../../src/server/meta/replica.ts';
@@ -195,6 +196,40 @@ describe('purge', () => {
       await site.made(op.write(f, [op.inline(1, 'y')]));
       assert.match((await site.purge('/d/f~')).remains.join(), /overwritten bytes/);
     }));
+});
+
+describe('a deleted file, while the reaper gives way to other programs', () => {
+  const removals = () =>
+    Array.from({ length: ORPHAN_BURST_MIN }, () => [
+      op.mkfile(ROOT_INO, 'x'),
+      op.unlink(ROOT_INO, 'x'),
+    ]).flat();
+  for (const command of ['purge', 'erasure'] as const) {
+    it(`is not taken for an open one: ${command}`, () =>
+      Site.run(async (site) => {
+        const { timers, leader } = site.cluster;
+        await site.moment();
+        await site.made(op.unlink(site.d, 'f'), ...removals());
+        let isDone = false;
+        const work = async (): Promise<void> => {
+          for (let n = 0; !isDone; n++, await timers.sleep(400)) {
+            await site.made(
+              ...(n < 5
+                ? removals()
+                : Array.from({ length: 64 }, (_, i) => op.mkfile(ROOT_INO, `${n}-${i}`))),
+            );
+          }
+        };
+        const working = work();
+        const left =
+          command === 'purge'
+            ? (await site.purge('/d/f')).remains.length
+            : (await leader!.server.eraseGarbage()).openFiles;
+        isDone = true;
+        await working;
+        assert.equal(left, 0);
+      }));
+  }
 });
 
 describe('an erasure', () => {
