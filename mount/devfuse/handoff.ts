@@ -55,6 +55,7 @@ export class Handoff {
 
   /** Calls `write` once, before it returns. */
   reply<T>(request: Pick<RequestHeader, 'opcode' | 'pid' | 'bytes'>, replyBytes: number, write: () => T): T {
+    if (this.#isStarted && !this.#isAvailable) return write();
     const { opcode, pid, bytes } = request;
     // A thread of another PID namespace has the number 0. No thread waits for a release.
     if (pid === 0 || opcode === OPCODE.RELEASE || opcode === OPCODE.RELEASEDIR) return write();
@@ -81,12 +82,17 @@ export class Handoff {
   }
 
   async #start(): Promise<void> {
+    const { cpu, logger } = this.#c;
     this.#isStarted = true;
-    this.#isAvailable = await this.#c.cpu.start();
-    this.#c.logger.info(
-      {},
-      this.#isAvailable ? 'handoff is on' : 'handoff is off: it needs CAP_SYS_NICE, two CPUs and koffi',
-    );
+    try {
+      this.#isAvailable = await cpu.start();
+      logger.info(
+        {},
+        this.#isAvailable ? 'handoff is on' : 'handoff is off: it needs CAP_SYS_NICE, two CPUs and koffi',
+      );
+    } catch (error) {
+      logger.warn({ err: error }, 'handoff is off: its watchdog did not start');
+    }
   }
 
   async #join(thread: number): Promise<void> {

@@ -1,6 +1,6 @@
 /** Lets the main thread take turns on one CPU with a thread of another process. */
 export interface CpuSharing {
-  /** Resolves with false if this process cannot yield its CPU. Never rejects. */
+  /** Resolves with false if this process may not yield its CPU. Rejects if a thread fails. */
   start(): Promise<boolean>;
   stop(): void;
   /** Moves to the CPU on which `thread` ran last. False if that is impossible. Never rejects. */

@@ -62,7 +62,7 @@ export class CpuYielder implements CpuSharing {
         resolve(false);
       });
       watchdog.unref();
-    }).catch(() => false);
+    });
   }
 
   stop(): void {

@@ -19,16 +19,18 @@ class Machine {
   handoffMs = 0.01;
   isAvailable = true;
   joined = Promise.resolve(true);
+  startError: Error | undefined;
   starts = 0;
+  readonly logger = new RecordingLogger();
   readonly joins: number[] = [];
   #handoffs = 0;
   readonly #handoff = new Handoff({
     clock: { nowMs: () => this.nowMs },
-    logger: new RecordingLogger(),
+    logger: this.logger,
     cpu: {
       start: () => {
         this.starts++;
-        return Promise.resolve(this.isAvailable);
+        return this.startError ? Promise.reject(this.startError) : Promise.resolve(this.isAvailable);
       },
       join: (thread) => {
         this.joins.push(thread);
@@ -59,6 +61,16 @@ class Machine {
 }
 
 describe('the handoff of the CPU', () => {
+  it('is off if the watchdog fails to start, and the log has the cause', async () => {
+    const machine = new Machine();
+    machine.startError = new Error('no threads');
+    assert.equal(await machine.calls(100), 0);
+    assert.deepEqual(
+      machine.logger.lines.map(({ fields }) => fields),
+      [{ err: machine.startError }],
+    );
+  });
+
   it('follows each thread that makes many calls, and seldom looks for it', async () => {
     const machine = new Machine();
     assert.ok((await machine.calls(1000)) > 900);
