@@ -43,7 +43,7 @@ export class OrphanReaper {
   #reaped = 0;
   /** `giveWay` was called since the last pause began. */
   #isInTheWay = false;
-  /** Rounds that were left out for `giveWay` since no inode was due. */
+  /** Rounds that were left out for `giveWay` since the reaper has last caught up. */
   #roundsGivenWay = 0;
   /** `hurry` was called since the last pause began. */
   #isHurried = false;
@@ -138,21 +138,25 @@ export class OrphanReaper {
     });
   }
 
-  /** Runs rounds until no inode is due, so a large deletion does not pause after each batch. */
+  /**
+   * Runs rounds while they are full, so a large deletion does not pause after each batch. Further
+   * ones would chase a program that has just begun to remove a tree.
+   */
   async #rounds(): Promise<void> {
     if (!this.#c.sessions.loaded) return; // a session that is not known yet may have any inode open
     if (this.#rescan && this.#queue.hasRoom) {
       this.#rescan = !(await this.#scan());
     }
     this.#queries.repeat();
-    while (!this.#closed) {
+    for (let isFull = true; !this.#closed; ) {
       const answer = this.#isInTheWay ? undefined : this.#queries.take();
       if (answer !== undefined) {
         await this.#reapAll(answer);
         continue;
       }
       if (this.#isInTheWay || this.#c.isPaused?.() === true) return;
-      const batch = this.#queue.due(this.#c.timers.nowMs(), ORPHAN_BATCH_MAX);
+      const batch: number[] = isFull ? this.#queue.due(this.#c.timers.nowMs(), ORPHAN_BATCH_MAX) : [];
+      isFull = batch.length === ORPHAN_BATCH_MAX;
       if (batch.length === 0) this.#roundsGivenWay = 0;
       if (batch.length === 0 || this.#queries.full) return;
       for (const ino of batch) this.#queue.setAsked(ino, true);

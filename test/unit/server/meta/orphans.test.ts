@@ -47,6 +47,21 @@ describe('unlinked inodes', () => {
     assert.notEqual(a.queries.length, 0);
   });
 
+  it('wait for the next round if they come during a small one', async () => {
+    const fixture = await leaderFixture();
+    const a = await fixture.client();
+    a.openInodes = undefined;
+    const first = await unlinked(a, 'f');
+    await round(fixture);
+    const second = await unlinked(a, 'f');
+    a.openInodes = new Set();
+    a.send({ $case: 'openInodesReply', value: { queryId: 1, open: [] } });
+    await round(fixture, 0.5);
+    assert.deepEqual([a.queries, await orphans(fixture)], [[[first]], [second]]);
+    await round(fixture);
+    assert.deepEqual(await orphans(fixture), []);
+  });
+
   it('wait while large commits make files, but not for ever', async () => {
     const fixture = await leaderFixture();
     const a = await fixture.client();
