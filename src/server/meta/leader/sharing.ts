@@ -109,11 +109,11 @@ export class Sharing {
     writer.commitMs = Math.max(writer.lastMs - writer.askedMs, COMMIT_MS_DECAY * writer.commitMs);
   }
 
-  /** Whether another writer has `asked` since the session did. */
+  /** Whether another writer has `asked` since the session did. False among too many for turns. */
   isFollowed(session: number, ino: number): boolean {
     const writers = this.#units.peek(ino)?.writers;
     const own = writers?.get(session);
-    if (writers === undefined || own === undefined) return false;
+    if (writers === undefined || own === undefined || writers.size > MEMBERS_MAX) return false;
     return [...writers.values()].some((writer) => writer !== own && writer.askedMs >= own.askedMs);
   }
 
