@@ -82,6 +82,10 @@ export class Sharing {
   readonly #units = new LruMap<number, Unit>(DELEGATION_MEMORY_MAX);
   /** The last units in which each session was busy. */
   readonly #recent = new LruMap<number, LruMap<number, true>>(DELEGATION_MEMORY_MAX);
+  /** The last commit of each session that has changed entries. */
+  readonly #lastCommits = new LruMap<number, { directories: readonly number[]; atMs: number }>(
+    DELEGATION_MEMORY_MAX,
+  );
 
   constructor(components: SharingComponents) {
     this.#c = components;
@@ -109,8 +113,22 @@ export class Sharing {
     writer.commitMs = Math.max(writer.lastMs - writer.askedMs, COMMIT_MS_DECAY * writer.commitMs);
   }
 
+  /**
+   * A commit of the session in these directories is answered. Returns whether it has met that of
+   * another writer. A session that comes straight from other directories does so only by chance.
+   */
+  hasMet(session: number, directories: readonly number[]): boolean {
+    if (directories.length === 0) return false;
+    const last = this.#lastCommits.peek(session);
+    const atMs = this.#c.timers.nowMs();
+    this.#lastCommits.set(session, { directories, atMs });
+    const isFirst = last === undefined || atMs - last.atMs > BUSY_MS;
+    const stays = isFirst || directories.some((ino) => last.directories.includes(ino));
+    return stays && directories.some((ino) => this.#isFollowed(session, ino));
+  }
+
   /** Whether another writer has `asked` since the session did. False among too many for turns. */
-  isFollowed(session: number, ino: number): boolean {
+  #isFollowed(session: number, ino: number): boolean {
     const writers = this.#units.peek(ino)?.writers;
     const own = writers?.get(session);
     if (writers === undefined || own === undefined || writers.size > MEMBERS_MAX) return false;
