@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs';
 import { ownFunction } from './own-functions.ts';
+import { readProc } from './read-proc.ts';
 
 /** On x86-64, V8 proposes a random address below this one for each page of its heap. */
 const HINTS_END = 2 ** 46;
@@ -28,15 +28,6 @@ export function unmappedRanges(maps: string, within: AddressRange): AddressRange
   }
   if (start < within.end) ranges.push({ start, end: within.end });
   return ranges;
-}
-
-/** Empty if /proc lacks the file. */
-function readProc(name: string): string {
-  try {
-    return readFileSync(`/proc/${name}`, 'latin1');
-  } catch {
-    return '';
-  }
 }
 
 /**

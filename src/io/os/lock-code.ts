@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs';
 import { ownFunction } from './own-functions.ts';
+import { readProc } from './read-proc.ts';
 
 /** Flag of mlock2(2): a page is locked at its first use. */
 const MLOCK_ONFAULT = 1;
@@ -34,13 +34,7 @@ interface FileMapping {
 
 /** Empty on a system without /proc. */
 function fileMappings(): FileMapping[] {
-  let maps: string;
-  try {
-    maps = readFileSync('/proc/self/maps', 'latin1');
-  } catch {
-    return [];
-  }
-  return [...maps.matchAll(FILE_MAPPING)].map(([, start, end, execute, file = '']) => ({
+  return [...readProc('self/maps').matchAll(FILE_MAPPING)].map(([, start, end, execute, file = '']) => ({
     start: BigInt(`0x${start}`),
     end: BigInt(`0x${end}`),
     isCode: execute === 'x',

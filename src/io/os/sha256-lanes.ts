@@ -1,10 +1,10 @@
 import { hash, randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { BLOCK_LEAF_BYTES, MIB } from '../../base/limits.ts';
 import { type LeafHasher, leafOf, useLeafHasher } from '../../content/block-hash.ts';
 import { ownFunction } from './own-functions.ts';
+import { readProc } from './read-proc.ts';
 
 /**
  * Hashing is the largest cost of content. The OpenSSL in Node.js can hash messages side by side:
@@ -86,13 +86,7 @@ export function loadLanes(): LeafHasher | undefined {
   return hasher && isRight(hasher) ? hasher : undefined;
 }
 
-function areLanesFaster(): boolean {
-  try {
-    return /\bavx2\b/.test(readFileSync('/proc/cpuinfo', 'latin1'));
-  } catch {
-    return false;
-  }
-}
+const areLanesFaster = (): boolean => /\bavx2\b/.test(readProc('cpuinfo'));
 
 /** Undefined if node:crypto is faster here, or the only way. */
 export const fasterLanes = (): LeafHasher | undefined => (areLanesFaster() ? loadLanes() : undefined);
