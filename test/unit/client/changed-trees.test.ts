@@ -218,6 +218,18 @@ describe('guesses about a tree', () => {
     );
   });
 
+  it('end when another kind of change follows elsewhere', async () => {
+    const tree = await ColdTree.of([6, 4], 1);
+    const [removed, next, ...others] = await subdirectories(tree);
+    await tree.run(tree.walk(removed!, (entry, parent) => tree.remove(entry, parent)));
+    await tree.run(tree.reader.commit([mkfile(next!, 'new')]));
+    await tree.cluster.timers.advance(100);
+    assert.deepEqual(
+      others.filter((ino) => tree.reader.mayKeepNames(ino)),
+      [],
+    );
+  });
+
   it('are bounded by the directories that were changed', async () => {
     const tree = await ColdTree.of([200], 1);
     const changed = (await subdirectories(tree)).slice(0, 3);

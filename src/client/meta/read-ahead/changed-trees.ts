@@ -81,7 +81,7 @@ export class ChangedTrees {
     const directory = cache.attr(place);
     if (directory === undefined) return;
     this.#countedMs.set(place, nowMs);
-    const { beginsRun, top } = this.#runs.use(place);
+    const { beginsRun, top } = this.#runs.use(place, op.body?.$case);
     if (beginsRun) this.#begin();
     this.#hasLinks ||= this.#removesLink(op);
     const earned = isMiss ? DIRECTORIES_PER_MISS : DIRECTORIES_PER_USE;

@@ -10,10 +10,15 @@ interface Run {
   /** The lowest directory at which their paths part. While they lie on one path, the lowest one. */
   top: number;
   hasBranched: boolean;
+  readonly kinds: Set<string | undefined>;
   directories: number;
   last: number;
   lastMs: number;
 }
+
+/** A young run has not shown all its kinds yet. */
+const isStrange = ({ directories, kinds }: Run, kind: string | undefined): boolean =>
+  directories >= RUN_DIRECTORIES_MIN && !kinds.has(kind);
 
 export interface Use {
   readonly beginsRun: boolean;
@@ -38,15 +43,22 @@ export class Runs {
     this.#pauseMs = pauseMs;
   }
 
-  use(directory: number): Use {
+  /** A new `kind` of use outside the top of a run is another program, and begins a new run. */
+  use(directory: number, kind?: string): Use {
     const lastMs = this.#nowMs();
     const run = this.#run;
     const fork = run && lastMs - run.lastMs < this.#pauseMs ? this.#above(run.top, directory) : undefined;
-    if (run === undefined || fork === undefined) {
-      this.#run = { top: directory, hasBranched: false, directories: 1, last: directory, lastMs };
+    if (
+      run === undefined ||
+      fork === undefined ||
+      (fork !== run.top && fork !== directory && isStrange(run, kind))
+    ) {
+      const kinds = new Set([kind]);
+      this.#run = { top: directory, hasBranched: false, kinds, directories: 1, last: directory, lastMs };
       return { beginsRun: true, top: undefined };
     }
     if (directory !== run.last) run.directories++;
+    run.kinds.add(kind);
     run.last = directory;
     run.lastMs = lastMs;
     // To make or remove a tree changes its parent. That says nothing about its neighbours.
