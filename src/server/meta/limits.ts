@@ -81,6 +81,10 @@ export const ORPHANS_PER_REAP_MAX = 128;
 export const ORPHAN_CHUNKS_PER_REAP_MAX = 128;
 /** ReapOrphans commands in flight. They leave room for commits. */
 export const ORPHAN_REAPS_IN_FLIGHT_MAX = 2;
+/** Unless it is urgent, the reaper pauses so many times as long as its last command took. */
+export const ORPHAN_PAUSE_FACTOR = 4;
+/** With so many orphans it does not pause, so that it keeps up with a long removal. */
+export const ORPHANS_URGENT_MIN = 20_000;
 
 // Garbage collection ------------------------------------------------------------------------------
 /**

@@ -217,6 +217,7 @@ export class LeaderState {
         this.mirror.isReadOnly ? this.leases.recallUnchanged([ino]) : this.leases.forget(ino),
       // Clients still see what the delta has unlinked, and it may link it again.
       isPaused: () => this.mirror.isUnfinished,
+      hasRoom: () => this.#hasRoomForOrphans(),
     });
     this.#runningTime = new RunningTime(timers, BLOCK_NODE_ALIVE_MS / 2);
     this.registry = new BlockNodeRegistry({
@@ -250,8 +251,12 @@ export class LeaderState {
     // Orphans count for the quotas of their owners.
     if (this.reaper.queued === 0 || this.quotas.isEnforcing) return false;
     if (isBulkCommit(outcome)) return true;
-    const hasRoom = this.space.allowsDelegations && this.registry.credit.bytes(this.space.mounts) > 0;
-    return hasRoom && outcome.changes?.inodes.some(isCreated) === true;
+    return this.#hasRoomForOrphans() && outcome.changes?.inodes.some(isCreated) === true;
+  }
+
+  #hasRoomForOrphans(): boolean {
+    const { quotas, space, registry } = this;
+    return !quotas.isEnforcing && space.allowsDelegations && registry.credit.bytes(space.mounts) > 0;
   }
 
   #fileGrants(): FileGrants {

@@ -5,10 +5,12 @@ import type { Logger } from '../../../ports/logger.ts';
 import {
   ORPHAN_BURST_MIN,
   ORPHAN_CHUNKS_PER_REAP_MAX,
+  ORPHAN_PAUSE_FACTOR,
   ORPHAN_REAPS_IN_FLIGHT_MAX,
   ORPHAN_ROUND_INTERVAL_MS,
   ORPHAN_ROUNDS_SKIPPED_MAX,
   ORPHANS_PER_REAP_MAX,
+  ORPHANS_URGENT_MIN,
 } from '../limits.ts';
 import { proposeCommand } from '../propose.ts';
 import { isTransient, type Replica } from '../replica.ts';
@@ -26,6 +28,8 @@ export interface OrphanReaperComponents {
   /** Called for each inode that was deleted. */
   readonly onReaped: (ino: number) => void;
   readonly isPaused?: () => boolean;
+  /** Whether no program needs the room of the orphans. */
+  readonly hasRoom: () => boolean;
 }
 
 /**
@@ -37,6 +41,8 @@ export class OrphanReaper {
   readonly #queue: OrphanQueue;
   #timer: TimerHandle | undefined;
   readonly #queries: OpenQueries;
+  /** Inodes that no client had open at the last query, and that have had no name since. */
+  readonly #free = new Set<number>();
   /** Some orphan rows may be missing in the queue. */
   #rescan = true;
   #closed = false;
@@ -69,11 +75,13 @@ export class OrphanReaper {
   /** An inode has lost its last name. */
   add(ino: number): void {
     this.#queries.onUnlinked(ino);
+    this.#free.delete(ino);
     if (!this.#closed && !this.#queue.add(ino)) this.#rescan = true;
   }
 
   /** An inode has a name. Clients can open it at any time, so their answers prove nothing. */
   named(ino: number): void {
+    this.#free.delete(ino);
     this.#queue.done(ino);
   }
 
@@ -182,23 +190,38 @@ export class OrphanReaper {
    */
   async #reapAll({ inos, open }: Answer): Promise<void> {
     const now = this.#c.timers.nowMs();
-    const free: number[] = [];
+    const free = this.#free;
     for (const ino of inos) {
       this.#queue.setAsked(ino, false);
       if (!this.#queue.has(ino)) continue; // it has got a name since the query
       if (open.has(ino)) this.#queue.retryLater(ino, now);
-      else free.push(ino);
+      else free.add(ino);
     }
     const lane = async (): Promise<void> => {
       try {
-        while (free.length > 0 && !this.#closed && !this.#isInTheWay) {
-          await this.#reap(free.splice(0, ORPHANS_PER_REAP_MAX));
+        while (free.size > 0 && !this.#closed && !this.#isInTheWay) {
+          const startMs = this.#c.timers.nowMs();
+          const next = [...free].slice(0, ORPHANS_PER_REAP_MAX);
+          for (const ino of next) free.delete(ino);
+          await this.#reap(next);
+          if (this.#isPaced()) await this.#pauseAfter(startMs);
         }
       } finally {
-        free.length = 0; // after a failure the other lanes stop too; the next round tries again
+        free.clear(); // after a failure the other lanes stop too; the next round tries again
       }
     };
-    await Promise.all(Array.from({ length: ORPHAN_REAPS_IN_FLIGHT_MAX }, lane));
+    await Promise.all(Array.from({ length: this.#isPaced() ? 1 : ORPHAN_REAPS_IN_FLIGHT_MAX }, lane));
+  }
+
+  /** At full speed, followers fall behind. Commits and puts then wait for their event loops. */
+  #isPaced(): boolean {
+    const { size } = this.#queue;
+    return size >= ORPHAN_BURST_MIN && size < ORPHANS_URGENT_MIN && !this.#isHurried && this.#c.hasRoom();
+  }
+
+  #pauseAfter(startMs: number): Promise<void> {
+    const { timers } = this.#c;
+    return timers.sleep(Math.min(ORPHAN_PAUSE_FACTOR * (timers.nowMs() - startMs), ORPHAN_ROUND_INTERVAL_MS));
   }
 
   async #reap(inos: readonly number[]): Promise<void> {

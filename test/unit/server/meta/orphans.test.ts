@@ -6,10 +6,12 @@ import { BlockNodeInfo } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { OrphanQueue } from '../../../../src/server/meta/leader/orphan-queue.ts';
 import {
   ORPHAN_BURST_MIN,
+  ORPHAN_PAUSE_FACTOR,
   ORPHAN_QUERY_TIMEOUT_MS,
   ORPHAN_RETRY_MS_MAX,
   ORPHAN_ROUND_INTERVAL_MS,
   ORPHAN_ROUNDS_SKIPPED_MAX,
+  ORPHANS_PER_REAP_MAX,
   SESSION_SWEEP_INTERVAL_MS,
 } from '../../../../src/server/meta/limits.ts';
 import { leaderFixture, type MetaServerFixture, turn } from '../../../support/meta/meta-server-fixture.ts';
@@ -30,6 +32,59 @@ async function unlinked(client: StubMetaClient, name: string): Promise<number> {
 
 const round = async (fixture: MetaServerFixture, rounds = 1): Promise<void> =>
   fixture.timers.advance(rounds * ORPHAN_ROUND_INTERVAL_MS);
+
+async function reportCapacity(fixture: MetaServerFixture, client: StubMetaClient, capacityBytes: number) {
+  const node = {
+    ...BlockNodeInfo.decode(new Uint8Array()),
+    id: 'n',
+    address: 'n:1',
+    virtualNodes: 8,
+    capacityBytes,
+  };
+  await client.ask({ $case: 'blockNodeReport', value: { node } }, 'blockNodeReport');
+  await round(fixture, 2);
+}
+
+describe('many unlinked inodes', () => {
+  const COUNT = 2 * ORPHAN_BURST_MIN;
+  const COMMAND_MS = 20;
+
+  /** The first command of the reaper has just ended. `last` is the inode that it comes to last. */
+  async function afterFirstCommand(capacityBytes: number) {
+    const fixture = await leaderFixture();
+    const a = await fixture.client();
+    await reportCapacity(fixture, a, capacityBytes);
+    await a.commit(Array.from({ length: COUNT - 1 }, () => mktemp(ROOT)));
+    const last = inoOf(await a.commit([mktemp(ROOT)]));
+    fixture.replica.hold();
+    await round(fixture, 2);
+    await fixture.timers.advance(COMMAND_MS);
+    fixture.replica.release();
+    await fixture.timers.advance(1);
+    return { fixture, a, last, reaped: () => fixture.server.stats().orphansReaped };
+  }
+
+  it('are deleted with pauses', async () => {
+    const { fixture, reaped } = await afterFirstCommand(2 ** 40);
+    await fixture.timers.advance((ORPHAN_PAUSE_FACTOR - 1) * COMMAND_MS);
+    assert.equal(reaped(), ORPHANS_PER_REAP_MAX);
+    await fixture.timers.advance(2 * COMMAND_MS);
+    assert.equal(reaped(), COUNT);
+  });
+
+  it('are deleted at full speed if room is short', async () => {
+    assert.equal((await afterFirstCommand(2 ** 30)).reaped(), COUNT);
+  });
+
+  it('keep one that is opened by a new name during a pause', async () => {
+    const { fixture, a, last } = await afterFirstCommand(2 ** 40);
+    await a.commit([link(last, ROOT, 'f')]);
+    a.openInodes = new Set([last]);
+    await a.commit([unlink(ROOT, 'f')]);
+    await round(fixture, 4);
+    assert.deepEqual(await orphans(fixture), [last]);
+  });
+});
 
 describe('unlinked inodes', () => {
   it('wait while a program removes many more, but not for ever', async () => {
@@ -84,15 +139,7 @@ describe('unlinked inodes', () => {
     it(`${waits ? 'wait' : 'do not wait'} for a program that makes files, with ${capacityBytes} bytes of room`, async () => {
       const fixture = await leaderFixture();
       const a = await fixture.client();
-      const node = {
-        ...BlockNodeInfo.decode(new Uint8Array()),
-        id: 'n',
-        address: 'n:1',
-        virtualNodes: 8,
-        capacityBytes,
-      };
-      await a.ask({ $case: 'blockNodeReport', value: { node } }, 'blockNodeReport');
-      await round(fixture, 2);
+      await reportCapacity(fixture, a, capacityBytes);
       await a.commit(
         Array.from({ length: ORPHAN_BURST_MIN }, () => [mkfile(ROOT, 'f'), unlink(ROOT, 'f')]).flat(),
       );
