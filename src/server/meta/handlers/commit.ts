@@ -89,7 +89,7 @@ async function commitAdmitted(
     }
     await untilAcknowledgeable(ctx, decoded.value, applied);
     for (const unit of units) lead.sharing.answered(session.id, unit);
-    const hasMet = lead.sharing.hasMet(session.id, directoriesUsedBy(decoded.value.ops));
+    const hasMet = lead.sharing.noteCommit(session.id, directoriesUsedBy(decoded.value.ops));
     if (hasMet || hasLostRace(applied)) for (const unit of units) lead.sharing.raced(session.id, unit);
   }
   // If leadership has ended, the recalls may be unconfirmed. Then only the new leader may answer.

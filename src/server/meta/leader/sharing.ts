@@ -117,7 +117,7 @@ export class Sharing {
    * A commit of the session in these directories is answered. Returns whether it has met that of
    * another writer. A session that comes straight from other directories does so only by chance.
    */
-  hasMet(session: number, directories: readonly number[]): boolean {
+  noteCommit(session: number, directories: readonly number[]): boolean {
     if (directories.length === 0) return false;
     const last = this.#lastCommits.peek(session);
     const atMs = this.#c.timers.nowMs();
