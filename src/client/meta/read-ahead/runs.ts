@@ -16,8 +16,8 @@ interface Run {
   lastMs: number;
 }
 
-/** A young run has not shown all its kinds yet. */
-const isStrange = ({ directories, kinds }: Run, kind: string | undefined): boolean =>
+/** False in a young run, which has not shown all its kinds of use yet. */
+const isNewKind = ({ directories, kinds }: Run, kind: string | undefined): boolean =>
   directories >= RUN_DIRECTORIES_MIN && !kinds.has(kind);
 
 export interface Use {
@@ -48,11 +48,8 @@ export class Runs {
     const lastMs = this.#nowMs();
     const run = this.#run;
     const fork = run && lastMs - run.lastMs < this.#pauseMs ? this.#above(run.top, directory) : undefined;
-    if (
-      run === undefined ||
-      fork === undefined ||
-      (fork !== run.top && fork !== directory && isStrange(run, kind))
-    ) {
+    const isBeside = fork !== run?.top && fork !== directory;
+    if (run === undefined || fork === undefined || (isBeside && isNewKind(run, kind))) {
       const kinds = new Set([kind]);
       this.#run = { top: directory, hasBranched: false, kinds, directories: 1, last: directory, lastMs };
       return { beginsRun: true, top: undefined };
@@ -63,7 +60,7 @@ export class Runs {
     run.lastMs = lastMs;
     // To make or remove a tree changes its parent. That says nothing about its neighbours.
     const isAbove = fork === directory && directory !== run.top;
-    if (fork !== run.top && !isAbove) {
+    if (isBeside) {
       run.top = fork;
       run.hasBranched = true;
     } else if (!isAbove && !run.hasBranched) run.top = directory;
