@@ -230,13 +230,14 @@ export class MetaServer {
     const { listCopies, replica } = this.#c;
     const lead = this.#unfenced();
     if (lead?.garbage === undefined || listCopies === undefined) throw new NotLeaderError(replica.leader());
-    const { garbage, signal, past, registry, reaper } = lead;
+    const { garbage, signal, past, registry, reaper, packLock } = lead;
     const nodes = (): ReturnType<typeof servingNodes> => servingNodes(registry);
     return await eraseGarbage({
       ...this.#c,
       garbage,
       signal,
       reaper,
+      packLock,
       sweeper: past.sweeper,
       nodes,
       listCopies,

@@ -61,6 +61,10 @@ describe('a purge in a simulated cluster', () => {
     }
   });
 
+  it('leaves nothing in the pack of a repack that has begun before it', async () => {
+    for (const seed of [1227872326, 182053403]) assert.equal((await run(seed)).violation, undefined);
+  });
+
   for (const [name, check, plant] of MISTAKES) {
     it(`is checked so that it is noticed if ${name}`, async (t) => {
       plant(t);

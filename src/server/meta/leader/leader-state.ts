@@ -1,4 +1,5 @@
 import { assert } from '../../../base/assert.ts';
+import { Semaphore } from '../../../base/async.ts';
 import { GC_GRACE_MS_DEFAULT } from '../../../base/limits.ts';
 import { isCreated, renamesDirectory } from '../../../core/namespace/change-set.ts';
 import { coveringDirectory } from '../../../core/namespace/delegations.ts';
@@ -99,6 +100,7 @@ export class LeaderState {
   readonly nodeGate: BlockNodeGate;
   readonly space: SpaceAdmission;
   readonly garbage: GarbageCollector | undefined;
+  readonly packLock = new Semaphore(1);
   readonly forms: FormService;
   readonly mirror: MirrorState;
   readonly past: Past;
@@ -271,7 +273,7 @@ export class LeaderState {
   }
 
   #garbageCollector(options: GarbageOptions): GarbageCollector {
-    const repacker = new Repacker({ ...this.#c, signal: this.signal });
+    const repacker = new Repacker({ ...this.#c, packLock: this.packLock, signal: this.signal });
     const components = {
       ...this.#c,
       nodes: () => servingNodes(this.registry),

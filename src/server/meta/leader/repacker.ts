@@ -1,3 +1,4 @@
+import type { Semaphore } from '../../../base/async.ts';
 import { concatBytes, EMPTY_BYTES, toHex } from '../../../base/bytes.ts';
 import { FILES_PER_PACK_MAX } from '../../../base/limits.ts';
 import { storePack } from '../../../content/block-upload.ts';
@@ -16,6 +17,11 @@ export interface RepackerComponents {
   readonly blocks: BlockService;
   readonly timers: Timers;
   readonly logger: Logger;
+  /**
+   * Held from the read of the rows until they refer to the new packs. A file can be deleted in that
+   * time, and an erasure would not find the pack that has its bytes.
+   */
+  readonly packLock: Semaphore;
   /** Aborted when the term ends. */
   readonly signal: AbortSignal;
 }
@@ -64,7 +70,8 @@ export class Repacker {
     try {
       const page = await listSparsePacks(this.#c.replica.state, this.#after, REPACK_PAGE_PACKS);
       this.#after = page[REPACK_PAGE_PACKS - 1]?.blockId ?? EMPTY_BYTES;
-      await this.#rewrite(page.filter(({ version }) => version <= due).map(({ blockId }) => blockId));
+      const packs = page.filter(({ version }) => version <= due).map(({ blockId }) => blockId);
+      await this.#c.packLock.run(() => this.#rewrite(packs));
     } catch (error) {
       if (!isTransient(error) && !this.#c.signal.aborted) {
         this.#failed({ err: error }, 'sparse packs could not be rewritten');

@@ -48,7 +48,11 @@ export class PackEraser {
   }
 
   /** Returns the number of such packs that are still in use. Throws what Replica.propose throws. */
-  async run(): Promise<number> {
+  run(): Promise<number> {
+    return this.#c.packLock.run(() => this.#rewriteAll());
+  }
+
+  async #rewriteAll(): Promise<number> {
     let left = 0;
     for (let from = 0; from < SLICES; ) {
       const { uses, to } = await this.#usesIn(from, SLICES);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { deferred, Semaphore } from '../../../../src/base/async.ts';
 import { EMPTY_BYTES, toHex } from '../../../../src/base/bytes.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { CHUNK_SIZE_BYTES } from '../../../../src/base/limits.ts';
@@ -19,9 +20,10 @@ import * as op from '../../../support/namespace/namespace-ops.ts';
 
 /** A cluster with /d/f, which has the text `secret`. */
 class Site {
+  readonly blocks = new MemoryBlockService();
   readonly cluster = new MetaCluster({
     ring: () => ({
-      blocks: new MemoryBlockService(),
+      blocks: this.blocks,
       garbage: { graceMs: 1_000, deleteCopies: async () => {} },
       listCopies: async () => [],
     }),
@@ -58,6 +60,17 @@ class Site {
 
   purge(path: string): ReturnType<typeof purge> {
     return purge(this.admin.snapshots, path, {});
+  }
+
+  /** For each packed extent, of the present or the past: the text of its whole pack. */
+  async packs(): Promise<string[]> {
+    const texts: string[] = [];
+    for await (const page of allChunks(this.cluster.machine.store)) {
+      for (const { blockId } of page.flatMap(([, row]) => extentsInBlocks(row).filter(isPacked))) {
+        texts.push(op.text(this.blocks.blocks.get(toHex(blockId) as never)!));
+      }
+    }
+    return texts.sort();
   }
 
   async stores(text: string): Promise<boolean> {
@@ -253,12 +266,45 @@ describe('an erasure', () => {
     }));
 });
 
+describe('an erasure', () => {
+  for (const other of ['a repack', 'another erasure'] as const) {
+    it(`leaves no deleted bytes in the pack that ${other} is making`, () =>
+      Site.run(async (site) => {
+        const { cluster, blocks, d } = site;
+        const { server } = cluster.leader!;
+        const pack = op.bytes('kept as it is, secret'.padEnd(100));
+        const blockId = Buffer.from(await blocks.put(pack), 'hex');
+        for (const [name, at, length] of [
+          ['kept', 0, 15],
+          ['secret', 15, 6],
+          ['rest', 21, 79],
+        ] as const) {
+          const ino = await site.made(op.mkfile(d, name));
+          await site.made(op.write(ino, [{ ...op.packed(0, length, 0, at, pack.length), blockId }]));
+        }
+        const copied = deferred<string>();
+        blocks.hooks.beforePut = (data) => {
+          copied.resolve(op.text(data));
+          return cluster.timers.sleep(20_000);
+        };
+        cluster.addBlockNode();
+        await site.made(op.unlink(d, 'rest'));
+        const first = other === 'a repack' ? undefined : server.eraseGarbage();
+        assert.equal(await copied.promise, 'kept as it is, secret');
+        await site.made(op.unlink(d, 'secret'));
+        assert.equal((await server.eraseGarbage()).packsLeft, 0);
+        assert.deepEqual(await site.packs(), ['kept as it is, ']);
+        await first;
+      }, 0));
+  }
+});
+
 describe('PackEraser', () => {
   it('rewrites packs with unused bytes, in far chunks too, and with little memory', () =>
     Site.run(async (site) => {
-      const { timers, logger, leader, machine } = site.cluster;
+      const { timers, logger, leader } = site.cluster;
       const { signal } = new AbortController();
-      const blocks = new MemoryBlockService();
+      const { blocks } = site;
       for (let i = 0; i < 8; i++) {
         const blockId = Buffer.from(await blocks.put(op.bytes(`kept ${i}secret`), signal), 'hex');
         const ino = await site.made(op.mkfile(site.d, `p${i}`));
@@ -266,20 +312,14 @@ describe('PackEraser', () => {
         await site.moment();
         if (i < 4) await site.made(op.truncate(ino, 0));
       }
-      const eraser = new PackEraser({ replica: leader!.replica, blocks, timers, logger, signal }, 2);
+      const packLock = new Semaphore(1);
+      const eraser = new PackEraser(
+        { replica: leader!.replica, blocks, timers, logger, packLock, signal },
+        2,
+      );
       assert.equal(await eraser.run(), 0);
-      const texts: string[] = [];
-      for await (const page of allChunks(machine.store)) {
-        for (const { blockId, blockLength } of page.flatMap(([, row]) =>
-          extentsInBlocks(row).filter(isPacked),
-        )) {
-          texts.push(
-            op.text(await blocks.read(toHex(blockId) as never, { offset: 0, length: blockLength }, signal)),
-          );
-        }
-      }
       assert.deepEqual(
-        texts.sort(),
+        await site.packs(),
         Array.from({ length: 8 }, (_, i) => `kept ${i}`),
       );
     }));
