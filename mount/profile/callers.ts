@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { LruMap } from '../../src/base/lru-map.ts';
-import { ifReadable } from '../../src/io/os/ringfs-processes.ts';
+import { ifReadable } from '../../src/io/os/if-readable.ts';
 
 /** The process of a thread that has sent a request. */
 export interface CallingProcess {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { type MountDescription, MountInspector } from '../../mount/inspection.ts';
 import { isRingfs, type MountEntry, mountOf, parseMountInfo } from '../../mount/mount-point.ts';
-import { ifReadable } from '../io/os/ringfs-processes.ts';
+import { ifReadable } from '../io/os/if-readable.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 
 /** The RingFS mounts of this machine. Nothing here accesses a path in one, which could hang. */

@@ -1,6 +1,7 @@
 import { type BigIntStats, readdirSync, readlinkSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { ifReadable, type RingfsProcess, ringfsProcesses } from '../../io/os/ringfs-processes.ts';
+import { ifReadable } from '../../io/os/if-readable.ts';
+import { type RingfsProcess, ringfsProcesses } from '../../io/os/ringfs-processes.ts';
 import { maySignal } from './processes.ts';
 
 /**

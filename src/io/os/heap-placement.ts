@@ -1,5 +1,5 @@
+import { readProc } from './if-readable.ts';
 import { ownFunction } from './own-functions.ts';
-import { readProc } from './read-proc.ts';
 
 /** On x86-64, V8 proposes a random address below this one for each page of its heap. */
 const HINTS_END = 2 ** 46;

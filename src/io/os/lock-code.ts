@@ -1,5 +1,5 @@
+import { readProc } from './if-readable.ts';
 import { ownFunction } from './own-functions.ts';
-import { readProc } from './read-proc.ts';
 
 /** Flag of mlock2(2): a page is locked at its first use. */
 const MLOCK_ONFAULT = 1;

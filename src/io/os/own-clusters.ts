@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, readlinkSync } from 'node:fs';
 import path from 'node:path';
-import { ifReadable, type RingfsProcess, ringfsProcesses } from './ringfs-processes.ts';
+import { ifReadable } from './if-readable.ts';
+import { type RingfsProcess, ringfsProcesses } from './ringfs-processes.ts';
 
 /** A running cluster of `ringfs up` that belongs to the user of this process. */
 export interface OwnCluster {

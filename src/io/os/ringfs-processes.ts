@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { leadingOptions } from '../../base/leading-options.ts';
+import { ifReadable } from './if-readable.ts';
 
 /** Finds ringfs processes of any release in /proc. Without /proc there are none. */
 
@@ -42,13 +43,4 @@ function describe(pid: number): RingfsProcess | undefined {
   const status = readFileSync(`/proc/${pid}/status`, 'latin1');
   const field = (name: string): number => Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(status)?.[1]);
   return { pid, parent: field('PPid'), uid: field('Uid'), args };
-}
-
-/** A process can end at any time, and those of other users do not show everything. */
-export function ifReadable<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
 }

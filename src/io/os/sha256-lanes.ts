@@ -3,8 +3,8 @@ import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { BLOCK_LEAF_BYTES, MIB } from '../../base/limits.ts';
 import { type LeafHasher, leafOf, useLeafHasher } from '../../content/block-hash.ts';
+import { readProc } from './if-readable.ts';
 import { ownFunction } from './own-functions.ts';
-import { readProc } from './read-proc.ts';
 
 /**
  * Hashing is the largest cost of content. The OpenSSL in Node.js can hash messages side by side:

@@ -5,7 +5,7 @@ import { MountInspector } from '../../../../mount/inspection.ts';
 import { type MountEntry, runCommand } from '../../../../mount/mount-point.ts';
 import { userName } from '../../../daemon/gateway/local-users.ts';
 import { readManifest } from '../../../daemon/package-manifest.ts';
-import { ifReadable } from '../../../io/os/ringfs-processes.ts';
+import { ifReadable } from '../../../io/os/if-readable.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { defaultMountLog } from '../../mount-log.ts';
 import { profileReport } from '../profile/report.ts';

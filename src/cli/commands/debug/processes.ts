@@ -1,7 +1,8 @@
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { SERVER_SETTINGS } from '../../../daemon/server/server-settings.ts';
-import { ifReadable, type RingfsProcess } from '../../../io/os/ringfs-processes.ts';
+import { ifReadable } from '../../../io/os/if-readable.ts';
+import type { RingfsProcess } from '../../../io/os/ringfs-processes.ts';
 import { parseYamlFile } from '../../../text/yaml-file.ts';
 import { type Bundle, endOfFile } from './bundle.ts';
 import { isSecretName, REDACTED } from './redactor.ts';

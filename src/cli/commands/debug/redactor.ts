@@ -1,5 +1,5 @@
 import { decodeTextFile } from '../../../base/text-file.ts';
-import { ifReadable } from '../../../io/os/ringfs-processes.ts';
+import { ifReadable } from '../../../io/os/if-readable.ts';
 import { parseYamlFile } from '../../../text/yaml-file.ts';
 
 export const REDACTED = '[redacted]';
