@@ -1,5 +1,6 @@
 import { readHistory } from '../../../core/namespace/history/read.ts';
 import { expiredRows } from '../../../core/namespace/journal/expired.ts';
+import { pauseAfterStep } from '../pace.ts';
 import { proposeCommand } from '../propose.ts';
 import type { Replica } from '../replica.ts';
 import { Chore, type ChoreComponents } from '../snapshots/chore.ts';
@@ -47,7 +48,7 @@ export class Pruner {
         return;
       }
       await proposeCommand(replica, { $case: 'dropJournal', value });
-      await timers.sleep(Math.min(PAUSE_FACTOR * (timers.nowMs() - startMs), RETRY_MS), signal);
+      await pauseAfterStep(this.#c, startMs, { factor: PAUSE_FACTOR, pauseMsMax: RETRY_MS });
     }
   }
 }

@@ -212,6 +212,7 @@ export class LeaderState {
       replica,
       timers,
       logger,
+      signal: this.signal,
       sessions: this.sessions,
       listOrphans: async (after, limit) => (await listOrphans(state, after, limit)).map((row) => row.ino),
       // A delta can bring the number back.

@@ -12,16 +12,21 @@ import {
   ORPHANS_PER_REAP_MAX,
   ORPHANS_URGENT_MIN,
 } from '../limits.ts';
+import { type Pace, pauseAfterStep } from '../pace.ts';
 import { proposeCommand } from '../propose.ts';
 import { isTransient, type Replica } from '../replica.ts';
 import { type Answer, OpenQueries } from './open-queries.ts';
 import { OrphanQueue } from './orphan-queue.ts';
 import type { Session, SessionTable } from './sessions.ts';
 
+const PACE: Pace = { factor: ORPHAN_PAUSE_FACTOR, pauseMsMax: ORPHAN_ROUND_INTERVAL_MS };
+
 export interface OrphanReaperComponents {
   readonly replica: Replica;
   readonly timers: Timers;
   readonly logger: Logger;
+  /** Aborted when the term ends. */
+  readonly signal: AbortSignal;
   readonly sessions: Pick<SessionTable, 'values' | 'loaded'>;
   /** Up to `limit` inodes with an orphan row and a number above `after`, in order. */
   readonly listOrphans: (after: number, limit: number) => Promise<readonly number[]>;
@@ -204,7 +209,7 @@ export class OrphanReaper {
           const next = [...free].slice(0, ORPHANS_PER_REAP_MAX);
           for (const ino of next) free.delete(ino);
           await this.#reap(next);
-          if (this.#isPaced()) await this.#pauseAfter(startMs);
+          if (this.#isPaced()) await pauseAfterStep(this.#c, startMs, PACE);
         }
       } finally {
         free.clear(); // after a failure the other lanes stop too; the next round tries again
@@ -217,11 +222,6 @@ export class OrphanReaper {
   #isPaced(): boolean {
     const { size } = this.#queue;
     return size >= ORPHAN_BURST_MIN && size < ORPHANS_URGENT_MIN && !this.#isHurried && this.#c.hasRoom();
-  }
-
-  #pauseAfter(startMs: number): Promise<void> {
-    const { timers } = this.#c;
-    return timers.sleep(Math.min(ORPHAN_PAUSE_FACTOR * (timers.nowMs() - startMs), ORPHAN_ROUND_INTERVAL_MS));
   }
 
   async #reap(inos: readonly number[]): Promise<void> {

@@ -15,6 +15,7 @@ import {
   SWEEP_PAGE_ROWS,
   SWEEP_PAUSE_FACTOR,
 } from '../limits.ts';
+import { pauseAfterStep } from '../pace.ts';
 import { proposeOrFail } from '../propose.ts';
 import type { Replica } from '../replica.ts';
 import type { Catalog } from './catalog.ts';
@@ -140,7 +141,7 @@ export class Sweeper {
       range = { ...range, lt: last[0] };
       const isHurried = this.#waiting > 0 || this.#deletions !== this.#deletionsSwept;
       const factor = isHurried ? SWEEP_HURRIED_PAUSE_FACTOR : SWEEP_PAUSE_FACTOR;
-      await timers.sleep(Math.min(factor * (timers.nowMs() - startMs), SWEEP_CHECK_MS), signal);
+      await pauseAfterStep(this.#c, startMs, { factor, pauseMsMax: SWEEP_CHECK_MS });
     }
   }
 

@@ -12,6 +12,7 @@ import {
   ORPHAN_ROUND_INTERVAL_MS,
   ORPHAN_ROUNDS_SKIPPED_MAX,
   ORPHANS_PER_REAP_MAX,
+  ORPHANS_URGENT_MIN,
   SESSION_SWEEP_INTERVAL_MS,
 } from '../../../../src/server/meta/limits.ts';
 import { leaderFixture, type MetaServerFixture, turn } from '../../../support/meta/meta-server-fixture.ts';
@@ -50,11 +51,13 @@ describe('many unlinked inodes', () => {
   const COMMAND_MS = 20;
 
   /** The first command of the reaper has just ended. `last` is the inode that it comes to last. */
-  async function afterFirstCommand(capacityBytes: number) {
+  async function afterFirstCommand(capacityBytes: number, count = COUNT) {
     const fixture = await leaderFixture();
     const a = await fixture.client();
     await reportCapacity(fixture, a, capacityBytes);
-    await a.commit(Array.from({ length: COUNT - 1 }, () => mktemp(ROOT)));
+    for (let left = count - 1; left > 0; left -= COUNT) {
+      await a.commit(Array.from({ length: Math.min(left, COUNT) }, () => mktemp(ROOT)));
+    }
     const last = inoOf(await a.commit([mktemp(ROOT)]));
     fixture.replica.hold();
     await round(fixture, 2);
@@ -74,6 +77,11 @@ describe('many unlinked inodes', () => {
 
   it('are deleted at full speed if room is short', async () => {
     assert.equal((await afterFirstCommand(2 ** 30)).reaped(), COUNT);
+  });
+
+  it('are deleted at full speed while there are too many', async () => {
+    const { reaped } = await afterFirstCommand(2 ** 40, ORPHANS_URGENT_MIN + COUNT);
+    assert.ok(reaped() >= COUNT, `${reaped()} are deleted`);
   });
 
   it('keep one that is opened by a new name during a pause', async () => {

@@ -264,9 +264,7 @@ describe('an erasure', () => {
       await server.eraseGarbage();
       assert.equal(await site.stores('secret'), false);
     }));
-});
 
-describe('an erasure', () => {
   for (const other of ['a repack', 'another erasure'] as const) {
     it(`leaves no deleted bytes in the pack that ${other} is making`, () =>
       Site.run(async (site) => {
