@@ -3,26 +3,22 @@ import { availableParallelism } from 'node:os';
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import { systemRandom } from '../../../src/io/os/system-random.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
-import { findProfile, type Profile } from './profiles.ts';
+import { findProfile, type Profile, SIMULATORS } from './profiles.ts';
 import { shrink } from './shrink.ts';
-import { addCounts, type Counts, type Options, parseSetting, profileNames } from './simulator.ts';
+import {
+  addCounts,
+  type Counts,
+  type Options,
+  parseSetting,
+  profileNames,
+  type Simulator,
+} from './simulator.ts';
 import type { SimReport } from './worker.ts';
 import { TIGHT_FLAGS, WorkerPool } from './worker-pool.ts';
 
 const SEED_LIMIT = 2 ** 32;
 /** A long hunt prints a line after so many seeds. */
 const PROGRESS_SEEDS = 250;
-/** One profile of each simulation. The help lists their options. */
-const HELP_PROFILES = [
-  'mixed',
-  'ring',
-  'blocks',
-  'bootstrap',
-  'hostile-commits',
-  'hostile-messages',
-  'sync',
-  'operator',
-];
 const HELP_WIDTH = 100;
 
 interface Flags {
@@ -53,8 +49,7 @@ function profile(name: string): Profile {
   }
 }
 
-function helpOf(name: string): string {
-  const { simulator } = findProfile(name);
+function helpOf(simulator: Simulator): string {
   const { description, defaults } = simulator;
   return `\nOf ${description}: ${profileNames(simulator).join(', ')}\n${wrapped(settings(defaults))}`;
 }
@@ -93,7 +88,7 @@ function parse(): { readonly flags: Flags; readonly changes: Options } {
     .option('--no-shrink', 'do not search for smaller options that also fail')
     .addHelpText(
       'after',
-      `\nProfiles, and the options of the first of each kind:\n${HELP_PROFILES.map(helpOf).join('\n')}`,
+      `\nProfiles, and the options of the first of each kind:\n${SIMULATORS.map(helpOf).join('\n')}`,
     )
     .exitOverride();
   const flags = command.parse().opts<Flags>();

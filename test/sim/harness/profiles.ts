@@ -14,7 +14,7 @@ import { SYNC } from '../sync/simulator.ts';
 import { WATCH } from '../watch/simulator.ts';
 import { type Options, profileNames, type Simulator } from './simulator.ts';
 
-const SIMULATORS: readonly Simulator[] = [
+export const SIMULATORS: readonly Simulator[] = [
   METADATA,
   RING,
   BLOCKS,
