@@ -38,8 +38,10 @@ export class EntryHistory {
     if (entries.length === 0) return;
     const steps = new Map<number, Step>();
     for (const inode of inodes) {
+      if (!isDirectory(inode.attr)) continue;
+      if (inode.removed) this.#histories.delete(inode.attr.ino);
       // No client has a listing from before the creation.
-      if (!isDirectory(inode.attr) || !hasNewData(inode) || isCreated(inode)) continue;
+      if (inode.removed || !hasNewData(inode) || isCreated(inode)) continue;
       steps.set(inode.attr.ino, { from: inode.previousDataVersion, to: inode.attr.dataVersion, edits: [] });
     }
     for (const { parent, name, after } of entries) {
