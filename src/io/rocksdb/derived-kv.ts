@@ -17,8 +17,6 @@ export interface DerivedKvComponents {
 
 type Pair = readonly [key: Uint8Array, value: Uint8Array];
 
-/** Size of a memtable, unless the disk is small. */
-const WRITE_BUFFER_BYTES_MAX = 8 * 1024 * 1024;
 /** Failed starts in a row that mean damage. One can also be a power failure or a kill. */
 const FAILED_STARTS_MAX = 2;
 /** Errors that say nothing about the files of the store. */
@@ -48,7 +46,7 @@ export async function openDerivedKv(directory: string, components: DerivedKvComp
   }
   try {
     const budget = diskBudget((await fileSystemSpace(path.dirname(directory))).totalBytes);
-    const options = { writeBufferBytes: Math.min(budget.writeBufferBytes, WRITE_BUFFER_BYTES_MAX) };
+    const options = { writeBufferBytes: budget.writeBufferBytes };
     const kv = await openRocksKv(directory, options).catch(async (error: unknown) => {
       if (!isDamage(error)) throw error;
       logger.error({ err: error, directory }, 'a store is damaged: it is set aside and built again');

@@ -13,7 +13,7 @@ import { RocksWriter } from './rocks-writer.ts';
 import { sealRow, unsealRow } from './row-seal.ts';
 
 export interface RocksKvOptions {
-  /** Size of a memtable. RocksDB keeps up to two. Default 8 MiB. */
+  /** Size of a memtable. RocksDB keeps up to two. At most WRITE_BUFFER_BYTES_MAX, the default. */
   readonly writeBufferBytes?: number;
   /** Default 256. 0: an eighth of what the process may open, and at least 1,024. */
   readonly openFilesMax?: number;
@@ -37,13 +37,16 @@ export type RocksStore = KvStore &
 
 // These settings apply to all databases of the process.
 RocksDatabase.config({
-  blockCacheSize: 16 * MIB,
+  blockCacheSize: 8 * MIB,
   // RocksWriter writes one transaction at a time.
   commitThreads: 1,
   occValidation: 'serial',
   // RingFS does not use versions, so it needs no cache of them.
   verificationTableEntries: 0,
 });
+
+/** Memtables are resident, and a server has several stores. */
+const WRITE_BUFFER_BYTES_MAX = 8 * MIB;
 
 /** Rows that `clear` deletes in one batch. */
 const CLEAR_ROWS = 1000;
@@ -77,7 +80,7 @@ export async function openRocksKv(path: string, options: RocksKvOptions = {}): P
       encoding: false,
       keyEncoder,
       compression: options.compression === false ? 'none' : 'lz4',
-      writeBufferSize: options.writeBufferBytes ?? 8 * MIB,
+      writeBufferSize: Math.min(options.writeBufferBytes ?? WRITE_BUFFER_BYTES_MAX, WRITE_BUFFER_BYTES_MAX),
       maxWriteBufferNumber: 2,
       // Transactions never conflict here, so they need no history. 0 would mean the default.
       maxWriteBufferSizeToMaintain: 1,
