@@ -3,10 +3,11 @@ import { test } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { F_WRLCK } from '../../../src/base/posix.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { FILES_HELD_MAX } from '../../../src/client/meta/write-behind/held-files.ts';
 import { BUSY_MS, RECLAIMS_PER_CHANGE_MAX } from '../../../src/client/meta/write-behind/lending.ts';
 import { SPARING_MS } from '../../../src/client/meta/write-behind/sparing.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
-import type { Hello } from '../../../src/gen/ringfs/v1/meta.ts';
+import type { Hello, Reclaimed } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { RECLAIMS_IN_A_ROW_MAX } from '../../../src/server/meta/leader/lender.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
@@ -319,6 +320,26 @@ test('a slow writer leaves a steady reader its leases, until the reader has left
     await scene.timers.advance(100);
   }
   await scene.makeAhead(directory, 'h');
+});
+
+test('files that are read as soon as they are written need no reclaims, and leave no loans', async () => {
+  const scene = await Scene.start();
+  const { cluster, timers, reader } = scene;
+  const { onDeliver } = cluster.network;
+  let loans = 0;
+  cluster.network.onDeliver = (message) => {
+    if (message.body.$case === 'reclaimed') {
+      loans = Math.max(loans, (message.body.value as Reclaimed).inos.length);
+    }
+    return onDeliver?.(message);
+  };
+  for (let i = 0; i < 3 * FILES_HELD_MAX; i++) {
+    const ino = await scene.make(mkfile(ROOT_INO, `${i}`));
+    await scene.make(write(ino, [inline(0, 'new')]));
+    assert.equal((await timers.resolve(reader.lookup(ROOT_INO, bytes(`${i}`))))?.size, 3);
+  }
+  assert.ok(scene.reclaims() < 10, `${scene.reclaims()} reclaims`);
+  assert.ok(loans > 0 && loans < 2 * FILES_HELD_MAX, `${loans} loans`);
 });
 
 test('a slow writer that becomes fast is soon ahead again', async () => {

@@ -37,8 +37,11 @@ export interface DelegationComponents {
   /** Whether only clients that take credit may work ahead. */
   readonly hasQuotas: () => boolean;
   readonly listGrants: () => Promise<readonly SessionGrants[]>;
+  /** The session was told that it may use these directories and files. */
+  readonly onAnnounced: (session: number, inos: readonly number[]) => void;
   /** The recall of a directory or of a file begins, other than for a hand-over. */
   readonly onRecall: (ino: number, isFile: boolean) => void;
+  readonly onFileEnded: (session: number, file: number) => void;
   /** For how long a recall of the directory is likely. */
   readonly sharedMs: (directory: number) => number;
 }
@@ -322,13 +325,14 @@ export class DelegationTable {
       if (this.#closed) return;
       // A recall may have begun meanwhile. The session then gives back a delegation that it never
       // used, and must not begin to use it.
-      const held = (all: readonly Delegation[]): Delegation[] =>
-        all.filter(({ ino }) => !this.#recalls.has(ino) && !this.endedSince(mark, [ino]));
+      const isHeld = (ino: number): boolean => !this.#recalls.has(ino) && !this.endedSince(mark, [ino]);
+      const held = (all: readonly Delegation[]): Delegation[] => all.filter(({ ino }) => isHeld(ino));
       const lastInos = this.#reserved.last(session);
       const sharedMs = Math.max(0, ...inodes.map((ino) => this.#c.sharedMs(ino))) || undefined;
       this.#c.sessions
         .get(session)
         ?.link?.granted({ delegations: held(delegations), files: held(files), inos, lastInos, sharedMs });
+      this.#c.onAnnounced(session, inodes.filter(isHeld));
     };
     const settled = this.#c.leases.recallDirectories(
       inodes,
@@ -357,6 +361,8 @@ export class DelegationTable {
   /** A command ended these delegations. */
   ended(directories: readonly number[]): void {
     for (const directory of directories) {
+      const holder = this.#holders.get(directory);
+      if (holder !== undefined && !this.#directories.has(directory)) this.#c.onFileEnded(holder, directory);
       if (!this.#release(directory) && this.#isLoaded) continue;
       this.#endedAt.set(directory, ++this.#ends);
       if (this.#endedAt.size > DELEGATION_MEMORY_MAX) this.#endsForgotten = this.#endedAt.takeOldest()!;

@@ -171,6 +171,8 @@ export class LeaderState {
       leases: this.leases,
       sessions: this.sessions,
       listGrants: () => replica.waitApplied(this.#noticed).then(() => listGrants(state)),
+      onAnnounced: (session, inos) => this.loans.granted(session, inos),
+      onFileEnded: (session, file) => this.loans.fileEnded(session, file),
       onRecall: (ino, isFile) => this.#recalled(ino, isFile),
       sharedMs: (directory) => this.sharing.sharedMs(directory),
     });

@@ -151,6 +151,18 @@ export class Lender {
     await this.#takeBack(isWalking ? [...this.#loans.keys()] : inos, startMs);
   }
 
+  /** The holder was granted these, and will change them. It need not ask, unless reads have begun. */
+  granted(inos: readonly number[]): void {
+    const isLent = (ino: number): boolean => this.canLend(ino, Number.MAX_SAFE_INTEGER);
+    const isRead = (ino: number): boolean => (this.#loans.get(ino)?.readers ?? 0) > 0;
+    if (inos.some(isLent) && !inos.some(isRead)) void this.#takeBack(inos);
+  }
+
+  /** The delegation of a file has ended. A new one, or one of its directory, recalls its leases. */
+  fileEnded(file: number): void {
+    this.#loans.delete(file);
+  }
+
   /** The stream has ended. */
   close(): void {
     this.#closed = true;

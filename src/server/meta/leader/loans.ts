@@ -113,6 +113,14 @@ export class Loans {
     this.#lenders.get(holder)?.looked(looked);
   }
 
+  granted(holder: number, inos: readonly number[]): void {
+    this.#lenders.get(holder)?.granted(inos);
+  }
+
+  fileEnded(holder: number, file: number): void {
+    this.#lenders.get(holder)?.fileEnded(file);
+  }
+
   paused(holder: number): void {
     this.#lenders.get(holder)?.paused();
   }

@@ -47,6 +47,8 @@ async function table(): Promise<{
     rootOf: () => undefined,
     sharedMs: () => 0,
     isAwaited: () => false,
+    onAnnounced: () => undefined,
+    onFileEnded: () => undefined,
     onRecall: (directory: number) => policy.recalled(directory),
     timers,
     logger: new RecordingLogger(),

@@ -97,6 +97,16 @@ test('a reclaim recalls only leases in directories that this holder has lent', a
   assert.deepEqual(holder.recalled, [2, 3]);
 });
 
+test('a grant takes its directories back, unless they are not lent or a read has begun', async () => {
+  const holder = new Holder();
+  await (await holder.look([1, 2]))([3]);
+  await holder.lender.look([2], []);
+  for (const ino of [3, 2, 1]) holder.lender.granted([ino]);
+  await holder.timers.advance(1);
+  assert.deepEqual([holder.recalled, holder.answers], [[1], [[2]]]);
+  assert.deepEqual(holder.lends(1, 2, 4), [false, true, false]);
+});
+
 test('a look without an answer fails', async () => {
   const { lender, timers } = new Holder();
   const startMs = timers.nowMs();
