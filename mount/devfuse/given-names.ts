@@ -1,12 +1,23 @@
 import { type Deferred, deferred } from '../../src/base/async.ts';
+import { toBinary } from '../../src/base/bytes.ts';
 import type { TimerHandle, Timers } from '../../src/ports/clock.ts';
+import type { Entry } from '../../src/ports/file-system.ts';
 import type { ThreadProgress } from '../thread-progress.ts';
-import { NAME_POLL_MS, NAME_SWEEP_MS, NAME_VALIDITY_MARGIN_MS } from './limits.ts';
+import { CHECKED_NAMES_MAX, NAME_POLL_MS, NAME_SWEEP_MS, NAME_VALIDITY_MARGIN_MS } from './limits.ts';
+
+export interface GivenName {
+  /** A binary string, because the bytes of a request are used again. */
+  readonly name: string;
+  /** Undefined if the name is absent. */
+  readonly ino: number | undefined;
+}
 
 /** The names of one validity that were given between two sweeps. They expire together. */
 class Generation {
   readonly validityMs: number;
   readonly directories = new Set<number>();
+  /** All names in some of these directories. A directory that has lost its list gets no new one. */
+  readonly lists = new Map<number, GivenName[]>();
   /** The directories of these names, by the inode to which they lead. */
   readonly parents = new Map<number, number[]>();
   /** Directories between which a rename may have moved one of these names. */
@@ -23,6 +34,14 @@ class Generation {
 
   constructor(validityMs: number) {
     this.validityMs = validityMs;
+  }
+
+  list({ parent, name }: Entry, ino: number | undefined): void {
+    if (!this.directories.has(parent)) this.lists.set(parent, []);
+    this.directories.add(parent);
+    const list = this.lists.get(parent);
+    if (list?.length === CHECKED_NAMES_MAX) this.lists.delete(parent);
+    else list?.push({ name: toBinary(name), ino });
   }
 
   /** The directories whose gates close with that of `directory`, including itself. */
@@ -62,17 +81,17 @@ export class GivenNames {
    * A name goes to `thread` in this turn of the event loop. `ino` is undefined if it is absent. All
    * names of one reply must have the same validity.
    */
-  add(thread: number, directory: number, ino: number | undefined, validityMs: number): void {
+  add(thread: number, entry: Entry, ino: number | undefined, validityMs: number): void {
     const current = this.#current.get(validityMs) ?? this.#begin(validityMs);
     if (!current.threads.has(thread)) {
       this.#hasRun(thread);
       current.threads.set(thread, undefined);
     }
-    current.directories.add(directory);
+    current.list(entry, ino);
     if (ino === undefined) return;
     const parents = current.parents.get(ino);
-    if (parents === undefined) current.parents.set(ino, [directory]);
-    else if (!parents.includes(directory)) parents.push(directory);
+    if (parents === undefined) current.parents.set(ino, [entry.parent]);
+    else if (!parents.includes(entry.parent)) parents.push(entry.parent);
   }
 
   #begin(validityMs: number): Generation {
@@ -91,6 +110,19 @@ export class GivenNames {
   /** The directories with a name of the inode. */
   parentsOf(ino: number): number[] {
     return this.#generations.flatMap(({ parents }) => parents.get(ino) ?? []);
+  }
+
+  /** All names that the kernel may use in the directory. Undefined if they are not known. */
+  namesIn(directory: number): GivenName[] | undefined {
+    const lists = this.#generations
+      .filter(({ directories }) => directories.has(directory))
+      .map(({ lists }) => lists.get(directory));
+    return lists.every((list) => list !== undefined) ? lists.flat() : undefined;
+  }
+
+  /** The names that were given in the directory do not tell what the kernel has there. */
+  unlist(directory: number): void {
+    for (const { lists } of this.#generations) lists.delete(directory);
   }
 
   /** A rename keeps the validity of the name that it moves. */

@@ -1,8 +1,9 @@
 import { LruMap } from '../../src/base/lru-map.ts';
 import { SetMap } from '../../src/base/set-map.ts';
 import type { Timers } from '../../src/ports/clock.ts';
+import type { Entry } from '../../src/ports/file-system.ts';
 import { type ThreadProgress, threadProgress } from '../thread-progress.ts';
-import { GivenNames } from './given-names.ts';
+import { type GivenName, GivenNames } from './given-names.ts';
 import {
   LISTING_PAUSE_MS,
   LISTING_THREADS_MAX,
@@ -16,6 +17,9 @@ import { NameRefusals } from './name-refusals.ts';
 
 /** Makes the kernel drop the attributes of an inode, at once. False: it does not have the inode. */
 export type DropAttributes = (ino: number) => boolean;
+
+/** Whether a lookup that begins now has the result that was given. Never rejects. */
+export type CheckName = (given: GivenName) => Promise<boolean>;
 
 /** A change by a program of this machine, which the kernel has not applied to its caches yet. */
 interface OwnChange {
@@ -32,10 +36,10 @@ interface OwnChange {
  *
  * 1. At a recall, the kernel drops the attributes of the inode, before the recall is confirmed.
  * 2. Until the names that were given have expired, it gets no attributes of it that it may keep.
- * 3. Until then, a GETATTR of a directory with such names is not answered.
+ * 3. Until then, a GETATTR of a directory with such names is answered only if all are still right.
  *
- * So the other mount never waits. A program here waits once, and then the directory gets no names
- * for a while.
+ * So the other mount never waits. A program here waits at most once, and then the directory gets no
+ * names for a while.
  */
 export class KernelNames {
   readonly #timers: Timers;
@@ -67,8 +71,8 @@ export class KernelNames {
   }
 
   /** A leased name goes to `thread` in this turn of the event loop. Without `ino`, it is absent. */
-  give(thread: number, directory: number, ino: number | undefined, validityMs = NAME_VALIDITY_MS): void {
-    this.#given.add(thread, directory, ino, validityMs);
+  give(thread: number, entry: Entry, ino: number | undefined, validityMs = NAME_VALIDITY_MS): void {
+    this.#given.add(thread, entry, ino, validityMs);
   }
 
   /** `thread` gets a reply with so many names. Returns their validity. */
@@ -94,8 +98,12 @@ export class KernelNames {
     const parents = this.#given.parentsOf(ino);
     if (parents.length === 0) return;
     this.#given.recall(ino);
+    if (this.#drop?.(ino) !== false) return;
     // The kernel has not taken the reply with the old attributes yet, and no notice can stop it.
-    if (this.#drop?.(ino) === false) for (const parent of parents) this.#close(parent);
+    for (const parent of parents) {
+      this.#given.unlist(parent);
+      this.#close(parent);
+    }
   }
 
   #close(directory: number): void {
@@ -113,17 +121,26 @@ export class KernelNames {
     return reopened;
   }
 
+  /** Like `#reopened`, but the wait ends early if the names are still right. The gate stays closed. */
+  #cleared(directory: number, check: CheckName): Promise<unknown> | undefined {
+    const reopened = this.#reopened(directory);
+    const names = reopened && this.#given.namesIn(directory);
+    if (names === undefined) return reopened;
+    const checked = Promise.all(names.map(check)).then((results) => results.every(Boolean) || reopened);
+    return Promise.race([reopened, checked]);
+  }
+
   /** Resolves when a GETATTR of `thread` may be answered. Undefined: at once. */
-  passage(ino: number, thread: number): Promise<unknown> | undefined {
-    const reopened = this.#reopened(ino);
+  passage(ino: number, thread: number, check: CheckName): Promise<unknown> | undefined {
+    const cleared = this.#cleared(ino, check);
     const changes = this.#changes.get(ino);
-    if (changes === undefined) return reopened;
+    if (changes === undefined) return cleared;
     // A thread that asks again has applied its own change.
     for (const change of changes) {
       if (change.thread === thread && thread !== 0) this.#changes.remove(ino, change);
     }
-    if (changes.size === 0) return reopened;
-    return Promise.all([reopened, ...[...changes].map((change) => this.#applied(change))]);
+    if (changes.size === 0) return cleared;
+    return Promise.all([cleared, ...[...changes].map((change) => this.#applied(change))]);
   }
 
   /**
@@ -166,10 +183,12 @@ export class KernelNames {
    * that name may be wrong. So the reply waits until it has expired.
    */
   async moving<T>(from: number, to: number, run: () => Promise<T>): Promise<T> {
-    if (from === to) return await run();
     const move = { from, to, isRecalled: false };
     this.#moves.add(move);
     const result = await run().finally(() => this.#moves.delete(move));
+    this.#given.unlist(from);
+    this.#given.unlist(to);
+    if (from === to) return result;
     this.#given.join(from, to);
     if (move.isRecalled) this.#close(from);
     for (;;) {

@@ -46,7 +46,7 @@ export const INVALIDATIONS_PENDING_MAX = 65_536;
 export const REPLY_PIECES_MAX = 512;
 /**
  * The kernel may use a leased name for this long without asking. After a recall, programs that use
- * its directory wait until this time is over.
+ * its directory may wait until this time is over.
  */
 export const NAME_VALIDITY_MS = 30;
 /**
@@ -64,6 +64,8 @@ export const NAME_VALIDITY_MARGIN_MS = 20;
 /** Interval at which threads that got such names are looked at, and while a program waits. */
 export const NAME_SWEEP_MS = 20;
 export const NAME_POLL_MS = 2;
+/** A closed gate checks so many names of one sweep. With more, a program waits for their end. */
+export const CHECKED_NAMES_MAX = 8;
 /** Lookups in a directory that get no validity after a recall. The next recall may come soon. */
 export const NAMES_REFUSED_AFTER_RECALL = 64;
 /** The same if a program has waited at the gate. So many lookups take as long as that wait. */

@@ -158,6 +158,15 @@ const CASES: Readonly<Record<string, Case>> = {
       (at) => fill(`${a}/${at}`, 20),
       (at) => fs.unlinkSync(`${b}/${at}/f0`),
     ),
+  'first path through a directory after a change (ms)': (a, b) =>
+    firstVisitMs(
+      (at) => {
+        fill(`${a}/${at}/below`, 1);
+        fs.statSync(`${b}/${at}/below/f0`);
+        fill(`${a}/${at}`, 1);
+      },
+      (at) => fs.statSync(`${b}/${at}/below/f0`),
+    ),
   'writer alone (files/s)': (a) => writeRate(a),
   'writer just after a look (files/s)': (a, b) => {
     fill(a, 20, 'seen');

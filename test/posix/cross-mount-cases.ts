@@ -78,13 +78,17 @@ changes = [
     lambda p: os.link(p + "/d/f", p + "/other"),
     lambda p: os.rename(p + "/d", p + "/e"),
 ]
-for round in range(2 * len(changes)):
+for round in range(4 * len(changes)):
     name = "/%d" % round
     maker = (a, b)[round % 2] + name
     os.makedirs(maker + "/d")
     for file in "fg": write_file(maker + "/d/" + file, b"old")
     for look in range(3): before = seen(b + name)
-    changes[round // 2](a + name)
+    if round % 4 >= 2:
+        # A change of another name closes the gate first.
+        os.mkdir(a + name + "/d/new")
+        assert seen(b + name) == before
+    changes[round // 4](a + name)
     after = seen(b + name)
     assert after != before and after == seen(a + name), (round, before, after)
 `;

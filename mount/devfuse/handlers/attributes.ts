@@ -11,7 +11,7 @@ import {
 } from '../protocol/attributes.ts';
 import type { Handler, HandlerContext, Reply, Request } from './handler.ts';
 import { isUmountCommand } from './sync.ts';
-import { attrValidities, changing, NOT_KEPT } from './validities.ts';
+import { attrValidities, changing, NOT_KEPT, passageOf } from './validities.ts';
 
 /** The attributes of a directory are the gate to its names: see KernelNames. */
 function attributes(
@@ -21,7 +21,7 @@ function attributes(
 ): Reply | Promise<Reply> {
   const { ctx, ino, body } = request;
   const handle = decodeGetattr(body);
-  const passage = context.names.passage(ino, ctx.caller.pid);
+  const passage = passageOf(ino, ctx, context);
   const known = passage === undefined ? context.fileSystem.tryGetattr?.(ino) : undefined;
   if (known !== undefined) return { message: encode(known, attrValidities(ino, context)) };
   return (async () => {

@@ -1,3 +1,5 @@
+import { fromBinary } from '../../../src/base/bytes.ts';
+import { asFsError } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { Entry, OpContext } from '../../../src/ports/file-system.ts';
@@ -42,9 +44,26 @@ export function listingValidities(
     if (!names.offers(caller.pid, parent, isOwn) || !fileSystem.isLeased({ parent, name }, attr)) {
       return validities;
     }
-    names.give(caller.pid, parent, attr?.ino, validityMs);
+    names.give(caller.pid, { parent, name }, attr?.ino, validityMs);
     return kept;
   };
+}
+
+/** Resolves when a GETATTR may be answered. Undefined: at once. See KernelNames.passage. */
+export function passageOf(
+  ino: Ino,
+  ctx: OpContext,
+  { names, fileSystem }: HandlerContext,
+): Promise<unknown> | undefined {
+  return names.passage(ino, ctx.caller.pid, async (given) => {
+    try {
+      const found = await fileSystem.lookup(ctx, ino, fromBinary(given.name));
+      fileSystem.forget(found.ino as Ino, 1);
+      return found.ino === given.ino;
+    } catch (error) {
+      return given.ino === undefined && asFsError(error).code === 'ENOENT';
+    }
+  });
 }
 
 /** Runs a change of the attributes or entries of `inos`. See KernelNames.changing. */

@@ -4,16 +4,18 @@ import {
   changing,
   entryValidities,
   listingValidities,
+  passageOf,
 } from '../../../mount/devfuse/handlers/validities.ts';
 import { KernelNames } from '../../../mount/devfuse/kernel-names.ts';
 import { validityOf } from '../../../mount/devfuse/protocol/attributes.ts';
 import { ProvisionalAttributes } from '../../../mount/devfuse/provisional-attributes.ts';
+import { FsError } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { OpContext } from '../../../src/ports/file-system.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
-import { bytes } from '../../support/namespace/namespace-ops.ts';
+import { bytes, text } from '../../support/namespace/namespace-ops.ts';
 import { type AttrReply, ModelKernel, type ModelMount } from './model-kernel.ts';
 
 const THREADS = [11, 12, 13];
@@ -50,6 +52,8 @@ export class NamesSimulation implements ModelMount {
       mayKeepNames: () => false,
       isExclusive: () => false,
       isLeased: () => !this.#isRenaming,
+      lookup: (_ctx: OpContext, parent: Ino, name: Uint8Array) => this.#askLeader(parent, text(name)),
+      forget: () => undefined,
     };
     const validities = { entry: validityOf(0), attr: validityOf(1000) };
     const provisional = new ProvisionalAttributes((ino) => this.kernel.dropAttributes(ino));
@@ -63,12 +67,12 @@ export class NamesSimulation implements ModelMount {
   }
 
   async getattr(thread: number, ino: number): Promise<AttrReply> {
-    await this.#context.names.passage(ino, thread);
+    await passageOf(ino as Ino, callerOf(thread), this.#context);
     return { ino, version: this.#versions.get(ino) ?? 0, validities: attrValidities(ino, this.#context) };
   }
 
   lookup(thread: number, directory: number, name: string): AttrReply {
-    const ino = directory === 1 ? Number(name) : this.#fileIn(directory);
+    const ino = this.#inoOf(directory, name);
     const entry = { parent: directory as Ino, name: bytes(name) };
     const validities = entryValidities(
       entry,
@@ -109,6 +113,18 @@ export class NamesSimulation implements ModelMount {
 
   #directory(): number {
     return 2 + 2 * Math.floor(this.#timers.nowMs() / ROUND_MS) + this.#random.below(2);
+  }
+
+  async #askLeader(directory: number, name: string): Promise<{ ino: number }> {
+    const ino = this.#inoOf(directory, name);
+    await this.#timers.sleep(this.#random.below(5));
+    if (this.#random.below(20) === 0) throw new FsError('EIO');
+    if (ino === 0) throw new FsError('ENOENT');
+    return { ino };
+  }
+
+  #inoOf(directory: number, name: string): number {
+    return directory === 1 ? Number(name) : this.#fileIn(directory);
   }
 
   #fileIn(directory: number): number {
@@ -154,6 +170,11 @@ export class NamesSimulation implements ModelMount {
     while (!this.#isOver) {
       await this.#timers.sleep(this.#random.below(80));
       const directory = this.#directory();
+      if (this.#random.below(3) === 0) {
+        // Another name has changed.
+        names.recalled(directory);
+        continue;
+      }
       const ino = this.#fileIn(directory);
       if (ino === 0 || this.#random.below(2) === 0) {
         this.#files.set(directory, ++this.#lastFile);

@@ -6,12 +6,15 @@ import { NAME_VALIDITY_MS } from '../../../mount/devfuse/limits.ts';
 import { ModelKernel } from './model-kernel.ts';
 import { NamesSimulation } from './names-simulation.ts';
 
-const SEEDS = 20;
+const SEEDS = Number(process.env['MODEL_RUNS'] ?? 20);
 /** A planted mistake must be found within this many seeds. */
 const SEEDS_MAX = 400;
 
 const MISTAKES: Readonly<Record<string, (mock: TestContext['mock']) => unknown>> = {
   'a GETATTR passes a closed gate': (mock) => mock.method(GivenNames.prototype, 'reopened', () => undefined),
+  'a closed gate checks no name': (mock) => mock.method(GivenNames.prototype, 'namesIn', () => []),
+  'the given names are taken for all that the kernel has': (mock) =>
+    mock.method(GivenNames.prototype, 'unlist', () => undefined),
   'a LOOKUP opens the gate': (mock) => mock.method(KernelNames.prototype, 'keepsAttributes', () => true),
   'a recall of a file ignores its names': (mock) => mock.method(GivenNames.prototype, 'parentsOf', () => []),
   'a validity is counted from the reply': (mock) =>

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
-import { KernelNames } from '../../../../mount/devfuse/kernel-names.ts';
+import { type CheckName, KernelNames } from '../../../../mount/devfuse/kernel-names.ts';
 import {
+  CHECKED_NAMES_MAX,
   LISTING_PAUSE_MS,
   NAME_VALIDITY_MS,
   NAMES_REFUSED_AFTER_RECALL,
@@ -11,7 +12,9 @@ import {
   WALK_NAME_VALIDITY_MS,
 } from '../../../../mount/devfuse/limits.ts';
 import { threadProgress } from '../../../../mount/thread-progress.ts';
+import type { Ino } from '../../../../src/base/ids.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
+import { bytes } from '../../../support/namespace/namespace-ops.ts';
 
 /** Threads by number: their progress, or undefined if they sleep. */
 function names(threads: Record<number, string | undefined>): {
@@ -26,23 +29,65 @@ function names(threads: Record<number, string | undefined>): {
 
 const [THREAD, DIRECTORY, FILE] = [7, 2, 3];
 
+const nameIn = (directory: number, name = 'x') => ({ parent: directory as Ino, name: bytes(name) });
+const isWrong: CheckName = async () => false;
+const isRight: CheckName = async () => true;
+
 /** The time for which a GETATTR of the directory waits after its recall. */
-async function waitAfterRecall({ timers, names: given }: ReturnType<typeof names>): Promise<number> {
+async function waitAfterRecall(
+  { timers, names: given }: ReturnType<typeof names>,
+  check = isWrong,
+): Promise<number> {
   const before = timers.nowMs();
   given.recalled(DIRECTORY);
-  await timers.resolve(given.passage(DIRECTORY, THREAD + 1) ?? Promise.resolve());
+  await timers.resolve(given.passage(DIRECTORY, THREAD + 1, check) ?? Promise.resolve());
   return timers.nowMs() - before;
 }
 
 test('without names in the directory there is no wait', async () => {
   const fixture = names({});
-  fixture.names.give(THREAD, DIRECTORY + 10, FILE);
+  fixture.names.give(THREAD, nameIn(DIRECTORY + 10), FILE);
   assert.equal(await waitAfterRecall(fixture), 0);
 });
 
+test('names that are still right cost no wait, and are checked for each passage', async () => {
+  const fixture = names({});
+  fixture.names.give(THREAD, nameIn(DIRECTORY), FILE);
+  fixture.names.give(THREAD, nameIn(DIRECTORY, 'y'), undefined, WALK_NAME_VALIDITY_MS);
+  assert.equal(await waitAfterRecall(fixture, isRight), 0);
+  assert.equal(fixture.names.keepsAttributes(DIRECTORY), false);
+  assert.ok((await waitAfterRecall(fixture, async ({ name }) => name !== 'y')) > WALK_NAME_VALIDITY_MS);
+});
+
+test('a check without an answer ends with the names', async () => {
+  const fixture = names({});
+  fixture.names.give(THREAD, nameIn(DIRECTORY), FILE);
+  assert.ok((await waitAfterRecall(fixture, () => new Promise(() => undefined))) < 2 * NAME_VALIDITY_MS);
+});
+
+for (const [what, spoil] of Object.entries<(given: KernelNames) => unknown>({
+  'too many names': (given) => {
+    for (let i = 0; i < CHECKED_NAMES_MAX; i++) given.give(THREAD, nameIn(DIRECTORY, `${i}`), undefined);
+  },
+  'a rename within the directory': (given) => given.moving(DIRECTORY, DIRECTORY, async () => undefined),
+  'a rename into it': (given) => given.moving(DIRECTORY + 10, DIRECTORY, async () => undefined),
+  'a recall that has not reached the kernel': (given) => {
+    given.start(() => false);
+    given.recalled(FILE);
+  },
+})) {
+  test(`no check ends the wait after ${what}`, async () => {
+    const fixture = names({});
+    fixture.names.give(THREAD, nameIn(DIRECTORY), FILE);
+    await spoil(fixture.names);
+    fixture.names.give(THREAD, nameIn(DIRECTORY), FILE);
+    assert.ok((await waitAfterRecall(fixture, isRight)) > NAME_VALIDITY_MS);
+  });
+}
+
 test('names expire a validity after the reply, if the thread sleeps or has ended', async () => {
   const fixture = names({});
-  fixture.names.give(THREAD, DIRECTORY, FILE);
+  fixture.names.give(THREAD, nameIn(DIRECTORY), FILE);
   const waitedMs = await waitAfterRecall(fixture);
   assert.ok(waitedMs > NAME_VALIDITY_MS && waitedMs < 2 * NAME_VALIDITY_MS, `${waitedMs} ms`);
 });
@@ -50,7 +95,7 @@ test('names expire a validity after the reply, if the thread sleeps or has ended
 test('the validity of a thread that waits for a processor begins when it runs', async () => {
   const threads: Record<number, string | undefined> = { [THREAD]: 'not run yet' };
   const fixture = names(threads);
-  fixture.names.give(THREAD, DIRECTORY, FILE);
+  fixture.names.give(THREAD, nameIn(DIRECTORY), FILE);
   fixture.timers.after(3_000, () => {
     threads[THREAD] = 'running';
   });
@@ -59,7 +104,7 @@ test('the validity of a thread that waits for a processor begins when it runs', 
 
 test('names that expired long ago cost no wait, and leave no timer', async () => {
   const fixture = names({});
-  for (let thread = 1; thread < 100; thread++) fixture.names.give(thread, DIRECTORY, FILE);
+  for (let thread = 1; thread < 100; thread++) fixture.names.give(thread, nameIn(DIRECTORY), FILE);
   await fixture.timers.advance(1_000);
   assert.equal(await waitAfterRecall(fixture), 0);
   assert.equal(fixture.timers.waiting, 0);
@@ -76,22 +121,25 @@ test('only a thread that has used many names gets longer ones, and only in long 
 
 test('the longer names of a walk delay no other directory', async () => {
   const fixture = names({});
-  fixture.names.give(THREAD, DIRECTORY + 10, FILE + 10, WALK_NAME_VALIDITY_MS);
-  fixture.names.give(THREAD, DIRECTORY, FILE);
+  fixture.names.give(THREAD, nameIn(DIRECTORY + 10), FILE + 10, WALK_NAME_VALIDITY_MS);
+  fixture.names.give(THREAD, nameIn(DIRECTORY), FILE);
   assert.ok((await waitAfterRecall(fixture)) < 2 * NAME_VALIDITY_MS);
 });
 
 test('a recall of a file makes no program wait', () => {
   const { names: given } = names({});
-  given.give(THREAD, DIRECTORY, FILE);
+  given.give(THREAD, nameIn(DIRECTORY), FILE);
   given.recalled(FILE);
-  assert.deepEqual([given.passage(DIRECTORY, THREAD), given.passage(FILE, THREAD)], [undefined, undefined]);
+  assert.deepEqual(
+    [given.passage(DIRECTORY, THREAD, isWrong), given.passage(FILE, THREAD, isWrong)],
+    [undefined, undefined],
+  );
   assert.equal(given.keepsAttributes(FILE), false);
 });
 
 test('a directory that has made a program wait gets no names until its lookups have cost as much', async () => {
   const fixture = names({});
-  fixture.names.give(THREAD, DIRECTORY, FILE);
+  fixture.names.give(THREAD, nameIn(DIRECTORY), FILE);
   await waitAfterRecall(fixture);
   assert.ok(fixture.names.offers(THREAD, DIRECTORY, true), 'a delegated directory gets them at once');
   let refused = 1;
@@ -115,11 +163,11 @@ for (const [name, change] of Object.entries(BESIDE_SHARED)) {
     let waits = 0;
     for (let file = 0; file < FILES; file++) {
       const before = timers.nowMs();
-      if (given.offers(THREAD, OWN, true)) given.give(THREAD, OWN, 100 + file);
+      if (given.offers(THREAD, OWN, true)) given.give(THREAD, nameIn(OWN), 100 + file);
       await timers.resolve(change(given));
       given.recalled(DIRECTORY);
       for (const ino of [DIRECTORY, OWN]) {
-        await timers.resolve(given.passage(ino, THREAD) ?? Promise.resolve());
+        await timers.resolve(given.passage(ino, THREAD, isWrong) ?? Promise.resolve());
       }
       if (timers.nowMs() > before) waits++;
     }
@@ -132,9 +180,11 @@ for (const [name, change] of Object.entries(BESIDE_SHARED)) {
 
 test('programs that wait together do not cost a delegated directory its names', async () => {
   const { timers, names: given } = names({});
-  given.give(THREAD, DIRECTORY, FILE);
+  given.give(THREAD, nameIn(DIRECTORY), FILE);
   given.recalled(DIRECTORY);
-  await timers.resolve(Promise.all([1, 2, 3].map((other) => given.passage(DIRECTORY, THREAD + other)!)));
+  await timers.resolve(
+    Promise.all([1, 2, 3].map((other) => given.passage(DIRECTORY, THREAD + other, isWrong)!)),
+  );
   assert.ok(given.offers(THREAD, DIRECTORY, true));
 });
 
@@ -148,17 +198,17 @@ for (const [delegated, expected] of [
     const dropped: number[] = [];
     given.start((ino) => dropped.push(ino) > 0);
     // Their common parent is not delegated.
-    for (const ino of [OWN, DIRECTORY]) given.give(THREAD, 1, ino);
+    for (const ino of [OWN, DIRECTORY]) given.give(THREAD, nameIn(1), ino);
     const isExclusive = (ino: number): boolean => delegated.some((each) => each === ino);
     await given.changing([OWN, DIRECTORY], THREAD, isExclusive, async () => undefined);
     assert.deepEqual(dropped, expected);
-    assert.equal(given.passage(OWN, THREAD + 1) !== undefined, expected.length > 0);
+    assert.equal(given.passage(OWN, THREAD + 1, isWrong) !== undefined, expected.length > 0);
   });
 }
 
 test('a directory whose names have expired without a wait soon gets names again', async () => {
   const { timers, names: given } = names({});
-  given.give(THREAD, DIRECTORY, FILE);
+  given.give(THREAD, nameIn(DIRECTORY), FILE);
   given.recalled(DIRECTORY);
   await timers.advance(1_000);
   let refused = 0;
@@ -190,7 +240,7 @@ test('/proc is not read for a thread that keeps asking', async () => {
   let reads = 0;
   const given = new KernelNames(timers, () => `${reads++}`);
   for (let step = 0; step < 100; step++) {
-    given.give(THREAD, DIRECTORY, FILE + step);
+    given.give(THREAD, nameIn(DIRECTORY), FILE + step);
     await timers.advance(5);
   }
   assert.equal(reads, 0);
