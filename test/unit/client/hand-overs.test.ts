@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { EMPTY_BYTES } from '../../../src/base/bytes.ts';
 import type { Ino } from '../../../src/base/ids.ts';
-import { F_RDLCK, F_UNLCK } from '../../../src/base/posix.ts';
+import { F_RDLCK, F_UNLCK, S_IFDIR } from '../../../src/base/posix.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { DIRECTORIES_PER_MISS, RUN_PAUSE_MS } from '../../../src/client/meta/read-ahead/changed-trees.ts';
@@ -29,6 +29,18 @@ async function waitsByRound(tree: ColdTree, restMs: number): Promise<number[]> {
   return waits;
 }
 
+/** As `chmod -R` does, it looks each name up, and changes a directory before it lists it. */
+async function changeTopDown(tree: ColdTree, directory: Ino, uid: number): Promise<void> {
+  const { reader, cluster } = tree;
+  for (const { name, type } of (await reader.readdir(directory, EMPTY_BYTES, 100, true)).entries) {
+    const attr = (await reader.lookup(directory, name))!;
+    assert.equal(attr.uid, uid - 1);
+    await reader.commit([setAttr(attr.ino, { uid })]);
+    await cluster.timers.sleep(1);
+    if (type === S_IFDIR) await changeTopDown(tree, attr.ino as Ino, uid);
+  }
+}
+
 for (const restMs of [0, 20_000]) {
   describe(`work that goes back and forth between two clients, with rests of ${restMs} ms`, () => {
     it('is done ahead of the cluster in a directory, each time', async () => {
@@ -39,6 +51,19 @@ for (const restMs of [0, 20_000]) {
     it('is done ahead of the cluster in a tree, each time', async () => {
       const waits = await waitsByRound(await ColdTree.of([12, 2, 3], 3), restMs);
       assert.ok(Math.max(...waits) <= 90, `${waits} of 435 changes have waited`);
+    });
+
+    it('is done ahead of the cluster in a tree from the top down, each time', async () => {
+      const tree = await ColdTree.of([10, 10], 5);
+      const waits: number[] = [];
+      for (let uid = 1; uid <= ROUNDS; uid++) {
+        const before = tree.reader.stats().changesAhead;
+        await tree.run(changeTopDown(tree, tree.top, uid));
+        waits.push(665 - (tree.reader.stats().changesAhead - before));
+        await tree.cluster.timers.advance(restMs);
+        [tree.reader, tree.writer] = [tree.writer, tree.reader];
+      }
+      assert.ok(Math.max(...waits) <= 20, `${waits} of 665 changes have waited`);
     });
   });
 }

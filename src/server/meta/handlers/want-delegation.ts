@@ -45,7 +45,10 @@ async function wantTree(ctx: SessionContext, wanted: readonly number[]): Promise
   if (idle.length === 0) return;
   // A hand-over is no contention, so it starts no pause.
   await delegations.recall([...new Set(idle.flatMap(({ roots }) => roots))], 0);
-  grants.take(session.id, (await survey(ctx, inos)).unheld);
+  const { unheld: freed } = await survey(ctx, inos);
+  // The commit of this client may have joined the recall, and so have started one.
+  for (const { ino } of idle) grants.endPause(ino);
+  grants.take(session.id, freed);
 }
 
 /** Leaves out what is outside the path of the client, as the home of a file may be. */

@@ -76,7 +76,7 @@ export class GrantPolicy {
     const { delegations } = this.#c;
     const free = directories.map(({ ino }) => ino).filter((ino) => this.#isWorthTaking(ino));
     if (free.length === 0 || !delegations.accepts(session)) return;
-    for (const ino of free) this.#endPause(ino);
+    for (const ino of free) this.endPause(ino);
     void delegations.propose(session, free);
   }
 
@@ -92,7 +92,7 @@ export class GrantPolicy {
   }
 
   /** The next pause is longer all the same. */
-  #endPause(directory: number): void {
+  endPause(directory: number): void {
     const pause = this.#pauses.peek(directory);
     const nowMs = this.#c.timers.nowMs();
     if (pause === undefined || pause.untilMs <= nowMs) return;
@@ -126,7 +126,7 @@ export class GrantPolicy {
     const run = this.#runs.peek(ino);
     const uses = run?.session === session ? run.uses + 1 : 1;
     this.#runs.set(ino, { session, uses });
-    if (uses >= LONG_RUN_USES) this.#endPause(ino);
+    if (uses >= LONG_RUN_USES) this.endPause(ino);
     const { delegations } = this.#c;
     if (uses === 1 || !delegations.isFree(ino) || !delegations.accepts(session)) return;
     try {
