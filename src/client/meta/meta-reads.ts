@@ -108,10 +108,13 @@ export class MetaReads {
     if (cache.entriesSince(parent) !== undefined) return undefined;
     const directory = cache.attr(parent);
     const entry = cache.entry(parent, name);
-    if (entry && cache.entriesSince(entry.ino) !== undefined) return this.#loadAttr(entry.ino as Ino, signal);
-    // A listing would leave out a subdirectory in which another client is busy.
-    const isOneOfFew = entry?.type === S_IFDIR && cache.lacksFewAttrs(parent, FEW_ATTRS_MAX);
-    if (isOneOfFew) return this.#loadAttr(entry.ino as Ino, signal);
+    if (entry && cache.entriesSince(entry.ino) !== undefined) {
+      return this.#loadAttr(entry.ino as Ino, signal).then(() => this.#loadSiblings(parent));
+    }
+    // A listing would leave out a subdirectory or a file in which another client is busy.
+    if (entry && cache.lacksFewAttrs(parent, entry.type === S_IFDIR ? FEW_ATTRS_MAX : 1)) {
+      return this.#loadAttr(entry.ino as Ino, signal);
+    }
     // A page first waits for the pending changes. That pays only where turns recall the attributes.
     const isShared = entry && writeBehind?.mayKeepNames(parent) !== true;
     const next = isShared ? this.#walk.missed(parent, name) : undefined;
@@ -124,6 +127,19 @@ export class MetaReads {
     if (!entry || writeBehind?.log.touchesEntriesOf(parent) !== true) return undefined;
     // A lookup would first wait for the pending changes of the directory.
     return this.#loadAttr(entry.ino as Ino, signal);
+  }
+
+  /**
+   * A listing leaves out the subdirectories that their holder has not lent. The read of one lends
+   * the others too. A walk cannot be foreseen without their attributes.
+   */
+  #loadSiblings(parent: Ino): void {
+    const { cache } = this.#c;
+    const directory = cache.attr(parent);
+    if (directory === undefined || directory.size > READDIR_ENTRIES_MAX) return;
+    if (cache.lacksSubdirectories(parent, FEW_ATTRS_MAX + 1) && this.#listing.shouldList(directory)) {
+      void Promise.allSettled([this.#list(parent, undefined)]);
+    }
   }
 
   #loadAttr(ino: Ino, signal: AbortSignal | undefined): Promise<unknown> {

@@ -417,6 +417,51 @@ test('a listing does not stop a writer in a subdirectory', async () => {
   assert.deepEqual([scene.looks(), scene.reclaims()], [1, 1]);
 });
 
+test('a listing has all subdirectories once the delegation above them has ended', async () => {
+  const scene = await Scene.start();
+  const { timers, reader } = scene;
+  const [directory, other] = await scene.tree(2);
+  await scene.make(mkdir(directory!, 'below'));
+  await timers.resolve(reader.getattr(directory!));
+  await scene.makeAhead(other!, 'g');
+  await timers.resolve(reader.commit([mkfile(other!, 'h')]));
+  const { entries } = await timers.resolve(reader.readdir(directory!, bytes(''), 10, true));
+  assert.deepEqual(
+    entries.map(({ name, attr }) => attr && text(name)),
+    ['below', 'f'],
+  );
+});
+
+test('the subdirectories that a listing has left out come together, once one of them is read', async () => {
+  const scene = await Scene.start();
+  const { cluster, timers, reader } = scene;
+  const plain = await cluster.leased('plain');
+  const names = Array.from({ length: 12 }, (_, i) => `d${i}`);
+  const made = await timers.resolve(plain.commit(names.map((name) => mkdir(ROOT_INO, name))));
+  for (const { ino } of made.results) await scene.list(ino as Ino);
+  for (const { ino } of made.results) await scene.make(mkfile(ino, 'f'));
+  await timers.advance(100);
+  await scene.list(ROOT_INO);
+  const { requests } = reader.stats();
+  for (const name of names) {
+    assert.equal((await timers.resolve(reader.lookup(ROOT_INO, bytes(name))))?.size, 1);
+    await timers.advance(1);
+  }
+  assert.ok(reader.stats().requests - requests <= 3, `${reader.stats().requests - requests} requests`);
+});
+
+test('the reader of a growing log does not list its directory each time', async () => {
+  const scene = await Scene.start();
+  const ino = await scene.make(mkfile(ROOT_INO, 'log'));
+  const listings = scene.cluster.count('readDir');
+  for (let size = 1; size <= 30; size++) {
+    await scene.make(write(ino, [inline(size - 1, 'x')]));
+    assert.equal((await scene.timers.resolve(scene.reader.lookup(ROOT_INO, bytes('log'))))?.size, size);
+    await scene.list(ROOT_INO);
+  }
+  assert.ok(listings() <= 5, `${listings()} listings`);
+});
+
 test('a question about locks sees one that was taken in a lent directory', async () => {
   const scene = await Scene.start();
   const ino = await scene.make(mkfile(ROOT_INO, 'db'));

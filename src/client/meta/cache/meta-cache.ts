@@ -1,7 +1,7 @@
 import { assert } from '../../../base/assert.ts';
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { LruMap } from '../../../base/lru-map.ts';
-import { fileType, isDirectory, isRegular } from '../../../base/posix.ts';
+import { fileType, isDirectory, isRegular, S_IFDIR } from '../../../base/posix.ts';
 import { type AnsweredChangeSet, hasNewData, isCreated } from '../../../core/namespace/change-set.ts';
 import type {
   DirEntry,
@@ -238,6 +238,12 @@ export class MetaCache {
   lacksFewAttrs(directory: number, max: number): boolean {
     const list = this.#directories.list(directory, EMPTY_BYTES, SMALL_LISTING_ENTRIES_MAX);
     return list?.end === true && list.entries.filter(({ entry }) => !this.has(entry.ino)).length <= max;
+  }
+
+  /** Whether `min` subdirectories among the first entries of a listing lack attributes. */
+  lacksSubdirectories(directory: number, min: number): boolean {
+    const { entries = [] } = this.#directories.list(directory, EMPTY_BYTES, SMALL_LISTING_ENTRIES_MAX) ?? {};
+    return entries.filter(({ entry }) => entry.type === S_IFDIR && !this.has(entry.ino)).length >= min;
   }
 
   /** The data version of a recalled listing, for `entriesSince` in a request. */

@@ -5,10 +5,20 @@ import type { ReadDirReply, ReadDirRequest } from '../../../gen/ringfs/v1/meta.t
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
 import { leasedRead } from '../leased-read.ts';
+import { Reach } from '../reach.ts';
 
-function isBusyElsewhere(ctx: SessionContext, attr: Attr | undefined): attr is Attr {
-  if (ctx.session === undefined || attr === undefined) return false;
-  return ctx.lead.loans.isBusy(ctx.session.id, attr.ino, isDirectory(attr) ? attr.parent : 0);
+/** The children of `directory` whose read would probably stop another session. */
+async function busyAmong(ctx: SessionContext, directory: Attr, children: readonly Attr[]): Promise<Attr[]> {
+  if (ctx.session === undefined) return [];
+  const { lead, session } = ctx;
+  const busy = children.filter((attr) =>
+    lead.loans.isBusy(session.id, attr.ino, isDirectory(attr) ? attr.parent : 0),
+  );
+  if (busy.length === 0) return [];
+  // The loan of a directory outlives its delegation.
+  const reach = new Reach(ctx);
+  await reach.learn([directory, ...busy]);
+  return busy.filter((attr) => reach.foreignRootsOf(attr).length > 0);
 }
 
 /**
@@ -22,14 +32,13 @@ export function readDir(ctx: SessionContext, request: ReadDirRequest): Promise<R
     const { entries, end, attr } = await readdir(ctx.replica.state, ino, after, limit, withAttrs);
     // Leaves out the attributes of subdirectories that are not lent, because a listing should not
     // stop their holders. A client that needs the attributes asks for them.
-    for (const entry of entries) {
-      if (isBusyElsewhere(ctx, entry.attr) && (sparesFiles || isDirectory(entry.attr))) {
-        entry.attr = undefined;
-      }
-    }
+    const children = entries.flatMap((entry) => entry.attr ?? []);
+    const spared = new Set(await busyAmong(ctx, attr, sparesFiles ? children : children.filter(isDirectory)));
+    for (const entry of entries)
+      if (entry.attr !== undefined && spared.has(entry.attr)) entry.attr = undefined;
     // Delegated files are borrowed together, and only once. Their holder may go on making new ones.
     sparesFiles = true;
-    const attrs = entries.flatMap((entry) => (entry.attr === undefined ? [] : [entry.attr]));
+    const attrs = children.filter((child) => !spared.has(child));
     return { reply: { entries, end, attr, leased: false }, attrs: [attr, ...attrs] };
   });
 }
