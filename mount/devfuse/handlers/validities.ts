@@ -33,10 +33,12 @@ export function listingValidities(
   { caller }: OpContext,
   { fileSystem, validities, names, provisional }: HandlerContext,
 ): (name: Uint8Array, attr: Attr | null) => Validities {
-  const isOwn = fileSystem.mayKeepNames(parent);
+  let isOwn: boolean | undefined;
   const validityMs = names.validityMs(caller.pid, entries);
   const kept = { entry: validityOf(validityMs), attr: validities.attr };
   return (name, attr) => {
+    // This counts as a use of a turn. A worker that polls an empty queue must not keep it.
+    isOwn ??= fileSystem.mayKeepNames(parent);
     if (attr !== null && !names.keepsAttributes(attr.ino)) return NOT_KEPT;
     if (attr !== null) provisional.told(attr.ino);
     // An absent name is mostly about to be made, here or by another mount.

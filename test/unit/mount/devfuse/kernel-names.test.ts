@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
+import type { HandlerContext } from '../../../../mount/devfuse/handlers/handler.ts';
+import { listingValidities } from '../../../../mount/devfuse/handlers/validities.ts';
 import { type CheckName, KernelNames } from '../../../../mount/devfuse/kernel-names.ts';
 import {
   CHECKED_NAMES_MAX,
@@ -214,6 +216,20 @@ test('a directory whose names have expired without a wait soon gets names again'
   let refused = 0;
   while (!given.offers(THREAD, DIRECTORY, false)) refused++;
   assert.equal(refused, NAMES_REFUSED_AFTER_RECALL);
+});
+
+test('only a listing with names counts as a use of its directory', (t) => {
+  const mayKeepNames = t.mock.fn(() => false);
+  const context = { ...names({}), fileSystem: { mayKeepNames }, validities: {} } as unknown as HandlerContext;
+  const validitiesOf = listingValidities(
+    DIRECTORY as Ino,
+    2,
+    { caller: { uid: 0, gid: 0, pid: THREAD } },
+    context,
+  );
+  assert.equal(mayKeepNames.mock.callCount(), 0);
+  for (const name of 'xy') validitiesOf(bytes(name), null);
+  assert.equal(mayKeepNames.mock.callCount(), 1);
 });
 
 test('a thread of another PID namespace gets no names, nor does a kernel without the gate', () => {
