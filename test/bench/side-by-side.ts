@@ -44,11 +44,26 @@ for i in range(300):
   with open("lock") as f:
     fcntl.flock(f, fcntl.LOCK_EX)`;
 
+/** As the cache of a compiler or of a package manager is filled. */
+const CACHE_FILLER = `
+import os, random, sys
+random.seed(sys.argv[1])
+for i in range(150):
+  path = f"{random.randrange(16)}/{sys.argv[1]}-{i}"
+  with open(path + ".tmp", "wb") as f:
+    f.write(os.urandom(4096))
+  os.rename(path + ".tmp", path)`;
+
 export const SIDE_BY_SIDE: Readonly<Record<string, Case>> = {
   'both overwrite 300 files of one directory (ms)': onBoth(
     'for i in $(seq 0 599); do echo old > $i; done',
     'for i in $(seq $1 2 599); do echo new > $i; done',
     '! grep -qr old .',
+  ),
+  'both add 150 files to a cache of 16 folders (ms)': onBoth(
+    'mkdir $(seq 0 15)',
+    `python3 -Sc '${CACHE_FILLER}' $1`,
+    '[ $(find . -type f | wc -l) = 300 ]',
   ),
   'both open one log and append, 300 times (ms)': onBoth(
     ': > log',
