@@ -36,7 +36,7 @@ class Generation {
     this.validityMs = validityMs;
   }
 
-  list({ parent, name }: Entry, ino: number | undefined): void {
+  add({ parent, name }: Entry, ino: number | undefined): void {
     if (!this.directories.has(parent)) this.lists.set(parent, []);
     this.directories.add(parent);
     const list = this.lists.get(parent);
@@ -87,7 +87,7 @@ export class GivenNames {
       this.#hasRun(thread);
       current.threads.set(thread, undefined);
     }
-    current.list(entry, ino);
+    current.add(entry, ino);
     if (ino === undefined) return;
     const parents = current.parents.get(ino);
     if (parents === undefined) current.parents.set(ino, [entry.parent]);

@@ -121,7 +121,7 @@ export class KernelNames {
     return reopened;
   }
 
-  /** Like `#reopened`, but the wait ends early if the names are still right. The gate stays closed. */
+  /** Like `#reopened`, but it ends early if the names are still right. The gate stays closed. */
   #cleared(directory: number, check: CheckName): Promise<unknown> | undefined {
     const reopened = this.#reopened(directory);
     const names = reopened && this.#given.namesIn(directory);

@@ -68,7 +68,7 @@ export const NAME_POLL_MS = 2;
 export const CHECKED_NAMES_MAX = 8;
 /** Lookups in a directory that get no validity after a recall. The next recall may come soon. */
 export const NAMES_REFUSED_AFTER_RECALL = 64;
-/** The same if a program has waited at the gate. So many lookups take as long as that wait. */
+/** The same if a program has found the gate closed. So many lookups take as long as a wait. */
 export const NAMES_REFUSED_AFTER_WAIT = 2048;
 /** Directories for which such a count is kept. */
 export const NAME_DIRECTORIES_MAX = 4096;

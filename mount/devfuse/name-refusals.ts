@@ -36,7 +36,7 @@ export class NameRefusals {
     this.#extend(directory, NAMES_REFUSED_AFTER_RECALL).isNewClosing = true;
   }
 
-  /** A program waits at the gate. */
+  /** A program waits at the gate, for the check of its names or for their end. */
   waited(directory: number): void {
     const refusal = this.#extend(directory, NAMES_REFUSED_AFTER_WAIT);
     if (refusal.isNewClosing) refusal.waits++;

@@ -34,8 +34,9 @@ export function readDir(ctx: SessionContext, request: ReadDirRequest): Promise<R
     // stop their holders. A client that needs the attributes asks for them.
     const children = entries.flatMap((entry) => entry.attr ?? []);
     const spared = new Set(await busyAmong(ctx, attr, sparesFiles ? children : children.filter(isDirectory)));
-    for (const entry of entries)
+    for (const entry of entries) {
       if (entry.attr !== undefined && spared.has(entry.attr)) entry.attr = undefined;
+    }
     // Delegated files are borrowed together, and only once. Their holder may go on making new ones.
     sparesFiles = true;
     const attrs = children.filter((child) => !spared.has(child));

@@ -46,7 +46,7 @@ async function wantTree(ctx: SessionContext, wanted: readonly number[]): Promise
   // A hand-over is no contention, so it starts no pause.
   await delegations.recall([...new Set(idle.flatMap(({ roots }) => roots))], 0);
   const { unheld: freed } = await survey(ctx, inos);
-  // The commit of this client may have joined the recall, and so have started one.
+  // The commit of this client may have joined the recall, and so have started a pause.
   for (const { ino } of idle) grants.endPause(ino);
   grants.take(session.id, freed);
 }

@@ -151,7 +151,7 @@ export class Lender {
     await this.#takeBack(isWalking ? [...this.#loans.keys()] : inos, startMs);
   }
 
-  /** The holder was granted these, and will change them. It need not ask, unless reads have begun. */
+  /** Takes newly granted inodes back before the holder asks, unless reads of them have begun. */
   granted(inos: readonly number[]): void {
     const isLent = (ino: number): boolean => this.canLend(ino, Number.MAX_SAFE_INTEGER);
     const isRead = (ino: number): boolean => (this.#loans.get(ino)?.readers ?? 0) > 0;
