@@ -106,9 +106,9 @@ const CASES: readonly Case[] = [
   { mistake: 'no-epoch-check', checks: ['linearizability'], profile: 'revoked', from: 5 },
   { mistake: 'skip-change', checks: ['prefix'], profile: 'ahead', from: 1 },
   { mistake: 'hide-loss', checks: ['lost'], profile: 'revoked', from: 1 },
-  { mistake: 'replay-unchecked', checks: ['overwritten'], profile: 'paused', from: 31 },
+  { mistake: 'replay-unchecked', checks: ['overwritten'], profile: 'paused', from: 36 },
   { mistake: 'replay-doubts', checks: ['replayed-twice'], profile: 'paused', from: 7 },
-  { mistake: 'trust-doubts', checks: ['lost'], profile: 'paused', from: 20 },
+  { mistake: 'trust-doubts', checks: ['lost'], profile: 'paused', from: 22 },
   { mistake: 'overtake-replay', checks: ['order'], profile: 'paused', from: 15 },
   {
     mistake: 'sleep-unnoticed',
@@ -126,9 +126,9 @@ const CASES: readonly Case[] = [
     options: { seconds: 3 },
     finds: /operations do not end/,
   },
-  { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 19 },
-  { mistake: 'move-with-cover', checks: ['linearizability'], profile: 'trees', from: 75, finds: /tree/ },
-  { mistake: 'covers-apart', checks: ['delegation'], profile: 'trees', from: 28, finds: /cover/ },
+  { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 23 },
+  { mistake: 'move-with-cover', checks: ['linearizability'], profile: 'trees', from: 77, finds: /tree/ },
+  { mistake: 'covers-apart', checks: ['delegation'], profile: 'trees', from: 49, finds: /cover/ },
   {
     mistake: 'move-unnoticed',
     checks: ['linearizability', 'delegation'],
@@ -222,7 +222,7 @@ const CASES: readonly Case[] = [
   { mistake: 'postpone-commit-index', checks: ['stale-members'], profile: 'membership', from: 1 },
   { mistake: 'shift-backlog', checks: ['log-matching'], profile: 'backlog', from: 1 },
   { mistake: 'no-grace-period', checks: ['stale-cache'], profile: 'failover', from: 6 },
-  { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 70 },
+  { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 29 },
   { mistake: 'reveal-early', checks: ['stale-cache'], profile: 'calm', from: 8, options: WIDE },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];
