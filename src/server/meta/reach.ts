@@ -65,8 +65,9 @@ export class Reach {
     const obstacles: Obstacle[] = [];
     const check = (root: number, directory: number): void => {
       const holder = lead.delegations.holderOf(root) ?? session.id;
-      if (holder === session.id || lead.loans.lend(holder, directory, tick)) return;
-      obstacles.push({ holder, root, directory });
+      if (holder === session.id) return;
+      const obstacle = { holder, root, directory };
+      if (!lead.loans.lend(obstacle, tick)) obstacles.push(obstacle);
     };
     let last = 0;
     for (const attr of attrs) {

@@ -1,6 +1,7 @@
 import { ChangeLog } from '../../../src/client/meta/write-behind/change-log.ts';
 import { Lending } from '../../../src/client/meta/write-behind/lending.ts';
 import type { Look } from '../../../src/gen/ringfs/v1/meta.ts';
+import { Lender, type Need } from '../../../src/server/meta/leader/lender.ts';
 import { Reach } from '../../../src/server/meta/reach.ts';
 import type { Mutation } from './mutation.ts';
 
@@ -41,6 +42,20 @@ export const LOAN_MUTATIONS = {
         const answer = look.call(this, request);
         this.reclaimed({ inos: [] });
         return answer;
+      });
+    },
+  },
+  /** The end of any delegation ends the loans under the others too. */
+  'end-all-loans': {
+    methods: (mock) => {
+      const { lend, ended } = Lender.prototype;
+      const roots = new Set<number>();
+      mock.method(Lender.prototype, 'lend', function (this: Lender, need: Need, tick: number) {
+        roots.add(need.root);
+        return lend.call(this, need, tick);
+      });
+      mock.method(Lender.prototype, 'ended', function (this: Lender) {
+        for (const root of roots) ended.call(this, root);
       });
     },
   },

@@ -15,7 +15,7 @@ async function busyAmong(ctx: SessionContext, directory: Attr, children: readonl
     lead.loans.isBusy(session.id, attr.ino, isDirectory(attr) ? attr.parent : 0),
   );
   if (busy.length === 0) return [];
-  // The loan of a directory outlives its delegation.
+  // The hint does not know which subdirectories a delegation covers.
   const reach = new Reach(ctx);
   await reach.learn([directory, ...busy]);
   return busy.filter((attr) => reach.foreignRootsOf(attr).length > 0);

@@ -41,7 +41,7 @@ export interface DelegationComponents {
   readonly onAnnounced: (session: number, inos: readonly number[]) => void;
   /** The recall of a directory or of a file begins, other than for a hand-over. */
   readonly onRecall: (ino: number, isFile: boolean) => void;
-  readonly onFileEnded: (session: number, file: number) => void;
+  readonly onEnded: (session: number, ino: number) => void;
   /** For how long a recall of the directory is likely. */
   readonly sharedMs: (directory: number) => number;
 }
@@ -362,7 +362,7 @@ export class DelegationTable {
   ended(directories: readonly number[]): void {
     for (const directory of directories) {
       const holder = this.#holders.get(directory);
-      if (holder !== undefined && !this.#directories.has(directory)) this.#c.onFileEnded(holder, directory);
+      if (holder !== undefined) this.#c.onEnded(holder, directory);
       if (!this.#release(directory) && this.#isLoaded) continue;
       this.#endedAt.set(directory, ++this.#ends);
       if (this.#endedAt.size > DELEGATION_MEMORY_MAX) this.#endsForgotten = this.#endedAt.takeOldest()!;

@@ -172,7 +172,7 @@ export class LeaderState {
       sessions: this.sessions,
       listGrants: () => replica.waitApplied(this.#noticed).then(() => listGrants(state)),
       onAnnounced: (session, inos) => this.loans.granted(session, inos),
-      onFileEnded: (session, file) => this.loans.fileEnded(session, file),
+      onEnded: (session, ino) => this.loans.ended(session, ino),
       onRecall: (ino, isFile) => this.#recalled(ino, isFile),
       sharedMs: (directory) => this.sharing.sharedMs(directory),
     });

@@ -1,4 +1,5 @@
 import { type Deferred, deferred } from '../../../base/async.ts';
+import { SetMap } from '../../../base/set-map.ts';
 import { type Exceptions, isExcepted } from '../../../core/namespace/lending.ts';
 import type { Looked } from '../../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../../ports/clock.ts';
@@ -21,7 +22,15 @@ export interface LenderComponents {
   readonly tick: () => number;
 }
 
+/** A read needs `directory`, which the delegation of `root` covers, or may cover. */
+export interface Need {
+  readonly root: number;
+  readonly directory: number;
+}
+
 interface Loan {
+  /** The delegations under which the holder may have the directory. The loan ends with the last. */
+  readonly roots: Set<number>;
   /** The tick since which the cluster has all changes of the directory. Infinite before. */
   since: number;
   /** The answer to this look, or to a later one, sets `since`. */
@@ -49,6 +58,10 @@ export class Lender {
   readonly #c: LenderComponents;
   readonly #pace: LoanPace;
   readonly #loans = new Map<number, Loan>();
+  /** The lent directories of each root. */
+  readonly #byRoot = new SetMap<number, number>();
+  /** The loans in the last answer to a reclaim. The holder does not know which have ended since. */
+  #told: ReadonlySet<number> = new Set();
   /** Set if the holder has lent all directories but these. */
   #except: (Exceptions & { readonly since: number }) | undefined;
   readonly #looks = new Map<number, PendingLook>();
@@ -82,9 +95,9 @@ export class Lender {
   }
 
   /** Like `canLend`. If so, the directory may be leased until the holder reclaims it. */
-  lend(directory: number, tick: number): boolean {
-    if (!this.canLend(directory, tick)) return false;
-    const loan = this.#loanOf(directory);
+  lend(need: Need, tick: number): boolean {
+    if (!this.canLend(need.directory, tick)) return false;
+    const loan = this.#loanOf(need);
     if (loan.since > tick) loan.since = this.#except!.since;
     loan.usedMs = this.#c.timers.nowMs();
     return true;
@@ -95,27 +108,28 @@ export class Lender {
    * waits until the functions that are added to `releases` were called.
    */
   async look(
-    inos: readonly number[],
+    needs: readonly Need[],
     releases: (() => void)[],
     patienceMs = LOOK_PATIENCE_MS,
   ): Promise<boolean> {
+    const inos = [...new Set(needs.map(({ directory }) => directory))];
     if (this.#loans.size + inos.length > LOANS_MAX) await this.#takeBack([...this.#loans.keys()]);
     await this.#returning;
     await this.#pace.holdersTurn();
     while (this.#returning !== undefined) await this.#returning;
     if (this.#closed) return false;
-    for (const ino of inos) {
-      const loan = this.#loanOf(ino);
+    for (const need of needs) {
+      const loan = this.#loanOf(need);
       loan.readers++;
       releases.push(() => loan.readers--);
     }
-    if (inos.length > 0 && inos.every((ino) => this.lend(ino, Number.MAX_SAFE_INTEGER))) return true;
+    if (needs.length > 0 && needs.every((need) => this.lend(need, Number.MAX_SAFE_INTEGER))) return true;
     const id = ++this.#lastLook;
     const answered = deferred<boolean>();
     this.#looks.set(id, { inos, reclaims: this.#reclaims, answered });
     const timer = this.#c.timers.after(patienceMs, () => answered.resolve(false));
     const sentMs = this.#c.timers.nowMs();
-    this.#c.link.look({ id, inos: [...inos] });
+    this.#c.link.look({ id, inos });
     const isAnswered = await answered.promise;
     this.#pace.looked(sentMs);
     timer.cancel();
@@ -153,14 +167,20 @@ export class Lender {
 
   /** Takes newly granted inodes back before the holder asks, unless reads of them have begun. */
   granted(inos: readonly number[]): void {
-    const isLent = (ino: number): boolean => this.canLend(ino, Number.MAX_SAFE_INTEGER);
+    const isLent = (ino: number): boolean =>
+      this.#told.has(ino) || this.canLend(ino, Number.MAX_SAFE_INTEGER);
     const isRead = (ino: number): boolean => (this.#loans.get(ino)?.readers ?? 0) > 0;
     if (inos.some(isLent) && !inos.some(isRead)) void this.#takeBack(inos);
   }
 
-  /** The delegation of a file has ended. A new one, or one of its directory, recalls its leases. */
-  fileEnded(file: number): void {
-    this.#loans.delete(file);
+  /** A delegation has ended. The leases of readers stay, because a new grant recalls them. */
+  ended(root: number): void {
+    for (const directory of this.#byRoot.get(root) ?? []) {
+      const { roots } = this.#loans.get(directory)!;
+      roots.delete(root);
+      if (roots.size === 0) this.#loans.delete(directory);
+    }
+    this.#byRoot.delete(root);
   }
 
   /** The stream has ended. */
@@ -168,18 +188,28 @@ export class Lender {
     this.#closed = true;
     this.#except = undefined;
     this.#loans.clear();
+    this.#byRoot.clear();
     for (const { answered } of this.#looks.values()) answered.resolve(false);
   }
 
-  #loanOf(directory: number): Loan {
+  #loanOf({ root, directory }: Need): Loan {
     let loan = this.#loans.get(directory);
     if (loan === undefined) {
       const usedMs = this.#c.timers.nowMs();
-      loan = { since: Number.POSITIVE_INFINITY, look: this.#lastLook + 1, usedMs, readers: 0 };
+      const look = this.#lastLook + 1;
+      loan = { roots: new Set(), since: Number.POSITIVE_INFINITY, look, usedMs, readers: 0 };
       this.#loans.set(directory, loan);
       this.#reclaimsInARow = 0;
     }
+    loan.roots.add(root);
+    this.#byRoot.add(root, directory);
     return loan;
+  }
+
+  /** Returns false if the directory was not lent. */
+  #endLoan(directory: number): boolean {
+    for (const root of this.#loans.get(directory)?.roots ?? []) this.#byRoot.remove(root, directory);
+    return this.#loans.delete(directory);
   }
 
   /** Recalls the leases in these directories, and then tells the holder what is still lent. */
@@ -191,11 +221,12 @@ export class Lender {
     this.#reclaims++;
     this.#except = undefined;
     // The holder may name any inode, also one outside its path, or one that another session holds.
-    const lent = directories.filter((directory) => this.#loans.delete(directory));
+    const lent = directories.filter((directory) => this.#endLoan(directory));
     await this.#c.recallLeases(lent);
     const turnMs = askedMs === undefined ? undefined : this.#pace.holderWaited(askedMs);
+    this.#told = new Set(this.#loans.keys());
     // The wait also ends with the leadership, without a confirmation. The stream is closed then.
-    if (!this.#closed) link.reclaimed({ inos: [...this.#loans.keys()], turnMs });
+    if (!this.#closed) link.reclaimed({ inos: [...this.#told], turnMs });
     this.#returning = undefined;
     returning.resolve();
   }

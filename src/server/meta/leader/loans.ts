@@ -4,7 +4,7 @@ import type { Looked } from '../../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { DelegationTable } from './delegation-table.ts';
 import type { LeaseTable } from './leases.ts';
-import { Lender } from './lender.ts';
+import { Lender, type Need } from './lender.ts';
 import type { SessionTable } from './sessions.ts';
 
 export interface LoansComponents {
@@ -14,11 +14,8 @@ export interface LoansComponents {
   readonly delegations: Pick<DelegationTable, 'recall' | 'holderOf'>;
 }
 
-/** A read needs `directory`, which the delegation of `root` covers, or may cover. */
-export interface Obstacle {
+export interface Obstacle extends Need {
   readonly holder: number;
-  readonly root: number;
-  readonly directory: number;
   /** A loan is not enough. */
   readonly needsRecall?: boolean;
 }
@@ -48,11 +45,11 @@ export class Loans {
   }
 
   /**
-   * Whether rows that were read after `tick` have all changes of `holder` in the directory. If so,
-   * they may be leased in this turn of the event loop.
+   * Whether rows that were read after `tick` have all changes of the holder in the directory. If
+   * so, they may be leased in this turn of the event loop.
    */
-  lend(holder: number, directory: number, tick: number): boolean {
-    return this.#lenders.get(holder)?.lend(directory, tick) === true;
+  lend(obstacle: Obstacle, tick: number): boolean {
+    return this.#lenders.get(obstacle.holder)?.lend(obstacle, tick) === true;
   }
 
   /**
@@ -77,9 +74,9 @@ export class Loans {
     const byHolder = new SetMap<number, Obstacle>();
     for (const obstacle of obstacles) byHolder.add(obstacle.holder, obstacle);
     const ask = async (holder: number, own: readonly Obstacle[]): Promise<void> => {
-      const directories = [...new Set(own.map(({ directory }) => directory))].slice(0, LOOK_DIRECTORIES_MAX);
+      const needs = own.slice(0, LOOK_DIRECTORIES_MAX);
       const mayLend = !own.some(({ needsRecall }) => needsRecall);
-      if (mayLend && (await this.#lenderOf(holder)?.look(directories, releases))) return;
+      if (mayLend && (await this.#lenderOf(holder)?.look(needs, releases))) return;
       await this.#c.delegations.recall(own.map(({ root }) => root));
     };
     await Promise.all([...byHolder].map(([holder, [...own]]) => ask(holder, own)));
@@ -117,8 +114,8 @@ export class Loans {
     this.#lenders.get(holder)?.granted(inos);
   }
 
-  fileEnded(holder: number, file: number): void {
-    this.#lenders.get(holder)?.fileEnded(file);
+  ended(holder: number, root: number): void {
+    this.#lenders.get(holder)?.ended(root);
   }
 
   paused(holder: number): void {

@@ -48,7 +48,7 @@ async function table(): Promise<{
     sharedMs: () => 0,
     isAwaited: () => false,
     onAnnounced: () => undefined,
-    onFileEnded: () => undefined,
+    onEnded: () => undefined,
     onRecall: (directory: number) => policy.recalled(directory),
     timers,
     logger: new RecordingLogger(),

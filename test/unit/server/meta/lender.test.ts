@@ -5,6 +5,8 @@ import type { Look } from '../../../../src/gen/ringfs/v1/meta.ts';
 import { Lender, LOANS_MAX, LOOK_PATIENCE_MS } from '../../../../src/server/meta/leader/lender.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 
+const own = (directory: number) => ({ root: directory, directory });
+
 /** A lender whose holder the test plays. */
 class Holder {
   readonly timers = new VirtualTimers();
@@ -28,7 +30,7 @@ class Holder {
   async look(inos: number[]): Promise<(busy?: number[]) => Promise<boolean>> {
     const count = this.looks.length;
     const releases: (() => void)[] = [];
-    const looking = this.lender.look(inos, releases);
+    const looking = this.lender.look(inos.map(own), releases);
     await this.timers.until(() => this.looks.length > count, 1000, 'a look');
     return (busy = []) => {
       this.lender.looked({ id: this.looks[count]!.id, inos: busy, unused: { next: 1e6, end: 2e6 } });
@@ -38,7 +40,7 @@ class Holder {
   }
 
   lends(...directories: number[]): boolean[] {
-    return directories.map((directory) => this.lender.lend(directory, this.tick));
+    return directories.map((directory) => this.lender.lend(own(directory), this.tick));
   }
 }
 
@@ -48,7 +50,7 @@ test('a look lends all but busy and future directories, and not to rows that wer
   const before = holder.tick;
   assert.deepEqual(holder.lends(1, 2), [false, false]);
   assert.equal(await answer([3]), true);
-  assert.deepEqual([holder.lender.lend(1, before), holder.lender.lend(2, before)], [false, false]);
+  assert.deepEqual([holder.lender.lend(own(1), before), holder.lender.lend(own(2), before)], [false, false]);
   assert.deepEqual(holder.lends(1, 2, 3, 1e6), [true, true, false, false]);
 });
 
@@ -100,17 +102,39 @@ test('a reclaim recalls only leases in directories that this holder has lent', a
 test('a grant takes its directories back, unless they are not lent or a read has begun', async () => {
   const holder = new Holder();
   await (await holder.look([1, 2]))([3]);
-  await holder.lender.look([2], []);
+  await holder.lender.look([own(2)], []);
   for (const ino of [3, 2, 1]) holder.lender.granted([ino]);
   await holder.timers.advance(1);
   assert.deepEqual([holder.recalled, holder.answers], [[1], [[2]]]);
   assert.deepEqual(holder.lends(1, 2, 4), [false, true, false]);
 });
 
+test('a loan ends with the last delegation under which it was read', async () => {
+  const holder = new Holder();
+  const { lender, timers } = holder;
+  await (await holder.look([1, 3]))();
+  for (const directory of [2, 3]) lender.lend({ root: 1, directory }, holder.tick);
+  for (const root of [1, 3]) {
+    lender.ended(root);
+    await timers.resolve(lender.reclaim([9]));
+  }
+  assert.deepEqual([holder.answers, holder.recalled], [[[3], []], []]);
+});
+
+test('a new grant tells the holder that the loan under the old one has ended', async () => {
+  const holder = new Holder();
+  await (await holder.look([1]))();
+  await holder.timers.resolve(holder.lender.reclaim([9]));
+  holder.lender.ended(1);
+  holder.lender.granted([1]);
+  await holder.timers.advance(1);
+  assert.deepEqual(holder.answers, [[1], []]);
+});
+
 test('a look without an answer fails', async () => {
   const { lender, timers } = new Holder();
   const startMs = timers.nowMs();
-  assert.equal(await timers.resolve(lender.look([1], [])), false);
+  assert.equal(await timers.resolve(lender.look([own(1)], [])), false);
   assert.equal(timers.nowMs() - startMs, LOOK_PATIENCE_MS);
 });
 
