@@ -50,7 +50,6 @@ export class OrphanReaper {
   readonly #free = new Set<number>();
   /** Some orphan rows may be missing in the queue. */
   #rescan = true;
-  #closed = false;
   #reaped = 0;
   /** `giveWay` was called since the last pause began. */
   #isInTheWay = false;
@@ -81,7 +80,7 @@ export class OrphanReaper {
   add(ino: number): void {
     this.#queries.onUnlinked(ino);
     this.#free.delete(ino);
-    if (!this.#closed && !this.#queue.add(ino)) this.#rescan = true;
+    if (!this.#c.signal.aborted && !this.#queue.add(ino)) this.#rescan = true;
   }
 
   /** An inode has a name. Clients can open it at any time, so their answers prove nothing. */
@@ -117,14 +116,14 @@ export class OrphanReaper {
     this.#isInTheWay = false;
   }
 
+  /** Call it after `signal` was aborted. */
   close(): void {
-    this.#closed = true;
     this.#timer?.cancel();
     this.#queries.close();
   }
 
   #schedule(skipped = 0): void {
-    if (this.#closed) return;
+    if (this.#c.signal.aborted) return;
     const before = this.#queue.size;
     this.#isInTheWay = false;
     this.#isHurried = false;
@@ -161,7 +160,7 @@ export class OrphanReaper {
       this.#rescan = !(await this.#scan());
     }
     this.#queries.repeat();
-    for (let isFull = true; !this.#closed; ) {
+    for (let isFull = true; !this.#c.signal.aborted; ) {
       const answer = this.#isInTheWay ? undefined : this.#queries.take();
       if (answer !== undefined) {
         await this.#reapAll(answer);
@@ -179,7 +178,7 @@ export class OrphanReaper {
 
   /** Queues the inodes that have orphan rows. Returns false if some did not fit. */
   async #scan(): Promise<boolean> {
-    for (let after = 0; !this.#closed; ) {
+    for (let after = 0; !this.#c.signal.aborted; ) {
       const inos = await this.#c.listOrphans(after, ORPHAN_BATCH_MAX);
       for (const ino of inos) if (!this.#queue.add(ino)) return false;
       const last = inos.at(-1);
@@ -204,7 +203,7 @@ export class OrphanReaper {
     }
     const lane = async (): Promise<void> => {
       try {
-        while (free.size > 0 && !this.#closed && !this.#isInTheWay) {
+        while (free.size > 0 && !this.#c.signal.aborted && !this.#isInTheWay) {
           const startMs = this.#c.timers.nowMs();
           const next = [...free].slice(0, ORPHANS_PER_REAP_MAX);
           for (const ino of next) free.delete(ino);
@@ -231,7 +230,7 @@ export class OrphanReaper {
         $case: 'reapOrphans',
         value: { inos: [...left], chunksMax: ORPHAN_CHUNKS_PER_REAP_MAX },
       });
-      if (this.#closed) return;
+      if (this.#c.signal.aborted) return;
       const { reaped = [], value } = outcome;
       assert(reaped.length + value <= left.length, 'a command deletes only the inodes that it names');
       this.#reaped += reaped.length;
