@@ -14,20 +14,21 @@ import { lockAll, mkfile, rename, rmdir, setAttr, text } from '../../support/nam
 const ROUNDS = 6;
 
 /** The two clients change all inodes in turns. Returns the changes that waited, for each round. */
-async function waitsByRound(tree: ColdTree, restMs: number): Promise<number[]> {
-  const { timers } = tree.cluster;
+async function waitsByRound(tree: ColdTree, restMs: number, round = chownAll): Promise<number[]> {
   const waits: number[] = [];
   for (let uid = 1; uid <= ROUNDS; uid++) {
-    const chown = ({ attr }: ListedEntry): Promise<unknown> => {
-      assert.equal(attr.uid, uid - 1);
-      return tree.reader.commit([setAttr(attr.ino, { uid })]);
-    };
-    waits.push(await waitsOf(tree, tree.top, chown));
-    await timers.advance(restMs);
+    waits.push(await round(tree, uid));
+    await tree.cluster.timers.advance(restMs);
     [tree.reader, tree.writer] = [tree.writer, tree.reader];
   }
   return waits;
 }
+
+const chownAll = (tree: ColdTree, uid: number): Promise<number> =>
+  waitsOf(tree, tree.top, ({ attr }: ListedEntry) => {
+    assert.equal(attr.uid, uid - 1);
+    return tree.reader.commit([setAttr(attr.ino, { uid })]);
+  });
 
 /** As `chmod -R` does, it looks each name up, and changes a directory before it lists it. */
 async function changeTopDown(tree: ColdTree, directory: Ino, uid: number): Promise<void> {
@@ -54,15 +55,11 @@ for (const restMs of [0, 20_000]) {
     });
 
     it('is done ahead of the cluster in a tree from the top down, each time', async () => {
-      const tree = await ColdTree.of([10, 10], 5);
-      const waits: number[] = [];
-      for (let uid = 1; uid <= ROUNDS; uid++) {
+      const waits = await waitsByRound(await ColdTree.of([10, 10], 5), restMs, async (tree, uid) => {
         const before = tree.reader.stats().changesAhead;
         await tree.run(changeTopDown(tree, tree.top, uid));
-        waits.push(665 - (tree.reader.stats().changesAhead - before));
-        await tree.cluster.timers.advance(restMs);
-        [tree.reader, tree.writer] = [tree.writer, tree.reader];
-      }
+        return 665 - (tree.reader.stats().changesAhead - before);
+      });
       assert.ok(Math.max(...waits) <= 20, `${waits} of 665 changes have waited`);
     });
   });
