@@ -37,6 +37,10 @@ export interface Playground {
 
 const XATTR = 'user.x';
 
+/** `g0a`, `g0b` and so on. */
+export const directoryName = (group: number, index: number): string =>
+  `g${group}${(10 + index).toString(36)}`;
+
 export interface FileUserComponents extends TreeUserComponents {
   readonly options: SimOptions;
   readonly name: string;
@@ -77,7 +81,7 @@ export class FileUser {
   choose(group: number): FileCall {
     const random = this.#c.random;
     const { naming, directories, variety } = this.#c.options;
-    const directory = (): string => `g${group}${random.below(directories) === 0 ? 'a' : 'b'}`;
+    const directory = (): string => directoryName(group, random.below(directories));
     const path = (): string => `${directory()}/n${random.below(this.#c.options.names)}`;
     const files = this.#playground.files[group]!;
     const own = this.#keepsToOwn() ? this.#ownFile(group) : undefined;

@@ -12,7 +12,7 @@ export const DEFAULTS = {
   fibers: 2,
   /** Mean pause between two operations of a caller. */
   thinkMs: 110,
-  /** Number of independent pairs of directories. */
+  /** Number of independent groups of directories. */
   groups: 2,
   /** Share of operations of a client outside its own group. */
   straying: 1,
@@ -30,7 +30,7 @@ export const DEFAULTS = {
   variety: 0,
   /** If set, the cache of a client has room for about so many inodes. */
   cached: 0,
-  /** The directories of each pair that are used: 1 or 2. */
+  /** The directories of each group that are used: 1 to 26. */
   directories: 2,
   /** Names in each directory. */
   names: 3,

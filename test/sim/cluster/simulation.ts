@@ -14,7 +14,7 @@ import { ClusterChecks } from './checks.ts';
 import { SimClient, type SimClientComponents } from './client.ts';
 import { grantEagerly } from './eager-grants.ts';
 import { type Breakable, Faults } from './faults.ts';
-import type { Playground } from './file-user.ts';
+import { directoryName, type Playground } from './file-user.ts';
 import { Histories } from './histories.ts';
 import { RaftLinks } from './links.ts';
 import type { Mutation } from './mutation.ts';
@@ -186,8 +186,8 @@ class Simulation implements Breakable {
   async #prepare(client: SimClient): Promise<void> {
     const { directories, lockFiles } = this.#playground;
     for (let group = 0; group < this.world.options.groups; group++) {
-      for (const side of ['a', 'b']) {
-        const name = `g${group}${side}`;
+      for (let index = 0; index < Math.max(2, this.world.options.directories); index++) {
+        const name = directoryName(group, index);
         const { results } = await client.commit([mkdir(ROOT_INO, name)]);
         directories.set(name, results[0]!.ino as Ino);
       }
