@@ -114,7 +114,7 @@ export class DirectoryCache {
 
   /** The attributes of one of its entries were dropped. */
   lostAttr(ino: number): void {
-    const directory = this.#directories.peek(ino);
+    const directory = this.#directories.peek(ino) ?? this.#aside.peek(ino);
     if (directory !== undefined) directory.lacksAttrs = true;
   }
 

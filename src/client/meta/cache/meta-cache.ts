@@ -414,8 +414,11 @@ export class MetaCache {
     this.#chunks.put(attr.ino, attr.dataVersion, first, count, chunks);
   }
 
+  /** A recalled listing is valid again if the entries have not changed. */
   #putAttr(token: CacheToken, attr: Attr): void {
-    if (this.#accepts(token, attr.ino)) this.#putNewer(attr);
+    if (!this.#accepts(token, attr.ino)) return;
+    this.#putNewer(attr);
+    if (isDirectory(attr)) this.#directories.restore(attr.ino, attr.dataVersion);
   }
 
   #putNewer(attr: Attr): void {
