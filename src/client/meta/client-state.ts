@@ -210,6 +210,7 @@ export class ClientState {
           return value;
         },
         onLocksLost: (ino) => this.listeners.lock({ type: 'revoked', ino }),
+        onTurn: (directories) => this.listeners.onTurn(directories),
         onForgotten: (inos) => this.listeners.forgotten(inos),
         replay: this.#replayPort(clientName),
         onReplay: (inos) => {

@@ -84,6 +84,7 @@ export class MetaClient extends MetaReads implements MetaService {
     this.quotas = new QuotaClient(state);
     this.mirror = new MirrorClient(state);
     this.credit = state.credit;
+    state.listeners.onTurn = (directories) => this.catchUp(directories);
     state.leader.start();
   }
 

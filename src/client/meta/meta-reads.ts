@@ -35,6 +35,8 @@ const WHOLE_PAGE = { limit: READDIR_ENTRIES_MAX, withAttrs: true, sparesFiles: t
 
 /** So many missing attributes of a small listing are read one by one. */
 const FEW_ATTRS_MAX = 3;
+/** A turn with more directories uses only some of them. */
+const CAUGHT_UP_DIRECTORIES_MAX = 32;
 
 /**
  * Reads the namespace: from the leased cache if possible, and otherwise from the leader. The
@@ -66,6 +68,7 @@ export class MetaReads {
       nowMs: () => components.runningTime.nowMs(),
       delegations: components.writeBehind,
       isCommitting: () => (components.writeBehind?.awaitedCommits ?? 0) > 0,
+      isEnding: (ino) => components.writeBehind?.turns.isEnding(ino) === true,
       loadPage: (ino) => this.#page({ ...WHOLE_PAGE, ino, after: EMPTY_BYTES }, undefined),
       loadXattrs: (ino) => this.#askXattrs(ino, undefined),
     });
@@ -74,6 +77,14 @@ export class MetaReads {
   /** Changes tell what a program reads next. */
   protected committing(ops: readonly Op[]): void {
     for (const op of ops) this.#ahead.committing(op);
+  }
+
+  /** Brings recalled listings up to date side by side. One by one, that could take a whole turn. */
+  protected catchUp(directories: readonly number[]): void {
+    if (directories.length > CAUGHT_UP_DIRECTORIES_MAX) return;
+    const isDue = (ino: number): boolean =>
+      this.#c.cache.entriesSince(ino) !== undefined && !this.#flights.has(`a${ino}`);
+    void Promise.allSettled(directories.filter(isDue).map((ino) => this.getattr(ino as Ino)));
   }
 
   async lookup(parent: Ino, name: Uint8Array, signal?: AbortSignal): Promise<Attr | undefined> {

@@ -29,6 +29,8 @@ const MEMORY_MAX = 4096;
  * After it, a second program may have come to a directory that was given back.
  */
 const REPEAT_MS = 1_000;
+/** After so many setbacks in a row, another client works in the same directories. */
+const SETBACKS_MAX = 2;
 
 const isRecent = (times: LruMap<number, number>, directory: number, nowMs: number): boolean =>
   nowMs - (times.peek(directory) ?? Number.NEGATIVE_INFINITY) < REPEAT_MS;
@@ -64,6 +66,10 @@ export class ChangedTrees {
   #earned = 0;
   /** Whether it has removed a name of a file that has names in several directories. */
   #hasLinks = false;
+  /** In a row. A setback is a miss in a directory that was changed before, and follows a recall. */
+  #setbacks = 0;
+  /** The recalls of the cache at the last miss. */
+  #recalls = 0;
 
   constructor(components: ChangedTreesComponents) {
     this.#c = components;
@@ -80,18 +86,27 @@ export class ChangedTrees {
     if (isMiss && isRecent(this.#countedMs, place, nowMs)) return;
     const directory = cache.attr(place);
     if (directory === undefined) return;
+    if (isMiss) this.#missed(place);
     this.#countedMs.set(place, nowMs);
     const { beginsRun, top } = this.#runs.use(place, op.body?.$case);
     if (beginsRun) this.#begin();
     this.#hasLinks ||= this.#removesLink(op);
     const earned = isMiss ? DIRECTORIES_PER_MISS : DIRECTORIES_PER_USE;
     this.#earned = Math.min(this.#earned + earned, DELEGATIONS_WANTED_MAX);
-    if (top === undefined) return;
+    if (top === undefined || this.#setbacks >= SETBACKS_MAX) return;
     this.#askAfter(directory, top, nowMs);
     listAfter(directory, top, isMiss);
   }
 
+  #missed(directory: number): void {
+    const { recalls } = this.#c.cache;
+    const isSetback = recalls !== this.#recalls && this.#countedMs.has(directory);
+    this.#setbacks = isSetback ? this.#setbacks + 1 : 0;
+    this.#recalls = recalls;
+  }
+
   #begin(): void {
+    this.#setbacks = 0;
     this.#earned = 0;
     this.#hasLinks = false;
     this.#askedMs.clear();

@@ -41,6 +41,8 @@ export interface ReadAheadComponents {
   readonly delegations: Delegations | undefined;
   /** Whether a program waits for a commit. Each of its steps would queue behind listings. */
   readonly isCommitting: () => boolean;
+  /** Whether the turn in a directory is about to end. Its listing would be recalled unused. */
+  readonly isEnding: (directory: number) => boolean;
   /** Bring the first page of a directory, and the extended attributes of a file, into the cache. */
   readonly loadPage: (directory: Ino) => Promise<unknown>;
   readonly loadXattrs: (ino: Ino) => Promise<unknown>;
@@ -127,6 +129,7 @@ export class ReadAhead {
       if (
         this.#c.cache.isListed(attr.ino) ||
         this.#flights.has(attr.ino) ||
+        this.#c.isEnding(attr.ino) ||
         attr.size > READDIR_ENTRIES_MAX
       ) {
         continue;

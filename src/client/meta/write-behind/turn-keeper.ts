@@ -19,6 +19,7 @@ interface Turn {
   readonly grantedMs: number;
   readonly sharedUntilMs: number;
   uses: number;
+  isRecalled: boolean;
 }
 
 /**
@@ -41,7 +42,7 @@ export class TurnKeeper {
 
   granted(ino: number, sharedMs: number): void {
     const now = this.#timers.nowMs();
-    this.#turns.set(ino, { grantedMs: now, sharedUntilMs: now + sharedMs, uses: 0 });
+    this.#turns.set(ino, { grantedMs: now, sharedUntilMs: now + sharedMs, uses: 0, isRecalled: false });
   }
 
   ended(inos: Iterable<number>): void {
@@ -75,8 +76,13 @@ export class TurnKeeper {
     return turn !== undefined && this.#timers.nowMs() < turn.sharedUntilMs;
   }
 
+  /** Whether another client waits for the end of this turn. */
+  isEnding(root: number): boolean {
+    return this.#turns.get(root)?.isRecalled === true;
+  }
+
   /**
-   * Resolves when the turns among `inos` are idle, or one of them is `holdMs` old.
+   * Resolves when the turns among `inos` are idle, or the youngest is `holdMs` old.
    *
    * The next holder cannot decide about locks beside those of this client. So an old turn goes on
    * until its locks are released, for `holdMs` more at most.
@@ -84,7 +90,8 @@ export class TurnKeeper {
   async hold(inos: readonly number[], { holdMs, commitMs, isLocked }: Hold): Promise<void> {
     const turns = inos.flatMap((ino) => this.#turns.get(ino) ?? []);
     if (turns.length === 0) return;
-    const endMs = Math.min(...turns.map(({ grantedMs }) => grantedMs)) + holdMs;
+    for (const turn of turns) turn.isRecalled = true;
+    const endMs = Math.max(...turns.map(({ grantedMs }) => grantedMs)) + holdMs;
     const lockedEndMs = Math.max(endMs, this.#timers.nowMs()) + holdMs;
     const leftMs = (): number => (isLocked() ? lockedEndMs : endMs) - this.#timers.nowMs();
     let over = deferred();

@@ -33,6 +33,8 @@ export interface WriteBehindHooks
   level(): number;
   /** The next change of these inodes by another client may come without a recall. */
   onForgotten(inos: readonly number[]): void;
+  /** These directories were granted together, and their recall is likely. */
+  onTurn(directories: readonly number[]): void;
 }
 
 /** Resolves with false if the cluster has to decide the change. */
@@ -272,6 +274,7 @@ export class WriteBehind {
     this.delegations.granted(usable, lastInos ?? inos);
     if (sharedMs !== undefined) {
       for (const { ino } of [...usable, ...files]) if (this.holds(ino)) this.turns.granted(ino, sharedMs);
+      if (usable.length > 1) this.#hooks.onTurn(usable.map(({ ino }) => ino));
     }
     void this.#giveBack(doubtful);
     if (this.delegations.size >= DELEGATIONS_HELD_MAX) {
