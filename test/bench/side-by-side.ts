@@ -48,11 +48,18 @@ for i in range(300):
 const CACHE_FILLER = `
 import os, random, sys
 random.seed(sys.argv[1])
-for i in range(150):
-  path = f"{random.randrange(16)}/{sys.argv[1]}-{i}"
+for i in range(int(sys.argv[2])):
+  path = f"{random.randrange(int(sys.argv[3]))}/{sys.argv[1]}-{i}"
   with open(path + ".tmp", "wb") as f:
     f.write(os.urandom(4096))
   os.rename(path + ".tmp", path)`;
+
+const fillCache = (files: number, folders: number): Case =>
+  onBoth(
+    `mkdir $(seq 0 ${folders - 1})`,
+    `python3 -Sc '${CACHE_FILLER}' $1 ${files} ${folders}`,
+    `[ $(find . -type f | wc -l) = ${2 * files} ]`,
+  );
 
 export const SIDE_BY_SIDE: Readonly<Record<string, Case>> = {
   'both overwrite 300 files of one directory (ms)': onBoth(
@@ -60,11 +67,9 @@ export const SIDE_BY_SIDE: Readonly<Record<string, Case>> = {
     'for i in $(seq $1 2 599); do echo new > $i; done',
     '! grep -qr old .',
   ),
-  'both add 150 files to a cache of 16 folders (ms)': onBoth(
-    'mkdir $(seq 0 15)',
-    `python3 -Sc '${CACHE_FILLER}' $1`,
-    '[ $(find . -type f | wc -l) = 300 ]',
-  ),
+  'both add 150 files to a cache of 16 folders (ms)': fillCache(150, 16),
+  'both add 1,000 files to a cache of 16 folders (ms)': fillCache(1000, 16),
+  'both add 1,000 files to a cache of 256 folders (ms)': fillCache(1000, 256),
   'both open one log and append, 300 times (ms)': onBoth(
     ': > log',
     'for i in $(seq 300); do echo $i >> log; done',

@@ -30,6 +30,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['walks', 1],
   ['turns', 1],
   ['busy', 1],
+  ['pools', 2],
   ['contended', 1],
   ['failover', 1],
   ['rests', 2],

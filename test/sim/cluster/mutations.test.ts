@@ -151,6 +151,7 @@ const CASES: readonly Case[] = [
     from: 1,
     options: { seconds: 2 },
   },
+  { mistake: 'end-all-loans', checks: ['linearizability'], profile: 'looks', from: 2 },
   { mistake: 'reclaim-all', checks: ['linearizability'], profile: 'looks', from: 5, options: { seconds: 2 } },
   {
     mistake: 'lend-busy',
@@ -210,6 +211,8 @@ const CASES: readonly Case[] = [
     options: { lockHoldMs: 20 },
     finds: /lock/,
   },
+  { mistake: 'recall-part-of-pool', checks: ['linearizability'], profile: 'pools', from: 3 },
+  { mistake: 'restore-any-listing', checks: ['linearizability'], profile: 'walks', from: 1 },
   { mistake: 'empty-fsync', checks: ['fsync'], profile: 'ahead', from: 1, options: VARIED },
   {
     mistake: 'keep-xattrs',

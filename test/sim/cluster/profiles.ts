@@ -22,6 +22,16 @@ const TURNS: Partial<SimOptions> = {
   locking: 0.01,
 };
 
+const BUSY: Partial<SimOptions> = {
+  ...TURNS,
+  directories: 1,
+  slowReads: 0.003,
+  seconds: 1.5,
+  thinkMs: 0.4,
+  delayMs: 0.5,
+  transfers: 0.3,
+};
+
 export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
   mixed: {},
   crash: { ...NO_FAULTS, loss: 0.01, kills: 0.5, powerLosses: 0.4, blackouts: 0.1, failpoints: 0.8 },
@@ -249,15 +259,9 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
   /** All clients are busy in the same directories, and take turns there. */
   turns: TURNS,
   /** The same in one directory, and with quick reads. So each turn has many changes. */
-  busy: {
-    ...TURNS,
-    directories: 1,
-    slowReads: 0.003,
-    seconds: 1.5,
-    thinkMs: 0.4,
-    delayMs: 0.5,
-    transfers: 0.3,
-  },
+  busy: BUSY,
+  /** The same in many directories, which go from client to client together. */
+  pools: { ...BUSY, groups: 2, directories: 6, names: 2, nesting: 0.1, seconds: 0.6 },
   /** All clients are busy with the content and the locks of the same files, and take turns. */
   contended: {
     ...TURNS,

@@ -2,6 +2,7 @@ import type { TestContext } from 'node:test';
 import { DirectoryCache } from '../../../src/client/meta/cache/directory-cache.ts';
 import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
 import { EntryHistory } from '../../../src/server/meta/leader/entry-history.ts';
+import { LeaseTable } from '../../../src/server/meta/leader/leases.ts';
 
 type Mock = TestContext['mock'];
 
@@ -26,6 +27,27 @@ export const SHARING_MUTATIONS = {
         catchUp.call(this, ino, from, to, []);
       };
       mock.method(DirectoryCache.prototype, 'catchUp', trusting);
+    },
+  },
+  /** A client puts a recalled listing back with any attributes of its directory. */
+  'restore-any-listing': {
+    methods: (mock: Mock): void => {
+      const { restore } = DirectoryCache.prototype;
+      const restoring: typeof restore = function (this: DirectoryCache, ino, dataVersion) {
+        this.catchUp(ino, this.versionAside(ino) ?? 0, dataVersion, []);
+        restore.call(this, ino, dataVersion);
+      };
+      mock.method(DirectoryCache.prototype, 'restore', restoring);
+    },
+  },
+  /** The grant of a pool recalls the leases in its first four directories only. */
+  'recall-part-of-pool': {
+    methods: (mock: Mock): void => {
+      const { recallDirectories } = LeaseTable.prototype;
+      const partial: typeof recallDirectories = function (this: LeaseTable, inos, ...rest) {
+        return recallDirectories.call(this, inos.slice(0, 4), ...rest);
+      };
+      mock.method(LeaseTable.prototype, 'recallDirectories', partial);
     },
   },
   /** A client goes on working ahead after it has given its turn back. */

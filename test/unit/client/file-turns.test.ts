@@ -4,7 +4,8 @@ import type { Ino } from '../../../src/base/ids.ts';
 import { F_RDLCK, F_UNLCK, F_WRLCK } from '../../../src/base/posix.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { LockOutcome } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { Sharing, WRITER_MS } from '../../../src/server/meta/leader/sharing.ts';
+import { Sharing } from '../../../src/server/meta/leader/sharing.ts';
+import { WRITER_MS } from '../../../src/server/meta/leader/turn-units.ts';
 import { ROUND_MS, TURN_STRETCH_MAX } from '../../../src/server/meta/leader/turns.ts';
 import { scene } from '../../support/meta/busy-mounts.ts';
 import {
@@ -128,7 +129,7 @@ describe('busy mounts in different files of one directory', () => {
     const visit = (client: MetaClient, at: number) => client.commit([setAttr(files[at]!, { uid: 7 })]);
     await all(clients.map((client, m) => repeat(50, (i) => visit(client, 2 * i + m))));
     turned.mock.restore();
-    assert.ok(!turned.mock.calls.some(({ arguments: [, unit] }) => unit === todo));
+    assert.ok(!turned.mock.calls.some(({ arguments: [, unit] }) => unit.includes(todo)));
   });
 
   it('end up side by side if each stays with a few', async () => {

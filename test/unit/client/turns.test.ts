@@ -5,7 +5,8 @@ import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { Credit, type CreditHooks } from '../../../src/client/meta/quota/credit.ts';
 import { TurnKeeper } from '../../../src/client/meta/write-behind/turn-keeper.ts';
 import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
-import { BUSY_CHANGES_MIN, WRITER_COMMITS, WRITER_MS } from '../../../src/server/meta/leader/sharing.ts';
+import { BUSY_CHANGES_MIN, WRITER_COMMITS } from '../../../src/server/meta/leader/sharing.ts';
+import { WRITER_MS } from '../../../src/server/meta/leader/turn-units.ts';
 import { ROUND_MS, TURN_STRETCH_MAX } from '../../../src/server/meta/leader/turns.ts';
 import { scene } from '../../support/meta/busy-mounts.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
@@ -232,6 +233,17 @@ describe('a mount that changes a shared directory now and then', () => {
 });
 
 describe('a turn', () => {
+  it('lasts its time although the client has had one of its directories for long', async () => {
+    const { timers } = new MetaCluster();
+    const turns = new TurnKeeper(timers, { isWaiting: () => true });
+    turns.granted(2, 1_000);
+    await timers.advance(2 * ROUND_MS);
+    turns.granted(3, 1_000);
+    const startMs = timers.nowMs();
+    await timers.resolve(turns.hold([2, 3], { holdMs: ROUND_MS, commitMs: 1, isLocked: () => false }));
+    assert.equal(timers.nowMs() - startMs, ROUND_MS);
+  });
+
   it('goes on waiting for its timer if a lock follows the last release at once', async () => {
     const { timers } = new MetaCluster();
     let [polls, isLocked] = [0, true];

@@ -40,6 +40,7 @@ import { LeaseTable, type SessionChange } from './leases.ts';
 import { Loans } from './loans.ts';
 import { LockRivals } from './lock-rivals.ts';
 import { OrphanReaper } from './orphan-reaper.ts';
+import { poolableBelow } from './pool-siblings.ts';
 import { RegistryFeed } from './registry-feed.ts';
 import { Repacker } from './repacker.ts';
 import { SessionTable } from './sessions.ts';
@@ -176,8 +177,12 @@ export class LeaderState {
       onRecall: (ino, isFile) => this.#recalled(ino, isFile),
       sharedMs: (directory) => this.sharing.sharedMs(directory),
     });
+    const rootOf = (session: number): number | undefined => this.sessions.get(session)?.link?.root;
     this.sharing = new Sharing({
       timers,
+      rootOf,
+      poolableBelow: (parent, members) =>
+        poolableBelow({ delegations: this.delegations, rows: state }, parent, members).catch(() => []),
       takesTurns: (session) => this.sessions.get(session)?.takesTurns === true,
       pauseLeftMs: (directory) => this.grants.pauseLeftMs(directory),
     });
@@ -199,7 +204,7 @@ export class LeaderState {
       timers,
       logger,
       delegations: this.delegations,
-      rootOf: (session) => this.sessions.get(session)?.link?.root,
+      rootOf,
       isInside: (directory, root) => this.parents.isInside(directory, root),
       isAwaited: (directory) => this.turns.isAwaited(directory),
       hasTurns: (file) => this.sharing.hasTurns(file),

@@ -1,9 +1,9 @@
 import { LruMap } from '../../../base/lru-map.ts';
 import type { ChangeSet } from '../../../core/namespace/types.ts';
-import type { Timers } from '../../../ports/clock.ts';
 import { DELEGATION_MEMORY_MAX } from '../limits.ts';
-import { nextPause, type Pause } from './pause.ts';
-import { usesIn } from './turn-units.ts';
+import { Pools, type PoolsComponents } from './pools.ts';
+import { BUSY_MS, MEMBERS_MAX, usesIn, WRITER_MS } from './turn-units.ts';
+import { TurnYield } from './turn-yield.ts';
 
 /** A writer is busy after so many changes in a row. An atomic save has fewer. */
 export const BUSY_CHANGES_MIN = 6;
@@ -13,27 +13,15 @@ const ROW_GAP_MS_MAX = 50;
 const ROW_GAP_COMMITS_MAX = 4;
 /** Some commits wait for no recall, and tell nothing about the link. So a wait fades slowly. */
 const COMMIT_MS_DECAY = 0.75;
-/** A busy writer stays busy for so long without a change. It may be waiting for its turn. */
-const BUSY_MS = 250;
-/** A session counts as a writer of a unit for so long after its last change there. */
-export const WRITER_MS = 1_000;
 /**
  * A writer that is not busy prevents turns until others have waited for so many commits there. That
  * costs them about as much as the recall before its next change.
  */
 export const WRITER_COMMITS = 8;
-/** More writers would wait too long for their turns. Their commits share the log's writes. */
-const MEMBERS_MAX = 8;
-/** The units that one turn brings. */
+/** The units that one turn brings, beside those of a pool. */
 const UNITS_PER_TURN_MAX = 8;
-/** So many turns are judged together. */
-export const TURNS_JUDGED = 8;
-/** Turns go on if each log entry has brought so many uses. A commit without turns brings one. */
-const USES_PER_ENTRY_MIN = 2;
 
-export interface SharingComponents {
-  readonly timers: Timers;
-  readonly takesTurns: (session: number) => boolean;
+export interface SharingComponents extends PoolsComponents {
   /** For how long GrantPolicy does not delegate a directory. */
   readonly pauseLeftMs: (directory: number) => number;
 }
@@ -57,10 +45,8 @@ interface Unit {
   commits: number;
   /** The session that has got the last turn. */
   lastTurn: number | undefined;
-  /** Since the last judgement. */
-  yield: { turns: number; entries: number; uses: number };
-  /** A time without turns between several writers. */
-  pause: Pause | undefined;
+  /** Only turns between several writers pause. */
+  readonly yield: TurnYield;
 }
 
 /** Whether a writer has probably made its last change for a while. */
@@ -76,9 +62,12 @@ function hasLeft({ writers, commits }: Unit, session: number): boolean {
  * Only busy writers are members. A session that makes a change now and then recalls the unit. The
  * turns stop for a few commits, unless it has `raced`. A wrong guess costs time, and never
  * correctness.
+ *
+ * While a directory is in a pool with turns, Pools decides about it.
  */
 export class Sharing {
   readonly #c: SharingComponents;
+  readonly #pools: Pools;
   readonly #units = new LruMap<number, Unit>(DELEGATION_MEMORY_MAX);
   /** The last units in which each session was busy. */
   readonly #recent = new LruMap<number, LruMap<number, true>>(DELEGATION_MEMORY_MAX);
@@ -89,10 +78,13 @@ export class Sharing {
 
   constructor(components: SharingComponents) {
     this.#c = components;
+    this.#pools = new Pools(components);
   }
 
   /** A commit of the session is about to use the unit. The commit may still fail. */
   asked(session: number, ino: number): void {
+    this.#pools.asked(session, ino);
+    if (this.#pools.has(ino)) return;
     const unit = this.#units.get(ino) ?? this.#add(ino);
     const writer = this.#writer(unit, session);
     const rowGapMs = Math.min(Math.max(ROW_GAP_MS_MAX, ROW_GAP_COMMITS_MAX * writer.commitMs), BUSY_MS);
@@ -107,7 +99,7 @@ export class Sharing {
 
   /** The commit that the session has `asked` for is answered. Its wait was no pause. */
   answered(session: number, ino: number): void {
-    const writer = this.#units.peek(ino)?.writers.get(session);
+    const writer = this.#unpooled(ino)?.writers.get(session);
     if (writer === undefined) return;
     writer.lastMs = this.#c.timers.nowMs();
     writer.commitMs = Math.max(writer.lastMs - writer.askedMs, COMMIT_MS_DECAY * writer.commitMs);
@@ -129,7 +121,7 @@ export class Sharing {
 
   /** Whether another writer has `asked` since the session did. False among too many for turns. */
   #isFollowed(session: number, ino: number): boolean {
-    const writers = this.#units.peek(ino)?.writers;
+    const writers = this.#unpooled(ino)?.writers;
     const own = writers?.get(session);
     if (writers === undefined || own === undefined || writers.size > MEMBERS_MAX) return false;
     return [...writers.values()].some((writer) => writer !== own && writer.askedMs >= own.askedMs);
@@ -140,7 +132,7 @@ export class Sharing {
    * long for enough changes in a row, and the loser of a race for names would hardly have them.
    */
   raced(session: number, ino: number): void {
-    const writers = this.#units.peek(ino)?.writers;
+    const writers = this.#unpooled(ino)?.writers;
     const loser = writers?.get(session);
     if (writers === undefined || loser === undefined) return;
     const rivals = [...writers].filter(([, { lastMs }]) => loser.askedMs - lastMs <= ROW_GAP_MS_MAX);
@@ -153,6 +145,7 @@ export class Sharing {
 
   /** A log entry of the session has made these changes. `isBatch`: it has not `asked` for them. */
   applied(session: number, changes: ChangeSet, isBatch: boolean): void {
+    this.#pools.applied(session, changes, isBatch);
     const isVisit = (file: number, directory: number): boolean => {
       if (this.#units.peek(directory)?.lastTurn !== session || this.isWriter(session, file)) return false;
       // The session becomes a writer of the file, so its next change there is no visit.
@@ -160,9 +153,9 @@ export class Sharing {
       return true;
     };
     for (const [ino, made] of usesIn(changes, isVisit)) {
-      const unit = this.#units.peek(ino);
+      const unit = this.#unpooled(ino);
       if (unit === undefined) continue;
-      if (unit.yield.turns > 0) unit.yield.entries++;
+      unit.yield.add(1, 0);
       const writer = this.#used(unit, session, made);
       if (isBatch) writer.changes += made;
     }
@@ -177,7 +170,7 @@ export class Sharing {
   }
 
   #used(unit: Unit, session: number, uses: number): Writer {
-    if (unit.yield.turns > 0) unit.yield.uses += uses;
+    unit.yield.add(0, uses);
     const writer = this.#writer(unit, session);
     writer.lastCommit = unit.commits;
     writer.lastMs = this.#c.timers.nowMs();
@@ -186,24 +179,22 @@ export class Sharing {
 
   /** A recall outside of the turns. They stop, so that its cause can use the unit. */
   recalled(ino: number): void {
+    this.#pools.recalled(ino);
     for (const writer of this.#units.peek(ino)?.writers.values() ?? []) {
       writer.changes = Math.min(writer.changes, 1);
     }
   }
 
-  /** A turn of the session begins. Its grant is a log entry. */
-  turned(session: number, ino: number): void {
-    const unit = this.#units.peek(ino);
-    if (unit === undefined) return;
-    this.#writer(unit, session).turnMs = this.#c.timers.nowMs();
-    unit.lastTurn = session;
-    const { turns, entries, uses } = unit.yield;
-    const isJudged = turns >= TURNS_JUDGED;
-    if (isJudged && uses < entries * USES_PER_ENTRY_MIN) {
-      unit.pause = nextPause(unit.pause, this.#c.timers.nowMs());
-      unit.yield = { turns: 0, entries: 0, uses: 0 };
-    } else if (isJudged) unit.yield = { turns: 1, entries: 1, uses: 0 };
-    else unit.yield = { turns: turns + 1, entries: entries + 1, uses };
+  /** A turn of the session in these units begins. Its grant is a log entry. */
+  turned(session: number, inos: readonly number[]): void {
+    for (const ino of inos) {
+      const unit = this.#unpooled(ino);
+      if (unit === undefined) continue;
+      this.#writer(unit, session).turnMs = this.#c.timers.nowMs();
+      unit.lastTurn = session;
+      unit.yield.turned();
+    }
+    this.#pools.turned(session, inos);
   }
 
   /** Whether the session has used the unit within WRITER_MS. */
@@ -214,7 +205,7 @@ export class Sharing {
 
   /** Whether the session is a member, and has used the unit a moment ago. */
   wantsTurn(session: number, ino: number): boolean {
-    const lastMs = this.#units.peek(ino)?.writers.get(session)?.lastMs;
+    const lastMs = this.#pools.usedMs(session, ino) ?? this.#units.peek(ino)?.writers.get(session)?.lastMs;
     const isRecent = lastMs !== undefined && this.#c.timers.nowMs() - lastMs <= BUSY_MS;
     return isRecent && this.members(ino).includes(session);
   }
@@ -226,11 +217,12 @@ export class Sharing {
 
   /** One busy writer is a member only while GrantPolicy would not delegate the directory to it. */
   members(ino: number): number[] {
+    const pooled = this.#pools.members(ino);
+    if (pooled !== undefined) return pooled;
     const unit = this.#units.peek(ino);
     if (unit === undefined) return [];
     const sessions = this.#writersOf(unit).filter((session) => !hasLeft(unit, session));
-    const isPaused = this.#c.timers.nowMs() < (unit.pause?.untilMs ?? 0);
-    const needsNone = sessions.length === 1 ? this.#c.pauseLeftMs(ino) === 0 : isPaused;
+    const needsNone = sessions.length === 1 ? this.#c.pauseLeftMs(ino) === 0 : unit.yield.isPaused;
     if (needsNone || sessions.length > MEMBERS_MAX) return [];
     const isMember = (session: number): boolean =>
       unit.writers.get(session)!.changes >= BUSY_CHANGES_MIN && this.#c.takesTurns(session);
@@ -245,14 +237,18 @@ export class Sharing {
     const recent = this.#recentOf(session);
     for (const ino of needed) recent.set(ino, true);
     const others = [...recent.keys()].filter((ino) => this.wantsTurn(session, ino));
-    return [...new Set([...needed, ...others])];
+    return [...new Set([...needed, ...others, ...this.#pools.around([...needed, ...others])])];
   }
 
   /** For how long a recall of the unit is likely. 0: it is not. */
   sharedMs(ino: number): number {
     const unit = this.#units.peek(ino);
-    const isShared = unit !== undefined && this.#writersOf(unit).length > 1;
+    const isShared = this.#pools.has(ino) || (unit !== undefined && this.#writersOf(unit).length > 1);
     return Math.ceil(Math.max(isShared ? WRITER_MS : 0, this.#c.pauseLeftMs(ino)));
+  }
+
+  #unpooled(ino: number): Unit | undefined {
+    return this.#pools.has(ino) ? undefined : this.#units.peek(ino);
   }
 
   #recentOf(session: number): LruMap<number, true> {
@@ -266,8 +262,7 @@ export class Sharing {
       writers: new Map(),
       commits: 0,
       lastTurn: undefined,
-      yield: { turns: 0, entries: 0, uses: 0 },
-      pause: undefined,
+      yield: new TurnYield(this.#c.timers),
     };
     this.#units.set(ino, unit);
     return unit;

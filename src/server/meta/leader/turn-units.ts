@@ -14,6 +14,13 @@ import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
  *   program that stays with a few files is faster if it gets only these.
  */
 
+/** A busy writer stays busy for so long without a change. It may be waiting for its turn. */
+export const BUSY_MS = 250;
+/** A session counts as a writer of a unit for so long after its last change there. */
+export const WRITER_MS = 1_000;
+/** More writers would wait too long for their turns. Their commits share the log's writes. */
+export const MEMBERS_MAX = 8;
+
 /** The directories whose entries the operations change. */
 export function directoriesUsedBy(ops: readonly Op[]): number[] {
   return [...new Set(ops.flatMap(entriesNamedBy).map(({ parent }) => parent))];

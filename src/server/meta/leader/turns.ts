@@ -213,7 +213,7 @@ export class Turns {
     const { sharing, delegations } = this.#c;
     const inos = units.filter((ino) => delegations.isFree(ino) && sharing.members(ino).includes(session));
     if (inos.length === 0 || !delegations.accepts(session)) return;
-    for (const ino of inos) sharing.turned(session, ino);
+    sharing.turned(session, inos);
     await delegations.propose(session, inos);
   }
 }
