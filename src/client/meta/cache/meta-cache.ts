@@ -437,8 +437,14 @@ export class MetaCache {
     for (let left = attrs.size; left > 0 && attrs.size > most; left--) {
       const oldest = attrs.takeOldest()!;
       if (this.#isPending(oldest.ino)) attrs.set(oldest.ino, oldest);
-      else if (!this.#inFlight.isEmpty) this.#drops.add(oldest.ino);
+      else this.#displaced(oldest);
     }
+  }
+
+  /** Without the attributes, `#currentEntry` could not tell that the entries are older. */
+  #displaced({ ino, dataVersion }: Attr): void {
+    if (!this.#inFlight.isEmpty) this.#drops.add(ino);
+    if ((this.#directories.version(ino) ?? dataVersion) < dataVersion) this.#directories.drop(ino);
   }
 
   /**
