@@ -141,7 +141,7 @@ const CASES: readonly Case[] = [
   { mistake: 'read-past-files', checks: ['linearizability'], profile: 'files', from: 8 },
   { mistake: 'commit-past-files', checks: ['delegation'], profile: 'files', from: 1, finds: /file/ },
   { mistake: 'lend-to-rival', checks: ['delegation'], profile: 'rivals', from: 4, finds: /file/ },
-  { mistake: 'reply-before-grant', checks: ['returned-delegation'], profile: 'relayed', from: 20 },
+  { mistake: 'reply-before-grant', checks: ['returned-delegation'], profile: 'relayed', from: 68 },
   { mistake: 'keep-returned-file', checks: ['linearizability'], profile: 'files', from: 14 },
   { mistake: 'lend-unsent', checks: ['linearizability'], profile: 'looks', from: 1, options: { seconds: 2 } },
   {
