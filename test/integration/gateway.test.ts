@@ -301,7 +301,7 @@ describe('a gateway with wrong arguments', () => {
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
       stdout += text;
     });
-    const exited = once(child, 'exit');
+    const exited = once(child, 'close');
     const health = await until('it listens', () => fetch(`http://${http}/healthz`).catch(() => undefined));
     assert.equal(health.status, 503);
     assert.equal(await health.text(), `starting: looking for the cluster at ${nobody}\n`);

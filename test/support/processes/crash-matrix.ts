@@ -74,7 +74,7 @@ class Writer {
     if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
     this.#child.kill('SIGKILL');
     // The process may be in a system call on the mount. It dies when that call returns.
-    await once(this.#child, 'exit');
+    await once(this.#child, 'close');
   }
 }
 

@@ -329,7 +329,7 @@ export function shAsync(command: string): Promise<string> {
     child.stderr.on('data', (chunk: Buffer) => {
       output += chunk.toString();
     });
-    child.once('exit', (code) =>
+    child.once('close', (code) =>
       code === 0 ? resolve(output) : reject(new Error(`status ${code}: ${command}\n${output}`)),
     );
   });
