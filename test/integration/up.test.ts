@@ -13,6 +13,14 @@ describe('ringfs up', () => {
   });
   after(() => cluster.remove());
 
+  const assertComplete = async () => {
+    const { health, risks, registry } = await cluster.status();
+    const alive = registry?.nodes.map((node) => node.alive);
+    assert.deepEqual({ health, risks, alive }, { health: 'ok', risks: [], alive: [true, true, true] });
+  };
+
+  it('is ready only when the leader has heard from all block nodes', assertComplete);
+
   it('prints one line that begins with ready, and mounts', () => {
     assert.match(cluster.readyLine, /^ready/);
     assert.match(sh('cat /proc/self/mountinfo'), new RegExp(`${cluster.mount} .* fuse`));
@@ -65,6 +73,7 @@ describe('ringfs up', () => {
     assert.equal(await cluster.stop(), 0);
     assert.deepEqual(readdirSync(cluster.mount), []);
     await cluster.up();
+    await assertComplete();
     assert.equal(readFileSync(cluster.path('kept', 'small'), 'utf8'), 'hello');
     assert.ok(readFileSync(cluster.path('kept', 'big')).equals(big));
   });

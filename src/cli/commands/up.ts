@@ -5,7 +5,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { StoreReport } from '../../../mount/control-socket.ts';
 import { checkMountPoint, unmountDead } from '../../../mount/mount-point.ts';
 import { ClusterClient } from '../../admin/cluster-client.ts';
-import { askServers } from '../../admin/server-statuses.ts';
 import { administratorName, keyFileInUse, useKeys } from '../../daemon/keys.ts';
 import { isPortFree } from '../../daemon/local-cluster/processes.ts';
 import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
@@ -35,6 +34,7 @@ import { unmountStale } from './umount.ts';
 import { withHttpPort } from './up-http-port.ts';
 import { metaServers } from './up-mode.ts';
 import { saveCluster, type UpFlags, type UpOptions, upOptions } from './up-options.ts';
+import { isUsable } from './up-readiness.ts';
 import { prepareS3Keys } from './up-s3-keys.ts';
 
 const SERVER_READY_TIMEOUT_MS = 60_000;
@@ -154,10 +154,6 @@ class LocalCluster {
     return report;
   }
 
-  /**
-   * Waits for a leader, and until every block node knows the whole ring. Earlier writes would store
-   * too few copies.
-   */
   async #untilUsable(): Promise<void> {
     const addresses = this.#options.cluster.servers.map((server) => server.address);
     const end = performance.now() + SERVER_READY_TIMEOUT_MS;
@@ -289,15 +285,6 @@ function gatewaySpec(options: UpOptions): ChildSpec {
     logFile: path.join(data, 'logs', 'gateway.log'),
     readyTimeoutMs: MOUNT_READY_TIMEOUT_MS,
   };
-}
-
-async function isUsable(addresses: readonly string[]): Promise<boolean> {
-  const { statuses, failures } = await askServers(addresses);
-  if (failures.length > 0) return false;
-  return statuses.every(({ raft, block }) => {
-    const nodes = new Set(block?.ring.map((member) => member.nodeId));
-    return raft?.leaderId !== '' && block?.joined === true && nodes.size === addresses.length;
-  });
 }
 
 /** Finds predictable errors before any process is started. Throws CliError, MountError. */

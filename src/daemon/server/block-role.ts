@@ -30,6 +30,11 @@ const REMOVED_MESSAGE =
  * nodes.
  */
 const REPORT_INTERVAL_MS = 1_000;
+/**
+ * The interval doubles from this one after the start, and again after the first answer. Servers
+ * that start together thus learn soon of their leader, and then of each other.
+ */
+const FIRST_REPORT_INTERVAL_MS = 50;
 
 /**
  * An error if a block node has another number of copies than the cluster. It would place copies
@@ -70,6 +75,7 @@ export class BlockRole {
   /** An operator has removed this node, so it serves no blocks. */
   #removed = false;
   #reportTimer: TimerHandle | undefined;
+  #reportIntervalMs = FIRST_REPORT_INTERVAL_MS;
   #knownNodes: readonly string[] = [];
   #clients: ClientTable | undefined;
   #stopping = false;
@@ -242,7 +248,8 @@ export class BlockRole {
           }
         })
         .finally(() => {
-          if (!this.#stopping) this.#reportSoon(REPORT_INTERVAL_MS);
+          if (!this.#stopping) this.#reportSoon(this.#reportIntervalMs);
+          this.#reportIntervalMs = Math.min(2 * this.#reportIntervalMs, REPORT_INTERVAL_MS);
         });
     });
   }
@@ -279,6 +286,8 @@ export class BlockRole {
     const mismatch = replicasMismatch(replicas, reply.replicas);
     if (mismatch !== undefined) return this.#components.fail(mismatch);
     const serving = reply.nodes.filter((node) => node.mode !== BlockNodeMode.REMOVED);
+    const isFirstAnswer = this.#knownNodes.length === 0 && serving.length > 0;
+    if (isFirstAnswer) this.#reportIntervalMs = FIRST_REPORT_INTERVAL_MS;
     this.#knownNodes = serving.flatMap((node) => (node.info === undefined ? [] : [node.info.address]));
     await this.#followRegistry(reply);
   }

@@ -42,6 +42,8 @@ export interface ServerStatusJson {
   } | null;
 }
 export interface StatusJson {
+  readonly risks: readonly { readonly what: string }[];
+  readonly registry: { readonly nodes: readonly { readonly alive: boolean }[] } | null;
   readonly health: string;
   readonly leader: string | null;
   readonly servers: readonly ServerStatusJson[];
