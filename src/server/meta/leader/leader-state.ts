@@ -177,12 +177,12 @@ export class LeaderState {
       onRecall: (ino, isFile) => this.#recalled(ino, isFile),
       sharedMs: (directory) => this.sharing.sharedMs(directory),
     });
-    const rootOf = (session: number): number | undefined => this.sessions.get(session)?.link?.root;
+    const rootOf = (session: number): number | undefined => this.sessions.get(session)?.root;
     this.sharing = new Sharing({
       timers,
       rootOf,
       poolableBelow: (parent, members) =>
-        poolableBelow({ delegations: this.delegations, rows: state }, parent, members).catch(() => []),
+        poolableBelow({ delegations: this.delegations, rows: state, logger }, parent, members),
       takesTurns: (session) => this.sessions.get(session)?.takesTurns === true,
       pauseLeftMs: (directory) => this.grants.pauseLeftMs(directory),
     });

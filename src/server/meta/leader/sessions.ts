@@ -57,6 +57,8 @@ export interface Session extends NamedSession {
   client: string | undefined;
   /** Undefined while the client is not connected. */
   link: SessionLink | undefined;
+  /** Of its last link. The restriction outlasts the stream, and also the key. */
+  root?: number | undefined;
   holder: LeaseHolder | undefined;
   /** The client accepts delegations. */
   worksAhead: boolean;
@@ -230,6 +232,7 @@ export class SessionTable {
     const session = this.#ensure(id);
     session.name = client;
     session.remote = link.remote;
+    session.root = link.root;
     session.worksAhead = worksAhead;
     session.restingPings = 0;
     session.lends = lends;

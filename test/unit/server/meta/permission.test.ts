@@ -4,6 +4,7 @@ import { deferred } from '../../../../src/base/async.ts';
 import { equalBytes, fromHex, toHex } from '../../../../src/base/bytes.ts';
 import { ERRNO, FsError } from '../../../../src/base/errno.ts';
 import { CLIENTS_KEY } from '../../../../src/core/namespace/keys.ts';
+import { listGrants } from '../../../../src/core/namespace/read.ts';
 import { MetaReply } from '../../../../src/gen/ringfs/v1/meta.ts';
 import { Command, CommitResult, type Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { CLIENTS_AGE_MS_MAX, SESSIONS_PER_CLIENT_MAX } from '../../../../src/server/meta/limits.ts';
@@ -89,6 +90,25 @@ describe('a client with a path', () => {
     await turn();
     assert.deepEqual(mount.delegated.slice(-1), [below]);
     assert.deepEqual([...new Set(mount.delegated)], [dir, below]);
+  });
+
+  it('gets no delegation outside when its stream breaks during a commit', async () => {
+    for (let ticks = 0; ticks < 200; ticks += 5) {
+      const { fixture, admin, dir, secret } = await setUp();
+      await admin.commit([link(secret, dir, 'shared')]);
+      await admin.call({ $case: 'goodbye', value: {} });
+      const mount = await fixture.clientWith(
+        { subtree: { path: '/projects', ino: 0 } },
+        { worksAhead: true },
+      );
+      await mount.commit([setAttr(secret, { mode: 0o600 })]);
+      const second = mount.commit([setAttr(secret, { mode: 0o640 })]).catch(() => undefined);
+      for (let i = 0; i < ticks; i++) await Promise.resolve();
+      mount.break();
+      await second;
+      await turn();
+      assert.deepEqual(await listGrants(fixture.replica.state), [], `after ${ticks} ticks`);
+    }
   });
 
   it('gets its part of a pack, and never the name by which it could read the rest', async () => {
