@@ -353,12 +353,11 @@ export class MetaCache {
     token: CacheToken,
     entriesSince: number | undefined,
     directory: Attr | undefined,
-    reply: { readonly entryChanges?: EntryChanges | undefined; readonly leased: boolean },
+    reply: { readonly entryChanges?: EntryChanges | undefined },
   ): void {
     if (entriesSince === undefined || directory === undefined || !this.isCurrent(token)) return;
     const { ino, dataVersion } = directory;
     this.#directories.catchUp(ino, entriesSince, dataVersion, reply.entryChanges?.edits);
-    if (reply.leased && this.#accepts(token, ino)) this.#directories.restore(ino, dataVersion);
   }
 
   putAttr(token: CacheToken, reply: GetAttrReply): void {
@@ -414,15 +413,14 @@ export class MetaCache {
     this.#chunks.put(attr.ino, attr.dataVersion, first, count, chunks);
   }
 
-  /** A recalled listing is valid again if the entries have not changed. */
   #putAttr(token: CacheToken, attr: Attr): void {
-    if (!this.#accepts(token, attr.ino)) return;
-    this.#putNewer(attr);
-    if (isDirectory(attr)) this.#directories.restore(attr.ino, attr.dataVersion);
+    if (this.#accepts(token, attr.ino)) this.#putNewer(attr);
   }
 
+  /** `attr` is leased. So a recalled listing of the same data version is valid again. */
   #putNewer(attr: Attr): void {
     this.#setIfNewer(attr);
+    if (isDirectory(attr)) this.#directories.restore(attr.ino, attr.dataVersion);
     this.#makeRoom(0);
   }
 
