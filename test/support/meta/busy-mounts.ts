@@ -36,5 +36,6 @@ export async function scene(mounts: number, latencyMs = STEP_MS) {
   const names = async (directory: Ino): Promise<string[]> =>
     (await timers.resolve(plain.readdir(directory, bytes(''), 1024, false))).entries.map((e) => text(e.name));
   const all = <T>(work: readonly Promise<T>[]): Promise<T[]> => timers.resolve(Promise.all(work));
-  return { cluster, timers, plain, clients, todo, done, repeat, create, names, all };
+  const recalls = () => clients.reduce((sum, client) => sum + client.stats().delegationsRecalled, 0);
+  return { cluster, timers, plain, clients, todo, done, repeat, create, names, all, recalls };
 }

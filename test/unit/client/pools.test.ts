@@ -34,8 +34,7 @@ async function cache(mounts: number, size: number) {
       files,
     );
   };
-  const recalls = () => base.clients.reduce((sum, client) => sum + client.stats().delegationsRecalled, 0);
-  return { ...base, folders, add, filling, assertWhole, recalls };
+  return { ...base, folders, add, filling, assertWhole };
 }
 
 describe('busy mounts in the folders of one cache', () => {

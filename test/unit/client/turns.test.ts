@@ -153,13 +153,11 @@ describe('busy mounts in one directory', () => {
   });
 
   it('stop taking turns that save no commits, until one of them is alone', async () => {
-    const { cluster, timers, clients, repeat, create, all } = await scene(2);
+    const { cluster, timers, clients, repeat, create, all, recalls } = await scene(2);
     const synced = async (client: MetaClient, name: string): Promise<void> => {
       await create(client, name);
       await client.durable();
     };
-    const recalls = (): number =>
-      clients.reduce((sum, client) => sum + client.stats().delegationsRecalled, 0);
     await all(clients.map((c, m) => repeat(120, (i) => synced(c, `${m}-${i}`))));
     const before = recalls();
     await all(clients.map((c, m) => repeat(30, (i) => synced(c, `${m}+${i}`))));

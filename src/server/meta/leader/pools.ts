@@ -137,12 +137,9 @@ export class Pools {
   /** A turn of the session in these units begins. */
   turned(session: number, units: readonly number[]): void {
     const now = this.#c.timers.nowMs();
-    for (const { members, directories, yield: turns } of this.#turningPoolsOf(units)) {
+    for (const { members, yield: turns } of this.#turningPoolsOf(units)) {
       members.set(session, now);
       turns.turned(1 + units.length / DIRECTORIES_PER_ENTRY, ROUNDS_JUDGED * members.size);
-      for (const ino of [...directories.keys()]) {
-        if (now - directories.peek(ino)! > CROSSING_MS) directories.delete(ino);
-      }
     }
   }
 
@@ -197,12 +194,16 @@ export class Pools {
     return true;
   }
 
-  /** Forgets the members that have left, and the pools with fewer than two. Returns the time. */
+  /** Forgets idle members and directories, and pools with a single member. Returns the time. */
   #expire(): number {
     const now = this.#c.timers.nowMs();
     for (const pool of this.#pools) {
       for (const [member, usedMs] of pool.members) if (now - usedMs > WRITER_MS) pool.members.delete(member);
       if (pool.members.size < 2) this.#pools.delete(pool);
+      for (const oldest of pool.directories.keys()) {
+        if (now - pool.directories.peek(oldest)! <= CROSSING_MS) break;
+        pool.directories.delete(oldest);
+      }
     }
     return now;
   }
@@ -216,11 +217,13 @@ export class Pools {
   }
 
   #poolOfMember(session: number): Pool | undefined {
-    return [...this.#pools].find(({ members }) => members.has(session));
+    for (const pool of this.#pools) if (pool.members.has(session)) return pool;
+    return undefined;
   }
 
   #poolOf(directory: number): Pool | undefined {
-    return [...this.#pools].find(({ directories }) => directories.has(directory));
+    for (const pool of this.#pools) if (pool.directories.has(directory)) return pool;
+    return undefined;
   }
 
   #turningPoolOf(directory: number): Pool | undefined {

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { S_IFDIR } from '../../../../src/base/posix.ts';
 import type { ChangeSet } from '../../../../src/core/namespace/types.ts';
 import {
+  CROSSING_MS,
   POOL_DIRECTORIES_MAX,
   Pools,
   type PoolsComponents,
@@ -89,6 +90,13 @@ test('a directory that leaves and joins again does not bring its siblings', () =
     assert.equal(pools.has(200), false);
   }
   assert.deepEqual([...new Set(listed)], [1]);
+});
+
+test('a pool that was too large gets turns when its members use fewer directories', () => {
+  const { pools, roam } = start();
+  roam([1, 2, 3], range(100, 256));
+  for (let ms = 0; ms <= CROSSING_MS; ms += 6 * FOLDERS.length) roam([1, 2, 3]);
+  assert.deepEqual(pools.around([100]).sort(), FOLDERS);
 });
 
 test('a full pool drops the directories that were crossed longest ago', () => {
