@@ -56,22 +56,8 @@ async function commitAdmitted(
   let first = await permitted(ctx, decoded, command);
   if (request.locksAhead !== undefined) lead.sharing.locked(session.id, request.locksAhead);
   const units = decoded.$case === 'commit' ? await unitsOf(ctx, decoded.value) : [];
-  if (decoded.$case === 'commit') {
-    const { ops, preconditions } = decoded.value;
-    const { delegations } = lead;
-    if (delegations.ready() !== undefined || delegations.mayAffect(session.id, delegations.ends)) {
-      await new Reach(ctx).recallCovers([...inodesOf(ops, preconditions)]);
-    }
-    await lead.turns.returned(session.id);
-    const lockers = await lockersOf(ctx, ops);
-    const turn =
-      lead.turns.beforeCommit(session.id, units, lockers) ??
-      new Reach(ctx).recallEntries(ops.flatMap(entriesNamedBy));
-    if (turn !== undefined) {
-      await turn;
-      lead.check();
-      first = await permitted(ctx, decoded, command);
-    }
+  if (decoded.$case === 'commit' && (await clearWay(ctx, decoded.value, units))) {
+    first = await permitted(ctx, decoded, command);
   }
   const { applied, refused } = await decideUndelegated(ctx, first, {
     checkAgain: () => permitted(ctx, decoded, command),
@@ -97,6 +83,29 @@ async function commitAdmitted(
   const { result, changes } = applied.outcome;
   if (changes === undefined || decoded.$case === 'batch') return withRefusals(result, refused);
   return { ...result, edits: editsForAnswer(changes.edits) };
+}
+
+/** Resolves when the commit should be proposed. True: it may have waited for another session. */
+async function clearWay(
+  ctx: SessionContext,
+  { ops, preconditions }: Commit,
+  units: readonly number[],
+): Promise<boolean> {
+  const { lead, session } = ctx;
+  const { delegations, turns } = lead;
+  const { ends } = delegations;
+  if (delegations.ready() !== undefined || delegations.mayAffect(session.id, ends)) {
+    await new Reach(ctx).recallCovers([...inodesOf(ops, preconditions)]);
+  }
+  await turns.returned(session.id);
+  const lockers = await lockersOf(ctx, ops);
+  const turn =
+    turns.beforeCommit(session.id, units, lockers) ??
+    new Reach(ctx).recallEntries(ops.flatMap(entriesNamedBy));
+  if (turn === undefined) return delegations.ends !== ends;
+  await turn;
+  lead.check();
+  return true;
 }
 
 /** The directories and files in which a turn would have saved this commit. */

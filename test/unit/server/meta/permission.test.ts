@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { deferred } from '../../../../src/base/async.ts';
 import { equalBytes, fromHex, toHex } from '../../../../src/base/bytes.ts';
 import { ERRNO, FsError } from '../../../../src/base/errno.ts';
+import { S_IFDIR } from '../../../../src/base/posix.ts';
 import { CLIENTS_KEY } from '../../../../src/core/namespace/keys.ts';
 import { listGrants } from '../../../../src/core/namespace/read.ts';
 import { MetaReply } from '../../../../src/gen/ringfs/v1/meta.ts';
@@ -110,6 +111,24 @@ describe('a client with a path', () => {
       assert.deepEqual(await listGrants(fixture.replica.state), [], `after ${ticks} ticks`);
     }
   });
+
+  for (const how of ['holds', 'covers']) {
+    it(`changes no directory that leaves its path during the recall from a mount that ${how} it`, async () => {
+      const { fixture, admin, alice, dir } = await setUp();
+      await admin.call({ $case: 'goodbye', value: {} });
+      const mount = await fixture.mount();
+      const held = inoOf(await mount.commit([mkdir(dir, 'holds')]));
+      await turn();
+      const covered = (await listGrants(fixture.replica.state))[0]!.inos[0]!.next;
+      await batch(mount, [[makeNode(dir, 'covers', S_IFDIR, { ino: covered })]]);
+      const answer = alice.call(alice.commitRequest([mkfile(how === 'holds' ? held : covered, 'late')]));
+      await turn();
+      assert.equal((await mount.commit([rename(dir, how, ROOT, how)])).body?.$case, 'ok');
+      await batch(mount, [], [dir, held]);
+      const reply = await answer;
+      assert.equal(reply.$case === 'error' && reply.value.errno, ERRNO.ESTALE);
+    });
+  }
 
   it('gets its part of a pack, and never the name by which it could read the rest', async () => {
     const { fixture, admin, alice, dir, secret } = await setUp();
