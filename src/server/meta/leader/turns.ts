@@ -31,6 +31,8 @@ interface Request {
   readonly units: readonly number[];
   /** Resolves when the grant is proposed. A commit that is proposed next falls into the turn. */
   readonly begun: Promise<void>;
+  /** The turn before it is over, although its holder may still have some of the units. */
+  isDue: boolean;
   hasBegun: boolean;
   /** Resolves when the session was told. The next request may recall the units. */
   readonly told: Promise<void>;
@@ -150,7 +152,7 @@ export class Turns {
 
   /** Whether others wait for a unit of the session. It must not wait for them then. */
   #isInTurn(session: number): boolean {
-    const isWaiting = (request: Request): boolean => request.session !== session && !request.hasBegun;
+    const isWaiting = (request: Request): boolean => request.session !== session && !request.isDue;
     return [...this.#queues].some(
       ([unit, requests]) => this.#c.delegations.holderOf(unit) === session && requests.some(isWaiting),
     );
@@ -158,7 +160,14 @@ export class Turns {
 
   #enqueue(session: number, units: readonly number[], goesFirst: boolean): Request {
     const [begun, told] = [deferred(), deferred()];
-    const request = { session, units, begun: begun.promise, hasBegun: false, told: told.promise };
+    const request = {
+      session,
+      units,
+      begun: begun.promise,
+      isDue: false,
+      hasBegun: false,
+      told: told.promise,
+    };
     const earlier = goesFirst ? [] : units.flatMap((unit) => this.#queues.get(unit)?.at(-1)?.told ?? []);
     for (const unit of units) {
       const others = this.#queues.get(unit) ?? [];
@@ -166,6 +175,7 @@ export class Turns {
     }
     void Promise.all(earlier).then(async () => {
       const endMs = goesFirst ? undefined : await this.#waitForTurns(request);
+      request.isDue = true;
       await this.#recall(request, 0);
       const granting = this.#grant(request);
       request.hasBegun = true;
