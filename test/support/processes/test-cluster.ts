@@ -5,6 +5,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { readRun } from '../../../src/daemon/local-cluster/run-state.ts';
+import { ifReadable } from '../../../src/io/os/if-readable.ts';
 import { ownKeyFile } from '../../../src/io/os/own-clusters.ts';
 import { type RingfsProcess, ringfsProcesses } from '../../../src/io/os/ringfs-processes.ts';
 import { KEY_VARIABLE } from '../../../src/text/settings.ts';
@@ -284,9 +285,22 @@ export class TestCluster {
     }));
   }
 
+  /** Prints how processes have died. A test that fails for that reason sees only a closed port. */
+  #reportCrashes(): void {
+    const logs = [
+      { name: 'up', lines: this.#stderr.split('\n') },
+      ...(ifReadable(() => this.#logLines()) ?? []),
+    ];
+    for (const { name, lines } of logs) {
+      const signs = lines.filter((line) => /^[^{]|^{"level":"fatal"|"signal":"SIG/.test(line));
+      if (signs.length > 0) process.stderr.write(`--- ${name} of ${this.data}\n${signs.join('\n')}\n`);
+    }
+  }
+
   /** Stops all processes and removes all files. */
   async remove(): Promise<void> {
     await this.stop();
+    this.#reportCrashes();
     const isOurs = ({ args }: RingfsProcess): boolean => args.some((arg) => arg.includes(this.#root));
     if (ringfsProcesses().some(isOurs)) ringfs('down', '--data', this.data);
     spawnSync('umount', ['-l', this.mount]);
