@@ -380,10 +380,13 @@ test('a change that waits for readers goes to the cluster as soon as its directo
   // A reader that has been asking for long may pause for long.
   await timers.resolve(repeat(timers, 20, (at) => reader.getChunks(file, at, 1)));
   const commits = scene.cluster.count('commit');
-  const both = [writer.commit([mkfile(directory, 'g')]), reader.commit([mkfile(directory, 'h')])];
+  const startMs = timers.nowMs();
+  const waited = writer.commit([mkfile(directory, 'g')]).then(() => timers.nowMs() - startMs);
+  const both = Promise.all([waited, reader.commit([mkfile(directory, 'h')])]);
   await timers.advance(3.5 * scene.latencyMs);
   assert.equal(commits(), 3, 'that of the reader, the answer to the recall, and that of the writer');
-  await timers.resolve(Promise.all(both));
+  const [waitMs] = await timers.resolve(both);
+  assert.ok(waitMs < 5, `${waitMs} ms`);
   assert.equal(await scene.list(directory), 'e,f,g,h');
 });
 
