@@ -2,7 +2,7 @@ import { assert, defined } from '../../../base/assert.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { isCreated } from '../../../core/namespace/change-set.ts';
 import { executeOps } from '../../../core/namespace/commit.ts';
-import { CommitContext } from '../../../core/namespace/context.ts';
+import { CommitContext, fail } from '../../../core/namespace/context.ts';
 import { splitAtChunks } from '../../../core/namespace/extents.ts';
 import { chunkKey, sessionGrantsKey } from '../../../core/namespace/keys.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
@@ -49,6 +49,7 @@ export function commitLocally(
   original: readonly Op[],
   { time, underLock }: { readonly time: Time; readonly underLock: boolean },
 ): LocalCommit | undefined {
+  if (removesFullDirectory(cache, original)) fail('ENOTEMPTY');
   const ops = numbered(original, delegations.nextIno);
   if (ops === undefined) return undefined;
   const reliesOn: Delegation[] = [];
@@ -103,6 +104,16 @@ export function commitLocally(
     if (error instanceof RowNotLoaded) return undefined;
     throw error;
   }
+}
+
+/**
+ * Node.js, Go and git call rmdir(2) to learn whether a directory is empty. A refusal only reads, so
+ * leases are enough for it.
+ */
+function removesFullDirectory(cache: MetaCache, [first]: readonly Op[]): boolean {
+  if (first?.body?.$case !== 'removeDir') return false;
+  const attr = cache.lookup(first.body.value.parent, first.body.value.name);
+  return !!attr && isDirectory(attr) && attr.size > 0;
 }
 
 /** The directories whose entries the cluster does not know before it has the change. */
