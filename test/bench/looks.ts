@@ -206,6 +206,14 @@ const CASES: Readonly<Record<string, Case>> = {
   'deep tree of 500 files: tar x over it (ms)': changeDeepTree('tar xf tree.tar', 'tar cf tree.tar tree'),
   'deep tree of 500 files: rm -rf of a linked copy (ms)': changeDeepTree('rm -rf copy', 'cp -al tree copy'),
   'deep tree of 500 files: rm -rf of the originals (ms)': changeDeepTree('rm -rf tree', 'cp -al tree copy'),
+  'other orders: rsync --delete of a deep tree (ms)': changeDeepTree(
+    'rsync -r --delete empty/ tree',
+    'mkdir empty',
+  ),
+  'other orders: rm, last name first (ms)': changeTree('find tree -type f | sort -r | xargs rm'),
+  'other orders: cat, last name first (ms)': changeTree('find tree -type f | sort -r | xargs cat'),
+  'other orders: four rm -r at once (ms)': changeTree('ls -d tree/* | xargs -P4 -n1 rm -r'),
+  'other orders: fs.rm of Node.js (ms)': changeTree(`node -e 'fs.promises.rm("tree", { recursive: true })'`),
   'touch 200 files, back and forth six times (ms)': (a, b) => {
     fill(a, 200);
     return backAndForthMs('touch *', a, b);

@@ -67,6 +67,11 @@ export const SIDE_BY_SIDE: Readonly<Record<string, Case>> = {
     'for i in $(seq $1 2 599); do echo new > $i; done',
     '! grep -qr old .',
   ),
+  'other orders: chmod -R of every second subtree on each mount (ms)': onBoth(
+    'for i in $(seq 10 69); do mkdir -p $(seq -f $i/%g 10); for d in $i/*; do : > $d/f; : > $d/g; done; done',
+    'chmod -R o+w $(seq $((10 + $1)) 2 69)',
+    '[ -z "$(find . -type f ! -perm -o+w)" ]',
+  ),
   'both add 150 files to a cache of 16 folders (ms)': fillCache(150, 16),
   'both add 1,000 files to a cache of 16 folders (ms)': fillCache(1000, 16),
   'both add 1,000 files to a cache of 256 folders (ms)': fillCache(1000, 256),

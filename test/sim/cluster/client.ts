@@ -233,7 +233,7 @@ export class SimClient {
     await Promise.allSettled([this.client.readdir(ROOT_INO, EMPTY, 100, true)]);
     const perform = async (input: TreeInput): Promise<TreeOutput | undefined> =>
       this.#c.world.healing ? undefined : await this.performInTree(group, input, who);
-    await walkTree(this.#playground.trees[group]!, removes, perform);
+    await walkTree(this.#playground.trees[group]!, { removes, isReversed: this.home % 2 === 1 }, perform);
   }
 
   #onlyReads(group: number): boolean {

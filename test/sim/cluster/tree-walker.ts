@@ -10,7 +10,7 @@ const DIRECTORIES_MAX = 8;
  */
 export async function walkTree(
   tree: SharedTree,
-  removes: boolean,
+  { removes, isReversed }: { readonly removes: boolean; readonly isReversed: boolean },
   perform: (input: TreeInput) => Promise<TreeOutput | undefined>,
 ): Promise<void> {
   const answerTo = async (input: TreeInput): Promise<string | undefined> => {
@@ -20,7 +20,8 @@ export async function walkTree(
   let left = DIRECTORIES_MAX;
   const walk = async (parent: Label): Promise<void> => {
     const names = left-- > 0 ? await answerTo({ kind: 'readdir', label: parent }) : undefined;
-    for (const name of names?.split(',').filter(Boolean) ?? []) {
+    const sorted = names?.split(',').filter(Boolean) ?? [];
+    for (const name of isReversed ? sorted.reverse() : sorted) {
       const label = Number(await answerTo({ kind: 'find', parent, name }));
       const inode = tree.inodes.get(label);
       if (inode === undefined) continue;

@@ -28,6 +28,8 @@ export class ColdTree {
   reader!: MetaClient;
   top!: Ino;
   reads!: () => number;
+  /** Whether `walk` begins with the last name. */
+  isReversed = false;
 
   /** `shape` has the number of subdirectories at each level. A file contains its number. */
   static async of(shape: readonly number[], files: number): Promise<ColdTree> {
@@ -67,16 +69,17 @@ export class ColdTree {
     for (const child of children) await this.#fill(child, below, files);
   }
 
-  async list(directory: Ino): Promise<ListedEntry[]> {
+  async list(directory: Ino, client = this.reader): Promise<ListedEntry[]> {
     const entries: ListedEntry[] = [];
-    for await (const part of listAll(this.reader, directory, { limit: 200 })) entries.push(...part);
+    for await (const part of listAll(client, directory, { limit: 200 })) entries.push(...part);
     return entries;
   }
 
   /** Calls `visit` for each entry, after those below it. Returns the number of entries. */
   async walk(directory: Ino, visit: (entry: ListedEntry, parent: Ino) => Promise<unknown>): Promise<number> {
     let count = 0;
-    for (const entry of await this.list(directory)) {
+    const entries = await this.list(directory);
+    for (const entry of this.isReversed ? entries.reverse() : entries) {
       count += 1 + (isDirectory(entry.attr) ? await this.walk(entry.attr.ino as Ino, visit) : 0);
       await visit(entry, directory);
     }

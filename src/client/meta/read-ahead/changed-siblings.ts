@@ -48,6 +48,7 @@ export class ChangedSiblings {
       return;
     }
     run.lastMs = lastMs;
+    this.#c.directories.reach(directory, run.parent);
     const earned = isMiss ? DIRECTORIES_PER_MISS : DIRECTORIES_PER_USE;
     run.earned = Math.min(run.earned + earned, DELEGATIONS_WANTED_MAX);
     const isDue = run.earned >= DIRECTORIES_PER_REQUEST_MIN && run.asked.size < DELEGATIONS_WANTED_MAX;

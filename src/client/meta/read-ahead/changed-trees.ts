@@ -7,6 +7,7 @@ import { withHome, withoutName } from '../../../core/namespace/names.ts';
 import { entriesNamedBy, operationOf } from '../../../core/namespace/operations.ts';
 import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
+import { Guesses, MEMORY_MAX } from './guesses.ts';
 import { Runs } from './runs.ts';
 import type { TreeOrder } from './tree-order.ts';
 
@@ -22,23 +23,23 @@ const DIRECTORIES_AHEAD_MAX = 2 * DELEGATIONS_WANTED_MAX;
 export const DIRECTORIES_PER_REQUEST_MIN = 24;
 /** Entries of a directory whose hard links are looked at. The others mostly have the same homes. */
 const LINKED_ENTRIES_MAX = 8;
-/** Directories that are remembered. It exceeds the delegations of a session. */
-const MEMORY_MAX = 4096;
 /**
- * A directory counts once in this time, and is asked for once, also if it stays with other clients.
- * After it, a second program may have come to a directory that was given back.
+ * A directory counts once in this time, and a guess is not repeated. After it, a second program may
+ * have come to a directory that was given back.
  */
 const REPEAT_MS = 1_000;
 /** After so many setbacks in a row, another client works in the same directories. */
 const SETBACKS_MAX = 2;
 
-const isRecent = (times: LruMap<number, number>, directory: number, nowMs: number): boolean =>
-  nowMs - (times.peek(directory) ?? Number.NEGATIVE_INFINITY) < REPEAT_MS;
+const isRecent = (atMs: number | undefined, nowMs: number): boolean =>
+  atMs !== undefined && nowMs - atMs < REPEAT_MS;
 
 export interface Delegations {
   holds(directory: number): boolean;
   /** Asks for the directories that follow `from`. The grant comes later, or not at all. */
   wantTree(from: number, directories: number[]): void;
+  /** Further directories to give back with recalled ones. */
+  yieldedWith: (recalled: readonly number[]) => readonly number[];
 }
 
 export interface ChangedTreesComponents {
@@ -57,8 +58,7 @@ export interface ChangedTreesComponents {
  */
 export class ChangedTrees {
   readonly #c: ChangedTreesComponents;
-  /** When the run has asked for each directory that it has not changed yet. */
-  readonly #askedMs = new LruMap<number, number>(MEMORY_MAX);
+  readonly #guesses: Guesses;
   /** When each directory has last counted for a run. */
   readonly #countedMs = new LruMap<number, number>(MEMORY_MAX);
   readonly #runs: Runs;
@@ -74,16 +74,19 @@ export class ChangedTrees {
   constructor(components: ChangedTreesComponents) {
     this.#c = components;
     this.#runs = new Runs(components, RUN_PAUSE_MS);
+    this.#guesses = new Guesses(components);
+    components.delegations.yieldedWith = (recalled) => this.#guesses.recalled(recalled);
   }
 
   /** A program is about to commit `op`. */
   changing(op: Op): void {
-    const { cache, delegations, listAfter } = this.#c;
+    const { cache, delegations, directories, listAfter } = this.#c;
     const place = this.#placeOf(op);
-    const isMiss = !this.#askedMs.delete(place);
+    const isMiss = this.#guesses.askedMs(place) === undefined;
     if (isMiss && (place === 0 || delegations.holds(place))) return;
     const nowMs = this.#c.nowMs();
-    if (isMiss && isRecent(this.#countedMs, place, nowMs)) return;
+    if (isMiss && isRecent(this.#countedMs.peek(place), nowMs)) return;
+    this.#earned += this.#guesses.reach(place);
     const directory = cache.attr(place);
     if (directory === undefined) return;
     if (isMiss) this.#missed(place);
@@ -94,8 +97,19 @@ export class ChangedTrees {
     const earned = isMiss ? DIRECTORIES_PER_MISS : DIRECTORIES_PER_USE;
     this.#earned = Math.min(this.#earned + earned, DELEGATIONS_WANTED_MAX);
     if (top === undefined || this.#setbacks >= SETBACKS_MAX) return;
+    directories.reach(directory, top);
     this.#askAfter(directory, top, nowMs);
-    listAfter(directory, top, isMiss);
+    listAfter(directory, this.shareOf(place, top), isMiss);
+  }
+
+  /**
+   * The part of `top` that may be guessed from `directory`. Clients that change one tree together
+   * divide the subdirectories of its top. So beside a rival, it is only the present one of these.
+   */
+  shareOf(directory: number, top: number): number {
+    if (!this.#guesses.hasRival) return top;
+    const path = this.#runs.pathOf(directory);
+    return path[path.indexOf(top) - 1] ?? top;
   }
 
   #missed(directory: number): void {
@@ -109,7 +123,7 @@ export class ChangedTrees {
     this.#setbacks = 0;
     this.#earned = 0;
     this.#hasLinks = false;
-    this.#askedMs.clear();
+    this.#guesses.clear();
   }
 
   /** The directory that the program has reached. 0: it is not known. */
@@ -136,13 +150,13 @@ export class ChangedTrees {
     let [passed, isClose] = [0, false];
     for (const ino of this.#following(from, top, nowMs)) {
       if (++passed > DIRECTORIES_AHEAD_MAX || wanted.size >= this.#earned) break;
-      if (isRecent(this.#askedMs, ino, nowMs) || delegations.holds(ino)) continue;
+      if (isRecent(this.#guesses.askedMs(ino), nowMs) || delegations.holds(ino)) continue;
       wanted.add(ino);
       isClose ||= passed <= DIRECTORIES_PER_REQUEST_MIN;
     }
     if (!isClose && wanted.size < DIRECTORIES_PER_REQUEST_MIN) return;
     this.#earned -= wanted.size;
-    for (const ino of wanted) if (ino !== from.ino) this.#askedMs.set(ino, nowMs);
+    for (const ino of wanted) if (ino !== from.ino) this.#guesses.add(ino, nowMs);
     delegations.wantTree(from.ino, [...wanted]);
   }
 
@@ -151,8 +165,8 @@ export class ChangedTrees {
     if (this.#hasLinks) yield* this.#homesIn(from);
     const path = this.#runs.pathOf(from.ino);
     yield* path.slice(0, Math.max(1, path.indexOf(top)));
-    for (const directory of this.#c.directories.after(from, top)) {
-      if (isRecent(this.#countedMs, directory.ino, nowMs)) continue;
+    for (const directory of this.#c.directories.after(from, this.shareOf(from.ino, top))) {
+      if (isRecent(this.#countedMs.peek(directory.ino), nowMs)) continue;
       yield directory.ino;
       if (this.#hasLinks) yield* this.#homesIn(directory);
     }

@@ -107,11 +107,13 @@ export class ReadAhead {
     const isWalk = this.#walks.visit(directory) && (cause === 'listing' || this.#walks.isBranching);
     const top = isWalk ? this.#walks.topOf(ino) : undefined;
     if (top !== undefined) {
+      this.#directories.reach(directory, top);
+      const share = this.#changed?.shareOf(ino, top) ?? top;
       const isMiss = !this.#c.cache.isListed(ino) && !this.#flights.has(ino);
       this.#earn(directory, isMiss);
       // The leader would answer the listing for which the program waits together with the others.
-      if (isMiss) this.#load(directory, directory, top, true);
-      else if (this.#coldVisits-- > 0) this.#lead(directory, top);
+      if (isMiss) this.#load(directory, directory, share, true);
+      else if (this.#coldVisits-- > 0) this.#lead(directory, share);
     }
     return this.#flights.get(ino);
   }
@@ -163,8 +165,10 @@ export class ReadAhead {
   /** See `MetaService.filesAfter`. */
   filesAfter(file: Attr, count: number): Attr[] {
     const top = this.#walks.topOf(file.parent);
+    if (top === undefined) return [];
+    this.#order.reach(file, top);
     const files: Attr[] = [];
-    for (const attr of top === undefined ? [] : this.#order.after(file, top)) {
+    for (const attr of this.#order.after(file, top)) {
       if (isRegular(attr) && attr.size > 0 && files.push(attr) === count) break;
     }
     return files;
@@ -206,6 +210,8 @@ export class ReadAhead {
     if (!parent) return [];
     const runTop = this.#fileMisses.use(parent).top;
     const top = this.#walks.topOf(parent) ?? runTop;
-    return choice.choose(top ?? parent, this.#order.after({ ...attr, parent }, top));
+    const file = { ...attr, parent };
+    this.#order.reach(file, top ?? parent);
+    return choice.choose(top ?? parent, this.#order.after(file, top));
   }
 }

@@ -9,12 +9,16 @@ import type { MetaCache } from '../cache/meta-cache.ts';
 const STEPS_MAX = 4 * READDIR_ENTRIES_MAX;
 /** A search that an order could not serve pays for so many entries of a new one. */
 const ENTRIES_PER_FAILURE = 64;
+/** So many steps to an earlier name in a row reverse the order. One may begin a second pass. */
+const STEPS_BACK_MIN = 2;
 
 /** The inodes of a directory, by name. It is only a hint, so it may be out of date. */
 class Order {
   readonly inos: readonly number[];
   /** Searches for an inode that is not in `inos`. */
   failures = 0;
+  /** The position that a program has reached last. */
+  reached: number | undefined;
   #positions: Map<number, number> | undefined;
 
   constructor(inos: readonly number[]) {
@@ -27,22 +31,49 @@ class Order {
   }
 }
 
-/** A directory, of which the entries from `next` to `end` are still to come. */
-interface Frame {
-  readonly inos: readonly number[];
-  next: number;
-  readonly end: number;
+interface Place {
+  readonly order: Order;
+  readonly at: number;
 }
 
-/** The order in which programs walk the cached tree: pre-order, and by name. */
+/** A directory, of which the entries from `start` to before `end` are still to come. */
+interface Frame {
+  readonly inos: readonly number[];
+  start: number;
+  end: number;
+}
+
+/**
+ * The order in which programs walk the cached tree: pre-order, and by name. Some begin with the
+ * last name, as `rsync --delete` does.
+ */
 export class TreeOrder {
   readonly #cache: MetaCache;
   readonly #onlyDirectories: boolean;
   readonly #orders = new LruMap<number, Order>(CACHED_ATTRS_MAX, ({ inos }) => 1 + inos.length);
+  #stepsBack = 0;
 
   constructor(cache: MetaCache, of: 'inodes' | 'directories') {
     this.#cache = cache;
     this.#onlyDirectories = of === 'directories';
+  }
+
+  get #isReversed(): boolean {
+    return this.#stepsBack >= STEPS_BACK_MIN;
+  }
+
+  /**
+   * A program has reached `attr` below `top`. The step from the last sibling tells its direction.
+   * Steps between other inodes would not, because several programs may work side by side.
+   */
+  reach(attr: Attr, top: number): void {
+    for (const { order, at } of this.#placesOf(attr, top)) {
+      const before = order.reached;
+      order.reached = at;
+      if (before === undefined) continue;
+      if (at !== before) this.#stepsBack = at < before ? this.#stepsBack + 1 : 0;
+      return;
+    }
   }
 
   /**
@@ -54,9 +85,9 @@ export class TreeOrder {
     for (let steps = 0; steps < STEPS_MAX; steps++) {
       const frame = frames.at(-1);
       if (frame === undefined) return;
-      if (frame.next === frame.end) frames.pop();
+      if (frame.start === frame.end) frames.pop();
       else {
-        const attr = this.#cache.newestAttr(frame.inos[frame.next++]!);
+        const attr = this.#cache.newestAttr(frame.inos[this.#isReversed ? --frame.end : frame.start++]!);
         if (attr === undefined || attr.nlink === 0) continue;
         yield attr;
         if (top !== undefined && isDirectory(attr)) frames.push(this.#whole(attr));
@@ -64,40 +95,50 @@ export class TreeOrder {
     }
   }
 
-  #around({ ino, parent }: Attr): Frame[] {
-    const rest = this.#rest(parent, ino);
-    return rest === undefined ? [] : [{ inos: rest.inos, next: 0, end: rest.next - 1 }, rest];
+  #around(from: Attr): Frame[] {
+    const place = this.#placeOf(from);
+    return place === undefined ? [] : this.#sidesOf(place);
   }
 
   /** The innermost directory is the last one. */
   #pathTo(from: Attr, top: number): Frame[] {
     const frames = isDirectory(from) ? [this.#whole(from)] : [];
+    for (const place of this.#placesOf(from, top)) frames.push(this.#sidesOf(place)[1]);
+    return frames.reverse();
+  }
+
+  #sidesOf({ order: { inos }, at }: Place): [passed: Frame, coming: Frame] {
+    const lower = { inos, start: 0, end: at };
+    const higher = { inos, start: at + 1, end: inos.length };
+    return this.#isReversed ? [higher, lower] : [lower, higher];
+  }
+
+  /** The places of `from` and of the directories between it and `top`, upwards. */
+  *#placesOf(from: Attr, top: number): Generator<Place, void> {
     const passed = new Set([top]);
     for (let at: Attr | undefined = from; at !== undefined && !passed.has(at.ino); ) {
       passed.add(at.ino);
-      const rest = this.#rest(at.parent, at.ino);
-      if (rest !== undefined) frames.push(rest);
+      const place = this.#placeOf(at);
+      if (place !== undefined) yield place;
       at = this.#cache.newestAttr(at.parent);
     }
-    return frames.reverse();
   }
 
   #whole({ ino: directory, nlink }: Attr): Frame {
     // Each subdirectory adds a link.
-    if (this.#onlyDirectories && nlink <= 2) return { inos: [], next: 0, end: 0 };
+    if (this.#onlyDirectories && nlink <= 2) return { inos: [], start: 0, end: 0 };
     const known = this.#orders.get(directory);
     const { inos } = known === undefined || known.inos.length === 0 ? this.#build(directory) : known;
-    return { inos, next: 0, end: inos.length };
+    return { inos, start: 0, end: inos.length };
   }
 
-  /** The entries of a directory after the one of `ino`. */
-  #rest(directory: number, ino: number): Frame | undefined {
+  #placeOf({ ino, parent: directory }: Attr): Place | undefined {
     let order = this.#orders.get(directory) ?? this.#build(directory);
     if (order.positionOf(ino) === undefined && ++order.failures * ENTRIES_PER_FAILURE >= order.inos.length) {
       order = this.#build(directory);
     }
     const at = order.positionOf(ino);
-    return at === undefined ? undefined : { inos: order.inos, next: at + 1, end: order.inos.length };
+    return at === undefined ? undefined : { order, at };
   }
 
   #build(directory: number): Order {

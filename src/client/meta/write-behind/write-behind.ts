@@ -72,6 +72,8 @@ export class WriteBehind {
   readonly #timers: Timers;
   readonly #moves: Moves;
   readonly #hooks: WriteBehindHooks;
+  /** Further directories to give back with recalled ones. */
+  yieldedWith: (recalled: readonly number[]) => readonly number[] = () => [];
   recalls = 0;
   /** Commits that the cluster decides while a program waits. */
   awaitedCommits = 0;
@@ -303,7 +305,9 @@ export class WriteBehind {
     this.recalls++;
     const isLocked = (): boolean => this.locks.holdsAny(inos);
     if (holdMs !== undefined) await this.turns.hold(inos, { holdMs, commitMs: this.log.answerMs, isLocked });
-    const returned = this.#giveBack(inos);
+    // A turn ends as the leader has planned it.
+    const yielded = holdMs ? [] : this.yieldedWith(inos);
+    const returned = this.#giveBack([...new Set([...inos, ...yielded])]);
     this.lending.retry();
     await returned;
   }
