@@ -4,6 +4,7 @@ import type { Ino } from '../../../src/base/ids.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { Guesses } from '../../../src/client/meta/read-ahead/guesses.ts';
+import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { GrantPolicy } from '../../../src/server/meta/leader/grant-policy.ts';
 import { ColdTree, subdirectories, waitsOf } from '../../support/meta/cold-tree.ts';
 import { mkfile, rename, rmdir, setAttr, text, unlink } from '../../support/namespace/namespace-ops.ts';
@@ -61,6 +62,17 @@ describe('a program that begins with the last name', () => {
     tree.reader.filesAfter(files[0]!, 3);
     assert.deepEqual(tree.reader.filesAfter(files[4]!, 3), files.slice(5, 8));
   });
+});
+
+it('a second pass through a tree is not taken for steps back', async () => {
+  const tree = await ColdTree.of([6, 6], 5);
+  const files: Attr[] = [];
+  await tree.run(tree.walk(tree.top, async ({ attr }) => isDirectory(attr) || files.push(attr)));
+  for (const first of [3, 1]) {
+    for (let at = first; at < files.length; at += 5) {
+      assert.deepEqual(tree.reader.filesAfter(files[at]!, 3), files.slice(at + 1, at + 4));
+    }
+  }
 });
 
 describe('rmdir of a directory with entries', () => {

@@ -107,10 +107,10 @@ export class ReadAhead {
     const isWalk = this.#walks.visit(directory) && (cause === 'listing' || this.#walks.isBranching);
     const top = isWalk ? this.#walks.topOf(ino) : undefined;
     if (top !== undefined) {
-      this.#directories.reach(directory, top);
       const share = this.#changed?.shareOf(ino, top) ?? top;
       const isMiss = !this.#c.cache.isListed(ino) && !this.#flights.has(ino);
       this.#earn(directory, isMiss);
+      if (isMiss || this.#coldVisits > 0) this.#directories.reach(directory, top);
       // The leader would answer the listing for which the program waits together with the others.
       if (isMiss) this.#load(directory, directory, share, true);
       else if (this.#coldVisits-- > 0) this.#lead(directory, share);
@@ -165,10 +165,8 @@ export class ReadAhead {
   /** See `MetaService.filesAfter`. */
   filesAfter(file: Attr, count: number): Attr[] {
     const top = this.#walks.topOf(file.parent);
-    if (top === undefined) return [];
-    this.#order.reach(file, top);
     const files: Attr[] = [];
-    for (const attr of this.#order.after(file, top)) {
+    for (const attr of top === undefined ? [] : this.#order.follow(file, top)) {
       if (isRegular(attr) && attr.size > 0 && files.push(attr) === count) break;
     }
     return files;
@@ -210,8 +208,6 @@ export class ReadAhead {
     if (!parent) return [];
     const runTop = this.#fileMisses.use(parent).top;
     const top = this.#walks.topOf(parent) ?? runTop;
-    const file = { ...attr, parent };
-    this.#order.reach(file, top ?? parent);
-    return choice.choose(top ?? parent, this.#order.after(file, top));
+    return choice.choose(top ?? parent, this.#order.follow({ ...attr, parent }, top));
   }
 }

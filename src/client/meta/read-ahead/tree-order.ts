@@ -11,6 +11,8 @@ const STEPS_MAX = 4 * READDIR_ENTRIES_MAX;
 const ENTRIES_PER_FAILURE = 64;
 /** So many steps to an earlier name in a row reverse the order. One may begin a second pass. */
 const STEPS_BACK_MIN = 2;
+/** Programs side by side. A position that is more steps old is from an earlier pass. */
+const PROGRAMS_MAX = 16;
 
 /** The inodes of a directory, by name. It is only a hint, so it may be out of date. */
 class Order {
@@ -18,7 +20,7 @@ class Order {
   /** Searches for an inode that is not in `inos`. */
   failures = 0;
   /** The position that a program has reached last. */
-  reached: number | undefined;
+  reached: { readonly at: number; readonly step: number } | undefined;
   #positions: Map<number, number> | undefined;
 
   constructor(inos: readonly number[]) {
@@ -51,6 +53,8 @@ export class TreeOrder {
   readonly #cache: MetaCache;
   readonly #onlyDirectories: boolean;
   readonly #orders = new LruMap<number, Order>(CACHED_ATTRS_MAX, ({ inos }) => 1 + inos.length);
+  /** Calls of `reach`. */
+  #steps = 0;
   #stepsBack = 0;
 
   constructor(cache: MetaCache, of: 'inodes' | 'directories') {
@@ -67,13 +71,20 @@ export class TreeOrder {
    * Steps between other inodes would not, because several programs may work side by side.
    */
   reach(attr: Attr, top: number): void {
+    const step = ++this.#steps;
+    let distance: number | undefined;
     for (const { order, at } of this.#placesOf(attr, top)) {
-      const before = order.reached;
-      order.reached = at;
-      if (before === undefined) continue;
-      if (at !== before) this.#stepsBack = at < before ? this.#stepsBack + 1 : 0;
-      return;
+      const last = order.reached;
+      if (last !== undefined && step - last.step <= PROGRAMS_MAX) distance ??= at - last.at;
+      order.reached = { at, step };
     }
+    if (distance) this.#stepsBack = distance < 0 ? this.#stepsBack + 1 : 0;
+  }
+
+  /** `reach` and `after`. It costs nothing unless it is iterated. */
+  *follow(from: Attr, top: number | undefined): Generator<Attr, void> {
+    this.reach(from, top ?? from.parent);
+    yield* this.after(from, top);
   }
 
   /**
