@@ -133,7 +133,7 @@ const CASES: readonly Case[] = [
     mistake: 'move-unnoticed',
     checks: ['linearizability', 'delegation'],
     profile: 'trees',
-    from: 18,
+    from: 81,
     options: { ...NO_FAULTS, drift: 0.015, slowReads: 0.05, servers: 1, seconds: 8, straying: 0.15 },
     finds: /tree|cover/,
   },
