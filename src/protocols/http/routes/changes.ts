@@ -35,6 +35,7 @@ export async function listChanges(context: GatewayContext, request: HttpRequest)
     const options = { since: since ?? '', upTo: ChangesUpTo.NEXT, notBefore, signal };
     const { changes, cursor } = await new Changes(tree).page(path, options).catch((thrown: unknown) => {
       if (signal.aborted && since !== undefined) return { changes: [], cursor: since };
+      if (signal.aborted) throw new FsError('EINTR');
       const isGone = thrown instanceof FsError && (thrown.code === 'ESTALE' || thrown.code === 'EOVERFLOW');
       throw isGone ? new GatewayError('CURSOR_EXPIRED', thrown.reason) : thrown;
     });

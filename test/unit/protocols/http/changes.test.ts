@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { FsError } from '../../../../src/base/errno.ts';
 import type { Ino } from '../../../../src/base/ids.ts';
 import { Files } from '../../../../src/client/files/files.ts';
+import { GatewayContext } from '../../../../src/protocols/http/context.ts';
 import type { TokenRights } from '../../../../src/protocols/http/login.ts';
 import { errorOf, GatewayFixture } from '../../../support/mount/gateway-fixture.ts';
 
@@ -88,5 +90,11 @@ describe('GET /v1/changes', () => {
       ),
       ['404 ENOENT', '400 BAD_REQUEST', '400 EINVAL', '400 BAD_REQUEST', '410 CURSOR_EXPIRED'],
     );
+  });
+
+  it('tells a client without a cursor to try again, if the gateway stops', async (t) => {
+    t.mock.getter(GatewayContext.prototype, 'stopping', () => AbortSignal.abort());
+    t.mock.method(gateway.own.meta, 'readChanges', () => Promise.reject(new FsError('EINTR')));
+    assert.equal(await refusal(''), '503 EINTR');
   });
 });
