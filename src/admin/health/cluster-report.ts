@@ -157,7 +157,7 @@ const ringOf = ({ block }: ServerStatus): readonly Target[] =>
   (block?.ring ?? []).map(({ nodeId, address }) => ({ id: nodeId, address }));
 
 /** Only the registry names a block node that has no metadata and is down. */
-async function askForRegistry(leader: string): Promise<Pick<Answer, 'registry' | 'registryFailed'>> {
+export async function askForRegistry(leader: string): Promise<Pick<Answer, 'registry' | 'registryFailed'>> {
   try {
     const { result } = await requestBlockNodes(leader, undefined, STATUS_TIMEOUT_MS);
     return result?.$case === 'nodes' ? { registry: registryOf(result.value) } : { registryFailed: true };

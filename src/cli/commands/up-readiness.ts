@@ -1,8 +1,6 @@
+import { askForRegistry } from '../../admin/health/cluster-report.ts';
 import { askServers, leaderAmong } from '../../admin/server-statuses.ts';
 import type { ServerStatus } from '../../gen/ringfs/v1/admin.ts';
-import { requestBlockNodes } from '../../io/grpc/admin-client.ts';
-
-const ASK_TIMEOUT_MS = 3_000;
 
 /**
  * Whether the servers have a leader, know the whole ring, and have reported to the leader. Earlier
@@ -18,9 +16,9 @@ export async function isUsable(addresses: readonly string[]): Promise<boolean> {
   // A full disk or lost metadata may keep reports out for good. The repair needs a running cluster.
   if (statuses.some(({ health }) => health === 'degraded')) return true;
   const leader = leaderAmong(statuses);
+  const followsOwn = ({ raft }: ServerStatus): boolean => statuses.some(({ id }) => id === raft?.leaderId);
   // A server that was added by hand leads a cluster that has registered these nodes before.
-  if (leader === undefined) return true;
-  const reply = await requestBlockNodes(leader.address, undefined, ASK_TIMEOUT_MS).catch(() => undefined);
-  const nodes = reply?.result?.$case === 'nodes' ? reply.result.value.nodes : [];
-  return statuses.every(({ id }) => nodes.some(({ info, alive }) => alive && info?.id === id));
+  if (leader === undefined) return !statuses.some(followsOwn);
+  const { registry } = await askForRegistry(leader.address);
+  return statuses.every(({ id }) => registry?.nodes.some((node) => node.alive && node.id === id));
 }
