@@ -1,7 +1,7 @@
 import type { Ino } from '../../src/base/ids.ts';
 import type { CacheInvalidation } from '../../src/ports/file-system.ts';
 import type { Channel } from './channel.ts';
-import { INVALIDATIONS_PENDING_MAX } from './limits.ts';
+import { INVALIDATIONS_PENDING_MAX, INVALIDATIONS_PER_PAUSE } from './limits.ts';
 import { encodeInvalInode } from './protocol/notices.ts';
 
 /**
@@ -16,7 +16,7 @@ export const dropAttributes = (channel: Pick<Channel, 'reply'>, ino: number): bo
  * locked page. Merges waiting invalidations of the same inode.
  */
 export class InvalidationQueue {
-  readonly #channel: Pick<Channel, 'notify' | 'ended'>;
+  readonly #channel: Pick<Channel, 'notify' | 'reply' | 'ended'>;
   readonly #pending = new Map<Ino, boolean>();
   /** Invalidations that have entered `#pending`, and those that are done. Both go in one order. */
   #queued = 0;
@@ -26,7 +26,7 @@ export class InvalidationQueue {
   #running: Promise<void> | undefined;
   #held: Promise<unknown> | undefined;
 
-  constructor(components: { channel: Pick<Channel, 'notify' | 'ended'> }) {
+  constructor(components: { channel: Pick<Channel, 'notify' | 'reply' | 'ended'> }) {
     this.#channel = components.channel;
   }
 
@@ -55,13 +55,15 @@ export class InvalidationQueue {
   }
 
   async #run(): Promise<void> {
-    if (this.#held !== undefined) await this.#held;
-    for (;;) {
-      const next = this.#pending.entries().next();
-      if (next.done === true || this.#channel.ended) break;
-      const [ino, data] = next.value;
+    // Also without a hold, because `push` must set `#running` first.
+    await this.#held;
+    // One iterator, which also finds later entries. Each new one would pass all deleted ones.
+    for (const [ino, data] of this.#pending) {
+      if (this.#channel.ended) break;
       this.#pending.delete(ino);
-      await this.#channel.notify(encodeInvalInode({ ino, data }));
+      const pauses = data || (this.#sent + 1) % INVALIDATIONS_PER_PAUSE === 0;
+      if (pauses) await this.#channel.notify(encodeInvalInode({ ino, data }));
+      else dropAttributes(this.#channel, ino);
       this.#advance(this.#sent + 1);
     }
     this.#pending.clear();

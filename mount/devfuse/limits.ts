@@ -39,6 +39,8 @@ export const COPIED_REQUEST_BYTES_MAX = 8 * KIB;
  * dropped, because attributes expire on their own.
  */
 export const INVALIDATIONS_PENDING_MAX = 65_536;
+/** One of so many invalidations goes through the thread pool, so that requests come in between. */
+export const INVALIDATIONS_PER_PAUSE = 128;
 /**
  * Pieces up to which a reply is written as it is. writev(2) takes 1,024; a reply with more is
  * joined first.

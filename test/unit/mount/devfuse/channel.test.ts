@@ -4,7 +4,11 @@ import { BufferPool } from '../../../../mount/devfuse/buffer-pool.ts';
 import { Channel } from '../../../../mount/devfuse/channel.ts';
 import type { Device } from '../../../../mount/devfuse/device.ts';
 import { dropAttributes, InvalidationQueue } from '../../../../mount/devfuse/invalidation-queue.ts';
-import { REQUESTS_IN_FLIGHT_MAX, WRITE_BUFFERS_MAX } from '../../../../mount/devfuse/limits.ts';
+import {
+  INVALIDATIONS_PER_PAUSE,
+  REQUESTS_IN_FLIGHT_MAX,
+  WRITE_BUFFERS_MAX,
+} from '../../../../mount/devfuse/limits.ts';
 import { encodeInvalInode } from '../../../../mount/devfuse/protocol/notices.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { lineLogger } from '../../../support/output/mount-logger.ts';
@@ -208,6 +212,7 @@ describe('InvalidationQueue', () => {
     let release = (): void => {};
     const channel = {
       ended: false,
+      reply: () => assert.fail('a notice about pages must not block the event loop'),
       notify: (notice: Uint8Array): Promise<void> => {
         const bytes = Buffer.from(notice);
         sent.push([Number(bytes.readBigUInt64LE(16)), bytes.readBigInt64LE(24) === 0n]);
@@ -218,8 +223,9 @@ describe('InvalidationQueue', () => {
     };
     const queue = new InvalidationQueue({ channel });
     const of = (ino: number, data: boolean) => ({ ino: ino as Ino, data });
-    queue.push([of(1, false), of(2, true)]);
-    queue.push([of(2, false), of(3, false), of(3, true), of(1, false)]);
+    queue.push([of(1, true), of(2, true)]);
+    await new Promise((resolve) => setImmediate(resolve));
+    queue.push([of(2, false), of(3, false), of(3, true), of(1, true)]);
     for (let i = 0; i < 4; i++) {
       assert.equal(sent.length, i + 1);
       release();
@@ -227,17 +233,38 @@ describe('InvalidationQueue', () => {
     }
     await queue.idle();
     assert.deepEqual(sent, [
-      [1, false],
+      [1, true],
       [2, true],
       [3, true],
-      [1, false],
+      [1, true],
     ]);
+  });
+
+  it('writes those about attributes itself, and pauses in a long list', async () => {
+    let written = 0;
+    const pauses: number[] = [];
+    const channel = {
+      ended: false,
+      reply: () => {
+        written++;
+        return 'delivered' as const;
+      },
+      notify: async () => void pauses.push(++written),
+    };
+    const queue = new InvalidationQueue({ channel });
+    for (const length of [1, 2 * INVALIDATIONS_PER_PAUSE]) {
+      queue.push(Array.from({ length }, (_, at) => ({ ino: (at + 1) as Ino, data: false })));
+      await queue.idle();
+    }
+    assert.deepEqual(pauses, [INVALIDATIONS_PER_PAUSE, 2 * INVALIDATIONS_PER_PAUSE]);
+    assert.equal(written, 2 * INVALIDATIONS_PER_PAUSE + 1);
   });
 
   it('does not let a waiter wait for later invalidations', async () => {
     let sent = 0;
     const channel = {
       ended: false,
+      reply: () => assert.fail('a notice about pages must not block the event loop'),
       notify: async (): Promise<void> => {
         await new Promise((resolve) => setImmediate(resolve));
         // Another mount keeps changing a file that is open here.
