@@ -139,7 +139,7 @@ export async function creatorsOf(
 ): Promise<number[]> {
   const { delegations } = lead;
   await delegations.ready();
-  const suspects = inos.filter((ino) => delegations.possibleParents(session.id, ino).length > 0);
+  const suspects = inos.filter((ino) => delegations.mayBeUnsent(session.id, ino));
   if (suspects.length === 0) return [];
   const known = new Set((await findAttrs(replica.state, suspects)).map(({ ino }) => ino));
   return suspects.flatMap((ino) => (known.has(ino) ? [] : delegations.possibleParents(session.id, ino)));

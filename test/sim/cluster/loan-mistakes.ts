@@ -1,6 +1,8 @@
 import { ChangeLog } from '../../../src/client/meta/write-behind/change-log.ts';
 import { Lending } from '../../../src/client/meta/write-behind/lending.ts';
 import type { Look } from '../../../src/gen/ringfs/v1/meta.ts';
+import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { LeasedFiles } from '../../../src/server/meta/leader/leased-files.ts';
 import { Lender, type Need } from '../../../src/server/meta/leader/lender.ts';
 import { Reach } from '../../../src/server/meta/reach.ts';
 import type { Mutation } from './mutation.ts';
@@ -56,6 +58,15 @@ export const LOAN_MUTATIONS = {
       });
       mock.method(Lender.prototype, 'ended', function (this: Lender) {
         for (const root of roots) ended.call(this, root);
+      });
+    },
+  },
+  /** A file that its holder once had for itself is not recalled from later readers. */
+  'own-for-good': {
+    methods: (mock) => {
+      const { note } = LeasedFiles.prototype;
+      mock.method(LeasedFiles.prototype, 'note', function (this: LeasedFiles, attr: Attr) {
+        if (this.directoryOf(attr.ino) !== attr.parent) note.call(this, attr);
       });
     },
   },

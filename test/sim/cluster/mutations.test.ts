@@ -151,6 +151,7 @@ const CASES: readonly Case[] = [
     from: 1,
     options: { seconds: 2 },
   },
+  { mistake: 'own-for-good', checks: ['linearizability'], profile: 'looks', from: 2 },
   { mistake: 'end-all-loans', checks: ['linearizability'], profile: 'looks', from: 2 },
   { mistake: 'reclaim-all', checks: ['linearizability'], profile: 'looks', from: 5, options: { seconds: 2 } },
   {

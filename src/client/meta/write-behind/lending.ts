@@ -48,8 +48,8 @@ export class Lending {
   readonly #changedMs = new LruMap<number, number>(BUSY_DIRECTORIES_MAX);
   /** Set from a look until the next reclaim. The leader may lend all other directories. */
   #except: Exceptions | undefined;
-  /** Directories that were still lent at the last reclaim. */
-  #lent: ReadonlySet<number> = new Set();
+  /** Still lent at the last reclaim. To build a set would cost more than hundreds of searches. */
+  #lent: readonly number[] = [];
   /** The directories of the reclaim that is under way. */
   #reclaiming: readonly number[] | undefined;
   /** Resolved when the changes that wait for it shall try again. */
@@ -81,7 +81,9 @@ export class Lending {
 
   /** Whether other clients may have leases in the directory. */
   isLent(directory: number): boolean {
-    return this.#lent.has(directory) || (this.#except !== undefined && !isExcepted(this.#except, directory));
+    return (
+      this.#lent.includes(directory) || (this.#except !== undefined && !isExcepted(this.#except, directory))
+    );
   }
 
   /**
@@ -168,7 +170,7 @@ export class Lending {
   /** No other client has leases in the directories of this one, except in `inos`. */
   reclaimed({ inos, turnMs }: Reclaimed): void {
     this.#except = undefined;
-    this.#lent = new Set(inos);
+    this.#lent = inos;
     this.#endReclaim();
     this.#turn = undefined;
     if (turnMs !== undefined) void this.#reportPause(turnMs);

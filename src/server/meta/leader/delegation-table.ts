@@ -173,6 +173,15 @@ export class DelegationTable {
     return out;
   }
 
+  /** Whether there are `possibleParents`, without a pass through all delegations. */
+  mayBeUnsent(session: number, ino: number): boolean {
+    this.#oldestInos ??= this.#findOldestInos();
+    for (const holder of this.#oldestInos.keys()) {
+      if (holder !== session && this.#reserved.includes(holder, ino)) return true;
+    }
+    return false;
+  }
+
   /**
    * Delegations of other sessions under which `directory` may have been made, as far as its number
    * tells. Such a delegation covers it too.

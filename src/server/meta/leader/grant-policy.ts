@@ -9,11 +9,13 @@ import type { Logger } from '../../../ports/logger.ts';
 import { DELEGATION_MEMORY_MAX, DELEGATION_PAUSE_MS_MIN } from '../limits.ts';
 import type { DelegationTable } from './delegation-table.ts';
 import { nextPause, type Pause } from './pause.ts';
+import type { RecallPrices } from './recall-prices.ts';
 
 export interface GrantPolicyComponents {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly delegations: Pick<DelegationTable, 'accepts' | 'isFree' | 'propose'>;
+  readonly prices: Pick<RecallPrices, 'isPaid'>;
   /** The directory to which a session is restricted. It gets no delegation outside. */
   readonly rootOf: (session: number) => number | undefined;
   readonly isInside: (directory: Attr, root: number) => Promise<boolean>;
@@ -73,8 +75,10 @@ export class GrantPolicy {
 
   /** Proposes to delegate directories that no other session holds or covers, in spite of leases. */
   take(session: number, directories: readonly Pick<Attr, 'ino'>[]): void {
-    const { delegations } = this.#c;
-    const free = directories.map(({ ino }) => ino).filter((ino) => this.#isWorthTaking(ino));
+    const { delegations, prices } = this.#c;
+    const free = directories
+      .map(({ ino }) => ino)
+      .filter((ino) => this.#isWorthTaking(ino) && prices.isPaid(ino, session));
     if (free.length === 0 || !delegations.accepts(session)) return;
     for (const ino of free) this.endPause(ino);
     void delegations.propose(session, free);
@@ -105,9 +109,9 @@ export class GrantPolicy {
 
   /** Proposes to delegate a directory to a session that has changed it. More changes are likely. */
   proposeGrant(session: number, directory: number): void {
-    const { delegations } = this.#c;
+    const { delegations, prices } = this.#c;
     if (!delegations.accepts(session) || !this.#isWorthGranting(directory)) return;
-    void delegations.propose(session, [directory]);
+    if (prices.isPaid(directory, session)) void delegations.propose(session, [directory]);
   }
 
   /** A session has locked a file. That is a use of its directory. Never rejects. */

@@ -41,6 +41,7 @@ import { Loans } from './loans.ts';
 import { LockRivals } from './lock-rivals.ts';
 import { OrphanReaper } from './orphan-reaper.ts';
 import { poolableBelow } from './pool-siblings.ts';
+import { RecallPrices } from './recall-prices.ts';
 import { RegistryFeed } from './registry-feed.ts';
 import { Repacker } from './repacker.ts';
 import { SessionTable } from './sessions.ts';
@@ -194,14 +195,21 @@ export class LeaderState {
       directoryOf: (file) => this.leases.directoryOf(file),
     });
     this.fileGrants = this.#fileGrants();
+    const prices = new RecallPrices({
+      timers,
+      sharedFiles: (directory, session, most) =>
+        this.leases.sharedFiles(directory, session, (file) => this.delegations.holderOf(file), most),
+    });
     this.loans = new Loans({
       timers,
+      prices,
       leases: this.leases,
       sessions: this.sessions,
       delegations: this.delegations,
     });
     this.grants = new GrantPolicy({
       timers,
+      prices,
       logger,
       delegations: this.delegations,
       rootOf,

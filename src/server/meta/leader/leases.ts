@@ -297,7 +297,9 @@ export class LeaseTable {
   ): Promise<unknown> | undefined {
     const inos = [...directories];
     const foreign = new SetMap<number, number>();
-    for (const file of directories.flatMap((directory) => [...this.#files.in(directory)])) {
+    for (const file of directories.flatMap((directory) =>
+      this.sharedFiles(directory, exceptSession, holderOf),
+    )) {
       const holder = holderOf(file) ?? exceptSession;
       if (holder === exceptSession) inos.push(file);
       else foreign.add(holder, file);
@@ -305,6 +307,18 @@ export class LeaseTable {
     for (const [holder, [...files]] of foreign) this.recallUnchanged(files, holder);
     this.recallUnchanged(inos, exceptSession);
     return this.settled(inos, exceptSession);
+  }
+
+  /** Up to `most` files for which `recallDirectories` has something to do, or to wait for. */
+  sharedFiles(
+    directory: number,
+    session: number,
+    holderOf: (file: number) => number | undefined,
+    most = Infinity,
+  ): number[] {
+    const isShared = (file: number): boolean =>
+      this.#isUsedByOthers(file, session) || this.#waits.has(file) || (holderOf(file) ?? session) !== session;
+    return this.#files.shared(directory, session, isShared, most);
   }
 
   /** Makes clients drop inodes whose versions have not changed. */

@@ -4,19 +4,27 @@ import { type Exceptions, isExcepted } from '../../../core/namespace/lending.ts'
 import type { Looked } from '../../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import { LoanPace } from './loan-pace.ts';
+import { FILES_PER_COMMIT } from './recall-prices.ts';
 import type { SessionLink } from './sessions.ts';
 
 /** Lent directories of one holder. Each answer to a reclaim lists them. */
 export const LOANS_MAX = 16_384;
+/** Beyond that, so many of the oldest loans end. */
+export const LOANS_ENDED_TOGETHER = 1024;
 /** A holder that does not answer a look within this time has its delegations recalled. */
 export const LOOK_PATIENCE_MS = 2_000;
-/** A holder that reclaims this often, while nothing more is lent, gets all directories back. */
+/** A holder that reclaims this often, while nothing more is lent, is walking through a tree. */
 export const RECLAIMS_IN_A_ROW_MAX = 3;
+/** For each of these reclaims, it gets so many more inodes on both sides of the named ones. */
+const NEIGHBOUR_INODES_PER_RECLAIM = 16;
 
 export interface LenderComponents {
   readonly timers: Timers;
   /** Resolves when no other session has leases in the directories. */
   readonly recallLeases: (directories: readonly number[]) => Promise<unknown> | undefined;
+  /** See RecallPrices. */
+  readonly priceOf: (directory: number, most: number) => number;
+  readonly isPaid: (directory: number) => boolean;
   readonly link: Pick<SessionLink, 'look' | 'reclaimed'>;
   /** Counts the answers to looks, of all holders. */
   readonly tick: () => number;
@@ -61,7 +69,7 @@ export class Lender {
   /** The lent directories of each root. */
   readonly #byRoot = new SetMap<number, number>();
   /** The loans in the last answer to a reclaim. The holder does not know which have ended since. */
-  #told: ReadonlySet<number> = new Set();
+  #told: readonly number[] = [];
   /** Set if the holder has lent all directories but these. */
   #except: (Exceptions & { readonly since: number }) | undefined;
   readonly #looks = new Map<number, PendingLook>();
@@ -113,7 +121,9 @@ export class Lender {
     patienceMs = LOOK_PATIENCE_MS,
   ): Promise<boolean> {
     const inos = [...new Set(needs.map(({ directory }) => directory))];
-    if (this.#loans.size + inos.length > LOANS_MAX) await this.#takeBack([...this.#loans.keys()]);
+    const excess = this.#loans.size + inos.length - LOANS_MAX;
+    if (excess > 0)
+      await this.#takeBack([...this.#loans.keys()].slice(0, Math.max(excess, LOANS_ENDED_TOGETHER)));
     await this.#returning;
     await this.#pace.holdersTurn();
     while (this.#returning !== undefined) await this.#returning;
@@ -157,18 +167,39 @@ export class Lender {
 
   /** The holder has a change for these directories. Resolves when it was sent the answer. */
   async reclaim(inos: readonly number[]): Promise<void> {
+    // The answer says that they are still lent. The holder then commits.
+    if (inos.some((ino) => this.#loans.has(ino) && !this.#c.isPaid(ino))) return await this.#takeBack([]);
     const startMs = this.#c.timers.nowMs();
     await this.#pace.readersTurn(() =>
       this.#closed ? [] : inos.flatMap((ino) => this.#loans.get(ino) ?? []),
     );
     const isWalking = ++this.#reclaimsInARow > RECLAIMS_IN_A_ROW_MAX;
-    await this.#takeBack(isWalking ? [...this.#loans.keys()] : inos, startMs);
+    await this.#takeBack(isWalking ? [...inos, ...this.#neighboursOf(inos)] : inos, startMs);
+  }
+
+  /**
+   * The loans that began just after and before those of `inos`. Readers and holders walk in similar
+   * orders. Their recall costs at most about as much as one more reclaim.
+   */
+  #neighboursOf(inos: readonly number[]): number[] {
+    const lent = [...this.#loans.keys()];
+    const from = lent.findIndex((ino) => inos.includes(ino));
+    const most = Math.min(this.#reclaimsInARow * NEIGHBOUR_INODES_PER_RECLAIM, FILES_PER_COMMIT);
+    const neighbours: number[] = [];
+    for (const step of [1, -1]) {
+      for (let at = from + step, left = most; at >= 0 && at < lent.length; at += step) {
+        left -= 1 + this.#c.priceOf(lent[at]!, left);
+        if (left <= 0) break;
+        neighbours.push(lent[at]!);
+      }
+    }
+    return neighbours;
   }
 
   /** Takes newly granted inodes back before the holder asks, unless reads of them have begun. */
   granted(inos: readonly number[]): void {
     const isLent = (ino: number): boolean =>
-      this.#told.has(ino) || this.canLend(ino, Number.MAX_SAFE_INTEGER);
+      this.#told.includes(ino) || this.canLend(ino, Number.MAX_SAFE_INTEGER);
     const isRead = (ino: number): boolean => (this.#loans.get(ino)?.readers ?? 0) > 0;
     if (inos.some(isLent) && !inos.some(isRead)) void this.#takeBack(inos);
   }
@@ -224,7 +255,7 @@ export class Lender {
     const lent = directories.filter((directory) => this.#endLoan(directory));
     await this.#c.recallLeases(lent);
     const turnMs = askedMs === undefined ? undefined : this.#pace.holderWaited(askedMs);
-    this.#told = new Set(this.#loans.keys());
+    this.#told = [...this.#loans.keys()];
     // The wait also ends with the leadership, without a confirmation. The stream is closed then.
     if (!this.#closed) link.reclaimed({ inos: [...this.#told], turnMs });
     this.#returning = undefined;

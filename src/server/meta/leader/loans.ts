@@ -5,11 +5,13 @@ import type { Timers } from '../../../ports/clock.ts';
 import type { DelegationTable } from './delegation-table.ts';
 import type { LeaseTable } from './leases.ts';
 import { Lender, type Need } from './lender.ts';
+import type { RecallPrices } from './recall-prices.ts';
 import type { SessionTable } from './sessions.ts';
 
 export interface LoansComponents {
   readonly timers: Timers;
   readonly leases: Pick<LeaseTable, 'recallDirectories'>;
+  readonly prices: RecallPrices;
   readonly sessions: Pick<SessionTable, 'get'>;
   readonly delegations: Pick<DelegationTable, 'recall' | 'holderOf'>;
 }
@@ -147,11 +149,13 @@ export class Loans {
     if (link === undefined || lends !== true) return undefined;
     const known = this.#lenders.get(session);
     if (known !== undefined) return known;
-    const { timers, leases, delegations } = this.#c;
+    const { timers, leases, delegations, prices } = this.#c;
     const lender = new Lender({
       timers,
       link,
       tick: () => ++this.#tick,
+      priceOf: (directory, most) => prices.of(directory, session, most),
+      isPaid: (directory) => prices.isPaid(directory, session),
       recallLeases: (directories) =>
         leases.recallDirectories(directories, session, (file) => delegations.holderOf(file)),
     });

@@ -23,6 +23,10 @@ export class RecallWaits {
     return this.#byIno.size === 0;
   }
 
+  has(ino: number): boolean {
+    return this.#byIno.has(ino);
+  }
+
   add(recall: AwaitedRecall, inos: readonly number[]): void {
     for (const ino of inos) {
       this.#byIno.add(ino, recall);

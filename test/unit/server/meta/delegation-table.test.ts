@@ -72,6 +72,7 @@ async function table(): Promise<{
   const policy: GrantPolicy = new GrantPolicy({
     ...components,
     delegations,
+    prices: { isPaid: () => true },
   } as unknown as GrantPolicyComponents);
   await delegations.load();
   const settle = async (): Promise<void> => {

@@ -2,7 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deferred } from '../../../../src/base/async.ts';
 import type { Look } from '../../../../src/gen/ringfs/v1/meta.ts';
-import { Lender, LOANS_MAX, LOOK_PATIENCE_MS } from '../../../../src/server/meta/leader/lender.ts';
+import {
+  Lender,
+  LOANS_ENDED_TOGETHER,
+  LOANS_MAX,
+  LOOK_PATIENCE_MS,
+} from '../../../../src/server/meta/leader/lender.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 
 const own = (directory: number) => ({ root: directory, directory });
@@ -20,6 +25,8 @@ class Holder {
     timers: this.timers,
     link: { look: (look) => this.looks.push(look), reclaimed: ({ inos }) => this.answers.push(inos) },
     tick: () => ++this.tick,
+    priceOf: () => 0,
+    isPaid: () => true,
     recallLeases: (directories) => {
       this.recalled.push(...directories);
       return this.recall;
@@ -138,11 +145,16 @@ test('a look without an answer fails', async () => {
   assert.equal(timers.nowMs() - startMs, LOOK_PATIENCE_MS);
 });
 
-test('with too many loans, the next look takes all back first', async () => {
+test('with too many loans, the next look takes the oldest back first', async () => {
   const holder = new Holder();
   await (await holder.look([1]))();
   for (let directory = 2; directory <= LOANS_MAX; directory++) holder.lends(directory);
   assert.deepEqual(holder.lends(LOANS_MAX, LOANS_MAX + 1), [true, false]);
   await (await holder.look([LOANS_MAX + 1]))();
-  assert.deepEqual([holder.answers, holder.lends(LOANS_MAX + 1)], [[[]], [true]]);
+  assert.deepEqual([holder.recalled.length, holder.recalled[0]], [LOANS_ENDED_TOGETHER, 1]);
+  assert.deepEqual(
+    holder.answers.map(({ length }) => length),
+    [LOANS_MAX - LOANS_ENDED_TOGETHER],
+  );
+  assert.deepEqual(holder.lends(LOANS_MAX + 1), [true]);
 });
