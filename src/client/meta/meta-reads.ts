@@ -1,22 +1,19 @@
 import { EMPTY_BYTES, toBinary } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { BlockId, Ino } from '../../base/ids.ts';
-import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
-import { S_IFDIR } from '../../base/posix.ts';
 import { countsByBlock } from '../../core/namespace/read-reclaim.ts';
-import type { MetaRequest, StatFsReply } from '../../gen/ringfs/v1/meta.ts';
+import type { MetaRequest, NextInodes, StatFsReply } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr, Chunk, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { QuotaPlace } from '../../gen/ringfs/v1/usage.ts';
 import type { CachedTree } from '../../ports/meta-service.ts';
 import type { ValuesOf } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
-import { CACHED_ATTRS_MAX } from '../limits.ts';
 import { layoutGroups, type SizedFile } from './cache/layout-groups.ts';
-import { ListingChoice } from './cache/listing-choice.ts';
 import type { DirectoryPage, Layout, MetaCache } from './cache/meta-cache.ts';
 import { Xattrs } from './cache/xattr-cache.ts';
 import type { MetaAnswer, MetaQuestion, MetaRequests } from './connection/meta-requests.ts';
-import { NameWalk } from './read-ahead/name-walk.ts';
+import { EntryLoader, WHOLE_PAGE } from './entry-loader.ts';
+import { Flights } from './flights.ts';
 import { NextPages, type PageRequest } from './read-ahead/next-pages.ts';
 import { ReadAhead } from './read-ahead/read-ahead.ts';
 import type { WriteBehind } from './write-behind/write-behind.ts';
@@ -30,11 +27,6 @@ export interface MetaReadsComponents {
   deadline(what: string, signal: AbortSignal | undefined): Deadline;
 }
 
-/** A listing that no program has asked for. It recalls no delegated files. */
-const WHOLE_PAGE = { limit: READDIR_ENTRIES_MAX, withAttrs: true, sparesFiles: true } as const;
-
-/** So many missing attributes of a small listing are read one by one. */
-const FEW_ATTRS_MAX = 3;
 /** A turn with more directories uses only some of them. */
 const CAUGHT_UP_DIRECTORIES_MAX = 32;
 
@@ -44,10 +36,8 @@ const CAUGHT_UP_DIRECTORIES_MAX = 32;
  */
 export class MetaReads {
   readonly #c: MetaReadsComponents;
-  /** Requests under way, by what they read. */
-  readonly #flights = new Map<string, Promise<unknown>>();
-  readonly #listing = new ListingChoice();
-  readonly #walk: NameWalk;
+  readonly #flights = new Flights();
+  readonly #entries: EntryLoader;
   readonly #ahead: ReadAhead;
   readonly #pages: NextPages;
   /** Reads that the cache could answer, and those that it could not. */
@@ -61,7 +51,6 @@ export class MetaReads {
 
   constructor(components: MetaReadsComponents) {
     this.#c = components;
-    this.#walk = new NameWalk(components.cache);
     this.#pages = new NextPages(components.cache, (request) => this.#page(request, undefined));
     this.#ahead = new ReadAhead({
       cache: components.cache,
@@ -71,6 +60,16 @@ export class MetaReads {
       isEnding: (ino) => components.writeBehind?.turns.isEnding(ino) === true,
       loadPage: (ino) => this.#page({ ...WHOLE_PAGE, ino, after: EMPTY_BYTES }, undefined),
       loadXattrs: (ino) => this.#askXattrs(ino, undefined),
+    });
+    this.#entries = new EntryLoader({
+      cache: components.cache,
+      flights: this.#flights,
+      ahead: this.#ahead,
+      hasPendingEntries: (directory) => components.writeBehind?.log.touchesEntriesOf(directory) === true,
+      deadline: (signal) => components.deadline('lookup', signal),
+      getattr: (ino, signal) => this.getattr(ino, signal),
+      askAttrs: (ino, inos, deadline) => this.#askAttr(ino, deadline, { inos }),
+      page: (request, signal) => this.#page(request, signal),
     });
   }
 
@@ -83,7 +82,7 @@ export class MetaReads {
   protected catchUp(directories: readonly number[]): void {
     if (directories.length > CAUGHT_UP_DIRECTORIES_MAX) return;
     const isDue = (ino: number): boolean =>
-      this.#c.cache.entriesSince(ino) !== undefined && !this.#flights.has(`a${ino}`);
+      this.#c.cache.entriesSince(ino) !== undefined && this.#flights.underway(`a${ino}`) === undefined;
     void Promise.allSettled(directories.filter(isDue).map((ino) => this.getattr(ino as Ino)));
   }
 
@@ -91,13 +90,13 @@ export class MetaReads {
     // Checked before a request is built, because the cache answers nearly every call.
     const known = this.#count(this.#c.cache.lookup(parent, name));
     if (known !== undefined) return known ?? undefined;
-    const loading = this.#load(parent, name, signal);
+    const loading = this.#entries.load(parent, name, signal);
     if (loading !== undefined) {
       await loading;
       const loaded = this.#c.cache.lookup(parent, name);
       if (loaded !== undefined) return loaded ?? undefined;
     }
-    const attr = await this.#shared<Attr | null>(
+    const attr = await this.#flights.share<Attr | null>(
       `l${parent}/${toBinary(name)}`,
       () => this.#c.cache.lookup(parent, name),
       async (deadline) => {
@@ -112,72 +111,10 @@ export class MetaReads {
     return attr ?? undefined;
   }
 
-  /** Brings an entry into the cache. Undefined if a lookup at the leader is the cheapest way. */
-  #load(parent: Ino, name: Uint8Array, signal: AbortSignal | undefined): Promise<unknown> | undefined {
-    const { cache, writeBehind } = this.#c;
-    // The answer to a lookup brings a recalled listing up to date.
-    if (cache.entriesSince(parent) !== undefined) return undefined;
-    const directory = cache.attr(parent);
-    const entry = cache.entry(parent, name);
-    if (entry && cache.entriesSince(entry.ino) !== undefined) {
-      return this.#loadAttr(entry.ino as Ino, signal).then(() => this.#loadSiblings(parent));
-    }
-    // A listing would leave out a subdirectory or a file in which another client is busy.
-    if (entry && cache.lacksFewAttrs(parent, entry.type === S_IFDIR ? FEW_ATTRS_MAX : 1)) {
-      return this.#loadAttr(entry.ino as Ino, signal);
-    }
-    // A page first waits for the pending changes. That pays only where turns recall the attributes.
-    const isShared = entry && writeBehind?.mayKeepNames(parent) !== true;
-    const next = isShared ? this.#walk.missed(parent, name) : undefined;
-    if (next !== undefined) return this.readdir(parent, next.after, next.limit, true, signal);
-    const isSlow = entry === undefined && writeBehind?.log.touchesEntriesOf(parent) === true;
-    const size = directory?.size ?? 0;
-    // A listing would displace its own attributes, or its own entries.
-    const isInVain = (entry !== undefined && size > CACHED_ATTRS_MAX) || !cache.fitsListing(size);
-    if (!isInVain && this.#listing.shouldList(directory, isSlow)) return this.#list(parent, signal);
-    if (!entry || writeBehind?.log.touchesEntriesOf(parent) !== true) return undefined;
-    // A lookup would first wait for the pending changes of the directory.
-    return this.#loadAttr(entry.ino as Ino, signal);
-  }
-
-  /**
-   * A listing leaves out the subdirectories that their holder has not lent. The read of one lends
-   * the others too. A walk cannot be foreseen without their attributes.
-   */
-  #loadSiblings(parent: Ino): void {
-    const { cache } = this.#c;
-    const directory = cache.attr(parent);
-    if (directory === undefined || directory.size > READDIR_ENTRIES_MAX) return;
-    if (cache.lacksSubdirectories(parent, FEW_ATTRS_MAX + 1) && this.#listing.shouldList(directory)) {
-      void Promise.allSettled([this.#list(parent, undefined)]);
-    }
-  }
-
-  #loadAttr(ino: Ino, signal: AbortSignal | undefined): Promise<unknown> {
-    return this.getattr(ino, signal).catch((error: unknown) => {
-      if (!(error instanceof FsError) || error.code !== 'ESTALE') throw error;
-    });
-  }
-
-  /** Brings the entries of a directory into the cache, with their attributes. */
-  async #list(ino: Ino, signal: AbortSignal | undefined): Promise<void> {
-    const listed = async (deadline: Deadline): Promise<void> => {
-      const loading = this.#ahead.listing(ino, 'lookup');
-      if (loading !== undefined) await deadline.race(loading);
-      let after: Uint8Array = EMPTY_BYTES;
-      for (let end = false; !end; ) {
-        const page = await this.#page({ ...WHOLE_PAGE, ino, after }, signal);
-        after = page.entries.at(-1)?.name ?? after;
-        end = page.end;
-      }
-    };
-    await this.#shared(`d${ino}`, () => undefined, listed, this.#c.deadline('lookup', signal));
-  }
-
   async getattr(ino: Ino, signal?: AbortSignal): Promise<Attr> {
     const known = this.#count(this.#c.cache.attr(ino));
     if (known !== undefined) return known;
-    return await this.#shared(
+    return await this.#flights.share(
       `a${ino}`,
       () => this.#c.cache.attr(ino),
       (deadline) => this.#askAttr(ino, deadline),
@@ -186,9 +123,9 @@ export class MetaReads {
   }
 
   /** The answer brings a recalled listing up to date too. */
-  async #askAttr(ino: Ino, deadline: Deadline): Promise<Attr> {
+  async #askAttr(ino: Ino, deadline: Deadline, next?: NextInodes): Promise<Attr> {
     const entriesSince = this.#c.cache.entriesSince(ino);
-    const { value, token } = await this.#ask(ino, 'getAttr', { ino, entriesSince }, deadline);
+    const { value, token } = await this.#ask(ino, 'getAttr', { ino, entriesSince, next }, deadline);
     this.#c.cache.putEntryChanges(token, entriesSince, value.attr, value);
     this.#c.cache.putAttr(token, value);
     return requireAttr(value.attr);
@@ -235,7 +172,7 @@ export class MetaReads {
       this.#ahead.layouts.used(ino);
       return known;
     }
-    return await this.#shared(
+    return await this.#flights.share(
       `c${ino}/${first}/${count}`,
       () => this.#c.cache.layout(ino, first, count),
       async (deadline) => {
@@ -320,14 +257,14 @@ export class MetaReads {
     const known = this.#count(this.#c.cache.xattrs(ino));
     this.#ahead.xattrs.used(ino);
     if (known !== undefined) return known;
-    const isUnderway = this.#flights.has(`x${ino}`);
+    const isUnderway = this.#flights.underway(`x${ino}`) !== undefined;
     const asked = this.#askXattrs(ino, signal);
     if (!isUnderway) this.#ahead.nextXattrs(ino);
     return await asked;
   }
 
   async #askXattrs(ino: Ino, signal: AbortSignal | undefined): Promise<Xattrs> {
-    return await this.#shared(
+    return await this.#flights.share(
       `x${ino}`,
       () => this.#c.cache.xattrs(ino),
       async (deadline) => {
@@ -361,7 +298,7 @@ export class MetaReads {
     if (writeBehind === undefined) return await requests.ask(question, value, deadline);
     const { log } = writeBehind;
     const about = question === 'lookup' || question === 'readDir' ? 'entries' : 'inode';
-    const others = 'nextFiles' in value ? value.nextFiles : [];
+    const others = guessedBy(value);
     const isDropped = (other: number): boolean => log.touches(other) && !cache.has(other);
     // Each further round needs another drop, and the deadline ends its wait.
     for (let isAgain = false; ; isAgain = true) {
@@ -384,34 +321,6 @@ export class MetaReads {
     return cached !== undefined && cached.version > attr.version ? cached : attr;
   }
 
-  /**
-   * Concurrent reads of the same key share one request. A read that joins a request takes the
-   * result only from the cache. A reply that was not cached may be older than the read.
-   */
-  async #shared<T>(
-    key: string,
-    cached: () => T | undefined,
-    fetch: (deadline: Deadline) => Promise<T>,
-    deadline: Deadline,
-  ): Promise<T> {
-    const underway = this.#flights.get(key);
-    if (underway !== undefined) {
-      await deadline.race(underway);
-      const joined = cached();
-      if (joined !== undefined) return joined;
-    }
-    const fetched = fetch(deadline);
-    const settled = fetched.then(ignore, ignore);
-    this.#flights.set(key, settled);
-    try {
-      const value = await fetched;
-      // A commit that was answered meanwhile may have left a newer value in the cache.
-      return cached() ?? value;
-    } finally {
-      if (this.#flights.get(key) === settled) this.#flights.delete(key);
-    }
-  }
-
   #count<T>(found: T): T {
     if (found === undefined) this.misses++;
     return this.#countHit(found);
@@ -423,8 +332,10 @@ export class MetaReads {
   }
 }
 
-function ignore(): void {
-  // The read that sent the request throws the error.
+/** The inodes that a request asks for in advance. */
+function guessedBy(request: ValuesOf<MetaRequest>[MetaQuestion]): readonly number[] {
+  if ('nextFiles' in request) return request.nextFiles;
+  return ('next' in request && request.next?.inos) || [];
 }
 
 function requireAttr(attr: Attr | undefined): Attr {

@@ -102,7 +102,11 @@ type Read = NonNullable<ReadAt['read']>;
 /** Of the present, and of a snapshot. */
 const reads: CaseRules<Read> = {
   lookup: message({ parent: judgedLater, name, entriesSince: free }),
-  getAttr: message({ ino: judgedLater, entriesSince: free }),
+  getAttr: message({
+    ino: judgedLater,
+    entriesSince: free,
+    next: optional(message({ inos: listOf(judgedLater, READDIR_ENTRIES_MAX) })),
+  }),
   // The handler cuts `limit` to its own maximum.
   readDir: message({ ino: judgedLater, after: name, limit: free, withAttrs: free, sparesFiles: free }),
   getChunks: message({

@@ -5,6 +5,7 @@ import { SESSION_GRANTS } from '../../core/namespace/rows.ts';
 import { changesRefusal } from '../../core/rules/client-rights.ts';
 import { inodesOf } from '../../core/rules/subtree.ts';
 import {
+  type Attr,
   type Batch,
   type ChangeFailure,
   Command,
@@ -84,12 +85,16 @@ export async function checkInside(ctx: AskerContext, inos: readonly number[]): P
 
 /** The elements of `inos` that exist, and that the client may use. */
 export async function insideAmong(ctx: SessionContext, inos: readonly number[]): Promise<number[]> {
+  if (ctx.rights?.subtree === undefined || inos.length === 0) return [...inos];
+  return (await onlyInside(ctx, await findAttrs(ctx.replica.state, inos))).map(({ ino }) => ino);
+}
+
+/** The elements of `attrs` that the client may use. */
+export async function onlyInside(ctx: SessionContext, attrs: readonly Attr[]): Promise<readonly Attr[]> {
   const root = ctx.rights?.subtree?.ino;
-  if (root === undefined || inos.length === 0) return [...inos];
-  const inside: number[] = [];
-  for (const attr of await findAttrs(ctx.replica.state, inos)) {
-    if (await ctx.lead.parents.isInside(attr, root)) inside.push(attr.ino);
-  }
+  if (root === undefined) return attrs;
+  const inside: Attr[] = [];
+  for (const attr of attrs) if (await ctx.lead.parents.isInside(attr, root)) inside.push(attr);
   return inside;
 }
 

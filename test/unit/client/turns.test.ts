@@ -97,14 +97,14 @@ describe('busy mounts in one directory', () => {
     assert.ok(commits() < 2 * BUSY_CHANGES_MIN, `${commits()} commits`);
   });
 
-  it('read the attributes of the next jobs once in each turn', async () => {
+  it('read the attributes of the next jobs with few requests in each turn', async () => {
     const { cluster, timers, plain, clients, todo, done, all } = await scene(2);
     const jobs = Array.from({ length: 1000 }, (_, i) => `job${1000 + i}`);
     for (let at = 0; at < jobs.length; at += 100) {
       await timers.resolve(plain.commit(jobs.slice(at, at + 100).map((job) => mkfile(todo, job))));
     }
     await timers.advance(2 * WRITER_MS);
-    const pages = cluster.count('readDir');
+    const [pages, attrs] = [cluster.count('readDir'), cluster.count('getAttr')];
     const work = async (client: MetaClient): Promise<void> => {
       await client.readdir(todo, bytes(''), 1024, false);
       for (const job of jobs) {
@@ -118,24 +118,9 @@ describe('busy mounts in one directory', () => {
     };
     await all(clients.map(work));
     const turns = clients.reduce((sum, client) => sum + client.stats().delegationsRecalled, 0);
-    assert.ok(turns >= 8 && pages() <= turns + 6, `${pages()} pages in ${turns} turns`);
-  });
-
-  it('read no pages for a program that goes on in large steps', async () => {
-    const { cluster, timers, plain, clients, todo } = await scene(1);
-    const jobs = Array.from({ length: 4000 }, (_, i) => `job${1000 + i}`);
-    for (let at = 0; at < jobs.length; at += 100) {
-      await timers.resolve(plain.commit(jobs.slice(at, at + 100).map((job) => mkfile(todo, job))));
-    }
-    const client = clients[0]!;
-    for (let at = 0; at < jobs.length; at += 1000) {
-      await timers.resolve(client.readdir(todo, bytes(jobs[at - 1] ?? ''), 1024, false));
-    }
-    const pages = cluster.count('readDir');
-    for (const job of jobs.filter((_, i) => i < 2 || i % 800 === 0)) {
-      assert.ok(await timers.resolve(client.lookup(todo, bytes(job))));
-    }
-    assert.equal(pages(), 1);
+    assert.ok(turns >= 8 && pages() <= 6, `${pages()} pages in ${turns} turns`);
+    // Two of them bring the listings up to date.
+    assert.ok(attrs() <= 6 * turns, `${attrs()} requests in ${turns} turns`);
   });
 
   it('give the kernel no names there, until one of them is alone', async () => {

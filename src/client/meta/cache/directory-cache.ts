@@ -1,10 +1,10 @@
-import { firstIndexWhere } from '../../../base/bisect.ts';
 import { fromBinary, toBinary } from '../../../base/bytes.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { isCreated } from '../../../core/namespace/change-set.ts';
 import type { ChangedInode } from '../../../core/namespace/types.ts';
 import type { EntryEdit } from '../../../gen/ringfs/v1/namespace.ts';
 import { CACHED_DENTRIES_MAX, CACHED_DIRECTORIES_MAX } from '../../limits.ts';
+import { SortedNames } from './sorted-names.ts';
 
 export interface CachedEntry {
   readonly ino: number;
@@ -23,14 +23,20 @@ class Directory {
   knownUpTo: string | undefined;
   /** All names are known. */
   complete: boolean;
-  /** The existing names, sorted. Built when it is needed. */
-  sorted: string[] | undefined;
+  readonly names = new SortedNames(this.entries);
   /** The attributes of an entry were recalled since the last page. Only a hint. */
   lacksAttrs = false;
 
   constructor(dataVersion: number, complete = false) {
     this.dataVersion = dataVersion;
     this.complete = complete;
+  }
+
+  /** Undefined: the name is forgotten. */
+  set(name: string, entry: CachedEntry | null | undefined): void {
+    if (entry === undefined) this.entries.delete(name);
+    else this.entries.set(name, entry);
+    this.names.changed(name);
   }
 }
 
@@ -95,15 +101,14 @@ export class DirectoryCache {
     const { complete, knownUpTo = '' } = directory;
     const from = toBinary(after);
     if (!complete && from >= knownUpTo) return undefined;
-    const names = sortedNames(directory);
-    const start = firstAfter(names, from);
-    const page = names.slice(start, start + limit);
+    const page = directory.names.after(from, limit + 1);
+    const isLast = page.splice(limit).length === 0;
     if (!complete && (page.length < limit || (page.at(-1) ?? '') > knownUpTo)) return undefined;
     const entries = page.map((name) => ({
       name: fromBinary(name),
       entry: directory.entries.get(name)!,
     }));
-    return { entries, end: complete && start + page.length >= names.length };
+    return { entries, end: complete && isLast };
   }
 
   /** Whether the first page of the directory is known, and probably its attributes. */
@@ -122,7 +127,7 @@ export class DirectoryCache {
   listed(ino: number): CachedEntry[] {
     const directory = this.#directories.peek(ino);
     if (directory === undefined || !isListed(directory)) return [];
-    return sortedNames(directory).map((name) => directory.entries.get(name)!);
+    return directory.names.after('', Infinity).map((name) => directory.entries.get(name)!);
   }
 
   /** The cached entries of a directory that lead to one of `inos`. */
@@ -141,8 +146,7 @@ export class DirectoryCache {
     const key = toBinary(name);
     const known = directory.entries.get(key);
     if (known !== undefined && known?.ino === entry?.ino) return;
-    directory.entries.set(key, entry);
-    directory.sorted = undefined;
+    directory.set(key, entry);
     this.#directories.set(ino, directory);
   }
 
@@ -162,7 +166,7 @@ export class DirectoryCache {
     directory.lacksAttrs = false;
     if (directory.complete) return;
     for (const { name, ino, type, since } of entries) {
-      directory.entries.set(toBinary(name), { ino, type, since });
+      directory.set(toBinary(name), { ino, type, since });
     }
     const from = toBinary(after);
     if (from === '' || (directory.knownUpTo !== undefined && from <= directory.knownUpTo)) {
@@ -174,7 +178,6 @@ export class DirectoryCache {
       if (end) directory.complete = true;
     }
     if (directory.complete) this.#aside.delete(ino);
-    directory.sorted = undefined;
     this.#directories.set(ino, directory);
   }
 
@@ -263,24 +266,7 @@ export class DirectoryCache {
 function edit(directory: Directory, edits: readonly EntryEdit[], dataVersion: number): void {
   for (const { name, after } of edits) {
     // In a complete directory, a name without an entry is known to be absent.
-    if (after === undefined && directory.complete) directory.entries.delete(toBinary(name));
-    else directory.entries.set(toBinary(name), after ?? null);
+    directory.set(toBinary(name), directory.complete ? after : (after ?? null));
   }
   directory.dataVersion = dataVersion;
-  if (edits.length > 0) directory.sorted = undefined;
-}
-
-function sortedNames(directory: Directory): string[] {
-  if (directory.sorted === undefined) {
-    const names: string[] = [];
-    for (const [name, entry] of directory.entries) if (entry !== null) names.push(name);
-    // Characters are bytes here, so the order of strings is the order of bytes.
-    directory.sorted = names.sort((a, b) => (a < b ? -1 : a > b ? 1 : 0));
-  }
-  return directory.sorted;
-}
-
-/** Index of the first name greater than `after`. */
-function firstAfter(names: readonly string[], after: string): number {
-  return firstIndexWhere(names, (name) => name > after);
 }

@@ -236,6 +236,7 @@ export class MetaCache {
 
   /** Whether a small directory is listed, and at most `max` of its entries lack attributes. */
   lacksFewAttrs(directory: number, max: number): boolean {
+    if ((this.#attrs.peek(directory)?.size ?? 0) > SMALL_LISTING_ENTRIES_MAX) return false;
     const list = this.#directories.list(directory, EMPTY_BYTES, SMALL_LISTING_ENTRIES_MAX);
     return list?.end === true && list.entries.filter(({ entry }) => !this.has(entry.ino)).length <= max;
   }
@@ -361,7 +362,9 @@ export class MetaCache {
   }
 
   putAttr(token: CacheToken, reply: GetAttrReply): void {
-    if (reply.leased && reply.attr !== undefined) this.#putAttr(token, reply.attr);
+    if (!reply.leased || reply.attr === undefined) return;
+    for (const attr of reply.next?.attrs ?? []) this.#putAttr(token, attr);
+    this.#putAttr(token, reply.attr);
   }
 
   putLookup(token: CacheToken, parent: number, name: Uint8Array, reply: LookupReply): void {

@@ -1,7 +1,6 @@
 import type { Ino } from '../../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import type { ReadDirRequest } from '../../../gen/ringfs/v1/meta.ts';
-import { CACHED_ATTRS_MAX } from '../../limits.ts';
 import type { DirectoryPage, MetaCache } from '../cache/meta-cache.ts';
 
 export type PageRequest = ReadDirRequest & { readonly ino: Ino };
@@ -31,7 +30,7 @@ export class NextPages {
     const last = entries.at(-1)?.name;
     if (end || last === undefined || after.length === 0 || limit < READDIR_ENTRIES_MAX) return;
     // The cache answers only from a listing that it has from its start.
-    const isKept = attr.size <= CACHED_ATTRS_MAX && this.#cache.page(ino, after, 1, false) !== undefined;
+    const isKept = this.#cache.fitsListing(attr.size) && this.#cache.page(ino, after, 1, false) !== undefined;
     if (!isKept || this.#flights.has(ino) || this.#cache.page(ino, last, 1, withAttrs) !== undefined) return;
     const loading = this.#load({ ino, after: last, limit, withAttrs, sparesFiles: true });
     this.#flights.set(

@@ -10,6 +10,8 @@ import type { MetaCache } from '../cache/meta-cache.ts';
 import type { Place } from '../replay/steps.ts';
 import { ChangedSiblings } from './changed-siblings.ts';
 import { ChangedTrees, type Delegations } from './changed-trees.ts';
+import { DirectoryOrders } from './directory-orders.ts';
+import { EntryWalks } from './entry-walks.ts';
 import { FileChoice } from './file-choice.ts';
 import { Runs } from './runs.ts';
 import { TreeOrder } from './tree-order.ts';
@@ -57,6 +59,7 @@ export class ReadAhead {
   readonly #order: TreeOrder;
   readonly #directories: TreeOrder;
   readonly #walks: Walks;
+  readonly #entryWalks: EntryWalks;
   /** Of the directories whose files were not in the cache. */
   readonly #fileMisses: Runs;
   readonly #changed: ChangedTrees | undefined;
@@ -75,8 +78,10 @@ export class ReadAhead {
   constructor(components: ReadAheadComponents) {
     const { cache, nowMs, delegations } = components;
     this.#c = components;
-    this.#order = new TreeOrder(cache, 'inodes');
-    this.#directories = new TreeOrder(cache, 'directories');
+    const entries = new DirectoryOrders(cache, 'inodes');
+    this.#entryWalks = new EntryWalks(entries);
+    this.#order = new TreeOrder(cache, entries);
+    this.#directories = new TreeOrder(cache, new DirectoryOrders(cache, 'directories'));
     this.#walks = new Walks(nowMs);
     this.#fileMisses = new Runs(components, MISS_PAUSE_MS);
     this.#changed =
@@ -154,6 +159,11 @@ export class ReadAhead {
       if ((nlink > 2 || leadsOn) && this.#c.cache.isListed(ino)) this.#lead(from, top);
     });
     this.#flights.set(ino, loaded);
+  }
+
+  /** The attributes of an entry were not in the cache. Returns the inodes to ask for with it. */
+  nextAttrs(directory: number, ino: number): number[] {
+    return this.#entryWalks.missed(directory, ino).filter((next) => !this.#c.cache.has(next));
   }
 
   /** The layout of a file was not in the cache. Returns the files to ask for with it. */

@@ -1,41 +1,19 @@
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
-import { LruMap } from '../../../base/lru-map.ts';
-import { isDirectory, S_IFDIR } from '../../../base/posix.ts';
+import { isDirectory } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import { CACHED_ATTRS_MAX } from '../../limits.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
+import type { DirectoryOrder, DirectoryOrders } from './directory-orders.ts';
 
 /** Entries that one search looks at. It bounds the cost of a search that finds nothing. */
 const STEPS_MAX = 4 * READDIR_ENTRIES_MAX;
-/** A search that an order could not serve pays for so many entries of a new one. */
-const ENTRIES_PER_FAILURE = 64;
 /** So many steps to an earlier name in a row reverse the order. One may begin a second pass. */
 const STEPS_BACK_MIN = 2;
 /** Programs side by side. A position that is more steps old is from an earlier pass. */
 const PROGRAMS_MAX = 16;
 
-/** The inodes of a directory, by name. It is only a hint, so it may be out of date. */
-class Order {
-  readonly inos: readonly number[];
-  /** Searches for an inode that is not in `inos`. */
-  failures = 0;
-  /** The position that a program has reached last. */
-  reached: { readonly at: number; readonly step: number } | undefined;
-  #positions: Map<number, number> | undefined;
-
-  constructor(inos: readonly number[]) {
-    this.inos = inos;
-  }
-
-  positionOf(ino: number): number | undefined {
-    this.#positions ??= new Map(this.inos.map((other, at) => [other, at]));
-    return this.#positions.get(ino);
-  }
-}
-
 interface Place {
-  readonly order: Order;
-  readonly at: number;
+  readonly order: DirectoryOrder;
+  readonly ino: number;
 }
 
 /** A directory, of which the entries from `start` to before `end` are still to come. */
@@ -46,20 +24,19 @@ interface Frame {
 }
 
 /**
- * The order in which programs walk the cached tree: pre-order, and by name. Some begin with the
- * last name, as `rsync --delete` does.
+ * The order in which programs walk the cached tree: pre-order. Some begin with the last entry of a
+ * directory, as `rsync --delete` does.
  */
 export class TreeOrder {
   readonly #cache: MetaCache;
-  readonly #onlyDirectories: boolean;
-  readonly #orders = new LruMap<number, Order>(CACHED_ATTRS_MAX, ({ inos }) => 1 + inos.length);
+  readonly #orders: DirectoryOrders;
   /** Calls of `reach`. */
   #steps = 0;
   #stepsBack = 0;
 
-  constructor(cache: MetaCache, of: 'inodes' | 'directories') {
+  constructor(cache: MetaCache, orders: DirectoryOrders) {
     this.#cache = cache;
-    this.#onlyDirectories = of === 'directories';
+    this.#orders = orders;
   }
 
   get #isReversed(): boolean {
@@ -73,10 +50,10 @@ export class TreeOrder {
   reach(attr: Attr, top: number): void {
     const step = ++this.#steps;
     let distance: number | undefined;
-    for (const { order, at } of this.#placesOf(attr, top)) {
+    for (const { order, ino } of this.#placesOf(attr, top)) {
       const last = order.reached;
-      if (last !== undefined && step - last.step <= PROGRAMS_MAX) distance ??= at - last.at;
-      order.reached = { at, step };
+      if (last !== undefined && step - last.step <= PROGRAMS_MAX) distance ??= order.step(last.ino, ino);
+      order.reached = { ino, step };
     }
     if (distance) this.#stepsBack = distance < 0 ? this.#stepsBack + 1 : 0;
   }
@@ -118,7 +95,8 @@ export class TreeOrder {
     return frames.reverse();
   }
 
-  #sidesOf({ order: { inos }, at }: Place): [passed: Frame, coming: Frame] {
+  #sidesOf({ order, ino }: Place): [passed: Frame, coming: Frame] {
+    const [{ inos }, at] = [order, order.positionOf(ino)!];
     const lower = { inos, start: 0, end: at };
     const higher = { inos, start: at + 1, end: inos.length };
     return this.#isReversed ? [higher, lower] : [lower, higher];
@@ -135,32 +113,13 @@ export class TreeOrder {
     }
   }
 
-  #whole({ ino: directory, nlink }: Attr): Frame {
-    // Each subdirectory adds a link.
-    if (this.#onlyDirectories && nlink <= 2) return { inos: [], start: 0, end: 0 };
-    const known = this.#orders.get(directory);
-    const { inos } = known === undefined || known.inos.length === 0 ? this.#build(directory) : known;
+  #whole(directory: Attr): Frame {
+    const inos = this.#orders.inosOf(directory);
     return { inos, start: 0, end: inos.length };
   }
 
-  #placeOf({ ino, parent: directory }: Attr): Place | undefined {
-    let order = this.#orders.get(directory) ?? this.#build(directory);
-    if (order.positionOf(ino) === undefined && ++order.failures * ENTRIES_PER_FAILURE >= order.inos.length) {
-      order = this.#build(directory);
-    }
-    const at = order.positionOf(ino);
-    return at === undefined ? undefined : { order, at };
-  }
-
-  #build(directory: number): Order {
-    const inos: number[] = [];
-    // A larger directory displaces the attributes of its own entries.
-    const fits = (this.#cache.newestAttr(directory)?.size ?? CACHED_ATTRS_MAX) < CACHED_ATTRS_MAX;
-    for (const { ino, type } of fits ? this.#cache.listed(directory) : []) {
-      if (!this.#onlyDirectories || type === S_IFDIR) inos.push(ino);
-    }
-    const order = new Order(inos);
-    this.#orders.set(directory, order);
-    return order;
+  #placeOf({ ino, parent }: Attr): Place | undefined {
+    const order = this.#orders.having(parent, ino);
+    return order && { order, ino };
   }
 }

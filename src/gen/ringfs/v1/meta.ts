@@ -383,12 +383,23 @@ export interface GetAttrRequest {
   ino: number;
   /** as in LookupRequest */
   entriesSince?: number | undefined;
+  next?: NextInodes | undefined;
 }
 
 export interface GetAttrReply {
   attr: Attr | undefined;
   leased: boolean;
   entryChanges?: EntryChanges | undefined;
+  next?: NextAttrs | undefined;
+}
+
+/** Other inodes that the client will probably need. A server may leave out any of them. */
+export interface NextInodes {
+  inos: number[];
+}
+
+export interface NextAttrs {
+  attrs: Attr[];
 }
 
 export interface ReadDirRequest {
@@ -3264,7 +3275,7 @@ export const LookupReply: MessageFns<LookupReply> = {
 };
 
 function createBaseGetAttrRequest(): GetAttrRequest {
-  return { ino: 0, entriesSince: undefined };
+  return { ino: 0, entriesSince: undefined, next: undefined };
 }
 
 export const GetAttrRequest: MessageFns<GetAttrRequest> = {
@@ -3274,6 +3285,9 @@ export const GetAttrRequest: MessageFns<GetAttrRequest> = {
     }
     if (message.entriesSince !== undefined) {
       writer.uint32(240).uint64(message.entriesSince);
+    }
+    if (message.next !== undefined) {
+      NextInodes.encode(message.next, writer.uint32(250).fork()).join();
     }
     return writer;
   },
@@ -3307,6 +3321,14 @@ export const GetAttrRequest: MessageFns<GetAttrRequest> = {
             message.entriesSince = longToNumber(reader.uint64());
             continue;
           }
+          case 31: {
+            if (tag !== 250) {
+              break;
+            }
+
+            message.next = NextInodes.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3321,7 +3343,7 @@ export const GetAttrRequest: MessageFns<GetAttrRequest> = {
 };
 
 function createBaseGetAttrReply(): GetAttrReply {
-  return { attr: undefined, leased: false, entryChanges: undefined };
+  return { attr: undefined, leased: false, entryChanges: undefined, next: undefined };
 }
 
 export const GetAttrReply: MessageFns<GetAttrReply> = {
@@ -3334,6 +3356,9 @@ export const GetAttrReply: MessageFns<GetAttrReply> = {
     }
     if (message.entryChanges !== undefined) {
       EntryChanges.encode(message.entryChanges, writer.uint32(242).fork()).join();
+    }
+    if (message.next !== undefined) {
+      NextAttrs.encode(message.next, writer.uint32(250).fork()).join();
     }
     return writer;
   },
@@ -3373,6 +3398,120 @@ export const GetAttrReply: MessageFns<GetAttrReply> = {
             }
 
             message.entryChanges = EntryChanges.decode(reader, reader.uint32());
+            continue;
+          }
+          case 31: {
+            if (tag !== 250) {
+              break;
+            }
+
+            message.next = NextAttrs.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNextInodes(): NextInodes {
+  return { inos: [] };
+}
+
+export const NextInodes: MessageFns<NextInodes> = {
+  encode(message: NextInodes, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.inos.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.inos) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NextInodes {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNextInodes();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.inos.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.inos.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNextAttrs(): NextAttrs {
+  return { attrs: [] };
+}
+
+export const NextAttrs: MessageFns<NextAttrs> = {
+  encode(message: NextAttrs, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.attrs) {
+      Attr.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NextAttrs {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNextAttrs();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.attrs.push(Attr.decode(reader, reader.uint32()));
             continue;
           }
         }

@@ -1,13 +1,25 @@
-import { getattr } from '../../../core/namespace/read.ts';
+import { findAttrs, getattr } from '../../../core/namespace/read.ts';
 import type { GetAttrReply, GetAttrRequest } from '../../../gen/ringfs/v1/meta.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import { busyAmong } from '../busy-inodes.ts';
 import type { SessionContext } from '../context.ts';
 import { leasedRead } from '../leased-read.ts';
+import { onlyInside } from '../permission.ts';
 
-/** Leases the inode. Throws FsError ESTALE. */
-export function getAttr(ctx: SessionContext, { ino, entriesSince }: GetAttrRequest): Promise<GetAttrReply> {
+/** Leases the inode, and the next ones that it returns. Throws FsError ESTALE. */
+export function getAttr(ctx: SessionContext, request: GetAttrRequest): Promise<GetAttrReply> {
+  const { ino, entriesSince } = request;
   return leasedRead(ctx, [ino], async () => {
     const attr = await getattr(ctx.replica.state, ino);
     const entryChanges = ctx.lead.entries.between(entriesSince, attr);
-    return { reply: { attr, entryChanges, leased: false }, attrs: [attr] };
+    const next = request.next && { attrs: await nextAttrs(ctx, attr, request.next.inos) };
+    return { reply: { attr, entryChanges, next, leased: false }, attrs: [attr, ...(next?.attrs ?? [])] };
   });
+}
+
+/** A guess must neither fail the read nor stop another session. */
+async function nextAttrs(ctx: SessionContext, named: Attr, inos: readonly number[]): Promise<Attr[]> {
+  const attrs = await onlyInside(ctx, await findAttrs(ctx.replica.state, inos));
+  const busy = await busyAmong(ctx, named, attrs);
+  return attrs.filter((attr) => !busy.has(attr));
 }

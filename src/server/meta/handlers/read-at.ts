@@ -46,7 +46,7 @@ export async function readAt(ctx: SessionContext, request: ReadAt): Promise<Read
     if (!(await lead.past.scopes.hasInode(scope, attr, ifUnknown))) throw lacks(request);
   }
   const ahead: FileStart[] = [];
-  for (const start of read.$case === 'getChunks' ? await startsOf(view, read.value.nextFiles) : []) {
+  for (const start of await guessedBy(view, read)) {
     if (await lead.past.scopes.hasInode(scope, start.attr!, ifUnknown)) ahead.push(start);
   }
   const outcome = await outcomeOf(answerFrom(ctx, view, read, ahead));
@@ -75,6 +75,13 @@ async function requireSnapshot({ lead }: SessionContext, request: ReadAt): Promi
   const snapshot = await lead.past.catalog.at(request.moment);
   if (snapshot?.name !== request.name) throw gone(request);
   return snapshot;
+}
+
+/** The inodes that `read` asks for in advance. */
+async function guessedBy(view: View, { $case, value }: Read): Promise<FileStart[]> {
+  if ($case === 'getChunks') return await startsOf(view, value.nextFiles);
+  if ($case !== 'getAttr' || value.next === undefined) return [];
+  return (await findAttrs(view, value.next.inos)).map((attr) => ({ attr, chunk: undefined }));
 }
 
 /** The versions are read last. So the chunk of a version that is found was not forgotten. */
@@ -108,8 +115,10 @@ export async function answerFrom(
       const found = await lookup(view, value.parent, value.name).catch(asGap);
       return { $case, value: { ...found, found: found.attr !== undefined, leased: true } };
     }
-    case 'getAttr':
-      return { $case, value: { attr: await getattr(view, value.ino), leased: true } };
+    case 'getAttr': {
+      const next = value.next && { attrs: nextFiles.map(({ attr }) => attr!) };
+      return { $case, value: { attr: await getattr(view, value.ino), next, leased: true } };
+    }
     case 'readDir': {
       const limit = Math.min(value.limit || READDIR_ENTRIES_MAX, READDIR_ENTRIES_MAX);
       const page = await readdir(view, value.ino, value.after, limit, value.withAttrs);

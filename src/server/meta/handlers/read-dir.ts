@@ -2,24 +2,9 @@ import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { readdir } from '../../../core/namespace/read.ts';
 import type { ReadDirReply, ReadDirRequest } from '../../../gen/ringfs/v1/meta.ts';
-import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import { busyAmong } from '../busy-inodes.ts';
 import type { SessionContext } from '../context.ts';
 import { leasedRead } from '../leased-read.ts';
-import { Reach } from '../reach.ts';
-
-/** The children of `directory` whose read would probably stop another session. */
-async function busyAmong(ctx: SessionContext, directory: Attr, children: readonly Attr[]): Promise<Attr[]> {
-  if (ctx.session === undefined) return [];
-  const { lead, session } = ctx;
-  const busy = children.filter((attr) =>
-    lead.loans.isBusy(session.id, attr.ino, isDirectory(attr) ? attr.parent : 0),
-  );
-  if (busy.length === 0) return [];
-  // The hint does not know which subdirectories a delegation covers.
-  const reach = new Reach(ctx);
-  await reach.learn([directory, ...busy]);
-  return busy.filter((attr) => reach.foreignRootsOf(attr).length > 0);
-}
 
 /**
  * Leases the directory, and all inodes whose attributes it returns. Throws FsError ESTALE, ENOTDIR.
@@ -33,7 +18,7 @@ export function readDir(ctx: SessionContext, request: ReadDirRequest): Promise<R
     // Leaves out the attributes of subdirectories that are not lent, because a listing should not
     // stop their holders. A client that needs the attributes asks for them.
     const children = entries.flatMap((entry) => entry.attr ?? []);
-    const spared = new Set(await busyAmong(ctx, attr, sparesFiles ? children : children.filter(isDirectory)));
+    const spared = await busyAmong(ctx, attr, sparesFiles ? children : children.filter(isDirectory));
     for (const entry of entries) {
       if (entry.attr !== undefined && spared.has(entry.attr)) entry.attr = undefined;
     }

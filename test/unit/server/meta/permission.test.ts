@@ -171,6 +171,14 @@ describe('a client with a path', () => {
     const value = { ino, first: 0, count: 1, nextFiles: [moved, 999_999, next] };
     const reply = await alice.ask({ $case: 'getChunks', value }, 'getChunks');
     assert.deepEqual([reply.attr?.ino, ...reply.nextFiles.map(({ attr }) => attr?.ino)], [ino, next]);
+    const attrs = await alice.ask(
+      { $case: 'getAttr', value: { ino, next: { inos: value.nextFiles } } },
+      'getAttr',
+    );
+    assert.deepEqual(
+      attrs.next?.attrs.map((attr) => attr.ino),
+      [next],
+    );
     const refused = await alice.ask({ $case: 'getChunks', value: { ...value, ino: moved } }, 'error');
     assert.equal(refused.errno, ERRNO.ESTALE);
   });

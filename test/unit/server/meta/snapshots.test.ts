@@ -308,6 +308,12 @@ describe('a client with a path', () => {
     assert.deepEqual(read?.$case === 'getChunks' && read.value.nextFiles.map(({ attr }) => attr?.ino), [
       next,
     ]);
+    const getAttr = { $case: 'getAttr', value: { ino: own, next: { inos: value.nextFiles } } } as const;
+    const { read: attrs } = await client.ask(
+      { $case: 'readAt', value: { name: 's', moment: snapshot!.moment, read: getAttr } },
+      'readAt',
+    );
+    assert.deepEqual(attrs?.$case === 'getAttr' && attrs.value.next?.attrs.map((attr) => attr.ino), [next]);
   });
 
   it('reads only what was in its directory, in snapshots that are younger than its key', async () => {

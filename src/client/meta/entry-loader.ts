@@ -1,0 +1,115 @@
+import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { FsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
+import { S_IFDIR } from '../../base/posix.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { Deadline } from '../deadline.ts';
+import { CACHED_ATTRS_MAX } from '../limits.ts';
+import { ListingChoice } from './cache/listing-choice.ts';
+import type { DirectoryPage, MetaCache } from './cache/meta-cache.ts';
+import type { Flights } from './flights.ts';
+import type { PageRequest } from './read-ahead/next-pages.ts';
+import type { ReadAhead } from './read-ahead/read-ahead.ts';
+
+/** A listing that no program has asked for. It recalls no delegated files. */
+export const WHOLE_PAGE = { limit: READDIR_ENTRIES_MAX, withAttrs: true, sparesFiles: true } as const;
+
+/** So many missing attributes of a small listing are read one by one. */
+const FEW_ATTRS_MAX = 3;
+
+export interface EntryLoaderComponents {
+  readonly cache: MetaCache;
+  readonly flights: Flights;
+  readonly ahead: Pick<ReadAhead, 'listing' | 'nextAttrs'>;
+  /** Whether a lookup or a page would first wait for changes of this client. */
+  readonly hasPendingEntries: (directory: Ino) => boolean;
+  readonly deadline: (signal: AbortSignal | undefined) => Deadline;
+  /** These reads fill the cache. */
+  readonly getattr: (ino: Ino, signal: AbortSignal | undefined) => Promise<Attr>;
+  readonly askAttrs: (ino: Ino, next: number[], deadline: Deadline) => Promise<Attr>;
+  readonly page: (request: PageRequest, signal: AbortSignal | undefined) => Promise<DirectoryPage>;
+}
+
+/** Chooses the cheapest request for a lookup that the cache cannot answer. */
+export class EntryLoader {
+  readonly #c: EntryLoaderComponents;
+  readonly #listing = new ListingChoice();
+
+  constructor(components: EntryLoaderComponents) {
+    this.#c = components;
+  }
+
+  /** Brings an entry into the cache. Undefined if a lookup at the leader is the cheapest way. */
+  load(parent: Ino, name: Uint8Array, signal: AbortSignal | undefined): Promise<unknown> | undefined {
+    const { cache, hasPendingEntries } = this.#c;
+    // The answer to a lookup brings a recalled listing up to date.
+    if (cache.entriesSince(parent) !== undefined) return undefined;
+    const directory = cache.attr(parent);
+    const entry = cache.entry(parent, name);
+    if (entry && cache.entriesSince(entry.ino) !== undefined) {
+      return this.#loadAttrs(parent, entry.ino as Ino, signal).then(() => this.#loadSiblings(parent));
+    }
+    // A listing would leave out a subdirectory or a file in which another client is busy.
+    if (entry && cache.lacksFewAttrs(parent, entry.type === S_IFDIR ? FEW_ATTRS_MAX : 1)) {
+      return this.#loadAttrs(parent, entry.ino as Ino, signal);
+    }
+    const isSlow = entry === undefined && hasPendingEntries(parent);
+    const size = directory?.size ?? 0;
+    // A listing would displace its own attributes, or its own entries.
+    const isInVain = (entry !== undefined && size > CACHED_ATTRS_MAX) || !cache.fitsListing(size);
+    if (!isInVain && this.#listing.shouldList(directory, isSlow)) {
+      // A program that adds names to a large directory only needs to know that they are new.
+      return this.#list(parent, !isSlow || size <= READDIR_ENTRIES_MAX, signal);
+    }
+    return entry ? this.#loadAttrs(parent, entry.ino as Ino, signal) : undefined;
+  }
+
+  /** Brings the attributes of an entry into the cache, with those that probably come next. */
+  async #loadAttrs(parent: Ino, ino: Ino, signal: AbortSignal | undefined): Promise<void> {
+    const { cache, flights, ahead, getattr, askAttrs } = this.#c;
+    const [key, deadline] = [`n${parent}`, this.#c.deadline(signal)];
+    const underway = flights.underway(key);
+    if (underway !== undefined) await deadline.race(underway);
+    const next = cache.has(ino) ? [] : ahead.nextAttrs(parent, ino);
+    const ask = (): Promise<Attr> => askAttrs(ino, next, deadline);
+    const loading =
+      next.length === 0 ? getattr(ino, signal) : flights.share(key, () => cache.attr(ino), ask, deadline);
+    await loading.catch(ignoreStale);
+  }
+
+  /**
+   * A listing leaves out the subdirectories that their holder has not lent. The read of one lends
+   * the others too. A walk cannot be foreseen without their attributes.
+   */
+  #loadSiblings(parent: Ino): void {
+    const { cache } = this.#c;
+    const directory = cache.attr(parent);
+    if (directory === undefined || directory.size > READDIR_ENTRIES_MAX) return;
+    if (cache.lacksSubdirectories(parent, FEW_ATTRS_MAX + 1) && this.#listing.shouldList(directory)) {
+      void Promise.allSettled([this.#list(parent, true, undefined)]);
+    }
+  }
+
+  /** Brings the entries of a directory into the cache. */
+  async #list(ino: Ino, withAttrs: boolean, signal: AbortSignal | undefined): Promise<void> {
+    const listed = async (deadline: Deadline): Promise<void> => {
+      const loading = this.#c.ahead.listing(ino, 'lookup');
+      if (loading !== undefined) await deadline.race(loading);
+      let after: Uint8Array = EMPTY_BYTES;
+      for (let [end, repeats] = [false, 0]; !end; ) {
+        const page = await this.#c.page({ ...WHOLE_PAGE, ino, after, withAttrs }, signal);
+        const pages = Math.ceil(page.attr.size / READDIR_ENTRIES_MAX);
+        // A page that meets a recall is not cached. With that gap, the listing would never be whole.
+        if (this.#c.cache.page(ino, after, 1, false) === undefined && ++repeats < pages) continue;
+        after = page.entries.at(-1)?.name ?? after;
+        end = page.end;
+      }
+    };
+    await this.#c.flights.share(`d${ino}`, () => undefined, listed, this.#c.deadline(signal));
+  }
+}
+
+function ignoreStale(error: unknown): void {
+  if (!(error instanceof FsError) || error.code !== 'ESTALE') throw error;
+}

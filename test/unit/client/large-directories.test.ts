@@ -1,0 +1,183 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Ino } from '../../../src/base/ids.ts';
+import { READDIR_ENTRIES_MAX } from '../../../src/base/limits.ts';
+import { WINDOW_ENTRIES_MIN } from '../../../src/client/meta/read-ahead/entry-walks.ts';
+import type { GetAttrRequest } from '../../../src/gen/ringfs/v1/meta.ts';
+import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
+import { BURST_GAP_MS_MAX, FREE_FILES } from '../../../src/server/meta/leader/recall-prices.ts';
+import { ColdTree, subdirectories } from '../../support/meta/cold-tree.ts';
+import { bytes, mkdir, mkfile, rmdir, setAttr, unlink } from '../../support/namespace/namespace-ops.ts';
+
+/** One directory, whose names have another order than its inodes. */
+async function large(count: number, make: typeof mkdir | typeof mkfile = mkfile) {
+  const tree = await ColdTree.of([], 0);
+  const { writer, reader, top, cluster } = tree;
+  const entries: { name: string; ino: Ino }[] = [];
+  const fill = async () => {
+    for (let i = 0; i < count; i++) {
+      const name = (Math.imul(i, 2654435761) >>> 0).toString(16);
+      entries.push({ name, ino: (await writer.commit([make(top, name)])).results[0]!.ino as Ino });
+    }
+    await Promise.all([writer.durable(), cluster.timers.sleep(1000)]);
+  };
+  await tree.run(fill());
+  const list = async (withAttrs: boolean) => {
+    for (let after = bytes(''), end = false; !end; ) {
+      const page = await tree.run(reader.readdir(top, after, READDIR_ENTRIES_MAX, withAttrs));
+      [after, end] = [page.entries.at(-1)!.name, page.end];
+    }
+  };
+  const lookUp = async (some: typeof entries) => {
+    for (const { name, ino } of some) assert.equal((await reader.lookup(top, bytes(name)))?.ino, ino);
+  };
+  const cached = (): number => entries.filter(({ ino }) => reader.watches(ino)).length;
+  return { tree, writer, reader, top, cluster, entries, list, lookUp, cached };
+}
+
+type Entries = Awaited<ReturnType<typeof large>>['entries'];
+
+const ORDERS: Record<string, (entries: Entries) => Entries> = {
+  'by inode': (entries) => entries,
+  'by name': (entries) => entries.toSorted((a, b) => (a.name < b.name ? -1 : 1)),
+  'from the last name': (entries) => entries.toSorted((a, b) => (a.name < b.name ? 1 : -1)),
+  'in steps of eight': (entries) => entries.filter((_, at) => at % 8 === 0),
+};
+
+describe('a program that has listed only the names of a large directory', () => {
+  for (const [order, arrange] of Object.entries(ORDERS)) {
+    it(`removes its files ${order} with few reads`, async () => {
+      const { tree, reader, top, entries, list, lookUp } = await large(2000);
+      await list(false);
+      const before = tree.reads();
+      for (const entry of arrange(entries)) {
+        await tree.run(lookUp([entry]).then(() => reader.commit([unlink(top, entry.name)])));
+      }
+      assert.ok(tree.reads() - before <= 10, `${tree.reads() - before} reads`);
+    });
+  }
+
+  it('shares its requests with programs beside it', async () => {
+    const { tree, entries, list, lookUp } = await large(2000);
+    await list(false);
+    const before = tree.reads();
+    await tree.run(Promise.all([0, 1, 2, 3].map((own) => lookUp(entries.filter((_, at) => at % 4 === own)))));
+    assert.ok(tree.reads() - before <= 10, `${tree.reads() - before} reads`);
+  });
+
+  it('gets no further window if it goes on in large steps', async () => {
+    const { tree, entries, list, lookUp, cached } = await large(2000);
+    await list(false);
+    const some = entries.filter((_, at) => at < 2 || at % 400 === 0);
+    await tree.run(lookUp(some));
+    assert.equal(cached(), some.length + WINDOW_ENTRIES_MIN);
+  });
+
+  it('sees the change of a file whose attributes came in advance', async () => {
+    const { tree, writer, reader, entries, list, lookUp } = await large(500);
+    await list(false);
+    await tree.run(lookUp(entries.slice(0, 2)));
+    const { ino } = entries[9]!;
+    assert.ok(reader.watches(ino));
+    await tree.run(writer.commit([setAttr(ino, { uid: 5 })]));
+    assert.equal((await tree.run(reader.getattr(ino))).uid, 5);
+  });
+
+  it('lists the attributes in the end, if the leader is of the last release', async () => {
+    const { tree, cluster, entries, list, lookUp } = await large(2000);
+    const { onDeliver } = cluster.network;
+    cluster.network.onDeliver = (message) => {
+      if (message.body.$case === 'getAttr') (message.body.value as GetAttrRequest).next = undefined;
+      return onDeliver?.(message);
+    };
+    await list(false);
+    await tree.run(lookUp(entries));
+    assert.ok(tree.reads() < 150, `${tree.reads()} reads`);
+  });
+
+  it('changes its subdirectories by inode ahead of the cluster, also after another mount', async () => {
+    const { tree, writer, reader, top, cluster, entries, list } = await large(1100, mkdir);
+    await list(false);
+    for (const client of [reader, writer]) {
+      const before = client.stats().changesAhead;
+      const work = async () => {
+        for (const { name, ino } of entries) {
+          await client.lookup(top, bytes(name));
+          await tree.list(ino, client);
+          if (client === reader) await client.commit([mkfile(ino, 'f')]);
+          else await client.commit([unlink(ino, 'f')]).then(() => client.commit([rmdir(top, name)]));
+          await cluster.timers.sleep(1);
+        }
+        await cluster.timers.sleep(2000);
+      };
+      await tree.run(work());
+      const waited = entries.length * (client === reader ? 1 : 2) - (client.stats().changesAhead - before);
+      assert.ok(waited <= 100, `${waited} changes have waited for the cluster`);
+    }
+  });
+});
+
+describe('a writer in a large directory', () => {
+  it('leaves the leases of a reader, until it makes many changes', async () => {
+    const { tree, writer, reader, top, cluster, entries, list, cached } = await large(2 * FREE_FILES);
+    await list(true);
+    const third = await cluster.leased('third', { worksAhead: true });
+    for (const [own, client] of [writer, third].entries()) {
+      for (let i = 0; i < 12; i++) {
+        await tree.run(client.commit([mkfile(top, `slow${own}-${i}`)]));
+        assert.ok(await tree.run(reader.lookup(top, bytes(`slow${own}-${i}`))));
+        await cluster.timers.advance(2 * BURST_GAP_MS_MAX);
+      }
+      assert.equal(cached(), entries.length);
+      const burst = async () => {
+        for (let i = 0; i < 100; i++) await client.commit([mkfile(top, `fast${own}-${i}`)]);
+      };
+      await tree.run(burst());
+      assert.equal(cached(), 0);
+      assert.ok(client.isExclusive(top));
+      await list(true);
+    }
+  });
+
+  it('does not make the leader look at its own files for each reclaim', async (t) => {
+    const { tree, writer, reader, top, cluster } = await large(2000);
+    const reclaims = cluster.count('reclaim');
+    const looked = t.mock.method(DelegationTable.prototype, 'holderOf').mock;
+    for (let i = 0; i < 10; i++) {
+      await tree.run(reader.getattr(top));
+      await tree.run(writer.commit([mkfile(top, `new${i}`)]));
+      await cluster.timers.advance(1000);
+    }
+    assert.equal(reclaims(), 10);
+    assert.ok(looked.callCount() < 3000, `${looked.callCount()} inodes`);
+  });
+
+  it('lists its names once, also if another mount changes it meanwhile', async () => {
+    const { tree, writer, reader, top, cluster, cached } = await large(8 * READDIR_ENTRIES_MAX);
+    const pages = cluster.count('readDir');
+    const { onDeliver } = cluster.network;
+    cluster.network.onDeliver = (message) => {
+      const isThird = message.kind === 'request' && message.body.$case === 'readDir' && pages() === 2;
+      if (isThird) void writer.commit([mkfile(top, 'rival')]);
+      return onDeliver?.(message);
+    };
+    for (let i = 0; i < 200; i++) {
+      assert.equal(await tree.run(reader.lookup(top, bytes(`new${i}`))), undefined);
+      await tree.run(reader.commit([mkfile(top, `new${i}`)]));
+    }
+    assert.ok(pages() >= 9 && pages() <= 11, `${pages()} pages`);
+    assert.equal(cached(), 0);
+  });
+});
+
+it('a few changes in a large tree leave most leases of its reader, and a walk needs few reclaims', async () => {
+  const tree = await ColdTree.of([600], 4);
+  await tree.run(tree.walk(tree.top, async () => undefined));
+  const directories = await subdirectories(tree);
+  const reclaims = tree.cluster.count('reclaim');
+  for (let i = 0; i < 6; i++) await tree.run(tree.writer.commit([mkfile(directories[100 * i]!, 'new')]));
+  const kept = directories.filter((ino) => tree.reader.watches(ino)).length;
+  assert.ok(kept >= 480, `${kept} directories`);
+  for (const directory of directories) await tree.run(tree.writer.commit([mkfile(directory, 'g')]));
+  assert.ok(reclaims() <= 25, `${reclaims()} reclaims`);
+});
