@@ -1,13 +1,27 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Ino } from '../../../src/base/ids.ts';
+import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../src/base/limits.ts';
 import { WINDOW_ENTRIES_MIN } from '../../../src/client/meta/read-ahead/entry-walks.ts';
 import type { GetAttrRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
-import { BURST_GAP_MS_MAX, FREE_FILES } from '../../../src/server/meta/leader/recall-prices.ts';
+import {
+  BURST_GAP_MS_MAX,
+  FILES_PER_COMMIT,
+  FREE_FILES,
+  RecallPrices,
+} from '../../../src/server/meta/leader/recall-prices.ts';
+import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
 import { ColdTree, subdirectories } from '../../support/meta/cold-tree.ts';
-import { bytes, mkdir, mkfile, rmdir, setAttr, unlink } from '../../support/namespace/namespace-ops.ts';
+import {
+  bytes,
+  mkdir,
+  mkfile,
+  rename,
+  rmdir,
+  setAttr,
+  unlink,
+} from '../../support/namespace/namespace-ops.ts';
 
 /** One directory, whose names have another order than its inodes. */
 async function large(count: number, make: typeof mkdir | typeof mkfile = mkfile) {
@@ -83,6 +97,20 @@ describe('a program that has listed only the names of a large directory', () => 
     assert.equal((await tree.run(reader.getattr(ino))).uid, 5);
   });
 
+  it('gets no file in advance that was moved away', async () => {
+    const { tree, writer, reader, top, entries, list, lookUp } = await large(500);
+    await list(false);
+    await tree.run(lookUp(entries.slice(0, 2)));
+    await tree.run(writer.commit([rename(top, entries[9]!.name, ROOT_INO, 'taken')]));
+    await tree.run(writer.commit([unlink(top, entries[0]!.name)]));
+    assert.ok(!reader.watches(entries[8]!.ino));
+    await tree.run(lookUp(entries.slice(2, 5)));
+    assert.deepEqual(
+      [8, 9].map((at) => reader.watches(entries[at]!.ino)),
+      [true, false],
+    );
+  });
+
   it('lists the attributes in the end, if the leader is of the last release', async () => {
     const { tree, cluster, entries, list, lookUp } = await large(2000);
     const { onDeliver } = cluster.network;
@@ -137,6 +165,18 @@ describe('a writer in a large directory', () => {
       assert.ok(client.isExclusive(top));
       await list(true);
     }
+  });
+
+  it('gets both directories of its renames, and the leader seldom counts their files', async (t) => {
+    const timers = new VirtualTimers();
+    const files = FREE_FILES + 100 * FILES_PER_COMMIT;
+    const sharedFiles = t.mock.fn((_directory, _session, most) => new Array(Math.min(files, most)));
+    const prices = new RecallPrices({ timers, sharedFiles });
+    let commits = 0;
+    while (![1, 2].every((directory) => prices.isPaid(directory, 7)) && ++commits < 1000) {
+      await timers.advance(10);
+    }
+    assert.deepEqual([commits, sharedFiles.mock.callCount()], [200, 10]);
   });
 
   it('does not make the leader look at its own files for each reclaim', async (t) => {

@@ -393,7 +393,7 @@ export interface GetAttrReply {
   next?: NextAttrs | undefined;
 }
 
-/** Other inodes that the client will probably need. A server may leave out any of them. */
+/** Inodes of the same directory that the client will probably need. A server may leave out any of them. */
 export interface NextInodes {
   inos: number[];
 }

@@ -19,7 +19,10 @@ export function getAttr(ctx: SessionContext, request: GetAttrRequest): Promise<G
 
 /** A guess must neither fail the read nor stop another session. */
 async function nextAttrs(ctx: SessionContext, named: Attr, inos: readonly number[]): Promise<Attr[]> {
-  const attrs = await onlyInside(ctx, await findAttrs(ctx.replica.state, inos));
+  // An inode that was moved away would need a loan of its new directory. 0: it has several.
+  const isBeside = ({ parent, nlink }: Attr): boolean =>
+    nlink > 0 && (parent === named.parent || parent === 0 || named.parent === 0);
+  const attrs = await onlyInside(ctx, (await findAttrs(ctx.replica.state, inos)).filter(isBeside));
   const busy = await busyAmong(ctx, named, attrs);
   return attrs.filter((attr) => !busy.has(attr));
 }

@@ -9,8 +9,8 @@ import type { SessionLink } from './sessions.ts';
 
 /** Lent directories of one holder. Each answer to a reclaim lists them. */
 export const LOANS_MAX = 16_384;
-/** Beyond that, so many of the oldest loans end. */
-export const LOANS_ENDED_TOGETHER = 1024;
+/** Directories that one look names. The holder lends all that are not busy anyway. */
+export const LOOK_DIRECTORIES_MAX = 1024;
 /** A holder that does not answer a look within this time has its delegations recalled. */
 export const LOOK_PATIENCE_MS = 2_000;
 /** A holder that reclaims this often, while nothing more is lent, is walking through a tree. */
@@ -121,9 +121,9 @@ export class Lender {
     patienceMs = LOOK_PATIENCE_MS,
   ): Promise<boolean> {
     const inos = [...new Set(needs.map(({ directory }) => directory))];
-    const excess = this.#loans.size + inos.length - LOANS_MAX;
-    if (excess > 0)
-      await this.#takeBack([...this.#loans.keys()].slice(0, Math.max(excess, LOANS_ENDED_TOGETHER)));
+    if (this.#loans.size + inos.length > LOANS_MAX) {
+      await this.#takeBack([...this.#loans.keys()].slice(0, LOOK_DIRECTORIES_MAX));
+    }
     await this.#returning;
     await this.#pace.holdersTurn();
     while (this.#returning !== undefined) await this.#returning;

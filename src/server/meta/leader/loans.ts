@@ -4,7 +4,7 @@ import type { Looked } from '../../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { DelegationTable } from './delegation-table.ts';
 import type { LeaseTable } from './leases.ts';
-import { Lender, type Need } from './lender.ts';
+import { Lender, LOOK_DIRECTORIES_MAX, type Need } from './lender.ts';
 import type { RecallPrices } from './recall-prices.ts';
 import type { SessionTable } from './sessions.ts';
 
@@ -21,9 +21,6 @@ export interface Obstacle extends Need {
   /** A loan is not enough. */
   readonly needsRecall?: boolean;
 }
-
-/** Directories that one look names. The holder lends all that are not busy anyway. */
-const LOOK_DIRECTORIES_MAX = 1024;
 
 /**
  * Lets sessions read and cache what is delegated to others, while the delegations stay. A holder

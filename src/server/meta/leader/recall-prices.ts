@@ -18,10 +18,12 @@ export interface RecallPricesComponents {
 /** Refusals of one directory in a row. */
 interface Burst {
   /** Files that they have paid for. */
-  readonly paid: number;
+  paid: number;
   /** The recall concerns at least so many. A count takes time for each, so it is seldom made. */
-  readonly counted: number;
-  readonly lastMs: number;
+  counted: number;
+  /** It stays paid while a rename pays for its other directory. */
+  isPaid: boolean;
+  lastMs: number;
 }
 
 /**
@@ -44,13 +46,16 @@ export class RecallPrices {
 
   /** Whether the session shall get the directory now. Each refusal counts as a commit. */
   isPaid(directory: number, session: number): boolean {
-    const lastMs = this.#c.timers.nowMs();
+    const nowMs = this.#c.timers.nowMs();
     const known = this.#bursts.peek(directory);
-    const goesOn = known !== undefined && lastMs - known.lastMs <= BURST_GAP_MS_MAX;
-    const paid = goesOn ? known.paid + FILES_PER_COMMIT : FREE_FILES;
-    const counted = goesOn && known.counted > paid ? known.counted : this.of(directory, session, 2 * paid);
-    if (counted <= paid) return true;
-    this.#bursts.set(directory, { paid, counted, lastMs });
-    return false;
+    const goesOn = known !== undefined && nowMs - known.lastMs <= BURST_GAP_MS_MAX;
+    const burst = goesOn ? known : { paid: FREE_FILES, counted: 0, isPaid: false, lastMs: nowMs };
+    burst.lastMs = nowMs;
+    if (burst.isPaid) return true;
+    if (burst.counted <= burst.paid) burst.counted = this.of(directory, session, 2 * burst.paid);
+    burst.isPaid = burst.counted <= burst.paid;
+    burst.paid += FILES_PER_COMMIT;
+    if (!burst.isPaid) this.#bursts.set(directory, burst);
+    return burst.isPaid;
   }
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { S_IFREG } from '../../../../src/base/posix.ts';
 import type { ChangedInode } from '../../../../src/core/namespace/types.ts';
 import type { Recall } from '../../../../src/gen/ringfs/v1/meta.ts';
 import { Attr } from '../../../../src/gen/ringfs/v1/namespace.ts';
@@ -49,6 +50,45 @@ function table(leasesPerSessionMax = 100, leasesMax = 1_000_000) {
   };
   return { timers, leases, open, begin, read };
 }
+
+describe('the recall of a directory, with a file that the session has had for itself', () => {
+  function scene() {
+    const { leases, open, read } = table();
+    const [own, other] = [open(1), open(2)];
+    const readFile = (holder: LeaseHolder): void => {
+      read(holder, 7);
+      leases.noteDirectories([{ ...touched(7, 1).attr, mode: S_IFREG, nlink: 1, parent: 5 }]);
+    };
+    readFile(own.holder);
+    assert.equal(leases.recallDirectories([5], 1), undefined);
+    return { leases, own, other, readFile };
+  }
+
+  it('waits for a later reader, also if an earlier recall has ended its lease', async () => {
+    const { leases, other, readFile } = scene();
+    readFile(other.holder);
+    const waits = [1, 2, 3].map(() => Promise.resolve(leases.recallDirectories([5], 1)));
+    for (const wait of waits) assert.equal(await isSettled(wait), false);
+    leases.acknowledge(other.holder, other.stream.recalls[0]!.recallId);
+    assert.equal(await isSettled(Promise.all(waits)), true);
+  });
+
+  it('takes the file from the session if another one holds it, even without a lease', () => {
+    const { leases, own, readFile } = scene();
+    readFile(own.holder);
+    void leases.recallDirectories([5], 1, () => 2);
+    assert.deepEqual(
+      own.stream.recalls.map(({ inodes }) => inodes[0]!.ino),
+      [7],
+    );
+  });
+
+  it('takes the file from it for another session', () => {
+    const { leases, own } = scene();
+    void leases.recallDirectories([5], 2);
+    assert.equal(own.stream.recalls.length, 1);
+  });
+});
 
 describe('LeaseTable', () => {
   it('keeps leases that a disconnected client may still use, and drops them later', async () => {

@@ -4,8 +4,8 @@ import { deferred } from '../../../../src/base/async.ts';
 import type { Look } from '../../../../src/gen/ringfs/v1/meta.ts';
 import {
   Lender,
-  LOANS_ENDED_TOGETHER,
   LOANS_MAX,
+  LOOK_DIRECTORIES_MAX,
   LOOK_PATIENCE_MS,
 } from '../../../../src/server/meta/leader/lender.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
@@ -151,10 +151,10 @@ test('with too many loans, the next look takes the oldest back first', async () 
   for (let directory = 2; directory <= LOANS_MAX; directory++) holder.lends(directory);
   assert.deepEqual(holder.lends(LOANS_MAX, LOANS_MAX + 1), [true, false]);
   await (await holder.look([LOANS_MAX + 1]))();
-  assert.deepEqual([holder.recalled.length, holder.recalled[0]], [LOANS_ENDED_TOGETHER, 1]);
+  assert.deepEqual([holder.recalled.length, holder.recalled[0]], [LOOK_DIRECTORIES_MAX, 1]);
   assert.deepEqual(
     holder.answers.map(({ length }) => length),
-    [LOANS_MAX - LOANS_ENDED_TOGETHER],
+    [LOANS_MAX - LOOK_DIRECTORIES_MAX],
   );
   assert.deepEqual(holder.lends(LOANS_MAX + 1), [true]);
 });

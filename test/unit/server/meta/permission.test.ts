@@ -171,6 +171,8 @@ describe('a client with a path', () => {
     const value = { ino, first: 0, count: 1, nextFiles: [moved, 999_999, next] };
     const reply = await alice.ask({ $case: 'getChunks', value }, 'getChunks');
     assert.deepEqual([reply.attr?.ino, ...reply.nextFiles.map(({ attr }) => attr?.ino)], [ino, next]);
+    // With names in two directories, its parent does not show that it is outside.
+    await admin.commit([link(moved, inoOf(await admin.commit([mkdir(ROOT, 'second')])), 'b')]);
     const attrs = await alice.ask(
       { $case: 'getAttr', value: { ino, next: { inos: value.nextFiles } } },
       'getAttr',
