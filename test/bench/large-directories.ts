@@ -67,8 +67,9 @@ const STEPS: Record<string, Step> = {
   },
   'subdirectories: du on the other mount': onOther('du -s tree'),
   'subdirectories: change 10 files': (a) => {
-    for (const name of subdirectories.toSorted().slice(0, FEW))
+    for (const name of subdirectories.toSorted().slice(0, FEW)) {
       appendFileSync(`${a}/tree/${name}/file`, name);
+    }
   },
   'subdirectories: du on the other mount again': onOther('du -s tree'),
   'subdirectories: rm -r on the other mount': onOther('rm -r tree && sync .'),

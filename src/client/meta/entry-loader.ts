@@ -100,7 +100,7 @@ export class EntryLoader {
       for (let [end, repeats] = [false, 0]; !end; ) {
         const page = await this.#c.page({ ...WHOLE_PAGE, ino, after, withAttrs }, signal);
         const pages = Math.ceil(page.attr.size / READDIR_ENTRIES_MAX);
-        // A page that meets a recall is not cached. With that gap, the listing would never be whole.
+        // A page that meets a recall is not cached. It would leave a gap in the listing.
         if (this.#c.cache.page(ino, after, 1, false) === undefined && ++repeats < pages) continue;
         after = page.entries.at(-1)?.name ?? after;
         end = page.end;

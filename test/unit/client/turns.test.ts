@@ -120,7 +120,7 @@ describe('busy mounts in one directory', () => {
     const turns = clients.reduce((sum, client) => sum + client.stats().delegationsRecalled, 0);
     assert.ok(turns >= 8 && pages() <= 6, `${pages()} pages in ${turns} turns`);
     // Two of them bring the listings up to date.
-    assert.ok(attrs() <= 6 * turns, `${attrs()} requests in ${turns} turns`);
+    assert.ok(attrs() <= 4 * turns, `${attrs()} requests in ${turns} turns`);
   });
 
   it('give the kernel no names there, until one of them is alone', async () => {
