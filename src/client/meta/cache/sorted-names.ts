@@ -19,7 +19,9 @@ export class SortedNames {
 
   /** Must be called for each name that is set or deleted. */
   changed(name: string): void {
-    if ((this.#known?.changed.push(name) ?? 0) > FOLLOWED_CHANGES_MAX) this.#known = undefined;
+    // The cache weighs a directory by its entries, so it may keep no more changes than those.
+    const most = Math.min(FOLLOWED_CHANGES_MAX, this.#entries.size);
+    if ((this.#known?.changed.push(name) ?? 0) > most) this.#known = undefined;
   }
 
   after(from: string, limit: number): string[] {
