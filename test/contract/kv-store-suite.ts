@@ -170,6 +170,25 @@ export function kvStoreContract(name: string, open: () => Promise<KvStore>): voi
       assert.equal((await keysOf(store, ALL)).length, 64);
     });
 
+    using('rows of a scan keep their bytes during later reads, at every size', async (store) => {
+      const random = seededRandom(7);
+      const sizes = [...new Array(300).keys(), 0, 4096, 65_535, 65_536, 65_537, 1 << 20, 0, 1];
+      const rows = sizes.map(
+        (size, at) => [key(`${1000 + at}`.padEnd(at, '.')), random.bytes(size)] as const,
+      );
+      await store.write(
+        rows.map(([k, value]) => ({ type: 'put', key: k, value })),
+        { sync: false },
+      );
+      const scanned: unknown[] = [];
+      for await (const row of store.scan(ALL)) {
+        scanned.push(row);
+        await keysOf(store, { ...ALL, limit: 2 });
+        assert.deepEqual(await store.getMany([row[0], key('none')]), [row[1], undefined]);
+      }
+      assert.deepEqual(scanned, rows);
+    });
+
     using('stores values of every size', async (store) => {
       const random = seededRandom(7);
       for (const size of [1, 100, 4096, 1 << 20]) {

@@ -1,15 +1,16 @@
 import { mkdir, realpath } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RocksDatabase } from 'rocksdb';
-import { toHex } from '../../base/bytes.ts';
+import { plainBytes, toHex } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import { MIB } from '../../base/limits.ts';
 import { KvDamagedError, type KvRange, type KvStore, type KvWrite } from '../../ports/kv-store.ts';
 import { PointReads } from './point-reads.ts';
 import type { CompactedStore, StoreSizes } from './reclaimer.ts';
 import { inUseError, mapRocksError, StoreUnusableError } from './rocks-error.ts';
-import { type Pair, plain, RocksScan } from './rocks-scan.ts';
+import { type Pair, RocksScan } from './rocks-scan.ts';
 import { RocksWriter } from './rocks-writer.ts';
+import { copyOfRow } from './row-copies.ts';
 import { sealRow, unsealRow } from './row-seal.ts';
 
 export interface RocksKvOptions {
@@ -61,12 +62,18 @@ const openDirectories = new Set<string>();
 
 /** Keys are byte strings. */
 const keyEncoder = {
-  readKey: (source: Uint8Array, start: number, end?: number): Uint8Array => source.subarray(start, end),
+  readKey: copyOfRow,
   writeKey(key: unknown, target: Uint8Array, start: number): number {
     const bytes = key as Uint8Array;
     target.set(bytes, start);
     return start + bytes.length;
   },
+};
+
+/** Only scans use it. Without it, the binding would make two buffers for each of their rows. */
+const decoder = {
+  decode: (source: Uint8Array, range?: { readonly end: number }): Uint8Array =>
+    copyOfRow(source, 0, range?.end),
 };
 
 /** Opens or creates the database in `path`. Throws StoreUnusableError if in use or corrupt. */
@@ -79,6 +86,7 @@ export async function openRocksKv(path: string, options: RocksKvOptions = {}): P
     const db = RocksDatabase.open(directory, {
       encoding: false,
       keyEncoder,
+      decoder,
       compression: options.compression === false ? 'none' : 'lz4',
       writeBufferSize: Math.min(options.writeBufferBytes ?? WRITE_BUFFER_BYTES_MAX, WRITE_BUFFER_BYTES_MAX),
       maxWriteBufferNumber: 2,
@@ -240,12 +248,7 @@ class RocksKv implements RocksStore {
   }
 
   #keys(start: Uint8Array, end: Uint8Array, exclusiveStart: boolean): Uint8Array[] {
-    const keys: Uint8Array[] = [];
-    // Without values, the binding reads each key into the same memory.
-    for (const key of this.#db.getKeys({ start, end, exclusiveStart, limit: CLEAR_ROWS })) {
-      keys.push(plain(key as Uint8Array).slice());
-    }
-    return keys;
+    return [...this.#db.getKeys({ start, end, exclusiveStart, limit: CLEAR_ROWS })] as Uint8Array[];
   }
 
   /** Ends open scans, waits for calls in flight, and refuses new ones. */
@@ -276,7 +279,7 @@ class RocksKv implements RocksStore {
 
   /** What was written under `key`. Throws KvDamagedError. */
   #content(key: Uint8Array, value: Uint8Array): Uint8Array {
-    if (this.#options.sealed !== true) return plain(value);
+    if (this.#options.sealed !== true) return plainBytes(value);
     const content = unsealRow(key, value);
     if (content !== undefined) return content;
     throw new KvDamagedError(

@@ -17,11 +17,6 @@ export interface ScannedStore {
   failure(thrown: unknown): Error;
 }
 
-/** A view as plain Uint8Array. Unlike that of Buffer, its `slice` copies. */
-export function plain(bytes: Uint8Array): Uint8Array {
-  return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
-
 export interface RawPair {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
@@ -88,8 +83,7 @@ export class RocksScan implements AsyncIterableIterator<Pair> {
   #pair({ key, value }: RawPair): Pair {
     this.#turnRows += 1;
     this.#turnBytes += key.length + value.length;
-    const name = plain(key);
-    return [name, this.#store.content(name, value)];
+    return [key, this.#store.content(key, value)];
   }
 
   #end(): void {
