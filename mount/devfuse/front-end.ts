@@ -199,9 +199,12 @@ export class DevfuseFrontEnd implements FrontEnd {
     );
     const invalidations = new InvalidationQueue({ channel });
     fileSystem.onInvalidate(
-      (list) => {
+      (list, reset) => {
         for (const { ino } of list) names.recalled(ino);
         invalidations.push(list);
+        if (reset === undefined) return;
+        names.recalledAll(reset.isUnchanged);
+        invalidations.sweep(reset.inos);
       },
       () => invalidations.idle(),
     );

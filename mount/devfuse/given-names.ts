@@ -107,6 +107,11 @@ export class GivenNames {
     return this.#generations.some(({ directories, parents }) => directories.has(ino) || parents.has(ino));
   }
 
+  /** All inodes that it `concerns`. */
+  get inos(): number[] {
+    return this.#generations.flatMap(({ directories, parents }) => [...directories, ...parents.keys()]);
+  }
+
   /** The directories with a name of the inode. */
   parentsOf(ino: number): number[] {
     return this.#generations.flatMap(({ parents }) => parents.get(ino) ?? []);

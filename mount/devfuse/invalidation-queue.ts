@@ -25,6 +25,9 @@ export class InvalidationQueue {
   readonly #waiters: { readonly sent: number; readonly resolve: () => void }[] = [];
   #running: Promise<void> | undefined;
   #held: Promise<unknown> | undefined;
+  /** The inodes that the last sweep has not reached. */
+  #unswept: Iterator<Ino> = [].values();
+  #sweeping: Promise<void> | undefined;
 
   constructor(components: { channel: Pick<Channel, 'notify' | 'reply' | 'ended'> }) {
     this.#channel = components.channel;
@@ -41,17 +44,40 @@ export class InvalidationQueue {
     if (this.#pending.size > 0) this.#running ??= this.#run();
   }
 
+  /**
+   * Drops the attributes of all inodes, beside the other invalidations. It replaces an earlier
+   * sweep. Attributes would expire by themselves, but the kernel may keep their access lists.
+   */
+  sweep(inos: Iterator<Ino>): void {
+    this.#unswept = inos;
+    this.#sweeping ??= this.#sweep();
+  }
+
+  async #sweep(): Promise<void> {
+    await this.#held;
+    for (let count = 1; !this.#channel.ended; count++) {
+      const { done, value: ino } = this.#unswept.next();
+      if (done === true) break;
+      if (count % INVALIDATIONS_PER_PAUSE > 0) dropAttributes(this.#channel, ino);
+      else await this.#channel.notify(encodeInvalInode({ ino, data: false }));
+    }
+    this.#sweeping = undefined;
+  }
+
   /** Sends nothing from now until `work` has ended. It must not reject. */
   async holdDuring(work: () => Promise<unknown>): Promise<void> {
-    this.#held = Promise.resolve(this.#running).then(work);
+    this.#held = Promise.all([this.#running, this.#sweeping]).then(work);
     await this.#held;
     this.#held = undefined;
   }
 
   /** Resolves once all invalidations pushed before are sent. Later ones may never stop coming. */
   async idle(): Promise<void> {
-    if (this.#sent === this.#queued) return;
-    await new Promise<void>((resolve) => this.#waiters.push({ sent: this.#queued, resolve }));
+    const sweeping = this.#sweeping;
+    if (this.#sent < this.#queued) {
+      await new Promise<void>((resolve) => this.#waiters.push({ sent: this.#queued, resolve }));
+    }
+    if (sweeping !== undefined) await sweeping;
   }
 
   async #run(): Promise<void> {

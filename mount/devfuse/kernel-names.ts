@@ -1,3 +1,4 @@
+import type { Ino } from '../../src/base/ids.ts';
 import { LruMap } from '../../src/base/lru-map.ts';
 import { SetMap } from '../../src/base/set-map.ts';
 import type { Timers } from '../../src/ports/clock.ts';
@@ -103,6 +104,14 @@ export class KernelNames {
     for (const parent of parents) {
       this.#given.unlist(parent);
       this.#close(parent);
+    }
+  }
+
+  /** Like `recalled`, for all inodes that may have changed. */
+  recalledAll(isUnchanged: (ino: Ino) => boolean): void {
+    const moving = [...this.#moves].flatMap(({ from, to }) => [from, to]);
+    for (const ino of new Set([...this.#given.inos, ...moving])) {
+      if (!isUnchanged(ino as Ino)) this.recalled(ino);
     }
   }
 

@@ -138,6 +138,16 @@ export interface CacheInvalidation {
   readonly data: boolean;
 }
 
+/** Any inode may have changed. The kernel can have millions, so they are not listed at once. */
+export interface CacheReset {
+  /** It may be used only during the call of the listener. */
+  readonly isUnchanged: (ino: Ino) => boolean;
+  /** The inodes whose attributes the kernel has to drop. They may be read later, but only once. */
+  readonly inos: IterableIterator<Ino>;
+}
+
+export type InvalidationListener = (invalidations: readonly CacheInvalidation[], reset?: CacheReset) => void;
+
 /**
  * POSIX semantics by inode number. Front ends translate their requests to these calls. Every method
  * throws FsError.
@@ -336,18 +346,15 @@ export interface FileSystem {
   isExclusive(ino: Ino): boolean;
   /**
    * Whether the name leads to `attr`, or with null to nothing, under a lease that lasts a while.
-   * Then the listener of `onInvalidate` is called for the directory or the inode, before a change
-   * of them by another client is acknowledged.
+   * Then the listener of `onInvalidate` is called for the directory or the inode, or with a reset,
+   * before a change of them by another client is acknowledged.
    */
   isLeased(entry: Entry, attr: Attr | null): boolean;
   /**
    * Sets the listener that tells the kernel to drop cached data. There is at most one. `told`
    * resolves once the kernel has done so.
    */
-  onInvalidate(
-    listener: (invalidations: readonly CacheInvalidation[]) => void,
-    told?: () => Promise<void>,
-  ): void;
+  onInvalidate(listener: InvalidationListener, told?: () => Promise<void>): void;
   /** Flushes all written data and closes. */
   close(): Promise<void>;
 }

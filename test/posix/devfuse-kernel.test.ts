@@ -56,13 +56,15 @@ describe('devfuse and the kernel', { skip }, () => {
     await reader.close();
   });
 
-  it('drops cached attributes that another client changed', async () => {
+  it('drops cached attributes that another client changed, also after a lost lease', async () => {
     const path = join(mounted.directory, 'modes');
     await writeFile(path, '');
     const file = await open(path, 'r');
     assert.equal((await file.stat()).mode & 0o777, 0o644);
-    await mounted.ask({ command: 'chmod', name: 'modes', mode: 0o600 });
+    await mounted.ask({ command: 'chmod', name: 'modes', mode: 0o600, resets: false });
     await until(async () => ((await file.stat()).mode & 0o777) === 0o600);
+    await mounted.ask({ command: 'chmod', name: 'modes', mode: 0o640, resets: true });
+    await until(async () => ((await file.stat()).mode & 0o777) === 0o640);
     await file.close();
   });
 

@@ -79,7 +79,7 @@ export class VfsCore {
     this.meta.onChange((changes, isUnchanged = () => false) => {
       this.changeCount++;
       if (changes) this.kernel.changed(changes, (ino) => this.inodes.isOpen(ino));
-      else this.kernel.changedAll(isUnchanged);
+      else this.kernel.changedAll(isUnchanged, this.inodes.openInos());
     });
   }
 

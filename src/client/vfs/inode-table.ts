@@ -28,6 +28,10 @@ export class InodeTable {
     return (this.#states.get(ino)?.handles ?? 0) > 0;
   }
 
+  openInos(): Ino[] {
+    return [...this.#states.keys()].filter((ino) => this.isOpen(ino)) as Ino[];
+  }
+
   dirty(): InodeState[] {
     return [...this.#states.values()].filter((state) => state.dirty);
   }

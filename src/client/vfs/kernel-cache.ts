@@ -2,7 +2,7 @@ import { count } from '../../base/counts.ts';
 import { type Ino, ROOT_INO } from '../../base/ids.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import type { CommitOk } from '../../gen/ringfs/v1/namespace.ts';
-import type { CacheInvalidation, FileHandle } from '../../ports/file-system.ts';
+import type { CacheInvalidation, FileHandle, InvalidationListener } from '../../ports/file-system.ts';
 import type { InodeChange } from '../../ports/meta-service.ts';
 import { VFS_CACHED_INODES_MAX, VFS_LOOKUP_HOLD_MS } from './limits.ts';
 
@@ -35,7 +35,7 @@ export class KernelCache {
    * missing here, the kernel may still have pages of it. The next open(2) drops them.
    */
   readonly #pages = new LruMap<number, number>(VFS_CACHED_INODES_MAX);
-  #listener: ((invalidations: readonly CacheInvalidation[]) => void) | undefined;
+  #listener: InvalidationListener | undefined;
   #invalidated: (() => Promise<void>) | undefined;
 
   constructor(nowMs: () => number, root: Ino = ROOT_INO) {
@@ -47,10 +47,7 @@ export class KernelCache {
     return this.#lookups.size;
   }
 
-  onInvalidate(
-    listener: (invalidations: readonly CacheInvalidation[]) => void,
-    invalidated?: () => Promise<void>,
-  ): void {
+  onInvalidate(listener: InvalidationListener, invalidated?: () => Promise<void>): void {
     this.#listener = listener;
     this.#invalidated = invalidated;
   }
@@ -150,16 +147,24 @@ export class KernelCache {
 
   /**
    * Called when anything may have changed, except the inodes for which `isUnchanged` is true. The
-   * pages of all other files are dropped, not only of those in `#pages`. If a file has stayed open
-   * since an earlier call, the kernel may have read pages of it again that `#pages` does not know.
+   * pages of the `open` files are dropped now, and those of the others at their next open(2).
    */
-  changedAll(isUnchanged: (ino: Ino) => boolean): void {
+  changedAll(isUnchanged: (ino: Ino) => boolean, open: readonly Ino[]): void {
     const invalidations: CacheInvalidation[] = [{ ino: ROOT_INO, data: false }];
-    for (const ino of this.#lookups.keys() as Iterable<Ino>) {
-      if (!isUnchanged(ino)) invalidations.push({ ino: ino === this.#root ? ROOT_INO : ino, data: true });
+    for (const ino of open) {
+      if (this.#lookups.has(ino) && !isUnchanged(ino)) invalidations.push({ ino, data: true });
     }
     for (const ino of this.#pages.keys() as Iterable<Ino>) if (!isUnchanged(ino)) this.#pages.delete(ino);
-    this.#listener?.(invalidations);
+    this.#listener?.(invalidations, { isUnchanged, inos: this.#oldest(this.#lookups.size) });
+  }
+
+  /** A Map keeps the order of insertion. So later lookups do not displace these inodes. */
+  *#oldest(most: number): Generator<Ino, void> {
+    let left = most;
+    for (const ino of this.#lookups.keys()) {
+      if (left-- === 0) return;
+      yield ino as Ino;
+    }
   }
 
   /**

@@ -7,7 +7,6 @@ import { checkName, isDirectory, isSymlink, S_IFDIR } from '../../base/posix.ts'
 import type { RequestSnapshot } from '../../base/request-stats.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type {
-  CacheInvalidation,
   ConditionalFileSystem,
   CopyFileEnd,
   DirectoryEntry,
@@ -15,6 +14,7 @@ import type {
   ExpectedFile,
   FileHandle,
   HeldLock,
+  InvalidationListener,
   LockRequest,
   OpContext,
   OpenResult,
@@ -472,10 +472,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return attr === null ? leased === null : leased?.ino === attr.ino && leased.version === attr.version;
   }
 
-  onInvalidate(
-    listener: (invalidations: readonly CacheInvalidation[]) => void,
-    invalidated?: () => Promise<void>,
-  ): void {
+  onInvalidate(listener: InvalidationListener, invalidated?: () => Promise<void>): void {
     this.#core.kernel.onInvalidate(listener, invalidated);
   }
 

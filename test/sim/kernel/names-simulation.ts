@@ -176,12 +176,15 @@ export class NamesSimulation implements ModelMount {
         continue;
       }
       const ino = this.#fileIn(directory);
+      // After a lost lease, changes come without a recall.
+      const isLost = this.#random.below(8) === 0;
+      if (isLost) names.recalledAll(() => false);
       if (ino === 0 || this.#random.below(2) === 0) {
         this.#files.set(directory, ++this.#lastFile);
-        names.recalled(directory);
+        if (!isLost) names.recalled(directory);
       }
       this.#versions.set(ino, (this.#versions.get(ino) ?? 0) + 1);
-      names.recalled(ino);
+      if (!isLost) names.recalled(ino);
       // The notice of the InvalidationQueue.
       this.kernel.dropAttributes(ino);
       this.#changed();

@@ -15,6 +15,7 @@ const MISTAKES: Readonly<Record<string, (mock: TestContext['mock']) => unknown>>
   'a closed gate checks no name': (mock) => mock.method(GivenNames.prototype, 'namesIn', () => []),
   'the given names are taken for all that the kernel has': (mock) =>
     mock.method(GivenNames.prototype, 'unlist', () => undefined),
+  'a lost lease closes no gate': (mock) => mock.getter(GivenNames.prototype, 'inos', () => []),
   'a LOOKUP opens the gate': (mock) => mock.method(KernelNames.prototype, 'keepsAttributes', () => true),
   'a recall of a file ignores its names': (mock) => mock.method(GivenNames.prototype, 'parentsOf', () => []),
   'a validity is counted from the reply': (mock) =>

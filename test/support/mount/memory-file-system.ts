@@ -36,12 +36,12 @@ import {
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { Clock, Instant } from '../../../src/ports/clock.ts';
 import type {
-  CacheInvalidation,
   Caller,
   CopyFileEnd,
   DirectoryEntry,
   FileHandle,
   FileSystem,
+  InvalidationListener,
   OpContext,
   OpenResult,
   SetAttrRequest,
@@ -99,7 +99,7 @@ export class MemoryFileSystem implements FileSystem {
   #nextIno = 2;
   #nextHandle = 1;
   #version = 1;
-  #onInvalidate: (invalidations: readonly CacheInvalidation[]) => void = () => {};
+  #onInvalidate: InvalidationListener = () => {};
 
   constructor(components: { clock: Pick<Clock, 'wallTime'> }) {
     this.#clock = components.clock;
@@ -129,8 +129,8 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   /** Sends invalidations, as if another client had changed these inodes. */
-  invalidate(invalidations: readonly CacheInvalidation[]): void {
-    this.#onInvalidate(invalidations);
+  invalidate(...call: Parameters<InvalidationListener>): void {
+    this.#onInvalidate(...call);
   }
 
   // Nodes
@@ -771,7 +771,7 @@ export class MemoryFileSystem implements FileSystem {
     return false;
   }
 
-  onInvalidate(listener: (invalidations: readonly CacheInvalidation[]) => void): void {
+  onInvalidate(listener: InvalidationListener): void {
     this.#onInvalidate = listener;
   }
 

@@ -85,11 +85,12 @@ async function invalidate(name: string): Promise<void> {
   fileSystem.invalidate([{ ino, data: true }]);
 }
 
-async function chmod(name: string, mode: number): Promise<void> {
+async function chmod(name: string, mode: number, resets: boolean): Promise<void> {
   const ino = (await fileSystem.lookup(CTX, ROOT_INO, Buffer.from(name))).ino as Ino;
   await fileSystem.setattr(CTX, ino, { mode });
   fileSystem.forget(ino, 1);
-  fileSystem.invalidate([{ ino, data: false }]);
+  if (resets) fileSystem.invalidate([], { isUnchanged: () => false, inos: [ino].values() });
+  else fileSystem.invalidate([{ ino, data: false }]);
 }
 
 async function carryOut(command: MountCommand): Promise<string> {
@@ -101,7 +102,7 @@ async function carryOut(command: MountCommand): Promise<string> {
       await invalidate(command.name);
       return 'done';
     case 'chmod':
-      await chmod(command.name, command.mode);
+      await chmod(command.name, command.mode, command.resets);
       return 'done';
     case 'stop':
       return frontEnd.stop(command.options).then(

@@ -13,7 +13,7 @@ export type FrontEndKind = 'devfuse' | 'fuse-native';
 export type MountCommand =
   | { readonly command: 'overwrite'; readonly name: string; readonly content: string }
   | { readonly command: 'invalidate'; readonly name: string }
-  | { readonly command: 'chmod'; readonly name: string; readonly mode: number }
+  | { readonly command: 'chmod'; readonly name: string; readonly mode: number; readonly resets: boolean }
   | { readonly command: 'stop'; readonly options: StopOptions }
   | { readonly command: 'counts' };
 

@@ -556,6 +556,23 @@ describe('open', () => {
     }
   });
 
+  it('drops the pages of a closed file after a lost lease, which has only swept its attributes', async () => {
+    const { vfs, meta } = new Cluster().mount();
+    const [closed, open] = [await createFile(vfs, 'closed'), await createFile(vfs, 'open')];
+    await vfs.release(closed.ino, closed.handle);
+    const calls: Parameters<Parameters<typeof vfs.onInvalidate>[0]>[] = [];
+    vfs.onInvalidate((...call) => calls.push(call));
+    meta.loseLease();
+    await createFile(vfs, 'later');
+    const [list, reset] = calls[0]!;
+    assert.deepEqual(
+      list.filter(({ data }) => data),
+      [{ ino: open.ino, data: true }],
+    );
+    assert.deepEqual([...reset!.inos], [closed.ino, open.ino]);
+    assert.equal((await vfs.open(ROOT, closed.ino, O_RDONLY)).keepCache, false);
+  });
+
   it('truncates with O_TRUNC, and does not store unflushed data', async () => {
     const { vfs, blocks } = new Cluster().mount(SMALL);
     const { ino, handle } = await createFile(vfs, 'f');

@@ -260,6 +260,31 @@ describe('InvalidationQueue', () => {
     assert.equal(written, 2 * INVALIDATIONS_PER_PAUSE + 1);
   });
 
+  it('sweeps beside other invalidations, and a second sweep replaces the first', async () => {
+    const sent: number[] = [];
+    const note = (notice: Uint8Array) => sent.push(Number(Buffer.from(notice).readBigUInt64LE(16)));
+    const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
+    const channel = {
+      ended: false,
+      reply: ([notice]: readonly Uint8Array[]) => {
+        note(notice!);
+        return 'delivered' as const;
+      },
+      notify: async (notice: Uint8Array) => {
+        note(notice);
+        await turn();
+      },
+    };
+    const queue = new InvalidationQueue({ channel });
+    const all = Array.from({ length: 3 * INVALIDATIONS_PER_PAUSE }, (_, at) => (at + 2) as Ino);
+    queue.sweep(all.values());
+    await turn();
+    queue.sweep(all.values());
+    queue.push([{ ino: ROOT_INO, data: true }]);
+    await queue.idle();
+    assert.deepEqual(sent, [...all.slice(0, INVALIDATIONS_PER_PAUSE), ROOT_INO, ...all]);
+  });
+
   it('does not let a waiter wait for later invalidations', async () => {
     let sent = 0;
     const channel = {
