@@ -1,8 +1,8 @@
 import type { TestContext } from 'node:test';
 import { DirectoryCache } from '../../../src/client/meta/cache/directory-cache.ts';
 import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
+import { DirectoryRecalls } from '../../../src/server/meta/leader/directory-recalls.ts';
 import { EntryHistory } from '../../../src/server/meta/leader/entry-history.ts';
-import { LeaseTable } from '../../../src/server/meta/leader/leases.ts';
 
 type Mock = TestContext['mock'];
 
@@ -43,11 +43,11 @@ export const SHARING_MUTATIONS = {
   /** The grant of a pool recalls the leases in its first four directories only. */
   'recall-part-of-pool': {
     methods: (mock: Mock): void => {
-      const { recallDirectories } = LeaseTable.prototype;
-      const partial: typeof recallDirectories = function (this: LeaseTable, inos, ...rest) {
-        return recallDirectories.call(this, inos.slice(0, 4), ...rest);
+      const { recall } = DirectoryRecalls.prototype;
+      const partial: typeof recall = function (this: DirectoryRecalls, inos, session) {
+        return recall.call(this, inos.slice(0, 4), session);
       };
-      mock.method(LeaseTable.prototype, 'recallDirectories', partial);
+      mock.method(DirectoryRecalls.prototype, 'recall', partial);
     },
   },
   /** A client goes on working ahead after it has given its turn back. */

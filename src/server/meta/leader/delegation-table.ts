@@ -20,6 +20,7 @@ import {
 } from '../limits.ts';
 import { proposeCommand } from '../propose.ts';
 import { isTransient, type Replica } from '../replica.ts';
+import type { DirectoryRecalls } from './directory-recalls.ts';
 import type { GracePeriod } from './grace-period.ts';
 import type { LeaseTable } from './leases.ts';
 import { ReservedInos } from './reserved-inos.ts';
@@ -30,6 +31,7 @@ export interface DelegationComponents {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly leases: LeaseTable;
+  readonly directoryRecalls: DirectoryRecalls;
   readonly sessions: SessionTable;
   readonly gracePeriod: Pick<GracePeriod, 'wait'>;
   /** Whether the disks have room for changes that mounts answer ahead. */
@@ -343,12 +345,7 @@ export class DelegationTable {
         ?.link?.granted({ delegations: held(delegations), files: held(files), inos, lastInos, sharedMs });
       this.#c.onAnnounced(session, inodes.filter(isHeld));
     };
-    const settled = this.#c.leases.recallDirectories(
-      inodes,
-      session,
-      // The holder of a file has its pending changes in its cache.
-      (file) => this.holderOf(file),
-    );
+    const settled = this.#c.directoryRecalls.recall(inodes, session);
     const grace = this.#c.gracePeriod.wait();
     const unused = grace === undefined ? settled : Promise.all([settled, grace]);
     if (unused === undefined) announce();

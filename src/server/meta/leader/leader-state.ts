@@ -30,6 +30,7 @@ import { BlockNodeGate } from './block-node-gate.ts';
 import { BlockNodeRegistry } from './block-node-registry.ts';
 import { DelegationTable } from './delegation-table.ts';
 import { DirectoryParents } from './directory-parents.ts';
+import { DirectoryRecalls } from './directory-recalls.ts';
 import { EntryHistory } from './entry-history.ts';
 import { FileGrants } from './file-grants.ts';
 import { coversOver } from './foreign-covers.ts';
@@ -74,6 +75,7 @@ export interface LeaderStateOptions {
   readonly term: number;
   readonly resting?: Resting | undefined;
   readonly leasesPerSessionMax?: number;
+  readonly recalledFilesMax?: number | undefined;
 }
 
 /**
@@ -163,7 +165,12 @@ export class LeaderState {
       mounts: () => this.sessions.workingAhead,
       recallDelegations: () => this.delegations.recallAll(),
     });
+    const directoryRecalls = new DirectoryRecalls(
+      { timers, leases: this.leases, holderOf: (file) => this.delegations.holderOf(file) },
+      options.recalledFilesMax,
+    );
     this.delegations = new DelegationTable({
+      directoryRecalls,
       gracePeriod: this.gracePeriod,
       hasRoom: () => this.space.allowsDelegations && !this.mirror.isReadOnly,
       hasQuotas: () => this.quotas.isEnforcing,
@@ -197,13 +204,12 @@ export class LeaderState {
     this.fileGrants = this.#fileGrants();
     const prices = new RecallPrices({
       timers,
-      sharedFiles: (directory, session, most) =>
-        this.leases.sharedFiles(directory, session, (file) => this.delegations.holderOf(file), most),
+      sharedFiles: (directory, session, most) => directoryRecalls.sharedFiles(directory, session, most),
     });
     this.loans = new Loans({
       timers,
       prices,
-      leases: this.leases,
+      directoryRecalls,
       sessions: this.sessions,
       delegations: this.delegations,
     });

@@ -261,7 +261,7 @@ export class LeaseTable {
     assert(!this.#isUsedByOthers(ino, exceptSession ?? 0), 'no other session keeps its lease');
   }
 
-  /** Records the directories of leased files, for `recallDirectories`. */
+  /** Records the directories of leased files, for `sharedFiles`. */
   noteDirectories(attrs: Iterable<Attr>): void {
     for (const attr of attrs) if (this.#byIno.has(attr.ino)) this.#files.note(attr);
   }
@@ -283,38 +283,12 @@ export class LeaseTable {
     return this.#byIno.get(ino)?.some(isReader) === true;
   }
 
-  /**
-   * Recalls directories and the files in them from all sessions except the one that gets them
-   * delegated. Resolves when no other session uses them any more. Undefined: no other session does.
-   *
-   * A delegated file counts as a directory without files. If a third session holds a file of the
-   * directories, only that session keeps its lease, because its cache has its pending changes.
-   */
-  recallDirectories(
-    directories: readonly number[],
-    exceptSession: number,
-    holderOf: (file: number) => number | undefined = () => undefined,
-  ): Promise<unknown> | undefined {
-    const inos = [...directories];
-    const foreign = new SetMap<number, number>();
-    for (const file of directories.flatMap((directory) =>
-      this.sharedFiles(directory, exceptSession, holderOf),
-    )) {
-      const holder = holderOf(file) ?? exceptSession;
-      if (holder === exceptSession) inos.push(file);
-      else foreign.add(holder, file);
-    }
-    for (const [holder, [...files]] of foreign) this.recallUnchanged(files, holder);
-    this.recallUnchanged(inos, exceptSession);
-    return this.settled(inos, exceptSession);
-  }
-
-  /** Up to `most` files for which `recallDirectories` has something to do, or to wait for. */
+  /** Up to `most` leased files of a directory that `session` does not have for itself. */
   sharedFiles(
     directory: number,
     session: number,
     holderOf: (file: number) => number | undefined,
-    most = Infinity,
+    most: number,
   ): number[] {
     const isShared = (file: number): boolean =>
       this.#isUsedByOthers(file, session) || this.#waits.has(file) || (holderOf(file) ?? session) !== session;

@@ -3,14 +3,14 @@ import { SetMap } from '../../../base/set-map.ts';
 import type { Looked } from '../../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { DelegationTable } from './delegation-table.ts';
-import type { LeaseTable } from './leases.ts';
+import type { DirectoryRecalls } from './directory-recalls.ts';
 import { Lender, LOOK_DIRECTORIES_MAX, type Need } from './lender.ts';
 import type { RecallPrices } from './recall-prices.ts';
 import type { SessionTable } from './sessions.ts';
 
 export interface LoansComponents {
   readonly timers: Timers;
-  readonly leases: Pick<LeaseTable, 'recallDirectories'>;
+  readonly directoryRecalls: DirectoryRecalls;
   readonly prices: RecallPrices;
   readonly sessions: Pick<SessionTable, 'get'>;
   readonly delegations: Pick<DelegationTable, 'recall' | 'holderOf'>;
@@ -146,15 +146,14 @@ export class Loans {
     if (link === undefined || lends !== true) return undefined;
     const known = this.#lenders.get(session);
     if (known !== undefined) return known;
-    const { timers, leases, delegations, prices } = this.#c;
+    const { timers, directoryRecalls, prices } = this.#c;
     const lender = new Lender({
       timers,
       link,
       tick: () => ++this.#tick,
       priceOf: (directory, most) => prices.of(directory, session, most),
       isPaid: (directory) => prices.isPaid(directory, session),
-      recallLeases: (directories) =>
-        leases.recallDirectories(directories, session, (file) => delegations.holderOf(file)),
+      recallLeases: (directories) => directoryRecalls.recall(directories, session),
     });
     this.#lenders.set(session, lender);
     return lender;

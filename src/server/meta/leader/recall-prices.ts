@@ -11,7 +11,7 @@ export const BURST_GAP_MS_MAX = 400;
 
 export interface RecallPricesComponents {
   readonly timers: Timers;
-  /** See `LeaseTable.sharedFiles`. */
+  /** See `DirectoryRecalls.sharedFiles`. */
   readonly sharedFiles: (directory: number, session: number, most: number) => readonly number[];
 }
 

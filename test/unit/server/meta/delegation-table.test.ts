@@ -53,10 +53,8 @@ async function table(): Promise<{
     timers,
     logger: new RecordingLogger(),
     sessions: { get: () => ({ link, worksAhead: true, lastContactMs: 0 }) },
-    leases: {
-      directoryOf: () => undefined,
-      recallDirectories: () => new Promise<void>((resolve) => settled.push(resolve)),
-    },
+    leases: { directoryOf: () => undefined },
+    directoryRecalls: { recall: () => new Promise<void>((resolve) => settled.push(resolve)) },
     listGrants: () => Promise.resolve([]),
     hasCover: () => Promise.resolve(false),
     readCovering: (ino: number) => Promise.resolve({ ino, parent: 0 }),

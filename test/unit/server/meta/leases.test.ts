@@ -4,6 +4,7 @@ import { S_IFREG } from '../../../../src/base/posix.ts';
 import type { ChangedInode } from '../../../../src/core/namespace/types.ts';
 import type { Recall } from '../../../../src/gen/ringfs/v1/meta.ts';
 import { Attr } from '../../../../src/gen/ringfs/v1/namespace.ts';
+import { DirectoryRecalls } from '../../../../src/server/meta/leader/directory-recalls.ts';
 import { GracePeriod } from '../../../../src/server/meta/leader/grace-period.ts';
 import type { LeaseHolder } from '../../../../src/server/meta/leader/lease-holder.ts';
 import { LeaseTable } from '../../../../src/server/meta/leader/leases.ts';
@@ -53,30 +54,32 @@ function table(leasesPerSessionMax = 100, leasesMax = 1_000_000) {
 
 describe('the recall of a directory, with a file that the session has had for itself', () => {
   function scene() {
-    const { leases, open, read } = table();
+    const { timers, leases, open, read } = table();
     const [own, other] = [open(1), open(2)];
-    const readFile = (holder: LeaseHolder): void => {
-      read(holder, 7);
-      leases.noteDirectories([{ ...touched(7, 1).attr, mode: S_IFREG, nlink: 1, parent: 5 }]);
+    const recall = (session: number, holder?: number) =>
+      new DirectoryRecalls({ timers, leases, holderOf: () => holder }, 2).recall([5], session);
+    const readFile = (holder: LeaseHolder, ino = 7): void => {
+      read(holder, ino);
+      leases.noteDirectories([{ ...touched(ino, 1).attr, mode: S_IFREG, nlink: 1, parent: 5 }]);
     };
     readFile(own.holder);
-    assert.equal(leases.recallDirectories([5], 1), undefined);
-    return { leases, own, other, readFile };
+    assert.equal(recall(1), undefined);
+    return { timers, leases, own, other, readFile, recall };
   }
 
   it('waits for a later reader, also if an earlier recall has ended its lease', async () => {
-    const { leases, other, readFile } = scene();
+    const { leases, other, readFile, recall } = scene();
     readFile(other.holder);
-    const waits = [1, 2, 3].map(() => Promise.resolve(leases.recallDirectories([5], 1)));
+    const waits = [1, 2, 3].map(() => Promise.resolve(recall(1)));
     for (const wait of waits) assert.equal(await isSettled(wait), false);
     leases.acknowledge(other.holder, other.stream.recalls[0]!.recallId);
     assert.equal(await isSettled(Promise.all(waits)), true);
   });
 
   it('takes the file from the session if another one holds it, even without a lease', () => {
-    const { leases, own, readFile } = scene();
+    const { own, readFile, recall } = scene();
     readFile(own.holder);
-    void leases.recallDirectories([5], 1, () => 2);
+    void recall(1, 2);
     assert.deepEqual(
       own.stream.recalls.map(({ inodes }) => inodes[0]!.ino),
       [7],
@@ -84,9 +87,34 @@ describe('the recall of a directory, with a file that the session has had for it
   });
 
   it('takes the file from it for another session', () => {
-    const { leases, own } = scene();
-    void leases.recallDirectories([5], 2);
+    const { own, recall } = scene();
+    void recall(2);
     assert.equal(own.stream.recalls.length, 1);
+  });
+
+  it('sends many files in parts, each after the last one was confirmed', async () => {
+    const { timers, leases, other, readFile, recall } = scene();
+    for (let ino = 10; ino < 15; ino++) readFile(other.holder, ino);
+    const wait = recall(1)!;
+    for (const part of [[10, 11], [12, 13], [14]]) {
+      assert.equal(await isSettled(wait), false);
+      const sent = other.stream.recalls.splice(0);
+      assert.deepEqual(
+        sent.map(({ inodes }) => inodes.map(({ ino }) => ino)),
+        [part],
+      );
+      leases.acknowledge(other.holder, sent[0]!.recallId);
+      await timers.advance(10);
+    }
+    assert.equal(await isSettled(wait), true);
+  });
+
+  it('waits one lease time for all parts of a silent reader', async () => {
+    const { timers, other, readFile, recall } = scene();
+    for (let ino = 10; ino < 20; ino++) readFile(other.holder, ino);
+    const wait = recall(1)!;
+    await timers.advance(LEASE_TTL_MS + LEASE_MARGIN_MS + 10);
+    assert.deepEqual([await isSettled(wait), other.stream.recalls.length], [true, 5]);
   });
 });
 
