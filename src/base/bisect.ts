@@ -1,7 +1,11 @@
 /** Binary search. `holds` must be false up to some index, and true from there. Else the length. */
-export function firstIndexWhere<T>(sorted: readonly T[], holds: (item: T) => boolean): number {
+export function firstIndexWhere<T>(
+  sorted: ArrayLike<T>,
+  holds: (item: T) => boolean,
+  length = sorted.length,
+): number {
   let low = 0;
-  let high = sorted.length;
+  let high = length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (holds(sorted[middle]!)) high = middle;

@@ -1,3 +1,4 @@
+import { firstIndexWhere } from '../../base/bisect.ts';
 import type { Ino } from '../../base/ids.ts';
 import { VFS_CLOSED_COOKIES_MAX, VFS_READDIR_COOKIES_MAX } from './limits.ts';
 
@@ -14,6 +15,9 @@ export const FIRST_NAME_COOKIE = 3;
 export class DirectoryPositions {
   #names: string[] = [];
   #firstCookie = FIRST_NAME_COOKIE;
+  /** So many names at the start are sorted, as all those of a first listing are. */
+  #sorted = 0;
+  /** Of the other names. A large Map is slow. */
   readonly #cookies = new Map<string, number>();
   /** Data version of the directory when the latest listing started. */
   startVersion: number | undefined;
@@ -31,18 +35,26 @@ export class DirectoryPositions {
   }
 
   cookieOf(name: string): number {
-    const known = this.#cookies.get(name);
+    const isLast = name > (this.#names[this.#sorted - 1] ?? '');
+    const known = this.#cookies.get(name) ?? (isLast ? undefined : this.#search(name));
     if (known !== undefined) return known;
     const cookie = this.#firstCookie + this.#names.length;
+    if (isLast && this.#sorted === this.#names.length) this.#sorted++;
+    else this.#cookies.set(name, cookie);
     this.#names.push(name);
-    this.#cookies.set(name, cookie);
     if (this.#names.length > VFS_READDIR_COOKIES_MAX) this.forgetOldest(VFS_READDIR_COOKIES_MAX / 2);
     return cookie;
   }
 
+  #search(name: string): number | undefined {
+    const at = firstIndexWhere(this.#names, (other) => other >= name, this.#sorted);
+    return this.#names[at] === name ? this.#firstCookie + at : undefined;
+  }
+
   forgetOldest(count: number): void {
-    for (const name of this.#names.slice(0, count)) this.#cookies.delete(name);
+    for (const name of this.#names.slice(this.#sorted, count)) this.#cookies.delete(name);
     this.#names = this.#names.slice(count);
+    this.#sorted = Math.max(0, this.#sorted - count);
     this.#firstCookie += count;
   }
 }
