@@ -40,6 +40,8 @@ export const FILES_PER_PACK_MAX = 1024;
 /** Files whose content a client can get together with that of another one, and their bytes. */
 export const NEXT_FILES_MAX = 64;
 export const NEXT_FILES_BYTES_MAX = 256 * KIB;
+/** Read-ahead of content lists a directory of up to so many entries, at about 200 bytes each. */
+export const READ_AHEAD_ENTRIES_MAX = 32_768;
 /**
  * Part of a block that can be read and checked alone. Smaller leaves would cost more to hash: each
  * call costs as much as about 2 KiB of content.

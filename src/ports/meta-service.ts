@@ -108,7 +108,7 @@ export interface MetaService {
    * missing. `bytes` is the size of a file, or at least 1 MiB of it.
    */
   firstChunks(files: readonly { readonly ino: number; readonly bytes: number }[]): Promise<Chunk[]>;
-  /** Up to `count` cached files with content that follow `file`, if a program walks its tree. */
+  /** Up to `count` cached files with content that follow `file` in a walk or a large directory. */
   filesAfter?(file: Attr, count: number): readonly Attr[];
   /** Index of the first existing chunk row from `first` on, or undefined. Throws ESTALE. */
   nextChunk(ino: Ino, first: number, signal?: AbortSignal): Promise<number | undefined>;

@@ -2,12 +2,13 @@
  * Measures two mounts in a directory of many files, and in one of many subdirectories.
  * The first mount writes them. Each step goes on from the one before. Prints a table of seconds.
  *
- *     node dist/test/bench/large-directories.js [--files N] [--subdirectories N] NAME=DIR,SECOND
+ *     node dist/test/bench/large-directories.js [OPTION...] NAME=DIR,SECOND
  *
  * DIR and SECOND are separate mounts of one tree (RingFS: `-o nosharecache`). The defaults exceed
  * the cache of attributes, and the 10,000 entries from which GNU tools sort a directory by inode.
  */
 import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { appendFileSync, mkdirSync, readFileSync, rmdirSync, statSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { printRow, syncDirectory, systemsOf } from './systems.ts';
@@ -15,6 +16,7 @@ import { printRow, syncDirectory, systemsOf } from './systems.ts';
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
+    only: { type: 'string', default: 'files,content,subdirectories' },
     files: { type: 'string', default: '70000' },
     subdirectories: { type: 'string', default: '12000' },
   },
@@ -22,7 +24,7 @@ const { values, positionals } = parseArgs({
 const systems = systemsOf(
   positionals,
   2,
-  'large-directories.js [--files N] [--subdirectories N] NAME=DIR,SECOND ...',
+  'large-directories.js [--only files,content,subdirectories] [--files N] [--subdirectories N] NAME=DIR,SECOND ...',
 );
 const FEW = 10;
 
@@ -58,6 +60,13 @@ const STEPS: Record<string, Step> = {
     }
   },
   'files: rm -r on the other mount': onOther('rm -r files && sync .'),
+  'content: make 35,000 files of 4 KiB': (a) => {
+    mkdirSync(`${a}/content`);
+    for (let i = 0; i < 35_000; i++) writeFileSync(`${a}/content/${100_000 + i}`, randomBytes(4096));
+    syncDirectory(`${a}/content`);
+  },
+  'content: cat of 10,000 on the other mount': onOther('cat content/11* >/dev/null'),
+  'content: rm -r': (a) => execFileSync('rm', ['-r', `${a}/content`]),
   'subdirectories: make them, with a file each': (a) => {
     for (const name of subdirectories) {
       mkdirSync(`${a}/tree/${name}`, { recursive: true });
@@ -80,6 +89,7 @@ printRow(['step', ...systems.map(({ name }) => name)]);
 printRow(['---', ...systems.map(() => '---')]);
 for (const { a } of systems) mkdirSync(`${a}/${top}`);
 for (const [name, step] of Object.entries(STEPS)) {
+  if (!values.only.split(',').includes(name.split(':')[0]!)) continue;
   const seconds = systems.map(({ a, b }) => {
     const start = performance.now();
     step(`${a}/${top}`, `${b}/${top}`);

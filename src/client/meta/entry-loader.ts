@@ -9,6 +9,7 @@ import { CACHED_ATTRS_MAX } from '../limits.ts';
 import { ListingChoice } from './cache/listing-choice.ts';
 import type { DirectoryPage, MetaCache } from './cache/meta-cache.ts';
 import type { Flights } from './flights.ts';
+import { HugeDirectories } from './read-ahead/huge-directories.ts';
 import type { PageRequest } from './read-ahead/next-pages.ts';
 import type { ReadAhead } from './read-ahead/read-ahead.ts';
 
@@ -21,7 +22,7 @@ const FEW_ATTRS_MAX = 3;
 export interface EntryLoaderComponents {
   readonly cache: MetaCache;
   readonly flights: Flights;
-  readonly ahead: Pick<ReadAhead, 'listing' | 'nextAttrs'>;
+  readonly ahead: Pick<ReadAhead, 'listing' | 'nextAttrs' | 'walking'>;
   /** Whether a lookup or a page would first wait for changes of this client. */
   readonly hasPendingEntries: (directory: Ino) => boolean;
   readonly deadline: (signal: AbortSignal | undefined) => Deadline;
@@ -29,12 +30,16 @@ export interface EntryLoaderComponents {
   readonly getattr: (ino: Ino, signal: AbortSignal | undefined) => Promise<Attr>;
   readonly askAttrs: (ino: Ino, next: number[], deadline: Deadline) => Promise<Attr>;
   readonly page: (request: PageRequest, signal: AbortSignal | undefined) => Promise<DirectoryPage>;
+  /** These do not wait for pending edits of the directory. So their results are only hints. */
+  readonly fillEntry: (parent: Ino, name: Uint8Array, deadline: Deadline) => Promise<unknown>;
+  readonly fillPage: (request: PageRequest, deadline: Deadline) => Promise<DirectoryPage>;
 }
 
 /** Chooses the cheapest request for a lookup that the cache cannot answer. */
 export class EntryLoader {
   readonly #c: EntryLoaderComponents;
   readonly #listing = new ListingChoice();
+  readonly #huge = new HugeDirectories();
 
   constructor(components: EntryLoaderComponents) {
     this.#c = components;
@@ -54,15 +59,43 @@ export class EntryLoader {
     if (entry && cache.lacksFewAttrs(parent, entry.type === S_IFDIR ? FEW_ATTRS_MAX : 1)) {
       return this.#loadAttrs(parent, entry.ino as Ino, signal);
     }
+    const isHuge = directory !== undefined && cache.isHuge(directory);
+    if (isHuge && entry === undefined) return this.#loadInHuge(directory, name, signal);
     const isSlow = entry === undefined && hasPendingEntries(parent);
     const size = directory?.size ?? 0;
     // A listing would displace its own attributes, or its own entries.
-    const isInVain = (entry !== undefined && size > CACHED_ATTRS_MAX) || !cache.fitsListing(size);
+    const isInVain = isHuge || (entry !== undefined && size > CACHED_ATTRS_MAX);
     if (!isInVain && this.#listing.shouldList(directory, isSlow)) {
       // A program that adds names to a large directory only needs to know that they are new.
       return this.#list(parent, !isSlow || size <= READDIR_ENTRIES_MAX, signal);
     }
-    return entry ? this.#loadAttrs(parent, entry.ino as Ino, signal) : undefined;
+    return entry ? this.#loadAttrs(parent, entry.ino as Ino, signal) : this.#loadEntry(parent, name, signal);
+  }
+
+  /** Saves a lookup the wait for pending changes. The cluster may not know the directory yet. */
+  #loadEntry(parent: Ino, name: Uint8Array, signal: AbortSignal | undefined): Promise<unknown> | undefined {
+    const { hasPendingEntries, fillEntry, deadline } = this.#c;
+    return hasPendingEntries(parent)
+      ? fillEntry(parent, name, deadline(signal)).catch(ignoreStale)
+      : undefined;
+  }
+
+  async #loadInHuge(directory: Attr, name: Uint8Array, signal: AbortSignal | undefined): Promise<void> {
+    const { cache, flights, ahead, fillPage } = this.#c;
+    const ino = directory.ino as Ino;
+    const [key, deadline] = [`d${ino}`, this.#c.deadline(signal)];
+    const isUnknown = (): boolean => cache.entry(ino, name) === undefined;
+    const underway = flights.underway(key);
+    if (underway !== undefined) await deadline.race(underway);
+    const request = isUnknown() ? this.#huge.missed(directory, name, cache.listedUpTo(ino)) : undefined;
+    if (request !== undefined) {
+      const load = async (): Promise<void> => {
+        const { entries } = await fillPage(request, deadline);
+        if (request.withAttrs && this.#huge.walked(ino, name, entries)) ahead.walking(ino, entries);
+      };
+      await flights.share(key, () => undefined, load, deadline).catch(ignoreStale);
+    }
+    if (isUnknown()) await this.#loadEntry(ino, name, signal);
   }
 
   /** Brings the attributes of an entry into the cache, with those that probably come next. */
@@ -103,7 +136,7 @@ export class EntryLoader {
         // A page that meets a recall is not cached. It would leave a gap in the listing.
         if (this.#c.cache.page(ino, after, 1, false) === undefined && ++repeats < pages) continue;
         after = page.entries.at(-1)?.name ?? after;
-        end = page.end;
+        end = page.end || this.#c.cache.isHuge(page.attr);
       }
     };
     await this.#c.flights.share(`d${ino}`, () => undefined, listed, this.#c.deadline(signal));

@@ -16,7 +16,7 @@ import { EntryLoader, WHOLE_PAGE } from './entry-loader.ts';
 import { Flights } from './flights.ts';
 import { NextPages, type PageRequest } from './read-ahead/next-pages.ts';
 import { ReadAhead } from './read-ahead/read-ahead.ts';
-import type { WriteBehind } from './write-behind/write-behind.ts';
+import type { Subject, WriteBehind } from './write-behind/write-behind.ts';
 
 export interface MetaReadsComponents {
   readonly cache: MetaCache;
@@ -70,6 +70,8 @@ export class MetaReads {
       getattr: (ino, signal) => this.getattr(ino, signal),
       askAttrs: (ino, inos, deadline) => this.#askAttr(ino, deadline, { inos }),
       page: (request, signal) => this.#page(request, signal),
+      fillEntry: (parent, name, deadline) => this.#askEntry(parent, name, deadline, 'unknown entries'),
+      fillPage: (request, deadline) => this.#askPage(request, deadline, 'unknown entries'),
     });
   }
 
@@ -99,16 +101,24 @@ export class MetaReads {
     const attr = await this.#flights.share<Attr | null>(
       `l${parent}/${toBinary(name)}`,
       () => this.#c.cache.lookup(parent, name),
-      async (deadline) => {
-        const entriesSince = this.#c.cache.entriesSince(parent);
-        const { value, token } = await this.#ask(parent, 'lookup', { parent, name, entriesSince }, deadline);
-        this.#c.cache.putEntryChanges(token, entriesSince, value.parentAttr, value);
-        this.#c.cache.putLookup(token, parent, name, value);
-        return value.found && value.attr ? this.#newest(value.attr) : null;
-      },
+      (deadline) => this.#askEntry(parent, name, deadline, 'entries'),
       this.#c.deadline('lookup', signal),
     );
     return attr ?? undefined;
+  }
+
+  async #askEntry(parent: Ino, name: Uint8Array, deadline: Deadline, about: Subject): Promise<Attr | null> {
+    const entriesSince = this.#c.cache.entriesSince(parent);
+    const { value, token } = await this.#ask(
+      parent,
+      'lookup',
+      { parent, name, entriesSince },
+      deadline,
+      about,
+    );
+    this.#c.cache.putEntryChanges(token, entriesSince, value.parentAttr, value);
+    this.#c.cache.putLookup(token, parent, name, value);
+    return value.found && value.attr ? this.#newest(value.attr) : null;
   }
 
   async getattr(ino: Ino, signal?: AbortSignal): Promise<Attr> {
@@ -154,9 +164,12 @@ export class MetaReads {
     }
     const cached = this.#count(this.#c.cache.page(ino, after, limit, withAttrs));
     if (cached !== undefined) return cached;
-    const deadline = this.#c.deadline('readdir', signal);
-    const { value, token } = await this.#ask(ino, 'readDir', request, deadline);
-    this.#c.cache.putPage(token, ino, after, value);
+    return await this.#askPage(request, this.#c.deadline('readdir', signal), 'entries');
+  }
+
+  async #askPage(request: PageRequest, deadline: Deadline, about: Subject): Promise<DirectoryPage> {
+    const { value, token } = await this.#ask(request.ino, 'readDir', request, deadline, about);
+    this.#c.cache.putPage(token, request.ino, request.after, value);
     return {
       entries: value.entries.map((entry) =>
         entry.attr ? { ...entry, attr: this.#newest(entry.attr) } : entry,
@@ -293,11 +306,11 @@ export class MetaReads {
     question: Q,
     value: ValuesOf<MetaRequest>[Q],
     deadline: Deadline,
+    about: Subject = 'inode',
   ): Promise<MetaAnswer<Q>> {
     const { cache, requests, writeBehind } = this.#c;
     if (writeBehind === undefined) return await requests.ask(question, value, deadline);
     const { log } = writeBehind;
-    const about = question === 'lookup' || question === 'readDir' ? 'entries' : 'inode';
     const others = guessedBy(value);
     const isDropped = (other: number): boolean => log.touches(other) && !cache.has(other);
     // Each further round needs another drop, and the deadline ends its wait.

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import type { Ino } from '../../base/ids.ts';
-import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
+import { READ_AHEAD_ENTRIES_MAX, READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import { isRegular } from '../../base/posix.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
@@ -19,8 +19,6 @@ const FILES_MIN = 3;
 const UNORDERED_FILES_MIN = 8;
 /** Each file that was read pays for so many entries of the listing. */
 const ENTRIES_PER_FILE = 64;
-/** Larger directories are not listed. An entry takes about 200 bytes here. */
-const ENTRIES_MAX = 32_768;
 
 /** What a reader has done in one directory. */
 class Visit {
@@ -68,7 +66,7 @@ export class DirectoryReadAhead {
     visit.credit.read(bytes);
     if (offset > 0 || visit.state === 'given-up') return;
     const isPaid = visit.credit.begin(size);
-    if (visit.begun.size < ENTRIES_MAX) visit.begun.add(ino);
+    if (visit.begun.size < READ_AHEAD_ENTRIES_MAX) visit.begun.add(ino);
     visit.ahead.delete(ino);
     for (const order of visit.orders ?? []) order.step(ino);
     if (!isPaid || visit.state === 'busy' || visit.begun.size < FILES_MIN) return;
@@ -105,7 +103,7 @@ export class DirectoryReadAhead {
   async #list(directory: Ino, visit: Visit): Promise<void> {
     const { meta } = this.#c;
     const { size } = await meta.getattr(directory);
-    if (size > Math.min(ENTRIES_MAX, visit.begun.size * ENTRIES_PER_FILE)) return;
+    if (size > Math.min(READ_AHEAD_ENTRIES_MAX, visit.begun.size * ENTRIES_PER_FILE)) return;
     const files: ListedFile[] = [];
     let after: Uint8Array = EMPTY_BYTES;
     // The directory may grow meanwhile.

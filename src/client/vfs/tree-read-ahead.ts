@@ -15,7 +15,8 @@ const GROUPS_MAX = 3;
 
 /**
  * Fetches the next files of a program that reads a tree in the order of its listings, as `tar`,
- * `cp -r` and `grep -r` do. Most directories of a tree are too small for DirectoryReadAhead.
+ * `cp -r` and `grep -r` do. Most directories of a tree are too small for DirectoryReadAhead, and
+ * some are too large.
  *
  * Nothing is fetched until a guess was right. A wrong one costs traffic and changes no result.
  */

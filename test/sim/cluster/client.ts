@@ -86,7 +86,7 @@ export class SimClient {
     this.home = options.home;
     this.name = name;
     this.#random = world.random(`client ${name}`);
-    const { drift, cached } = world.options;
+    const { drift, cached, cachedNames } = world.options;
     const rate = 1 + (this.#random.next() * 2 - 1) * drift;
     this.process = new SimProcess(world, name, { rate, wallMs: this.#random.below(1000) });
     processes.set(name, this.process);
@@ -103,7 +103,10 @@ export class SimClient {
         clusterId: options.clusterId,
         operationTimeoutMs: world.options.operationTimeoutMs,
         worksAhead: this.#random.next() < world.options.workingAhead,
-        cache: cached > 0 ? { attrsMax: cached, dentriesMax: 6 * cached, extentsMax: 4 * cached } : {},
+        cache: {
+          ...(cached > 0 && { attrsMax: cached, dentriesMax: 6 * cached, extentsMax: 4 * cached }),
+          ...(cachedNames > 0 && { dentriesPerDirectoryMax: cachedNames }),
+        },
       },
     );
     components.checks.delegations.watch(

@@ -31,6 +31,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['turns', 1],
   ['busy', 1],
   ['pools', 2],
+  ['huge', 4],
   ['contended', 1],
   ['failover', 1],
   ['rests', 2],

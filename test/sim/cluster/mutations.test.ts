@@ -128,7 +128,7 @@ const CASES: readonly Case[] = [
   },
   { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 23 },
   { mistake: 'move-with-cover', checks: ['linearizability'], profile: 'trees', from: 77, finds: /tree/ },
-  { mistake: 'covers-apart', checks: ['delegation'], profile: 'trees', from: 49, finds: /cover/ },
+  { mistake: 'covers-apart', checks: ['delegation'], profile: 'trees', from: 57, finds: /cover/ },
   {
     mistake: 'move-unnoticed',
     checks: ['linearizability', 'delegation'],
@@ -142,7 +142,7 @@ const CASES: readonly Case[] = [
   { mistake: 'commit-past-files', checks: ['delegation'], profile: 'files', from: 1, finds: /file/ },
   { mistake: 'lend-to-rival', checks: ['delegation'], profile: 'rivals', from: 4, finds: /file/ },
   { mistake: 'reply-before-grant', checks: ['returned-delegation'], profile: 'relayed', from: 68 },
-  { mistake: 'keep-returned-file', checks: ['linearizability'], profile: 'files', from: 14 },
+  { mistake: 'keep-returned-file', checks: ['linearizability'], profile: 'files', from: 23 },
   { mistake: 'lend-unsent', checks: ['linearizability'], profile: 'looks', from: 1, options: { seconds: 2 } },
   {
     mistake: 'reclaim-alone',
@@ -214,6 +214,16 @@ const CASES: readonly Case[] = [
   },
   { mistake: 'recall-part-of-pool', checks: ['linearizability'], profile: 'pools', from: 3 },
   { mistake: 'restore-any-listing', checks: ['linearizability'], profile: 'walks', from: 1 },
+  { mistake: 'forget-displaced', checks: ['linearizability'], profile: 'huge', from: 1 },
+  { mistake: 'accept-any-reply', checks: ['linearizability'], profile: 'huge', from: 1 },
+  { mistake: 'never-flush-entries', checks: ['linearizability'], profile: 'huge', from: 1 },
+  {
+    mistake: 'recall-first-part',
+    checks: ['stale-cache'],
+    profile: 'huge',
+    from: 6,
+    options: { lateEnds: 1 },
+  },
   { mistake: 'empty-fsync', checks: ['fsync'], profile: 'ahead', from: 1, options: VARIED },
   {
     mistake: 'keep-xattrs',

@@ -35,6 +35,7 @@ import { SimProcess } from '../harness/world.ts';
 import type { SimDisk } from './disk.ts';
 import { figure8, ownEntriesLost } from './figure-8.ts';
 import { FILE_MUTATIONS } from './file-mistakes.ts';
+import { HUGE_MUTATIONS } from './huge-mistakes.ts';
 import type { LinkTampering } from './links.ts';
 import { LOAN_MUTATIONS } from './loan-mistakes.ts';
 import { MOVE_MUTATIONS } from './move-mistakes.ts';
@@ -281,6 +282,7 @@ export const MUTATIONS = {
   },
   ...LOAN_MUTATIONS,
   ...SHARING_MUTATIONS,
+  ...HUGE_MUTATIONS,
   ...VARIETY_MUTATIONS,
   /** Every candidate gets every vote. */
   'vote-twice': { links: () => ({ outgoing: (message) => [accept(message)] }) },

@@ -30,6 +30,8 @@ export const DEFAULTS = {
   variety: 0,
   /** If set, the cache of a client has room for about so many inodes. */
   cached: 0,
+  /** If set, a client keeps so many names of a directory, and a recall has one of its files. */
+  cachedNames: 0,
   /** The directories of each group that are used: 1 to 26. */
   directories: 2,
   /** Names in each directory. */

@@ -262,6 +262,22 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
   busy: BUSY,
   /** The same in many directories, which go from client to client together. */
   pools: { ...BUSY, groups: 2, directories: 6, names: 2, nesting: 0.1, seconds: 0.6 },
+  /** Directories have more names than a client keeps. Their holders are busy, and get visits. */
+  huge: {
+    ...BUSY,
+    servers: 1,
+    clients: 2,
+    groups: 2,
+    straying: 0.15,
+    looking: 0.97,
+    fibers: 2,
+    naming: 0.6,
+    variety: 0.1,
+    names: 10,
+    cachedNames: 3,
+    thinkMs: 1,
+    seconds: 0.4,
+  },
   /** All clients are busy with the content and the locks of the same files, and take turns. */
   contended: {
     ...TURNS,

@@ -122,6 +122,7 @@ export class SimServer {
         logger,
       },
       {
+        recalledFilesMax: world.options.cachedNames > 0 ? 1 : undefined,
         resting:
           world.options.restAfterMs > 0 ? { awakeMax: 0, afterMs: world.options.restAfterMs } : undefined,
       },

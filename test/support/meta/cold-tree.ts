@@ -32,7 +32,7 @@ export class ColdTree {
   isReversed = false;
 
   /** `shape` has the number of subdirectories at each level. A file contains its number. */
-  static async of(shape: readonly number[], files: number): Promise<ColdTree> {
+  static async of(shape: readonly number[], files: number, cache = {}): Promise<ColdTree> {
     const tree = new ColdTree();
     const { cluster } = tree;
     tree.writer = await cluster.leased('writer', { worksAhead: true });
@@ -40,7 +40,7 @@ export class ColdTree {
     await tree.run(tree.#fill(tree.top, shape, files));
     await tree.run(tree.writer.durable());
     await cluster.timers.advance(1000);
-    tree.reader = await cluster.leased('reader', { worksAhead: true });
+    tree.reader = await cluster.leased('reader', { worksAhead: true, cache });
     await tree.run(tree.reader.lookup(ROOT_INO, bytes('top')));
     const counts = READS.map((kind) => cluster.count(kind));
     tree.reads = () => counts.reduce((sum, count) => sum + count(), 0);

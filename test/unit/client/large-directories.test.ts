@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
+import { ROOT_INO } from '../../../src/base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../src/base/limits.ts';
 import { WINDOW_ENTRIES_MIN } from '../../../src/client/meta/read-ahead/entry-walks.ts';
 import type { GetAttrRequest } from '../../../src/gen/ringfs/v1/meta.ts';
@@ -13,6 +13,7 @@ import {
 } from '../../../src/server/meta/leader/recall-prices.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
 import { ColdTree, subdirectories } from '../../support/meta/cold-tree.ts';
+import { large, ORDERS } from '../../support/meta/large-directory.ts';
 import {
   bytes,
   mkdir,
@@ -22,41 +23,6 @@ import {
   setAttr,
   unlink,
 } from '../../support/namespace/namespace-ops.ts';
-
-/** One directory, whose names have another order than its inodes. */
-async function large(count: number, make: typeof mkdir | typeof mkfile = mkfile) {
-  const tree = await ColdTree.of([], 0);
-  const { writer, reader, top, cluster } = tree;
-  const entries: { name: string; ino: Ino }[] = [];
-  const fill = async () => {
-    for (let i = 0; i < count; i++) {
-      const name = (Math.imul(i, 2654435761) >>> 0).toString(16);
-      entries.push({ name, ino: (await writer.commit([make(top, name)])).results[0]!.ino as Ino });
-    }
-    await Promise.all([writer.durable(), cluster.timers.sleep(1000)]);
-  };
-  await tree.run(fill());
-  const list = async (withAttrs: boolean) => {
-    for (let after = bytes(''), end = false; !end; ) {
-      const page = await tree.run(reader.readdir(top, after, READDIR_ENTRIES_MAX, withAttrs));
-      [after, end] = [page.entries.at(-1)!.name, page.end];
-    }
-  };
-  const lookUp = async (some: typeof entries) => {
-    for (const { name, ino } of some) assert.equal((await reader.lookup(top, bytes(name)))?.ino, ino);
-  };
-  const cached = (): number => entries.filter(({ ino }) => reader.watches(ino)).length;
-  return { tree, writer, reader, top, cluster, entries, list, lookUp, cached };
-}
-
-type Entries = Awaited<ReturnType<typeof large>>['entries'];
-
-const ORDERS: Record<string, (entries: Entries) => Entries> = {
-  'by inode': (entries) => entries,
-  'by name': (entries) => entries.toSorted((a, b) => (a.name < b.name ? -1 : 1)),
-  'from the last name': (entries) => entries.toSorted((a, b) => (a.name < b.name ? 1 : -1)),
-  'in steps of eight': (entries) => entries.filter((_, at) => at % 8 === 0),
-};
 
 describe('a program that has listed only the names of a large directory', () => {
   for (const [order, arrange] of Object.entries(ORDERS)) {

@@ -2,7 +2,7 @@ import { toBinary } from '../../../base/bytes.ts';
 import { count } from '../../../base/counts.ts';
 import { entriesNamedBy, operationOf } from '../../../core/namespace/operations.ts';
 import type { Op } from '../../../gen/ringfs/v1/namespace.ts';
-import type { CachedEntry } from './directory-cache.ts';
+import type { CachedEntry } from './known-entries.ts';
 
 /** Key for all inodes. No inode has this number. */
 const ALL = 0;

@@ -2,76 +2,42 @@ import { fromBinary, toBinary } from '../../../base/bytes.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { isCreated } from '../../../core/namespace/change-set.ts';
 import type { ChangedInode } from '../../../core/namespace/types.ts';
-import type { EntryEdit } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Attr, EntryEdit } from '../../../gen/ringfs/v1/namespace.ts';
 import { CACHED_DENTRIES_MAX, CACHED_DIRECTORIES_MAX } from '../../limits.ts';
-import { SortedNames } from './sorted-names.ts';
-
-export interface CachedEntry {
-  readonly ino: number;
-  /** S_IFMT bits. */
-  readonly type: number;
-  /** As in DirEntry. Known for all entries of a complete directory. */
-  readonly since?: number | undefined;
-}
-
-/** The known entries of one directory at `dataVersion`. */
-class Directory {
-  dataVersion: number;
-  /** Null: no such entry. */
-  readonly entries = new Map<string, CachedEntry | null>();
-  /** All names up to this one are known. If one of them is not in `entries`, it does not exist. */
-  knownUpTo: string | undefined;
-  /** All names are known. */
-  complete: boolean;
-  readonly names = new SortedNames(this.entries);
-  /** The attributes of an entry were recalled since the last page. Only a hint. */
-  lacksAttrs = false;
-
-  constructor(dataVersion: number, complete = false) {
-    this.dataVersion = dataVersion;
-    this.complete = complete;
-  }
-
-  /** Undefined: the name is forgotten. */
-  set(name: string, entry: CachedEntry | null | undefined): void {
-    if (entry === undefined) this.entries.delete(name);
-    else this.entries.set(name, entry);
-    this.names.changed(name);
-  }
-}
-
-const isListed = ({ complete, knownUpTo }: Directory): boolean => complete || knownUpTo !== undefined;
+import { type CachedEntry, type CachedList, type EntryPage, KnownEntries } from './known-entries.ts';
 
 /** Weight of an empty directory, in dentries. It limits them to CACHED_DIRECTORIES_MAX. */
 const DIRECTORY_WEIGHT = Math.ceil(CACHED_DENTRIES_MAX / CACHED_DIRECTORIES_MAX);
 
-const weigh = (d: Directory): number => DIRECTORY_WEIGHT + d.entries.size;
+/** The entries of one directory take at most this part of the cache. Its path needs room too. */
+const DIRECTORY_PART_MAX = 4 / 5;
+
+const weigh = ({ weight }: KnownEntries): number => DIRECTORY_WEIGHT + weight;
 
 /**
- * LRU cache of directory entries. All cached entries of a directory are of one data version. Names
- * are kept as strings with one character for each byte.
+ * LRU cache of directory entries. All cached entries of a directory are of one data version.
  *
  * The entries of one data version never change. So a recalled listing is set aside, where no read
  * finds it. The leader's edits bring it to a later version, and `restore` puts it back.
  */
 export class DirectoryCache {
-  readonly #capacity: number;
-  readonly #directories: LruMap<number, Directory>;
-  readonly #aside: LruMap<number, Directory>;
+  readonly #entriesMax: number;
+  readonly #directories: LruMap<number, KnownEntries>;
+  readonly #aside: LruMap<number, KnownEntries>;
 
-  constructor(capacity = CACHED_DENTRIES_MAX) {
-    this.#capacity = capacity;
+  constructor(capacity = CACHED_DENTRIES_MAX, entriesMax = DIRECTORY_PART_MAX * capacity) {
+    this.#entriesMax = entriesMax;
     this.#directories = new LruMap(capacity, weigh);
-    this.#aside = new LruMap(capacity / 2, weigh);
+    this.#aside = new LruMap(capacity, weigh);
   }
 
   get weight(): number {
     return this.#directories.weight;
   }
 
-  /** A directory with more entries is not kept. */
-  fits(entries: number): boolean {
-    return DIRECTORY_WEIGHT + entries <= this.#capacity;
+  /** Whether only a part of its entries can be kept, or has been kept. */
+  isHuge({ ino, size }: Pick<Attr, 'ino' | 'size'>): boolean {
+    return size > this.#entriesMax || this.#directories.peek(ino)?.hasDisplaced === true;
   }
 
   /** The data version of the cached entries. */
@@ -81,40 +47,24 @@ export class DirectoryCache {
 
   /** Undefined: not known. Null: known to be absent. */
   entry(ino: number, name: Uint8Array): CachedEntry | null | undefined {
-    const directory = this.#directories.get(ino);
-    if (directory === undefined) return undefined;
-    const key = toBinary(name);
-    const entry = directory.entries.get(key);
-    if (entry !== undefined) return entry;
-    const covered = directory.complete || (directory.knownUpTo !== undefined && key <= directory.knownUpTo);
-    return covered ? null : undefined;
+    return this.#directories.get(ino)?.get(toBinary(name));
   }
 
   /** `limit` entries after `after`, or all that follow. Undefined if they are not known. */
-  list(
-    ino: number,
-    after: Uint8Array,
-    limit: number,
-  ): { entries: { name: Uint8Array; entry: CachedEntry }[]; end: boolean } | undefined {
-    const directory = this.#directories.get(ino);
-    if (directory === undefined) return undefined;
-    const { complete, knownUpTo = '' } = directory;
-    const from = toBinary(after);
-    if (!complete && from >= knownUpTo) return undefined;
-    const page = directory.names.after(from, limit + 1);
-    const isLast = page.splice(limit).length === 0;
-    if (!complete && (page.length < limit || (page.at(-1) ?? '') > knownUpTo)) return undefined;
-    const entries = page.map((name) => ({
-      name: fromBinary(name),
-      entry: directory.entries.get(name)!,
-    }));
-    return { entries, end: complete && isLast };
+  list(ino: number, after: Uint8Array, limit: number): CachedList | undefined {
+    return this.#directories.get(ino)?.list(toBinary(after), limit);
+  }
+
+  /** The name after which a listing has to go on. Undefined if all names were listed. */
+  listedUpTo(ino: number): Uint8Array | undefined {
+    const { listedUpTo } = this.#directories.peek(ino) ?? { listedUpTo: '' };
+    return listedUpTo === undefined ? undefined : fromBinary(listedUpTo);
   }
 
   /** Whether the first page of the directory is known, and probably its attributes. */
   isListed(ino: number): boolean {
     const directory = this.#directories.peek(ino);
-    return directory !== undefined && isListed(directory) && !directory.lacksAttrs;
+    return directory?.isListed === true && !directory.lacksAttrs;
   }
 
   /** The attributes of one of its entries were dropped. */
@@ -123,11 +73,10 @@ export class DirectoryCache {
     if (directory !== undefined) directory.lacksAttrs = true;
   }
 
-  /** The entries of a directory by name, as far as they were listed. */
+  /** The entries of a directory in the order of its listing, as far as they are known. */
   listed(ino: number): CachedEntry[] {
     const directory = this.#directories.peek(ino);
-    if (directory === undefined || !isListed(directory)) return [];
-    return directory.names.after('', Infinity).map((name) => directory.entries.get(name)!);
+    return directory?.isListed === true ? directory.existing() : [];
   }
 
   /** The cached entries of a directory that lead to one of `inos`. */
@@ -143,10 +92,7 @@ export class DirectoryCache {
   putEntry(ino: number, dataVersion: number, name: Uint8Array, entry: CachedEntry | null): void {
     const directory = this.#at(ino, dataVersion);
     if (directory === undefined) return;
-    const key = toBinary(name);
-    const known = directory.entries.get(key);
-    if (known !== undefined && known?.ino === entry?.ino) return;
-    directory.set(key, entry);
+    directory.put(toBinary(name), entry);
     this.#directories.set(ino, directory);
   }
 
@@ -155,29 +101,18 @@ export class DirectoryCache {
    * has no more.
    */
   putPage(
-    ino: number,
-    dataVersion: number,
+    { ino, dataVersion, size }: Attr,
     after: Uint8Array,
-    entries: readonly (CachedEntry & { readonly name: Uint8Array })[],
+    entries: EntryPage['entries'],
     end: boolean,
   ): void {
+    // The filter of displaced names cannot shrink with its directory.
+    const fitsAgain = after.length === 0 && size <= this.#entriesMax && this.isHuge({ ino, size });
+    if (fitsAgain && this.version(ino) === dataVersion) this.#directories.delete(ino);
     const directory = this.#at(ino, dataVersion);
     if (directory === undefined) return;
-    directory.lacksAttrs = false;
-    if (directory.complete) return;
-    for (const { name, ino, type, since } of entries) {
-      directory.set(toBinary(name), { ino, type, since });
-    }
-    const from = toBinary(after);
-    if (from === '' || (directory.knownUpTo !== undefined && from <= directory.knownUpTo)) {
-      const last = entries.at(-1);
-      if (last !== undefined) {
-        const upTo = toBinary(last.name);
-        if (directory.knownUpTo === undefined || upTo > directory.knownUpTo) directory.knownUpTo = upTo;
-      }
-      if (end) directory.complete = true;
-    }
-    if (directory.complete) this.#aside.delete(ino);
+    directory.putPage({ dataVersion, after: toBinary(after), entries, end });
+    if (directory.isComplete) this.#aside.delete(ino);
     this.#directories.set(ino, directory);
   }
 
@@ -189,12 +124,12 @@ export class DirectoryCache {
     const { ino, dataVersion } = inode.attr;
     const cached = this.#directories.peek(ino);
     if (cached !== undefined && cached.dataVersion >= dataVersion) return;
-    const directory = isCreated(inode) && mayAdd ? new Directory(0, true) : cached;
+    const directory = isCreated(inode) && mayAdd ? KnownEntries.empty(this.#entriesMax) : cached;
     if (directory?.dataVersion !== inode.previousDataVersion || edits === undefined) {
       this.#directories.delete(ino);
       return;
     }
-    edit(directory, edits, dataVersion);
+    directory.edit(edits, dataVersion);
     this.#directories.set(ino, directory);
   }
 
@@ -203,7 +138,7 @@ export class DirectoryCache {
     const directory = this.#directories.peek(ino);
     if (directory === undefined) return;
     this.#directories.delete(ino);
-    if (isListed(directory)) this.#aside.set(ino, directory);
+    if (directory.isListed) this.#aside.set(ino, directory);
   }
 
   /** The data version of the listing that was set aside. */
@@ -225,7 +160,7 @@ export class DirectoryCache {
     if (directory?.dataVersion !== from) return;
     this.#aside.delete(ino);
     if (edits === undefined) return;
-    edit(directory, edits, to);
+    directory.edit(edits, to);
     this.#aside.set(ino, directory);
   }
 
@@ -234,9 +169,9 @@ export class DirectoryCache {
     const directory = this.#aside.peek(ino);
     if (directory?.dataVersion !== dataVersion) return;
     const cached = this.#at(ino, dataVersion);
-    if (cached === undefined) return;
+    if (cached?.dataVersion !== dataVersion) return;
     this.#aside.delete(ino);
-    if (!cached.complete) this.#directories.set(ino, directory);
+    if (!cached.isComplete) this.#directories.set(ino, directory);
   }
 
   drop(ino: number): void {
@@ -251,22 +186,14 @@ export class DirectoryCache {
   }
 
   /**
-   * The cached directory if it is at `dataVersion`. A new one if it is older or missing. Undefined
-   * if it is newer.
+   * The cached directory if it accepts a reply of `dataVersion`. A new one if it is older or
+   * missing. Otherwise undefined.
    */
-  #at(ino: number, dataVersion: number): Directory | undefined {
+  #at(ino: number, dataVersion: number): KnownEntries | undefined {
     const directory = this.#directories.get(ino);
     if (directory !== undefined && directory.dataVersion >= dataVersion) {
-      return directory.dataVersion === dataVersion ? directory : undefined;
+      return directory.accepts(dataVersion) ? directory : undefined;
     }
-    return new Directory(dataVersion);
+    return new KnownEntries(dataVersion, this.#entriesMax);
   }
-}
-
-function edit(directory: Directory, edits: readonly EntryEdit[], dataVersion: number): void {
-  for (const { name, after } of edits) {
-    // In a complete directory, a name without an entry is known to be absent.
-    directory.set(toBinary(name), directory.complete ? after : (after ?? null));
-  }
-  directory.dataVersion = dataVersion;
 }

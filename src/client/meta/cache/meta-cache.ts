@@ -17,8 +17,9 @@ import type { Attr, Chunk, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import { CACHED_ATTRS_MAX } from '../../limits.ts';
 import { ChunkCache } from './chunk-cache.ts';
 import { CommitsInFlight } from './commits-in-flight.ts';
-import { type CachedEntry, DirectoryCache } from './directory-cache.ts';
+import { DirectoryCache } from './directory-cache.ts';
 import { DropLog } from './drop-log.ts';
+import type { CachedEntry } from './known-entries.ts';
 import { XattrCache, Xattrs } from './xattr-cache.ts';
 
 /** Looking through a longer listing for each lookup would cost more than it saves. */
@@ -47,6 +48,7 @@ export interface Layout {
 export interface MetaCacheOptions {
   readonly attrsMax?: number;
   readonly dentriesMax?: number;
+  readonly dentriesPerDirectoryMax?: number;
   readonly extentsMax?: number;
 }
 
@@ -85,7 +87,7 @@ export class MetaCache {
     this.#leaseHeld = leaseHeld;
     this.#isPending = isPending;
     this.#options = options;
-    this.#directories = new DirectoryCache(options.dentriesMax);
+    this.#directories = new DirectoryCache(options.dentriesMax, options.dentriesPerDirectoryMax);
     this.#chunks = new ChunkCache(options.extentsMax);
   }
 
@@ -229,9 +231,14 @@ export class MetaCache {
     return isCurrent && this.#directories.isListed(directory);
   }
 
-  /** Whether the cache can keep the whole listing of a directory with so many entries. */
-  fitsListing(entries: number): boolean {
-    return this.#directories.fits(entries);
+  /** Whether the cache keeps only a part of the entries of this directory. */
+  isHuge(directory: Attr): boolean {
+    return this.#directories.isHuge(directory);
+  }
+
+  /** The name after which a listing has to go on. Undefined if all names were listed. */
+  listedUpTo(directory: number): Uint8Array | undefined {
+    return this.#directories.listedUpTo(directory);
   }
 
   /** Whether a small directory is listed, and at most `max` of its entries lack attributes. */
@@ -379,7 +386,7 @@ export class MetaCache {
   putPage(token: CacheToken, ino: number, after: Uint8Array, reply: ReadDirReply): void {
     if (!reply.leased || reply.attr === undefined || !this.#accepts(token, ino)) return;
     this.#putNewer(reply.attr);
-    this.#directories.putPage(ino, reply.attr.dataVersion, after, reply.entries, reply.end);
+    this.#directories.putPage(reply.attr, after, reply.entries, reply.end);
     for (const entry of reply.entries) if (entry.attr !== undefined) this.#putAttr(token, entry.attr);
   }
 
@@ -387,7 +394,7 @@ export class MetaCache {
   listIfEmpty(ino: number): void {
     const attr = this.attr(ino);
     if (attr === undefined || !isDirectory(attr) || attr.size > 0 || attr.nlink === 0) return;
-    this.#directories.putPage(ino, attr.dataVersion, EMPTY_BYTES, [], true);
+    this.#directories.putPage(attr, EMPTY_BYTES, [], true);
   }
 
   putLayout(token: CacheToken, first: number, count: number, reply: GetChunksReply): void {

@@ -1,3 +1,4 @@
+import { firstIndexWhere } from '../../../base/bisect.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { S_IFDIR } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
@@ -9,23 +10,24 @@ const ENTRIES_PER_FAILURE = 64;
 /** A step over so many entries is in order. Workers that divide a list each take only some. */
 export const STEP_ENTRIES_MAX = 16;
 
-class Sequence {
-  readonly inos: readonly number[];
-  #positions: Map<number, number> | undefined;
+export type Inos = readonly number[] | Float64Array;
 
-  constructor(inos: readonly number[]) {
-    this.inos = inos;
+/** Finds inodes by their number. With Maps, a large one would take longer than a lease lasts. */
+class NumberIndex {
+  readonly sorted: Float64Array;
+  /** For each of `sorted`, its position by name. */
+  readonly #positions: Uint32Array;
+
+  constructor(byName: readonly number[]) {
+    this.sorted = new Float64Array(byName).sort();
+    this.#positions = new Uint32Array(byName.length);
+    for (const [at, ino] of byName.entries()) this.#positions[this.positionOf(ino, true)!] = at;
   }
 
-  positionOf(ino: number): number | undefined {
-    this.#positions ??= new Map(this.inos.map((other, at) => [other, at]));
-    return this.#positions.get(ino);
-  }
-
-  /** Negative for a step back. Undefined: one of them is missing. */
-  distance(from: number, to: number): number | undefined {
-    const [start, end] = [this.positionOf(from), this.positionOf(to)];
-    return start === undefined || end === undefined ? undefined : end - start;
+  positionOf(ino: number, isByNumber: boolean): number | undefined {
+    const at = firstIndexWhere(this.sorted, (other) => other >= ino);
+    if (this.sorted[at] !== ino) return undefined;
+    return isByNumber ? at : this.#positions[at];
   }
 }
 
@@ -39,30 +41,37 @@ export class DirectoryOrder {
   failures = 0;
   /** The inode that a walk of the tree has reached last. */
   reached: { readonly ino: number; readonly step: number } | undefined;
-  #chosen: Sequence;
-  #other: Sequence | undefined;
+  readonly #byName: readonly number[];
+  #index: NumberIndex | undefined;
+  #isByNumber = false;
 
   constructor(byName: readonly number[]) {
-    this.#chosen = new Sequence(byName);
+    this.#byName = byName;
   }
 
-  get inos(): readonly number[] {
-    return this.#chosen.inos;
+  get inos(): Inos {
+    return this.#isByNumber ? this.#index!.sorted : this.#byName;
   }
 
-  positionOf(ino: number): number | undefined {
-    return this.#chosen.positionOf(ino);
+  positionOf(ino: number, isByNumber = this.#isByNumber): number | undefined {
+    this.#index ??= new NumberIndex(this.#byName);
+    return this.#index.positionOf(ino, isByNumber);
   }
 
   /** Returns the distance of a program's step. If only the other order fits it, that is chosen. */
   step(from: number, to: number): number | undefined {
-    const distance = this.#chosen.distance(from, to);
+    const distance = this.#distance(from, to, this.#isByNumber);
     if (distance === undefined || Math.abs(distance) <= STEP_ENTRIES_MAX) return distance;
-    this.#other ??= new Sequence(this.inos.toSorted((a, b) => a - b));
-    const other = this.#other.distance(from, to)!;
+    const other = this.#distance(from, to, !this.#isByNumber)!;
     if (Math.abs(other) > STEP_ENTRIES_MAX) return distance;
-    [this.#chosen, this.#other] = [this.#other, this.#chosen];
+    this.#isByNumber = !this.#isByNumber;
     return other;
+  }
+
+  /** Negative for a step back. Undefined: one of them is missing. */
+  #distance(from: number, to: number, isByNumber: boolean): number | undefined {
+    const [start, end] = [this.positionOf(from, isByNumber), this.positionOf(to, isByNumber)];
+    return start === undefined || end === undefined ? undefined : end - start;
   }
 }
 
@@ -77,7 +86,7 @@ export class DirectoryOrders {
     this.#onlyDirectories = of === 'directories';
   }
 
-  inosOf({ ino, nlink }: Attr): readonly number[] {
+  inosOf({ ino, nlink }: Attr): Inos {
     // Each subdirectory adds a link.
     if (this.#onlyDirectories && nlink <= 2) return [];
     const known = this.#orders.get(ino)?.inos ?? [];
@@ -98,6 +107,11 @@ export class DirectoryOrders {
     for (const { ino, type } of this.#cache.listed(directory)) {
       if (!this.#onlyDirectories || type === S_IFDIR) inos.push(ino);
     }
+    return this.set(directory, inos);
+  }
+
+  /** `inos` are sorted by name. */
+  set(directory: number, inos: readonly number[]): DirectoryOrder {
     const order = new DirectoryOrder(inos);
     this.#orders.set(directory, order);
     return order;

@@ -6,11 +6,11 @@ import { type DirectoryOrders, STEP_ENTRIES_MAX } from './directory-orders.ts';
 export const WINDOW_ENTRIES_MIN = 64;
 /** With the entries behind the program, it fills a request. */
 const WINDOW_ENTRIES_MAX = READDIR_ENTRIES_MAX - STEP_ENTRIES_MAX;
-const WINDOW_GROWTH = 4;
+export const WINDOW_GROWTH = 4;
 /** About so many entries are taken in one turn of a client. */
 const TURN_ENTRIES = 256;
 /** Directories that programs go through side by side. */
-const WALKS_MAX = 8;
+export const WALKS_MAX = 8;
 
 interface Walk {
   readonly missed: number;
@@ -53,6 +53,6 @@ export class EntryWalks {
     // Programs side by side overtake each other, so the others may be a step behind.
     const [below, above] = distance > 0 ? [STEP_ENTRIES_MAX, window] : [window, STEP_ENTRIES_MAX];
     const at = order.positionOf(ino)!;
-    return order.inos.slice(Math.max(0, at - below), at + 1 + above).filter((next) => next !== ino);
+    return [...order.inos.slice(Math.max(0, at - below), at + 1 + above)].filter((next) => next !== ino);
   }
 }

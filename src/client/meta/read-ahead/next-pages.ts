@@ -26,11 +26,11 @@ export class NextPages {
   }
 
   /** A program has got `page`. One that reads only the first page gets nothing ahead. */
-  read({ ino, after, limit, withAttrs }: PageRequest, { entries, end, attr }: DirectoryPage): void {
+  read({ ino, after, limit, withAttrs }: PageRequest, { entries, end }: DirectoryPage): void {
     const last = entries.at(-1)?.name;
     if (end || last === undefined || after.length === 0 || limit < READDIR_ENTRIES_MAX) return;
-    // The cache answers only from a listing that it has from its start.
-    const isKept = this.#cache.fitsListing(attr.size) && this.#cache.page(ino, after, 1, false) !== undefined;
+    // If the cache cannot answer with this page, it could not with the next one either.
+    const isKept = this.#cache.page(ino, after, 1, false) !== undefined;
     if (!isKept || this.#flights.has(ino) || this.#cache.page(ino, last, 1, withAttrs) !== undefined) return;
     const loading = this.#load({ ino, after: last, limit, withAttrs, sparesFiles: true });
     this.#flights.set(

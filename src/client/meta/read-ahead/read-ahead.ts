@@ -1,5 +1,5 @@
 import type { Ino } from '../../../base/ids.ts';
-import { NEXT_FILES_MAX, READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
+import { NEXT_FILES_MAX, READ_AHEAD_ENTRIES_MAX, READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
 import { coveringDirectory } from '../../../core/namespace/delegations.ts';
@@ -56,6 +56,7 @@ export interface ReadAheadComponents {
  */
 export class ReadAhead {
   readonly #c: ReadAheadComponents;
+  readonly #entries: DirectoryOrders;
   readonly #order: TreeOrder;
   readonly #directories: TreeOrder;
   readonly #walks: Walks;
@@ -78,9 +79,9 @@ export class ReadAhead {
   constructor(components: ReadAheadComponents) {
     const { cache, nowMs, delegations } = components;
     this.#c = components;
-    const entries = new DirectoryOrders(cache, 'inodes');
-    this.#entryWalks = new EntryWalks(entries);
-    this.#order = new TreeOrder(cache, entries);
+    this.#entries = new DirectoryOrders(cache, 'inodes');
+    this.#entryWalks = new EntryWalks(this.#entries);
+    this.#order = new TreeOrder(cache, this.#entries);
     this.#directories = new TreeOrder(cache, new DirectoryOrders(cache, 'directories'));
     this.#walks = new Walks(nowMs);
     this.#fileMisses = new Runs(components, MISS_PAUSE_MS);
@@ -166,6 +167,12 @@ export class ReadAhead {
     return this.#entryWalks.missed(directory, ino).filter((next) => !this.#c.cache.has(next));
   }
 
+  /** A program goes through these entries of a huge directory next. */
+  walking(directory: number, entries: readonly { readonly ino: number }[]): void {
+    const inos = entries.map(({ ino }) => ino);
+    this.#entries.set(directory, inos);
+  }
+
   /** The layout of a file was not in the cache. Returns the files to ask for with it. */
   nextLayouts(ino: number): number[] {
     const files = this.#following(this.layouts, ino);
@@ -174,7 +181,8 @@ export class ReadAhead {
 
   /** See `MetaService.filesAfter`. */
   filesAfter(file: Attr, count: number): Attr[] {
-    const top = this.#walks.topOf(file.parent);
+    const isLarge = (this.#c.cache.newestAttr(file.parent)?.size ?? 0) > READ_AHEAD_ENTRIES_MAX;
+    const top = this.#walks.topOf(file.parent) ?? (isLarge ? file.parent : undefined);
     const files: Attr[] = [];
     for (const attr of top === undefined ? [] : this.#order.follow(file, top)) {
       if (isRegular(attr) && attr.size > 0 && files.push(attr) === count) break;

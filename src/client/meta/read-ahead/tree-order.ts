@@ -2,7 +2,7 @@ import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
-import type { DirectoryOrder, DirectoryOrders } from './directory-orders.ts';
+import type { DirectoryOrder, DirectoryOrders, Inos } from './directory-orders.ts';
 
 /** Entries that one search looks at. It bounds the cost of a search that finds nothing. */
 const STEPS_MAX = 4 * READDIR_ENTRIES_MAX;
@@ -18,7 +18,7 @@ interface Place {
 
 /** A directory, of which the entries from `start` to before `end` are still to come. */
 interface Frame {
-  readonly inos: readonly number[];
+  readonly inos: Inos;
   start: number;
   end: number;
 }

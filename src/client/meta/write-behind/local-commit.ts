@@ -10,7 +10,7 @@ import { nodeMadeBy } from '../../../core/namespace/operations.ts';
 import { CHUNK, SESSION_GRANTS } from '../../../core/namespace/rows.ts';
 import { type ChangeSet, RowNotLoaded, type Rows } from '../../../core/namespace/types.ts';
 import type { Attr, Chunk, Delegation, Dentry, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
-import type { CachedEntry } from '../cache/directory-cache.ts';
+import type { CachedEntry } from '../cache/known-entries.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
 import type { Xattrs } from '../cache/xattr-cache.ts';
 import { basesOf } from '../replay/footprints.ts';

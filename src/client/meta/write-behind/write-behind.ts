@@ -40,6 +40,12 @@ export interface WriteBehindHooks
 /** Resolves with false if the cluster has to decide the change. */
 type Preparation = () => Promise<boolean>;
 
+/**
+ * What a read is about: an inode itself, or the entries of a directory. `unknown entries` only fill
+ * the cache, which lays its pending edits over them.
+ */
+export type Subject = 'inode' | 'entries' | 'unknown entries';
+
 /** How one commit reaches the cluster. */
 export interface CommitRoute {
   readonly reads: Pick<MetaService, 'getattr' | 'getChunks' | 'listxattr'>;
@@ -236,18 +242,17 @@ export class WriteBehind {
   }
 
   /**
-   * Whether the cluster's answer may lack changes of this client that are not in the cache. The
-   * question is about the inode itself, or about the entries of a directory. For entries, pending
-   * changes of attributes do not matter, because those are in the cache.
+   * Whether the cluster's answer may lack changes of this client that are not in the cache. For
+   * entries, pending changes of attributes do not matter, because those are in the cache.
    */
-  isAheadOf(ino: number, question: 'inode' | 'entries'): boolean {
+  isAheadOf(ino: number, question: Subject): boolean {
     const { log } = this;
     if (log.pending === 0) return false;
     if (log.replaying) return true;
     const cached = this.#cache.newestAttr(ino);
     // A file has no entries, but the cluster must know it to say so.
     if (question === 'inode' || (cached !== undefined && !isDirectory(cached))) return log.touches(ino);
-    if (log.touchesEntriesOf(ino)) return true;
+    if (question === 'entries' && log.touchesEntriesOf(ino)) return true;
     for (const changed of log.inos) if (this.#cache.attr(changed) === undefined) return true;
     return false;
   }

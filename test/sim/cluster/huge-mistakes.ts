@@ -1,0 +1,37 @@
+import { BloomFilter } from 'bloomfilter';
+import { KnownEntries } from '../../../src/client/meta/cache/known-entries.ts';
+import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
+import { DirectoryRecalls } from '../../../src/server/meta/leader/directory-recalls.ts';
+import type { Mutation } from './mutation.ts';
+
+/** Mistakes in directories that exceed a cache or a recall. See MUTATIONS. */
+export const HUGE_MUTATIONS = {
+  /** A name that was displaced from a listing counts as absent. */
+  'forget-displaced': {
+    methods: (mock) => void mock.method(BloomFilter.prototype, 'add', () => undefined),
+  },
+  /** The cache takes a reply from before an edit that it has displaced. */
+  'accept-any-reply': {
+    methods: (mock) => void mock.method(KnownEntries.prototype, 'accepts', () => true),
+  },
+  /** A program gets an answer that lacks the pending edits of its directory. */
+  'never-flush-entries': {
+    methods: (mock) => {
+      const { isAheadOf } = WriteBehind.prototype;
+      const hasty: typeof isAheadOf = function (this: WriteBehind, ino, about) {
+        return isAheadOf.call(this, ino, about === 'entries' ? 'unknown entries' : about);
+      };
+      mock.method(WriteBehind.prototype, 'isAheadOf', hasty);
+    },
+  },
+  /** The recall of a directory ends with its first part. */
+  'recall-first-part': {
+    methods: (mock) => {
+      const { sharedFiles } = DirectoryRecalls.prototype;
+      const first: typeof sharedFiles = function (this: DirectoryRecalls, directory, session) {
+        return sharedFiles.call(this, directory, session, 1);
+      };
+      mock.method(DirectoryRecalls.prototype, 'sharedFiles', first);
+    },
+  },
+} as const satisfies Readonly<Record<string, Mutation>>;
