@@ -111,7 +111,7 @@ function stampedCodec<T extends object>(
 
 export const ATTR: RowCodec<Stamped<Attr>> = stampedCodec(Attr, withStamp);
 export const DENTRY: RowCodec<Stamped<Dentry>> = stampedCodec(Dentry);
-/** Leaves the stamp out, which halves the cost. */
+/** Leaves the stamp out, which would take a second pass over the row. */
 export const decodePlainDentry = (bytes: Uint8Array): Dentry => decodeRow(Dentry, bytes);
 export const CHUNK: RowCodec<Stamped<Chunk>> = stampedCodec(Chunk);
 export const HISTORY: RowCodec<HistoryRow> = codec(HistoryRow);
