@@ -72,6 +72,11 @@ export class EntryLoader {
     return entry ? this.#loadAttrs(parent, entry.ino as Ino, signal) : this.#loadEntry(parent, name, signal);
   }
 
+  /** A lookup at the leader has found nothing. */
+  notFound(parent: Ino): void {
+    this.#huge.notFound(parent);
+  }
+
   /** Saves a lookup the wait for pending changes. The cluster may not know the directory yet. */
   #loadEntry(parent: Ino, name: Uint8Array, signal: AbortSignal | undefined): Promise<unknown> | undefined {
     const { hasPendingEntries, fillEntry, deadline } = this.#c;

@@ -118,6 +118,7 @@ export class MetaReads {
     );
     this.#c.cache.putEntryChanges(token, entriesSince, value.parentAttr, value);
     this.#c.cache.putLookup(token, parent, name, value);
+    if (!value.found) this.#entries.notFound(parent);
     return value.found && value.attr ? this.#newest(value.attr) : null;
   }
 

@@ -42,7 +42,7 @@ describe('in a directory with more names than a client keeps', () => {
 
   it('new names pay for one listing, which outlives a change by another client', async () => {
     const { tree, writer, reader, top, add, assertReads } = await huge();
-    await assertReads(2 * PAGES * (LOOKUPS_PER_PAGE + 1), () => add(500, 'x'));
+    await assertReads((PAGES + 2) * (LOOKUPS_PER_PAGE + 1), () => add(500, 'x'));
     await tree.run(writer.commit([mkfile(top, 'rival')]));
     await assertReads(5, () => add(500, 'y'));
     assert.ok(await tree.run(reader.lookup(top, bytes('rival'))));

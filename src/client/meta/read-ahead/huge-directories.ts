@@ -51,6 +51,12 @@ export class HugeDirectories {
     return { ino, after: listedUpTo, limit: READDIR_ENTRIES_MAX, withAttrs: false };
   }
 
+  /** The missed name does not exist. So the program does not follow a listing. */
+  notFound(directory: number): void {
+    const visit = this.#visits.peek(directory);
+    if (visit !== undefined) visit.steps = 0;
+  }
+
   /** The page of a walk has come. The walk goes on if it has the missed name. Returns that. */
   walked(directory: number, name: Uint8Array, entries: readonly DirEntry[]): boolean {
     const visit = this.#visits.peek(directory);
