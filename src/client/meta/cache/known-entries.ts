@@ -29,6 +29,7 @@ export interface CachedList {
 const DISPLACED_PART = 1 / 16;
 /** The filter takes about as much memory as this part of the entries. */
 const FILTER_PART = 1 / 8;
+/** About the memory of one cached entry. */
 const BITS_PER_ENTRY = 1600;
 /** With 4 MB, the filter errs for 0.1 % of new names after one million, and for 5 % after five. */
 const FILTER_HASHES = 3;

@@ -220,7 +220,7 @@ export class MetaCache {
     return this.#directories.namesOf(directory, inos);
   }
 
-  /** The last known entries of a directory by name, even if the lease has ended since. */
+  /** The last known entries of a directory in order, even if the lease has ended since. */
   listed(directory: number): CachedEntry[] {
     return this.#directories.listed(directory);
   }

@@ -110,7 +110,7 @@ export class DirectoryOrders {
     return this.set(directory, inos);
   }
 
-  /** `inos` are sorted by name. */
+  /** `inos` are in the order of their listing. */
   set(directory: number, inos: readonly number[]): DirectoryOrder {
     const order = new DirectoryOrder(inos);
     this.#orders.set(directory, order);
