@@ -256,6 +256,7 @@ export interface CommitOptions {
   readonly uploadedAt?: number;
   /** With it, `commit` may answer before the cluster has the change. */
   readonly blocks?: KeptBlocks;
+  /** Read the version of a chunk right before the commit. It may count pending changes. */
   readonly preconditions?: readonly Precondition[];
   readonly signal?: AbortSignal | undefined;
   /**
@@ -277,7 +278,8 @@ export class BlocksMissing extends FsError {
 }
 
 /**
- * A precondition of a commit does not hold. `current` has the present state. Nothing was applied.
+ * A precondition of a commit does not hold. Nothing was applied. `current` has the present state,
+ * if the cluster was asked.
  */
 export class PreconditionFailed extends Error {
   override readonly name = 'PreconditionFailed';

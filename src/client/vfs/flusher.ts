@@ -4,7 +4,7 @@ import type { Op } from '../../gen/ringfs/v1/namespace.ts';
 import { KeyRefused } from '../../ports/key-refused.ts';
 import { BlocksMissing, PreconditionFailed } from '../../ports/meta-service.ts';
 import { BlockUploads, uploadAgain, type WriteBackCounters } from './block-uploads.ts';
-import type { Compactor } from './compaction.ts';
+import type { Compactor } from './compaction/compactor.ts';
 import type { Committed, VfsCore } from './core.ts';
 import { staleError } from './handle-table.ts';
 import type { InodeState } from './inode-state.ts';

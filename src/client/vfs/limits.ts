@@ -93,8 +93,6 @@ export const VFS_INLINE_BYTES_PER_CHUNK_MAX = 64 * KIB;
  */
 export const VFS_INLINE_MOVE_DELAY_MS = 250;
 export const VFS_INLINE_BURST_FACTOR = 4;
-/** Failed compactions of a busy window. The next one excludes other commits of the file. */
-export const VFS_COMPACTION_TRIES_MAX = 3;
 /** Windows for which the number of extents is known. */
 export const VFS_COMPACTION_COUNTERS_MAX = 65_536;
 /** Ranges per commit after a chunk row was full. Each range may add two extents to the row. */

@@ -1,6 +1,6 @@
 import { forEachLimited } from '../../base/async.ts';
 import { asFsError, FsError } from '../../base/errno.ts';
-import type { Compactor } from './compaction.ts';
+import type { Compactor } from './compaction/compactor.ts';
 import type { VfsContext } from './context.ts';
 import { VFS_FLUSHES_MAX } from './limits.ts';
 import { interruptible } from './wait.ts';

@@ -26,7 +26,7 @@ import type {
 } from '../../ports/file-system.ts';
 import type { Expectation, FileChange, WholeContent, WholeFiles } from '../../ports/whole-files.ts';
 import type { WriteBackCounters } from './block-uploads.ts';
-import { Compactor } from './compaction.ts';
+import { Compactor } from './compaction/compactor.ts';
 import type { VfsComponents } from './components.ts';
 import type { VfsContext } from './context.ts';
 import { type LossCounts, VfsCore } from './core.ts';

@@ -2,7 +2,7 @@ import { type Deferred, deferred, forEachLimited } from '../../base/async.ts';
 import { FsError } from '../../base/errno.ts';
 import type { TimerHandle } from '../../ports/clock.ts';
 import type { WriteBackCounters } from './block-uploads.ts';
-import type { Compactor } from './compaction.ts';
+import type { Compactor } from './compaction/compactor.ts';
 import type { Committed, VfsCore } from './core.ts';
 import { Flusher, type FlushRequest } from './flusher.ts';
 import type { InodeState } from './inode-state.ts';

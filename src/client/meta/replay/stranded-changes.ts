@@ -9,6 +9,10 @@ import { ClusterAccess, EpochEnded, type ReplayPort } from './cluster-access.ts'
 import { type Conflict, Replay, type ReplayReport, type StrandedBatch } from './replay.ts';
 import type { AnsweredChange, Place } from './steps.ts';
 
+/** Locks are never refused. Nor is a compaction, whose error no program would see. */
+const mayBeRefused = ({ body }: Op): boolean =>
+  !hasSubject(body, 'locks') && !(body?.$case === 'writeExtents' && body.value.keepTimes);
+
 /** Runs the replays of a client, and tells their results to the log and to programs. */
 export class StrandedChanges {
   readonly #port: ReplayPort;
@@ -84,11 +88,11 @@ export class StrandedChanges {
     for (const ino of inos) this.#refusing.set(ino, error);
   }
 
-  /** The error with which `ops` must fail. It is returned once. Locks are never refused. */
+  /** The error with which `ops` must fail. It is returned once. */
   takeRefusal(ops: readonly Op[]): FsError | undefined {
     if (this.#refusing.size === 0) return undefined;
     let cause: FsError | undefined;
-    for (const ino of inodesOf(ops.filter(({ body }) => !hasSubject(body, 'locks')))) {
+    for (const ino of inodesOf(ops.filter(mayBeRefused))) {
       cause ??= this.#refusing.peek(ino);
       this.#refusing.delete(ino);
     }

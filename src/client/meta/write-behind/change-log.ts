@@ -220,6 +220,19 @@ export class ChangeLog {
     await Promise.all(this.#inFlight.keys());
   }
 
+  /**
+   * Waits for the pending changes of an inode. Returns whether its present version has then become
+   * that of the cluster. After a replay or a loss, that number may stand for another change.
+   */
+  async confirmsVersion(ino: number): Promise<boolean> {
+    if (!this.touches(ino)) return true;
+    const [wasReplaying, replayed, losses] = [this.replaying, this.replays.replayed, this.#losses];
+    await this.flush();
+    return (
+      !wasReplaying && replayed === this.replays.replayed && losses === this.#losses && !this.touches(ino)
+    );
+  }
+
   /** Resolves when one more batch is answered or has failed. Some change must be pending. */
   async progress(): Promise<void> {
     if (this.#inFlight.size === 0) this.seal();

@@ -6,7 +6,7 @@ import type { Granted, RecallDelegations } from '../../../gen/ringfs/v1/meta.ts'
 import type { Attr, CommitOk, CommitResult, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
-import type { CommitOptions, MetaService } from '../../../ports/meta-service.ts';
+import { type CommitOptions, type MetaService, PreconditionFailed } from '../../../ports/meta-service.ts';
 import type { Deadline } from '../../deadline.ts';
 import { DELEGATIONS_GIVEN_BACK, DELEGATIONS_HELD_MAX } from '../../limits.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
@@ -127,8 +127,14 @@ export class WriteBehind {
     const { log, locks } = this;
     const { reads } = route;
     const race = (work: Promise<void>): Promise<void> => route.deadline().race(work);
+    const { preconditions = [] } = options;
+    for (const { body } of preconditions) {
+      if (body?.$case !== 'chunk') continue;
+      if (!(await route.deadline().race(log.confirmsVersion(body.value.ino))))
+        throw new PreconditionFailed([]);
+    }
     const [first] = ops;
-    const isLocal = first !== undefined && (options.preconditions ?? []).length === 0;
+    const isLocal = first !== undefined && preconditions.length === 0;
     const mayAnswer = isLocal && !lacksBlocks(options);
     const file = mayAnswer ? missingFile(this.#tree, first) : undefined;
     if (file !== undefined) await reads.getattr(file, options.signal);

@@ -1,10 +1,10 @@
-import { asFsError } from '../../base/errno.ts';
-import type { Ino } from '../../base/ids.ts';
-import { LruMap } from '../../base/lru-map.ts';
-import type { Attr, Op } from '../../gen/ringfs/v1/namespace.ts';
-import type { TimerHandle } from '../../ports/clock.ts';
-import { PreconditionFailed } from '../../ports/meta-service.ts';
-import type { VfsCore } from './core.ts';
+import { asFsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { LruMap } from '../../../base/lru-map.ts';
+import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
+import type { TimerHandle } from '../../../ports/clock.ts';
+import { PreconditionFailed } from '../../../ports/meta-service.ts';
+import type { VfsCore } from '../core.ts';
 import { copyExtents } from './rewrite-extents.ts';
 import { type BlockUse, cutOf, sparseBlocks } from './sparse-blocks.ts';
 
@@ -135,13 +135,10 @@ export class BlockTrimmer {
 
   /** Returns false if the chunk needs another turn. Never rejects. */
   async #trim(chunk: DueChunk): Promise<boolean> {
-    const { inodes, timers, logger } = this.#core;
+    const { timers, logger } = this.#core;
     try {
       for (let steps = 0; steps < STEPS_MAX && !this.#closed; steps++) {
-        // The writes of this mount may always come in between. An unmount must not wait for the
-        // lock.
-        const lock = chunk.failures > 0 && !this.#closing ? inodes.get(chunk.ino)?.commitLock : undefined;
-        if (!(await (lock?.run(() => this.#step(chunk)) ?? this.#step(chunk)))) return true;
+        if (!(await this.#step(chunk))) return true;
       }
     } catch (thrown) {
       chunk.failures++;

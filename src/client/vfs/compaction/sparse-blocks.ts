@@ -1,12 +1,12 @@
-import { unreachable } from '../../base/assert.ts';
-import type { BlockId } from '../../base/ids.ts';
-import { blockOf } from '../../content/extents.ts';
-import { chunkOf } from '../../core/namespace/extents.ts';
-import { extentsSentBy, hasSubject } from '../../core/namespace/operations.ts';
-import type { Attr, Extent, Op } from '../../gen/ringfs/v1/namespace.ts';
+import { unreachable } from '../../../base/assert.ts';
+import type { BlockId } from '../../../base/ids.ts';
+import { blockOf } from '../../../content/extents.ts';
+import { chunkOf } from '../../../core/namespace/extents.ts';
+import { extentsSentBy, hasSubject } from '../../../core/namespace/operations.ts';
+import type { Attr, Extent, Op } from '../../../gen/ringfs/v1/namespace.ts';
 
 /** A block is sparse if a chunk uses less than this part of it. */
-const USED_PART_MAX = 1 / 2;
+export const USED_PART_MAX = 1 / 2;
 /** The same if other chunks or files refer to it too. A copy frees nothing while they do. */
 const USED_PART_MAX_SHARED = 1 / 8;
 

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { FsError } from '../../../../src/base/errno.ts';
-import { O_RDWR } from '../../../../src/base/posix.ts';
-import { seededRandom } from '../../../../src/base/random.ts';
-import { ContentCipher } from '../../../../src/client/blocks/content-cipher.ts';
-import { FALLOC_KEEP_SIZE, FALLOC_PUNCH_HOLE } from '../../../../src/client/vfs/ops/fallocate.ts';
-import { readCounters } from '../../../../src/core/namespace/read.ts';
-import { bytes, Cluster, createFile, ROOT, readPath, settle } from '../../../support/mount/vfs-fixture.ts';
+import { FsError } from '../../../../../src/base/errno.ts';
+import { O_RDWR } from '../../../../../src/base/posix.ts';
+import { seededRandom } from '../../../../../src/base/random.ts';
+import { ContentCipher } from '../../../../../src/client/blocks/content-cipher.ts';
+import { FALLOC_KEEP_SIZE, FALLOC_PUNCH_HOLE } from '../../../../../src/client/vfs/ops/fallocate.ts';
+import { readCounters } from '../../../../../src/core/namespace/read.ts';
+import { bytes, Cluster, createFile, ROOT, readPath, settle } from '../../../../support/mount/vfs-fixture.ts';
 
 const BLOCK = 4096;
 const BLOCKS = 12;
@@ -129,7 +129,8 @@ describe('unused parts of blocks', () => {
     await pass(4);
     await settle();
     assert.deepEqual(await content(), model);
-    assert.equal(await stored(), BLOCKS * 100);
+    // The copy still has the bytes that were overwritten.
+    assert.equal(await stored(), BLOCKS * 100 + 4);
   });
 
   it('are not copied while another file keeps the blocks, unless the copy is small', async () => {

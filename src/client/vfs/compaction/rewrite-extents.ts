@@ -1,24 +1,26 @@
-import { concatBytes } from '../../base/bytes.ts';
-import type { Ino } from '../../base/ids.ts';
-import { cutIntoBlocks } from '../../content/block-cutter.ts';
-import { type Stored, storeBlocks } from '../../content/block-upload.ts';
-import { fetchExtents, inlineExtent, type Piece } from '../../content/extents.ts';
-import { chunkOf, extentsIn, isPacked } from '../../core/namespace/extents.ts';
-import type { Chunk, Extent } from '../../gen/ringfs/v1/namespace.ts';
-import type { VfsCore } from './core.ts';
-import { VFS_INLINE_EXTENTS_MAX } from './limits.ts';
-import { writeExtents } from './op.ts';
+import { concatBytes } from '../../../base/bytes.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { cutIntoBlocks } from '../../../content/block-cutter.ts';
+import { type Stored, storeBlocks } from '../../../content/block-upload.ts';
+import { fetchExtents, inlineExtent, type Piece } from '../../../content/extents.ts';
+import { chunkOf, extentsIn, isPacked } from '../../../core/namespace/extents.ts';
+import type { Chunk, Extent } from '../../../gen/ringfs/v1/namespace.ts';
+import type { VfsCore } from '../core.ts';
+import { VFS_INLINE_EXTENTS_MAX } from '../limits.ts';
+import { bytesOf, commitCopies } from './commit-copies.ts';
 
 /**
- * These functions keep the content and change only how it is stored. The commit takes effect only
- * if the chunk has not changed since it was read, so no concurrent write is lost. They throw
- * PreconditionFailed otherwise. They return false if there was nothing to do.
+ * These functions keep the content and change only how it is stored. They return false if there was
+ * nothing to do, and throw as `commitCopies` does.
+ *
+ * `isFull`: the chunk's row has no room for a write that was accepted. The flush of that write is
+ * the caller, and holds the inode's commit lock.
  */
 
 /**
  * Rewrites a window of a file as one block if it has more than `extentsMax` extents. The content of
  * a small file stays inline. Holes that are filled count in quotas. So while there are any, holes
- * are filled only if `isFull`: the chunk's row has no room for a write that was accepted.
+ * are filled only if `isFull`.
  */
 export async function joinWindow(
   core: VfsCore,
@@ -47,7 +49,7 @@ export async function joinWindow(
     ? { extents: spans.map(({ offset, data }) => inlineExtent(offset, data)), uploadedAt: 0 }
     : await storedExtents(core, spans);
   if (!isAllowed()) return false;
-  await rewrite(core, chunk, rewritten);
+  await commitCopies(core, chunk, rewritten, isFull);
   return true;
 }
 
@@ -69,29 +71,25 @@ export async function storeInline(
   const inline = chunk.extents.filter(
     (extent) => extent.blockId.length === 0 || (isFull && isPacked(extent)),
   );
-  if (inline.reduce((sum, extent) => sum + extent.length, 0) <= bytesMax) return false;
-  await copyExtents(core, chunk, inline);
+  if (bytesOf(inline) <= bytesMax) return false;
+  await copyExtents(core, chunk, inline, isFull);
   return true;
 }
 
 /** Moves the bytes of these extents of a chunk into new blocks. Holes stay as they are. */
-export async function copyExtents(core: VfsCore, chunk: Chunk, extents: readonly Extent[]): Promise<void> {
-  await rewrite(core, chunk, await storedExtents(core, await fetchExtents(core, extents)));
+export async function copyExtents(
+  core: VfsCore,
+  chunk: Chunk,
+  extents: readonly Extent[],
+  isFull = false,
+): Promise<void> {
+  await commitCopies(core, chunk, await storedExtents(core, await fetchExtents(core, extents)), isFull);
 }
 
 /** Stores pieces of a file, packed into as few blocks as possible. */
 async function storedExtents(core: VfsCore, pieces: readonly Piece[]): Promise<Stored> {
   const runs = pieces.map(({ offset, data }) => ({ offset, data, length: data.length }));
   return await storeBlocks(core, cutIntoBlocks(runs, core.options.blockSizeBytes));
-}
-
-async function rewrite(core: VfsCore, chunk: Chunk, { extents, uploadedAt }: Stored): Promise<void> {
-  const { ino, index, version } = chunk;
-  const op = writeExtents({ ino, extents, clearSuidSgid: false, keepSize: true, keepTimes: true });
-  await core.commit([op], {
-    uploadedAt,
-    preconditions: [{ body: { $case: 'chunk', value: { ino, index, version } } }],
-  });
 }
 
 /** Groups of ranges without a hole between them. */

@@ -1,22 +1,21 @@
-import { asFsError } from '../../base/errno.ts';
-import type { Ino } from '../../base/ids.ts';
-import { LruMap } from '../../base/lru-map.ts';
-import { chunkOf } from '../../core/namespace/extents.ts';
-import type { TimerHandle } from '../../ports/clock.ts';
-import { PreconditionFailed } from '../../ports/meta-service.ts';
-import { BlockTrimmer } from './block-trimmer.ts';
-import type { VfsCore } from './core.ts';
-import type { InodeState } from './inode-state.ts';
+import { asFsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { LruMap } from '../../../base/lru-map.ts';
+import { chunkOf } from '../../../core/namespace/extents.ts';
+import type { TimerHandle } from '../../../ports/clock.ts';
+import { PreconditionFailed } from '../../../ports/meta-service.ts';
+import type { VfsCore } from '../core.ts';
+import type { InodeState } from '../inode-state.ts';
 import {
   VFS_COMPACTION_COUNTERS_MAX,
-  VFS_COMPACTION_TRIES_MAX,
   VFS_COMPACTIONS_MAX,
   VFS_INLINE_BURST_FACTOR,
   VFS_INLINE_EXTENTS_MAX,
   VFS_INLINE_MOVE_DELAY_MS,
-} from './limits.ts';
+} from '../limits.ts';
+import type { WriteSlice } from '../write-slice.ts';
+import { BlockTrimmer } from './block-trimmer.ts';
 import { joinWindow, storeInline } from './rewrite-extents.ts';
-import type { WriteSlice } from './write-slice.ts';
 
 /** A part of a file that small writes have left in many pieces. */
 interface Part {
@@ -44,7 +43,6 @@ export class Compactor {
   /** Chunks whose inline bytes are moved when `#timer` fires. */
   readonly #delayed = new Map<string, Part>();
   #timer: TimerHandle | undefined;
-  readonly #failures = new Map<string, number>();
   readonly #trimmer: BlockTrimmer;
   #worker: Promise<void> | undefined;
   #closed = false;
@@ -147,26 +145,14 @@ export class Compactor {
       const [key, part] = next;
       this.#queue.delete(key);
       try {
-        const state = this.#core.inodes.get(part.ino);
-        const compact = async (): Promise<void> => {
-          // An append without an answer is looked for by its extents, which must stay as they are.
-          if (state?.uncertainAppend !== undefined) return;
-          await this.#compact(part, false);
-        };
-        // The next line of a log would always come in between, and its tail is stored quickly.
-        const busy = part.what === 'inline' || (this.#failures.get(key) ?? 0) >= VFS_COMPACTION_TRIES_MAX;
-        if (state && busy) await state.commitLock.run(compact);
-        else await compact();
-        this.#failures.delete(key);
+        await this.#compact(part, false);
       } catch (thrown) {
-        this.#recordFailure(key, part, thrown);
+        this.#logFailure(part, thrown);
       }
     }
   }
 
-  #recordFailure(key: string, { ino }: Part, thrown: unknown): void {
-    if (this.#failures.size > VFS_COMPACTION_COUNTERS_MAX) this.#failures.clear();
-    this.#failures.set(key, (this.#failures.get(key) ?? 0) + 1);
+  #logFailure({ ino }: Part, thrown: unknown): void {
     if (thrown instanceof PreconditionFailed) return;
     const error = asFsError(thrown);
     if (error.code === 'ESTALE') return;

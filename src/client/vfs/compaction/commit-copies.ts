@@ -1,0 +1,57 @@
+import type { Ino } from '../../../base/ids.ts';
+import type { Stored } from '../../../content/block-upload.ts';
+import type { Chunk, Extent } from '../../../gen/ringfs/v1/namespace.ts';
+import { PreconditionFailed } from '../../../ports/meta-service.ts';
+import type { VfsCore } from '../core.ts';
+import { writeExtents } from '../op.ts';
+import { USED_PART_MAX } from './sparse-blocks.ts';
+import { unchangedParts } from './unchanged-parts.ts';
+
+/** Commits for one set of copies, while other mounts change the chunk. */
+const TRIES_MAX = 3;
+
+export const bytesOf = (extents: readonly Extent[]): number =>
+  extents.reduce((sum, { length }) => sum + length, 0);
+
+/**
+ * Replaces content of `source` by copies of it. Ranges that were written since are left out. So
+ * writers neither wait while the copies are made, nor make them useless.
+ *
+ * Throws PreconditionFailed if it gives up. `isLocked`: the caller holds the inode's commit lock.
+ */
+export async function commitCopies(
+  core: VfsCore,
+  source: Chunk,
+  copies: Stored,
+  isLocked: boolean,
+): Promise<void> {
+  const state = isLocked ? undefined : core.inodes.get(source.ino);
+  if (state === undefined) return await commitUnchanged(core, source, copies);
+  await state.commitLock.run(async () => {
+    // An append without an answer is looked for by its extents, which must stay as they are.
+    if (state.uncertainAppend !== undefined) throw new PreconditionFailed([]);
+    await commitUnchanged(core, source, copies);
+  });
+}
+
+async function commitUnchanged(core: VfsCore, source: Chunk, copies: Stored): Promise<void> {
+  const { ino, index } = source;
+  for (let tries = 0; tries < TRIES_MAX; tries++) {
+    const [now] = (await core.meta.getChunks(ino as Ino, index, 1)).chunks;
+    if (now === undefined) break;
+    const extents = unchangedParts(copies.extents, source.extents, now.extents);
+    // The new blocks would be sparse from the start.
+    if (bytesOf(extents) < bytesOf(copies.extents) * USED_PART_MAX) break;
+    const op = writeExtents({ ino, extents, clearSuidSgid: false, keepSize: true, keepTimes: true });
+    try {
+      await core.commit([op], {
+        uploadedAt: copies.uploadedAt,
+        preconditions: [{ body: { $case: 'chunk', value: { ino, index, version: now.version } } }],
+      });
+      return;
+    } catch (thrown) {
+      if (!(thrown instanceof PreconditionFailed)) throw thrown;
+    }
+  }
+  throw new PreconditionFailed([]);
+}
